@@ -139,15 +139,28 @@ static bool names_module(const struct rights *rights, struct bytes text) {
     return false;
 }
 
+static bool differ_in(const struct command_rules *one, const struct command_rules *other,
+                      const struct command_set *commands) {
+    for (uint32_t i = 0; i < RIGHTS_WORDS; i++)
+        if ((one->allowed[i] ^ other->allowed[i]) & commands->words[i]) return true;
+    return false;
+}
+
 /* Below its module's level, a rule such as "-@json" or "-ft.search" may have had no effect, and was
- * then stored only among the given rules. From that level on it applies. */
+ * then stored only among the given rules. From that level on it applies. For the commands of
+ * search, so does a rule for another category, such as "-@dangerous". */
 void command_rules_compile(struct command_rules *rules, const struct rights *rights) {
     compile_text(rules, rights);
     struct bytes given = buffer_bytes(&rules->given);
-    if (rights->level < LEVEL_OF_MODULES || !names_module(rights, given)) return;
+    if (rights->level < LEVEL_OF_MODULES || given.size == 0) return;
+    const struct command_set *commands = &rights->all;
+    if (!names_module(rights, given)) {
+        if (rights->level < LEVEL_OF_SEARCH) return;
+        commands = &rights->of_category[__builtin_ctz(rights_category(BYTES("search")))];
+    }
     struct command_rules as_given = {.allows_all = rules->allows_all, .text = rules->given};
     compile_text(&as_given, rights);
-    if (memcmp(as_given.allowed, rules->allowed, sizeof(rules->allowed)) == 0) return;
+    if (!differ_in(&as_given, rules, commands)) return;
     rules->text.size = 0;
     buffer_append_bytes(&rules->text, given);
     compile_text(rules, rights);

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "storages/acl/users.h"
+#include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 
@@ -54,15 +55,18 @@ const struct user *storages_user(struct storages *storages, const struct command
                                  : rules_of(users->recent, storages_rights(storages, registry));
 }
 
-static uint64_t count_names(const struct storages *storages, const struct acl_request *judged) {
-    const struct command *command = judged->command;
-    if (command->key_prefixes == NULL || storages->level < LEVEL_OF_SEARCH)
-        return command->keys.last < 0 ? judged->count - 1 : 1;
+/* The prefixes of a search index are not among the arguments, so nothing else pays for them. Each
+ * is matched as a glob with each pattern. */
+static uint64_t cost_of_prefixes(const struct storages *storages,
+                                 const struct acl_request *judged) {
     struct buffer prefixes = {0};
-    (void)command->key_prefixes(storages, judged->args, judged->count, &prefixes);
-    uint64_t count = prefixes.size / sizeof(struct bytes);
+    (void)judged->command->key_prefixes(storages, judged->args, judged->count, &prefixes);
+    const struct bytes *prefix = (const struct bytes *)(const void *)prefixes.data;
+    uint64_t units = 0;
+    for (size_t i = 0; i < prefixes.size / sizeof(*prefix); i++)
+        units += COST_VISIT + prefix[i].size;
     buffer_clear(&prefixes);
-    return 4 * count; /* Each is matched as a glob. */
+    return units;
 }
 
 /* As if each key or channel were compared with half of the user's patterns. Only the text of the
@@ -70,8 +74,11 @@ static uint64_t count_names(const struct storages *storages, const struct acl_re
 static uint64_t cost_of_judging(const struct storages *storages, const struct account *account,
                                 const struct acl_request *judged) {
     enum { FREE_BYTES = 256, BYTES_PER_UNIT = 24 };
+    if (UNLIKELY(judged->command->key_prefixes != NULL) && storages->level >= LEVEL_OF_SEARCH)
+        return cost_of_prefixes(storages, judged) * (1 + account->text.size / BYTES_PER_UNIT);
     if (LIKELY(account->text.size <= FREE_BYTES)) return 0;
-    return count_names(storages, judged) * ((account->text.size - FREE_BYTES) / BYTES_PER_UNIT);
+    uint64_t names = judged->command->keys.last < 0 ? judged->count - 1 : 1;
+    return names * ((account->text.size - FREE_BYTES) / BYTES_PER_UNIT);
 }
 
 static struct acl_request with_state(const struct storages *storages,

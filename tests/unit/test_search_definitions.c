@@ -534,6 +534,22 @@ Test(permissions, patterns_must_cover_every_prefix) {
     cr_expect_eq(verdict_for("FT.DROPINDEX to-a DD"), VERDICT_NO_KEY);
 }
 
+/* A short command can name an index with many or long prefixes, and a script can repeat it. */
+Test(permissions, the_check_counts_its_prefixes_as_work) {
+    enum { COUNT = 100, SIZE = 50 };
+    struct buffer line = {0};
+    buffer_append_format(&line, "FT.CREATE a PREFIX %d", COUNT);
+    for (int i = 0; i < COUNT; i++)
+        buffer_append_format(&line, " %0*dx", SIZE - 1, i);
+    buffer_append_format(&line, " SCHEMA t TAG%c", '\0');
+    OK(line.data);
+    buffer_clear(&line);
+    set_rules("+@search ~*x*");
+    uint64_t before = fixture_storages(fixture)->work.done;
+    cr_expect_eq(verdict_for("FT.INFO a"), VERDICT_ALLOWED);
+    cr_expect_geq(fixture_storages(fixture)->work.done - before, (uint64_t)COUNT * SIZE);
+}
+
 Test(permissions, only_a_final_star_covers_a_prefix) {
     static const char *const covering[] = {"*", "a*", "a?*", "*x*", "a[x]*", "a\\x*", "ax**"};
     static const char *const others[] = {"ax", "a?", "*x", "axy*", "a[x*", "a*[x*", "a*\\*", ""};
@@ -556,6 +572,7 @@ Test(permissions, rules_from_level_17_apply_after_the_upgrade) {
         {"+@read -ft._list", "FT._LIST", VERDICT_NO_COMMAND},
         {"+ft.create -@write ~*", "FT.CREATE i SCHEMA t TAG", VERDICT_NO_COMMAND},
         {"+ft.config|get +ft.config|other", "FT.CONFIG GET TIMEOUT", VERDICT_ALLOWED},
+        {"+@write -@keyspace -@list -@admin -@dangerous ~*", "FT.DROP i", VERDICT_NO_COMMAND},
         {"+ft.config|get", "FT.CONFIG SET TIMEOUT 1", VERDICT_NO_COMMAND},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

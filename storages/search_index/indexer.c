@@ -13,7 +13,6 @@ enum { CREDIT_STEP = 1 << 10, SCAN_BATCH = 3 };
 #else
 enum { CREDIT_STEP = 64 << 10, SCAN_BATCH = 64 };
 #endif
-enum { PREFETCH_DISTANCE = 8 };
 
 enum {
     UNITS_PER_STEP = 50,
@@ -306,6 +305,20 @@ static uint64_t scan_item(struct indexing *indexing, const struct scan *scan,
     return units + units_of_name(name);
 }
 
+/* The newest mark is indexed first, so the keys of a whole scan are indexed in descending order.
+ * Values that were written in order, such as times, then leave the nodes of a tree full. */
+static uint64_t scan_batch(struct indexing *indexing, struct scan *scan, uint32_t count) {
+    const struct table *keys = keys_of(indexing);
+    uint32_t end = scan->left;
+    scan->left -= (uint32_t)smaller(count, end);
+    uint64_t done = 0;
+    for (uint32_t position = scan->left; position < end; position++) {
+        if (position >= count) prefetch_line(table_at(keys, position - count));
+        done += UNITS_PER_POSITION + scan_item(indexing, scan, table_at(keys, position));
+    }
+    return done;
+}
+
 /* Positions never increase, so this meets every key that does not change meanwhile. */
 static uint64_t advance_scan(struct indexer *indexer, uint64_t units) {
     struct indexing *indexing = indexer->indexing;
@@ -317,12 +330,9 @@ static uint64_t advance_scan(struct indexer *indexer, uint64_t units) {
     if (search_is_planted(indexing->storages->search_host, SEARCH_PLANTED_SKIP_RESCAN))
         scan->left = 0;
     uint64_t done = 0;
-    while (scan->left > 0 && done < units && marks_count(&indexer->marks) < SCAN_BATCH) {
-        uint32_t position = --scan->left;
-        if (position >= PREFETCH_DISTANCE)
-            prefetch_line(table_at(keys, position - PREFETCH_DISTANCE));
-        done += UNITS_PER_POSITION + scan_item(indexing, scan, table_at(keys, position));
-    }
+    uint64_t affordable = units / (UNITS_PER_POSITION + UNITS_PER_MARK * scan->references);
+    while (scan->left > 0 && done < units && marks_count(&indexer->marks) == 0)
+        done += scan_batch(indexing, scan, (uint32_t)smaller(1 + affordable, SCAN_BATCH));
     return done;
 }
 

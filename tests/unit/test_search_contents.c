@@ -872,6 +872,21 @@ Test(memory, of_three_tags_and_two_numbers_meets_the_goal) {
     box_destroy(box);
 }
 
+Test(memory, does_not_grow_when_an_index_is_built_again) {
+    struct box *box = box_create();
+    run(box, "FT.CREATE a SCHEMA n NUMERIC");
+    for (uint32_t i = 0; i < 3000; i++) {
+        run(box, "HSET k:%u n %u", i, i);
+        finish_work(box, SLICE);
+    }
+    uint64_t before = report_of(box, "a").memory;
+    run(box, "FT.DROPINDEX a");
+    run(box, "FT.CREATE a SCHEMA n NUMERIC");
+    finish_work(box, SLICE);
+    cr_expect_leq(report_of(box, "a").memory, before + before / 32);
+    box_destroy(box);
+}
+
 Test(memory, refused_frees_a_new_index_until_there_is_room) {
     struct box *box = box_create();
     add_keys(box, 0, 3000);

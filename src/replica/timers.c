@@ -194,8 +194,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     bool can_apply = !replica->is_held && !replica->is_unloaded && !replica->halt.is_blocked;
     if (can_apply && replica->applied_index < raft_commit_index(replica->raft)) return 0;
     uint64_t seal = replica_seal_deadline_us(replica);
-    if (seal == 0 || replica->more_to_free || replica->turn_was_long || replica->search.has_work)
-        return 0;
+    if (seal == 0 || replica->more_to_free || replica->turn_was_long) return 0;
     uint64_t deadline = raft_deadline_us(replica->raft);
     if (seal < deadline) deadline = seal;
     uint64_t journal = journal_deadline_us(replica->journal);
@@ -214,6 +213,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (tracking < deadline) deadline = tracking;
     uint64_t shards = shards_deadline_us(replica);
     if (shards < deadline) deadline = shards;
+    uint64_t search = replica_search_deadline_us(replica);
+    if (search < deadline) deadline = search;
     uint64_t followers = replica_followers_deadline_us(replica);
     if (followers < deadline) deadline = followers;
     bool is_asked = replica->readers.count > 0 || replica->asking.count > 0;

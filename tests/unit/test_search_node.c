@@ -271,6 +271,61 @@ Test(search_node, a_wait_ends_although_writes_outpace_the_slices) {
     end();
 }
 
+Test(search_node, an_awaited_scan_ends_although_writes_outpace_the_slices) {
+    begin_with_backlog(50);
+    struct replica *replica = box.replicas[leader];
+    for (uint32_t key = 50; !replica_search_is_current(replica); key++) {
+        cr_assert_lt(key, 1000);
+        char line[80];
+        snprintf(line, sizeof(line), "HSET k:%u n 1\r\nHSET k:-%u n 1\r\n", key, key);
+        if (clients[leader]->session->pending_count == 0)
+            box_client_send(&box, clients[leader], line);
+        step(1000);
+        replica_search_await(replica);
+        replica_search_end_iteration(replica);
+    }
+    end();
+}
+
+/* The follower's client waits, and its node pauses the apply. */
+static void begin_with_burst(void) {
+    begin_with_backlog(50);
+    box_client_send(&box, clients[follower], COUNT);
+    expect_waiting(clients[follower]);
+    is_indexing_paused = false;
+    run_ms(3);
+    add_keys(50, 600);
+    for (int i = 0; !box.replicas[follower]->search.holds_apply; i++) {
+        cr_assert_lt(i, STEPS_MAX);
+        step(1000);
+    }
+}
+
+Test(search_node, a_paused_apply_slows_down_a_pipeline) {
+    begin_with_burst();
+    char line[1000];
+    snprintf(line, sizeof(line), "SET a %0900d\r\n", 0);
+    struct box_client *other = replica_box_client(&box, follower);
+    for (int i = 0; i < 200; i++)
+        box_client_send(&box, other, line);
+    cr_expect_lt(other->session->pending_count, 200);
+    ask(other, "STRLEN a\r\n", ":900\r\n");
+    box_client_close(&box, other);
+    end();
+}
+
+Test(search_node, a_burst_of_writes_does_not_pause_the_apply_for_long) {
+    begin_with_burst();
+    struct box_client *other = replica_box_client(&box, follower);
+    box_client_send(&box, other, "SET a 1\r\n");
+    for (uint64_t waited_us = 0; waited_us < 2500 * 1000; waited_us += 40 * 1000)
+        step(40 * 1000);
+    cr_expect(has_reply(other, "+OK"));
+    box_client_close(&box, other);
+    await(clients[follower], "*1\r\n:650\r\n");
+    end();
+}
+
 /* --- consistency ------------------------------------------------------------------------------ */
 
 Test(search_node, a_query_runs_although_keys_expire_all_the_time) {
@@ -389,6 +444,59 @@ Test(search_node, queries_yield_or_share_a_limit) {
     end();
 }
 
+static void begin_with_slow_queries(void) {
+    clock_step_us = 1;
+    begin(3);
+    ask(clients[leader], CREATE COUNT, ":3\r\n");
+    run_ms(100);
+    clock_step_us = 300 * 1000;
+}
+
+Test(search_node, other_commands_get_several_iterations_after_a_slow_query) {
+    static const char *const requests[] = {COUNT, "MULTI\r\nDEL a\r\n" COUNT "EXEC\r\n"};
+    begin_with_slow_queries();
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        ask(clients[leader], COUNT, ":3\r\n");
+        box_client_send(&box, clients[leader], requests[i]);
+        ask(clients[follower], "SET a 1\r\n", "+OK");
+        run_ms(20);
+        cr_expect_not(has_reply(clients[leader], ":3"), "%s", requests[i]);
+        await(clients[leader], ":3\r\n");
+    }
+    clock_step_us = 1;
+    end();
+}
+
+Test(search_node, new_slow_queries_do_not_starve_a_deferred_one) {
+    begin_with_slow_queries();
+    struct box_client *other = replica_box_client(&box, leader);
+    box_client_send(&box, clients[leader], COUNT);
+    box_client_send(&box, other, COUNT);
+    for (int i = 0; i < 500 && !has_reply(other, ":3"); i++) {
+        step(1000);
+        box_client_send(&box, clients[leader], COUNT);
+    }
+    cr_expect(has_reply(other, ":3"));
+    box_client_close(&box, other);
+    clock_step_us = 1;
+    end();
+}
+
+Test(search_node, other_commands_get_several_iterations_after_a_slow_slice) {
+    clock_step_us = 1;
+    begin_with_backlog(5);
+    clock_step_us = 300 * 1000;
+    is_indexing_paused = false;
+    step(1000);
+    uint64_t indexing_us = replica_search_statistics(box.replicas[leader])->indexing_us;
+    cr_expect_gt(indexing_us, 0);
+    ask(clients[follower], "SET a 1\r\n", "+OK");
+    cr_expect_eq(replica_search_statistics(box.replicas[leader])->indexing_us, indexing_us);
+    ask(clients[leader], COUNT, ":5\r\n");
+    clock_step_us = 1;
+    end();
+}
+
 /* --- memory and crashes ----------------------------------------------------------------------- */
 
 Test(search_node, an_index_that_does_not_fit_is_built_later) {
@@ -454,5 +562,23 @@ Test(search_node, two_crashes_disable_the_index_until_a_clean_stop) {
     replica_stop(box.replicas[follower], replica_box_moment(&box, follower));
     restart(follower);
     ask(clients[follower], COUNT, ":2\r\n");
+    end();
+}
+
+/* The marker cannot remember all of them. */
+Test(search_node, crashes_in_many_indexes_disable_all) {
+    begin(1);
+    ask(clients[follower], CREATE COUNT, ":1\r\n");
+    for (uint64_t name = 1; name <= APPLY_MARKER_CRASHES; name++) {
+        markers[follower].index = APPLY_MARKER_INDEXING;
+        markers[follower].hash = name;
+        markers[follower].running = 1;
+        apply_marker_recover(&markers[follower]);
+    }
+    restart(follower);
+    ask(clients[follower], COUNT, "is disabled on this node");
+    replica_stop(box.replicas[follower], replica_box_moment(&box, follower));
+    restart(follower);
+    ask(clients[follower], COUNT, ":1\r\n");
     end();
 }

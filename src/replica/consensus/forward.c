@@ -137,12 +137,15 @@ bool replica_has_batch_in_flight(const struct replica *replica) {
 }
 
 bool replica_is_full(const struct replica *replica) {
+    enum { INDEXING_INFLIGHT_BYTES = 128 << 10 };
     /* Reads behind postponed writes wait for the end of the pause, so they must not keep CLIENT
      * UNPAUSE out. */
     size_t writes = replica->window_bytes + (replica->open == NULL ? 0 : replica->open->body_size);
     size_t bytes = writes + (LIKELY(replica->postponed == NULL) ? replica->waiting_bytes : 0);
     return bytes >= replica->config.inflight_bytes_max ||
            writes >= replica->disk_space.budget.batch_bytes ||
+           /* Further writes would only lengthen the wait for the apply. */
+           (replica->search.holds_apply && writes >= INDEXING_INFLIGHT_BYTES) ||
            /* A deferral makes one batch of all of them. */
            (writes >= OPEN_BATCH_FULL_BYTES && replica->deferral.is_limited) ||
            (replica->open != NULL &&

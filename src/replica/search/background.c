@@ -2,7 +2,7 @@
  *
  * Indexing a key can take much longer than writing it, so slices alone may never catch up. While a
  * client waits, or while the backlog is large, the keys that an iteration marks become a debt. It
- * is paid in longer slices, and the apply pauses until it is. */
+ * is paid in longer slices, and the apply pauses until it is, or until that has taken too long. */
 #include "src/replica/search/search_internal.h"
 #include "storages/search_schema/schema_set.h"
 
@@ -12,6 +12,8 @@ enum {
     STEP_US = 100, /* between two looks at the clock */
     LARGE_BACKLOG_US = 200 * 1000,
     UNAWAITED_DEBT_MAX_US = 100 * 1000, /* for one iteration */
+    /* An entry waits for at most twice this time, which is well below the time limit of reads. */
+    HOLD_MAX_US = 1000 * 1000,
 };
 
 /* A single burst of writes causes no debt, because nothing was behind before it. */
@@ -50,6 +52,7 @@ static bool run_slice(struct node_search *search, struct storages *storages, uin
 static bool index_some(struct replica *replica) {
     struct node_search *search = search_of(replica);
     struct storages *storages = replica->storages;
+    search->slice_us = 0;
     bool may_work = replica_search_has_keys(replica) && !replica->stopping;
     if (LIKELY(schemas_count(storages) == 0) || !may_work) {
         search->backlog_left = 0;
@@ -61,16 +64,41 @@ static bool index_some(struct replica *replica) {
     bool is_indexing = search->backlog_left > 0;
     uint64_t began_us = replica_work_clock_us(replica);
     bool has_more = run_slice(search, storages, began_us);
-    if (is_indexing) search->statistics.indexing_us += replica_work_clock_us(replica) - began_us;
+    if (is_indexing) search->slice_us = replica_work_clock_us(replica) - began_us;
+    search->statistics.indexing_us += search->slice_us;
     search->scan_count = indexes_scan_count(storages);
     return has_more;
 }
 
+/* Once true, it stays true until the entries that have waited are applied. */
+static bool has_held_too_long(struct node_search *search) {
+    const struct replica *replica = search->replica;
+    if (replica->applied_index >= search->held_index) {
+        search->held_index = raft_commit_index(replica->raft);
+        search->held_since_us = replica->now.now_us;
+    }
+    return replica->now.now_us - search->held_since_us >= HOLD_MAX_US;
+}
+
 void replica_search_end_iteration(struct replica *replica) {
     struct node_search *search = search_of(replica);
-    bool has_more = index_some(replica);
+    /* A huge key makes a slice slow, and the next index may have the same key. */
+    bool skips_slice = search->slice_us >= SLOW_US && search_is_resting(search);
+    bool has_more = !skips_slice && index_some(replica);
     if (!has_more || search->backlog_left == 0) search->debt = 0;
+    if (search->debt > 0 && has_held_too_long(search)) search->debt = 0;
     replica->search.holds_apply = search->debt > 0;
     search_review_crashes(replica);
-    replica->search.has_work = search_resume_queries(replica) || has_more;
+    replica->search.has_work =
+        search_resume_queries(replica, skips_slice ? 0 : search->slice_us) || has_more;
+}
+
+void replica_search_await(struct replica *replica) {
+    search_of(replica)->is_awaited = true;
+}
+
+uint64_t replica_search_deadline_us(const struct replica *replica) {
+    const struct node_search *search = search_of(replica);
+    if (replica->search.has_work) return 0;
+    return search->waiter_count > 0 || search->has_no_share ? search->rest_until_us : UINT64_MAX;
 }

@@ -54,8 +54,18 @@ void search_unmark_query(struct node_search *search) {
 
 /* --- earlier crashes -------------------------------------------------------------------------- */
 
+/* One bug may crash more indexes than the marker can name, so that the crashes would never end. */
+static bool disables_all(const struct apply_marker *marker) {
+    enum { INDEXES_MAX = APPLY_MARKER_CRASHES - 2 };
+    uint32_t indexes = 0;
+    for (uint32_t i = 0; i < APPLY_MARKER_CRASHES; i++)
+        indexes += is_of_indexing(&marker->crashes[i]);
+    return indexes >= INDEXES_MAX;
+}
+
 bool search_is_disabled(struct search_host *host, struct bytes name) {
     const struct apply_marker *marker = search_of_host(host)->replica->halt.marker;
+    if (disables_all(marker)) return true;
     for (uint32_t i = 0; i < APPLY_MARKER_CRASHES; i++) {
         const struct apply_crash *crash = &marker->crashes[i];
         if (is_of_indexing(crash) && crash->position.hash == hash_of(name))
@@ -70,7 +80,8 @@ static bool is_obsolete(struct storages *storages, const struct apply_crash *cra
     for (uint32_t i = 0; i < schemas_count(storages); i++) {
         const struct schema *schema = schemas_at(storages, i);
         if (hash_of(schema->name) == crash->position.hash)
-            return crash->count < HALT_AFTER_CRASHES && indexes_backlog(storages, schema) == 0;
+            return indexes_report(storages, schema).state != INDEX_DISABLED &&
+                   indexes_backlog(storages, schema) == 0;
     }
     return true;
 }

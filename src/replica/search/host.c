@@ -47,8 +47,13 @@ bool replica_search_has_keys(const struct replica *replica) {
 }
 
 bool replica_search_is_current(struct replica *replica) {
-    return !replica_search_has_keys(replica) ||
+    if (!replica_search_has_keys(replica)) return true;
+    return indexes_report(replica->storages, NULL).state != INDEX_SCANNING &&
            !search_backlog_exceeds(replica, NULL, BACKLOG_MAX_US);
+}
+
+bool replica_search_holds_apply(const struct replica *replica) {
+    return replica->search.holds_apply;
 }
 
 struct search_statistics *replica_search_statistics(struct replica *replica) {

@@ -2,7 +2,10 @@
  *
  * A read is deferred while its index has a large backlog, and when earlier queries have taken
  * enough of the iteration. It stays first in its reply queue, and later runs from the beginning.
- * Queries that cannot be deferred share a limit with all others of their iteration. */
+ * Queries that cannot be deferred share a limit with all others of their iteration.
+ *
+ * A write or a follower's read needs several iterations, and would time out if each of them had a
+ * slow query. So slow queries are followed by a rest, in which no query begins. */
 #include "base/memory.h"
 #include "src/replica/search/search_internal.h"
 #include "src/replica/session/output.h"
@@ -14,11 +17,13 @@ enum {
     SHARE_US = 10 * 1000,
     /* Half of the time for which the watchdog reports that the node is busy. */
     ITERATION_MAX_US = 2500 * 1000,
-    /* Until then a read still has its whole time-out. */
-    SHARE_END_MAX_US = ITERATION_MAX_US - QUERY_TIMEOUT_MAX_MS * 1000 - SHARE_US,
+    REST_DIVISOR = 8, /* of the time that slow work has taken */
     RESUME_BACKLOG_US = 1000,
     RENEW_AFTER_US = 100 * 1000,
 };
+
+_Static_assert(SLOW_US + SHARE_US + QUERY_TIMEOUT_MAX_MS * 1000 <= ITERATION_MAX_US,
+               "a read that begins has its whole time-out");
 
 static struct pending *pending_at(const struct session *session, uint32_t at) {
     return &session->pending[(session->pending_first + at) & (session->pending_capacity - 1)];
@@ -33,6 +38,14 @@ static bool may_defer(const struct replica *replica, const struct session *sessi
     return true;
 }
 
+static bool has_share_left(const struct node_search *search) {
+    return !search->has_no_share && search->spent_us < search->share_began_us + SHARE_US;
+}
+
+bool search_is_resting(const struct node_search *search) {
+    return search->rest_us > 0 || search->replica->now.now_us < search->rest_until_us;
+}
+
 /* --- one query -------------------------------------------------------------------------------- */
 
 struct query_grant search_begin_query(struct search_host *host) {
@@ -45,7 +58,7 @@ struct query_grant search_begin_query(struct search_host *host) {
         .may_defer = read->session != NULL && may_defer(search->replica, read->session)};
     /* A script that yielded after its first query would never get further. */
     bool is_first = read->queries++ == 0;
-    if (grant.may_defer && is_first && search->spent_us >= search->share_began_us + SHARE_US) {
+    if (grant.may_defer && is_first && !has_share_left(search)) {
         read->has_yielded = true;
         grant.limit_us = 0;
     } else if (grant.limit_us == 0) {
@@ -147,9 +160,7 @@ static bool resume(struct node_search *search, struct query_waiter waiter) {
         renew_reads(search->replica, session);
         session->queries.awaits_backlog = awaits_backlog(search->replica, &waiter);
         search->is_awaited |= session->queries.awaits_backlog;
-        if (session->queries.awaits_backlog ||
-            search->spent_us >= search->share_began_us + SHARE_US)
-            return false;
+        if (session->queries.awaits_backlog || !has_share_left(search)) return false;
     }
     session->queries.is_deferred = session->queries.awaits_backlog = false;
     session_pump(search->replica, session);
@@ -158,19 +169,36 @@ static bool resume(struct node_search *search, struct query_waiter waiter) {
     return true;
 }
 
-bool search_resume_queries(struct replica *replica) {
-    struct node_search *search = search_of(replica);
-    bool has_waiters = search->is_awaited || search->waiter_count > 0;
-    search->is_awaited = false;
-    search->share_began_us =
-        search->spent_us < SHARE_END_MAX_US ? search->spent_us : SHARE_END_MAX_US;
+/* Returns true if some wait has ended. */
+static bool resume_waiters(struct node_search *search) {
     uint32_t count = search->waiter_count, kept = 0;
     for (uint32_t i = 0; i < search->waiter_count; i++)
         if (i >= count || !resume(search, search->waiters[i]))
             search->waiters[kept++] = search->waiters[i];
+    bool has_resumed = kept < search->waiter_count;
     search->waiter_count = kept;
+    return has_resumed;
+}
+
+bool search_resume_queries(struct replica *replica, uint64_t slice_us) {
+    struct node_search *search = search_of(replica);
+    /* The node's time was out of date at the end of the slow iteration. */
+    if (search->rest_us > 0) search->rest_until_us = replica->now.now_us + search->rest_us;
+    search->rest_us = 0;
+
+    bool was_awaited = search->is_awaited;
+    bool is_skipped = search->spent_us >= SLOW_US || search_is_resting(search);
+    search->is_awaited = false;
+    search->has_no_share = is_skipped;
+    search->share_began_us = search->spent_us;
+    bool has_resumed = resume_waiters(search);
+
+    uint64_t work_us = search->spent_us + slice_us;
+    if (work_us >= SLOW_US) search->rest_us = work_us / REST_DIVISOR;
+    /* After a rest, the deferred reads come before new ones. */
+    search->has_no_share = is_skipped || search->rest_us > 0;
     search->spent_us = search->share_began_us = 0;
-    return has_waiters;
+    return was_awaited || has_resumed || search->rest_us > 0;
 }
 
 void search_clear_waiters(struct replica *replica) {

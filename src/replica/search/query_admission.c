@@ -57,7 +57,8 @@ static struct verdict admit_to_log(struct replica *replica, struct session *sess
         search->is_awaited = true;
         return verdict_wait(REASON_INDEX_BACKLOG);
     }
-    return session_is_outdated(replica, session) ? verdict_wait(REASON_STALE_STATE) : verdict_run();
+    if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+    return search_is_resting(search) ? verdict_wait(REASON_EARLIER_COMMANDS) : verdict_run();
 }
 
 struct verdict search_admit(struct replica *replica, struct session *session,

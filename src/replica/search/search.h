@@ -7,11 +7,17 @@
 /* Ends an event-loop iteration: indexes for one slice, and runs the queries that have waited.
  * replica_turn_end() does this unless search_config.ends_iterations is set. */
 void replica_search_end_iteration(struct replica *replica);
+/* For one iteration, indexing takes precedence over writes, as it does for a waiting query. */
+void replica_search_await(struct replica *replica);
+/* When the next iteration has to begin: 0 at once, UINT64_MAX never. */
+uint64_t replica_search_deadline_us(const struct replica *replica);
 
 /* False while the node loads its data, and on a witness. Nothing is indexed then. */
 bool replica_search_has_keys(const struct replica *replica);
-/* Whether no index has a backlog for which a query would wait. */
+/* Whether no index is being built, or has a backlog for which a query would wait. */
 bool replica_search_is_current(struct replica *replica);
+/* Whether the apply pauses for indexing. That delays no entry by more than two seconds. */
+bool replica_search_holds_apply(const struct replica *replica);
 
 struct search_statistics {
     uint64_t queries; /* answered, also with an error */

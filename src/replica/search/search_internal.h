@@ -42,11 +42,17 @@ struct node_search {
     uint64_t spent_us;       /* by queries in this iteration */
     uint64_t share_began_us; /* spent_us when the new reads, or the deferred ones, got their turn */
     bool is_awaited;         /* some client has waited for a backlog in this iteration */
+    bool has_no_share;       /* reads are deferred at once */
+    uint64_t rest_us;        /* the length of a rest that begins with the next iteration */
+    uint64_t rest_until_us;
 
     /* background.c; work is in the units of guard.h */
     uint64_t backlog_left; /* after the last slice */
     uint64_t scan_count;   /* indexes_scan_count() at that time */
     uint64_t debt;         /* the work that has to be done before the apply continues */
+    uint64_t slice_us;     /* the length of the last slice */
+    uint64_t held_index;   /* the commit index at held_since_us */
+    uint64_t held_since_us;
 
     /* crashes.c */
     uint32_t running_before_query;
@@ -66,6 +72,8 @@ static inline struct node_search *search_of(const struct replica *replica) {
 
 /* A query waits for a backlog that is estimated to take longer than this. */
 enum { BACKLOG_MAX_US = 10 * 1000 };
+/* A rest follows if the slice or the queries of an iteration take this long. */
+enum { SLOW_US = 100 * 1000 };
 
 /* The work that indexing does in this time, in the units of guard.h. */
 static inline uint64_t search_units(const struct replica *replica, uint64_t time_us) {
@@ -100,9 +108,11 @@ bool search_run(struct replica *replica, struct session *session, struct command
 /* Of struct search_host. */
 struct query_grant search_begin_query(struct search_host *host);
 void search_end_query(struct search_host *host, const struct query_outcome *outcome);
+/* After slow queries or a slow slice, no query begins for a while. */
+bool search_is_resting(const struct node_search *search);
 /* Runs the deferred queries that can run now, and renews the queries' time for the next iteration.
  * Returns true if another iteration should follow at once. */
-bool search_resume_queries(struct replica *replica);
+bool search_resume_queries(struct replica *replica, uint64_t slice_us);
 void search_clear_waiters(struct replica *replica);
 
 /* --- crashes.c -------------------------------------------------------------------------------- */

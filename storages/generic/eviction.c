@@ -126,6 +126,13 @@ bool eviction_has_candidate(const struct storages *storages) {
     return false;
 }
 
+uint64_t eviction_count_exempt(const struct storages *storages) {
+    uint64_t count = 0;
+    for (unsigned db = 0; db < storages_database_count(storages); db++)
+        count += table_size(storages->databases[db].table) - candidates_of(storages, db);
+    return count;
+}
+
 static void add_draws(struct eviction *eviction, struct storages *storages, unsigned db,
                       uint32_t draws) {
     const struct table *table = storages->databases[db].table;

@@ -27,6 +27,8 @@ bool eviction_is_enabled(const struct storages *storages);
 /* Whether the policy allows some key to be evicted. Unlike a choice, it depends neither on chance
  * nor on other nodes. */
 bool eviction_has_candidate(const struct storages *storages);
+/* The number of keys that the policy does not allow to be evicted. */
+uint64_t eviction_count_exempt(const struct storages *storages);
 
 /* Appends the names of keys that take about so many bytes, or of as many as one entry may have;
  * returns what they take. 0: there is nothing that the policy lets go. */

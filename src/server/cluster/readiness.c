@@ -13,7 +13,6 @@ enum { GRACE_ELECTIONS = 2 };
 struct readiness {
     bool is_watched;   /* it has been evaluated, so the read index is renewed */
     bool has_applied;  /* a read index, since the start */
-    bool has_indexed;  /* the search indexes were current once since the data was loaded */
     uint64_t barrier;  /* the pending read index; 0: none */
     uint64_t began_us; /* when the last one was requested */
     uint64_t waited_us, tended_us;
@@ -36,6 +35,8 @@ static void await_read_index(const struct server *server, struct readiness *read
     uint64_t elapsed_us = server->turn_began_us - readiness->tended_us;
     uint64_t limit_us = election_us(server);
     readiness->tended_us = server->turn_began_us;
+    /* Heavy indexing would otherwise make all nodes unready at once. */
+    if (replica_search_holds_apply(server->replica)) elapsed_us = 0;
     readiness->waited_us += elapsed_us < limit_us ? elapsed_us : limit_us;
     if (!replica_barrier_is_passed(server->replica, readiness->barrier)) return;
     /* After an outage, the index may be as old as the outage: only the next one counts. */
@@ -49,15 +50,17 @@ static bool has_started(const struct server *server) {
 }
 
 /* Later scans do not count: FT.CREATE starts one on all nodes at once. */
-static void await_indexes(const struct server *server, struct readiness *readiness) {
-    if (replica_is_unloaded(server->replica))
-        readiness->has_indexed = false;
-    else if (!readiness->has_indexed && readiness->has_applied)
-        readiness->has_indexed = replica_search_is_current(server->replica);
+static void await_indexes(struct server *server, const struct readiness *readiness) {
+    if (replica_is_unloaded(server->replica)) {
+        server->indexes.were_current = false;
+    } else if (!server->indexes.were_current && readiness->has_applied) {
+        server->indexes.were_current = replica_search_is_current(server->replica);
+        if (!server->indexes.were_current) replica_search_await(server->replica);
+    }
 }
 
 bool readiness_awaits_indexes(const struct server *server) {
-    return !server->readiness->has_indexed && !replica_search_is_current(server->replica);
+    return !server->indexes.were_current && !replica_search_is_current(server->replica);
 }
 
 void readiness_tend(struct server *server) {

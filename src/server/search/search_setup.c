@@ -2,6 +2,7 @@
 #include "src/server/search/search_setup.h"
 
 #include "src/server/state/process_memory.h"
+#include "storages/generic/eviction.h"
 #include "storages/vector/vector.h"
 
 #if defined(__x86_64__)
@@ -14,6 +15,7 @@ enum {
     MEASURE_INTERVAL_US = 1000,
     SCAN_PERCENT = 80, /* of the memory of the process */
     GROWTH_PERCENT = 90,
+    REBUILD_MARGIN_DIVISOR = 8, /* of maxmemory */
 };
 
 static void measure(struct server *server) {
@@ -32,18 +34,41 @@ static bool fits_process(const struct server *server, uint64_t bytes, uint64_t p
     return server->footprint - clients + bytes <= (limit < usable ? limit : usable);
 }
 
-/* A cache is always full. There a new index takes its memory from the keys, as a write does. */
-static bool fits_maxmemory(const struct server *server, uint64_t bytes) {
-    uint64_t max = (uint64_t)config_maxmemory(&server->config);
-    /* The credit for memory that an index will free is of the last look, and may be outdated. */
-    uint64_t used = server_counted_memory(server) + server->indexes.reclaimable_bytes;
-    if (max == 0 || used + bytes <= max) return true;
-    return process_memory_can_evict(server) && server->indexes.bytes + bytes <= max;
+/* The memory of the keys without a TTL under a volatile policy is known only after all others have
+ * been evicted. Without it, every new key with a TTL would start another futile scan. */
+static bool eviction_makes_room(struct server *server, uint64_t bytes, uint64_t used,
+                                uint64_t max) {
+    const struct storages *storages = replica_storages(server->replica);
+    if (!eviction_is_enabled(storages)) return false;
+    struct index_memory *indexes = &server->indexes;
+    uint64_t keys = eviction_count_exempt(storages);
+    if (!eviction_has_candidate(storages)) {
+        indexes->exempt_bytes = used > indexes->bytes ? used - indexes->bytes : 0;
+        indexes->exempt_keys = keys;
+        return false;
+    }
+    double share = keys >= indexes->exempt_keys ? 1 : (double)keys / (double)indexes->exempt_keys;
+    return (uint64_t)(share * (double)indexes->exempt_bytes) + indexes->bytes + bytes <= max;
 }
 
+/* A cache is always full. There a new index takes its memory from the keys, as a write does. */
+static bool fits_maxmemory(struct server *server, uint64_t bytes, bool is_rebuilt) {
+    uint64_t max = (uint64_t)config_maxmemory(&server->config);
+    uint64_t margin = is_rebuilt ? max / REBUILD_MARGIN_DIVISOR : 0;
+    /* The credit for memory that an index will free is of the last look, and may be outdated. */
+    uint64_t used = server_counted_memory(server) + server->indexes.reclaimable_bytes;
+    return max == 0 || used + bytes <= max + margin ||
+           eviction_makes_room(server, bytes, used, max);
+}
+
+/* Writes may have filled a node up to its limits, and its indexes may be a little larger when they
+ * are built again. It must not lose them by a restart. */
 static bool has_room(void *driver, uint64_t bytes) {
-    measure(driver);
-    return fits_process(driver, bytes, SCAN_PERCENT) && fits_maxmemory(driver, bytes);
+    struct server *server = driver;
+    bool is_rebuilt = !server->indexes.were_current;
+    measure(server);
+    return fits_process(server, bytes, is_rebuilt ? GROWTH_PERCENT : SCAN_PERCENT) &&
+           fits_maxmemory(server, bytes, is_rebuilt);
 }
 
 static bool may_grow(void *driver, uint64_t bytes) {

@@ -147,7 +147,11 @@ struct index_memory {
     uint64_t bytes;
     uint64_t reclaimable_bytes; /* of those: they belong to deleted keys and dropped indexes */
     uint64_t expected_bytes;    /* for written keys that are not indexed yet */
-    uint64_t measured_us;       /* search/search_setup.c */
+    bool were_current;          /* once since the data was loaded: cluster/readiness.c */
+
+    /* search/search_setup.c */
+    uint64_t measured_us;
+    uint64_t exempt_bytes, exempt_keys; /* the data that was left when eviction last ran out */
 };
 
 struct server {

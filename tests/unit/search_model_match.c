@@ -281,8 +281,10 @@ static int compare_values(const struct evaluator *evaluator, const struct model_
 static int compare_rows(const void *one, const void *other, void *evaluator) {
     const struct model_row *a = one, *b = other;
     int order = compare_values(evaluator, a, b);
-    int sign = ((const struct evaluator *)evaluator)->query->is_descending ? -1 : 1;
-    return order != 0 ? order : sign * strcmp(a->document->key, b->document->key);
+    if (order != 0) return order;
+    if (((const struct evaluator *)evaluator)->query->is_descending)
+        return strcmp(b->document->key, a->document->key);
+    return strcmp(a->document->key, b->document->key);
 }
 
 void model_sort(const struct model_query *query, const struct model_contents *contents,

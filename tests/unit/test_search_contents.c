@@ -245,7 +245,7 @@ Test(prefix_map, finds_every_owner) {
                     wanted |= (uintptr_t)1 << i / 3;
             for (const struct prefix_entry *at = prefix_map_find(&map, key); at; at = at->parent)
                 found |= (uintptr_t)at->owner;
-            CHECK(found == wanted && prefix_map_matches(&map, key) == (wanted != 0));
+            cr_assert(found == wanted && prefix_map_matches(&map, key) == (wanted != 0));
         }
         prefix_map_clear(&map);
     }
@@ -331,6 +331,7 @@ PRINTF_LIKE(2, 3) static void run(struct box *box, const char *format, ...) {
         buffer_append(&args, &arg, sizeof(arg));
         rest = bytes_slice(rest, arg.size + (space != NULL), SIZE_MAX);
     }
+    CHECK(args.data != NULL);
     struct reply reply = {.protocol = 2};
     struct command_call call = {.storages = box->storages,
                                 .args = (const struct bytes *)(void *)args.data,
@@ -453,7 +454,7 @@ static bool is_in_list(const struct search_index *index, const struct postings *
 static void compare_words(const struct search_index *index, document_id document,
                           const struct model_key *key) {
     struct buffer found = {0};
-    for (uint8_t word = 0; word < WORDS; word++) {
+    for (uint32_t word = 0; word < WORDS; word++) {
         struct occurrence wanted[TEXT_SIZE_MAX];
         uint32_t count = 0;
         for (uint32_t i = 0; i < key->word_count; i++)
@@ -527,7 +528,7 @@ static void compare_index(struct box *box, const struct model_key *keys, struct 
     CHECK(index_document_count(index) == valid && box->deadline_met_ms == next_ms);
     CHECK(report_of(box, "a").invalid_documents == invalid);
     CHECK(indexes_backlog(box->storages, schema_of(box, "a")) == 0);
-    double min = (double)below(random, NUMBERS) - NUMBERS / 2;
+    double min = (int)below(random, NUMBERS) - (NUMBERS >> 1);
     compare_range(index, (struct number_range){min, min + below(random, NUMBERS) - 2});
     indexes_check(box->storages);
 }

@@ -294,7 +294,7 @@ static void begin_with_burst(void) {
     expect_waiting(clients[follower]);
     is_indexing_paused = false;
     run_ms(3);
-    add_keys(50, 600);
+    add_keys(50, 280); /* With tiny limits, more marks would give way to a scan. */
     for (int i = 0; !box.replicas[follower]->search.holds_apply; i++) {
         cr_assert_lt(i, STEPS_MAX);
         step(1000);
@@ -322,7 +322,7 @@ Test(search_node, a_burst_of_writes_does_not_pause_the_apply_for_long) {
         step(40 * 1000);
     cr_expect(has_reply(other, "+OK"));
     box_client_close(&box, other);
-    await(clients[follower], "*1\r\n:650\r\n");
+    await(clients[follower], "*1\r\n:330\r\n");
     end();
 }
 

@@ -216,7 +216,7 @@ void schema_peek_prefixes(const struct bytes *args, uint32_t count, struct buffe
     buffer_clear(&error);
 }
 
-/* Equal words are told apart by their place in the arguments, which cannot show in the result. */
+/* Equal words are ordered by their position in the arguments, which does not affect the result. */
 static int compare_words(const void *one, const void *other) {
     const struct bytes *a = *(const struct bytes *const *)one;
     const struct bytes *b = *(const struct bytes *const *)other;

@@ -73,6 +73,12 @@ static struct bytes take_text(struct bytes *rest) {
     return text;
 }
 
+static void append_text(struct buffer *text, struct bytes rule) {
+    if (text->size > 0) buffer_append_byte(text, ' ');
+    for (size_t i = 0; i < rule.size; i++)
+        buffer_append_byte(text, byte_lower(rule.data[i]));
+}
+
 /* The next rule of the text. One that is not understood covers nothing: it was taken from a file.
  */
 static bool next_rule(const struct rights *rights, struct bytes *rest, struct rule *rule) {
@@ -146,6 +152,18 @@ static bool differ_in(const struct command_rules *one, const struct command_rule
     return false;
 }
 
+/* The given rules are loaded unchecked, so this leaves out those that command_rules_load() would
+ * not append. */
+static void make_given_effective(struct command_rules *rules, const struct rights *rights) {
+    rules->text.size = 0;
+    for (struct bytes rest = buffer_bytes(&rules->given); rest.size > 0;) {
+        struct rule rule;
+        if (read_rule(rights, take_text(&rest), &rule) == RULE_IS_GOOD && !rule.is_for_all)
+            append_text(&rules->text, rule.text);
+    }
+    compile_text(rules, rights);
+}
+
 /* Below its module's level, a rule such as "-@json" or "-ft.search" may have had no effect, and was
  * then stored only among the given rules. From that level on it applies. For the commands of
  * search, so does a rule for another category, such as "-@dangerous". */
@@ -160,10 +178,7 @@ void command_rules_compile(struct command_rules *rules, const struct rights *rig
     }
     struct command_rules as_given = {.allows_all = rules->allows_all, .text = rules->given};
     compile_text(&as_given, rights);
-    if (!differ_in(&as_given, rules, commands)) return;
-    rules->text.size = 0;
-    buffer_append_bytes(&rules->text, given);
-    compile_text(rules, rights);
+    if (differ_in(&as_given, rules, commands)) make_given_effective(rules, rights);
 }
 
 bool command_rules_allow_argument(const struct command_rules *rules, const struct rights *rights,
@@ -240,12 +255,6 @@ static void take_notes(struct command_rules *rules, const struct rights *rights)
         add_note(rules, &note);
     }
     decide(rules, &open);
-}
-
-static void append_text(struct buffer *text, struct bytes rule) {
-    if (text->size > 0) buffer_append_byte(text, ' ');
-    for (size_t i = 0; i < rule.size; i++)
-        buffer_append_byte(text, byte_lower(rule.data[i]));
 }
 
 /* Drops the rules that the newest leaves nothing to say; false: there were none. */

@@ -1,5 +1,7 @@
 if get_option('tests') and not get_option('fuzzing')
-  criterion = dependency('criterion')
+  # There are some 250 test programs, and mold links each in a third of the time.
+  fast_link = declare_dependency(link_args: meson.get_compiler('c').get_supported_link_arguments('-fuse-ld=mold'))
+  criterion = declare_dependency(dependencies: [dependency('criterion'), fast_link])
   hiredis = dependency('hiredis')
   run_criterion = find_program('run-criterion')
 

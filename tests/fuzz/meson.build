@@ -82,6 +82,9 @@ fuzz_sources = {
   'source': ['../unit/source_box.c', '../unit/replica_box.c', '../simulator/disk.c'],
 }
 
+if not get_option('fuzzing')
+  replay_main = static_library('replay_main', 'replay.c', include_directories: root, dependencies: base)
+endif
 foreach name, row : fuzz_targets
   source = ['fuzz_' + name + '.c', fuzz_sources.get(name, [])]
   seeds = meson.current_source_dir() / 'seeds' / name
@@ -91,8 +94,8 @@ foreach name, row : fuzz_targets
     test('fuzz_' + name, find_program('run-fuzz'), suite: 'fuzz', timeout: 3600, is_parallel: true,
       args: [program, meson.project_source_root(), seeds] + row[1])
   else
-    program = executable('replay_' + name, [source, 'replay.c'], include_directories: root,
-      dependencies: row[0])
+    program = executable('replay_' + name, source, link_whole: replay_main, include_directories: root,
+      dependencies: [row[0], fast_link], override_options: quickly)
     test('replay_' + name, program, args: [seeds], suite: 'unit')
   endif
 endforeach

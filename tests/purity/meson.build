@@ -33,8 +33,8 @@ test('directives', find_program('directives.py'), args: [write_manual], suite: '
 lint = find_program('../../scripts/lint')
 test('lint', lint, args: ['--in', meson.project_build_root(), '--uncommitted'], suite: 'source', timeout: 900)
 test('lint_unreleased', lint, args: ['--in', meson.project_build_root(), '--unreleased'], suite: ['source', 'full'],
-  timeout: 2400)
-test('lint_all', lint, args: ['--in', meson.project_build_root()], suite: ['source', 'long'], timeout: 900)
+  timeout: 2400, priority: 1)
+test('lint_all', lint, args: ['--in', meson.project_build_root()], suite: ['source', 'long'], timeout: 3600)
 test('lint_finds', find_program('test_lint.py'), suite: 'source')
 test('cases', find_program('test_cases.py'), suite: 'source', timeout: 300)
 test('tally', find_program('test_tally.py'), suite: 'source', timeout: 300)

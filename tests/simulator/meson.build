@@ -46,14 +46,15 @@ simulate = executable('simulate',
   ],
   include_directories: root, dependencies: [replica])
 
-# Under sanitizers, most seeds run only in scripts/test --long.
+# Under sanitizers, most seeds run only in scripts/test --long. Slow tests have a priority, so that no core is idle at
+# the end of a run.
 is_sanitized = get_option('b_sanitize') != 'none'
-test('simulate', simulate, suite: 'simulator', timeout: 300,
+test('simulate', simulate, suite: 'simulator', timeout: 300, priority: 1,
   args: ['--seeds', is_sanitized ? '10' : '80', '--regressions', files('regressions.txt')])
-test('simulate-shards', simulate, suite: 'simulator', timeout: 300,
+test('simulate-shards', simulate, suite: 'simulator', timeout: 300, priority: 1,
   args: ['--shards', '--seeds', is_sanitized ? '20' : '250', '--regressions', files('shards/regressions.txt')])
 test('simulate-witness', simulate, suite: is_sanitized ? ['simulator', 'long'] : 'simulator', timeout: 900,
-  args: ['--witness', '--first', '101', '--seeds', '60'])
+  priority: 1, args: ['--witness', '--first', '101', '--seeds', '60'])
 test('simulate-search', simulate, suite: 'simulator', timeout: 300,
   args: ['--search', '--seeds', is_sanitized ? '3' : '20'])
 if is_sanitized
@@ -61,5 +62,5 @@ if is_sanitized
 endif
 
 # The injected bugs that few seeds find. The step `injected_bugs` of scripts/test seeks all of them.
-test('simulate-planted', simulate, suite: ['simulator', 'planted', 'full'], timeout: 600,
+test('simulate-planted', simulate, suite: ['simulator', 'planted', 'full'], timeout: 600, priority: 1,
   args: ['--find-planted', '--cheap', '--once'])

@@ -36,21 +36,55 @@ bool replica_read_profile_packet(struct bytes packet, struct bytes *body) {
     return true;
 }
 
+/* There is no default, so that a new kind does not compile without its version. */
 uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     const char *head = packet->head.data;
-    if (head[0] == PACKET_RAFT) return load_u32(head + 1) > RAFT_SNAPSHOT ? 3 : 2;
-    if (head[0] >= PACKET_WITNESS) return LEVEL_OF_WITNESSES;
-    if (head[0] >= PACKET_DISK) return LEVEL_OF_DISK_STATE;
-    if (head[0] == PACKET_CATCH_UP) return LEVEL_OF_CATCH_UP;
-    if (head[0] >= PACKET_CAPACITY) return LEVEL_OF_MEMORY;
-    if (head[0] >= PACKET_SETTLED) return LEVEL_OF_SHARDS;
-    if (head[0] >= PACKET_PROFILE) return LEVEL_OF_REPLICATION;
-    if (head[0] == PACKET_UNSYNCED) return LEVEL_OF_REDIS_8;
-    if (head[0] == PACKET_THROTTLE) return LEVEL_OF_LIMITS;
-    if (head[0] >= PACKET_HALT) return LEVEL_OF_SKIPS;
-    if (head[0] >= PACKET_USES_ASK) return PROTOCOL_OF_USES;
-    if (head[0] >= PACKET_CLOCK) return 4;
-    return head[0] >= PACKET_FULL ? 3 : 2;
+    switch ((enum packet_kind)head[0]) {
+    case PACKET_RAFT:
+        return load_u32(head + 1) > RAFT_SNAPSHOT ? 3 : 2;
+    case PACKET_FORWARD:
+    case PACKET_EXPECT:
+    case PACKET_ORIGIN:
+    case PACKET_TICK:
+    case PACKET_DIGEST:
+        return 2;
+    case PACKET_FULL:
+    case PACKET_CHANGE:
+    case PACKET_CHANGED:
+    case PACKET_SNAPSHOT_ASK:
+    case PACKET_SNAPSHOT_PART:
+    case PACKET_SNAPSHOT_GONE:
+    case PACKET_OPERATION:
+    case PACKET_ANSWER:
+    case PACKET_VERIFIED:
+        return 3;
+    case PACKET_CLOCK:
+        return 4;
+    case PACKET_USES_ASK:
+    case PACKET_USES:
+        return PROTOCOL_OF_USES;
+    case PACKET_HALT:
+    case PACKET_SKIPS:
+        return LEVEL_OF_SKIPS;
+    case PACKET_THROTTLE:
+        return LEVEL_OF_LIMITS;
+    case PACKET_UNSYNCED:
+        return LEVEL_OF_REDIS_8;
+    case PACKET_PROFILE:
+        return LEVEL_OF_REPLICATION;
+    case PACKET_SETTLED:
+        return LEVEL_OF_SHARDS;
+    case PACKET_CAPACITY:
+        return LEVEL_OF_MEMORY;
+    case PACKET_CATCH_UP:
+        return LEVEL_OF_CATCH_UP;
+    case PACKET_DISK:
+        return LEVEL_OF_DISK_STATE;
+    case PACKET_WITNESS:
+    case PACKET_DATA_REPORT:
+        return LEVEL_OF_WITNESSES;
+    }
+    CHECK(false);
 }
 
 void replica_peer_speaks(struct replica *replica, uint32_t peer, uint32_t protocol) {

@@ -68,7 +68,7 @@ static void set_source_phase(enum source_phase phase) {
 }
 
 static void end(void) {
-    replica->is_unloaded = false;
+    replica->is_unloaded = replica->config.is_witness = false;
     set_source_phase(SOURCE_NONE);
     box_client_close(&box, admin);
     box_client_close(&box, client);
@@ -95,6 +95,10 @@ static void exhaust_memory(void) {
 
 static void subscribe(void) {
     exchange(client, "SUBSCRIBE c\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
+}
+
+static void become_witness(void) {
+    replica->config.is_witness = true;
 }
 
 static void unload(void) {
@@ -150,6 +154,7 @@ static const struct reason command_reasons[] = {
     {"no login", log_out, DIRECTLY, "-NOAUTH "},
     {"maxmemory", exhaust_memory, DIRECTLY, "-OOM "},
     {"subscribed", subscribe, THROUGH_LOG, "-ERR Can't execute '"},
+    {"witness", become_witness, DIRECTLY, "-CLUSTERDOWN this node is a witness"},
     {"loading", unload, DIRECTLY, "-LOADING "},
     {"login timed out", time_out_login, DIRECTLY, "-CLUSTERDOWN no leader"},
     {"provisional login", make_login_provisional, DIRECTLY, WAITS},
@@ -172,7 +177,8 @@ static const struct reason exec_reasons[] = {
 
 /* A full node answers only those refusals that it can decide without the command's arguments. */
 static const struct reason full_node = {"full node", fill_pipeline, DIRECTLY, WAITS};
-static const char *const answered_when_full[] = {"arity", "no login", "maxmemory", "loading"};
+static const char *const answered_when_full[] = {"arity", "no login", "maxmemory", "witness",
+                                                 "loading"};
 
 /* --- pairs ------------------------------------------------------------------------------------ */
 

@@ -3,7 +3,10 @@
  * The command's row has `waits`. Its function runs once: it parses the arguments, begins the work
  * and calls task_start(). The session then polls the task whenever the command is first in line,
  * and releases it when the reply is written or the client leaves. A session has at most one task,
- * because nothing behind such a command is parsed. */
+ * because nothing behind such a command is parsed.
+ *
+ * A read that waits is not a task: reads are pipelined, and have no effect. It stays in the reply
+ * queue and later runs from the beginning (session/pending.c, search/queries.c). */
 #pragma once
 
 #include "storages/command/command.h"

@@ -66,6 +66,11 @@ def wait_until(condition, what, watched=None):
     return value
 
 
+def request(*words):
+    parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
+    return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts)
+
+
 class Connection:
     """RESP2. Replies: "+OK", "-ERR …", numbers, None, lists; bulk strings as text."""
 
@@ -83,9 +88,7 @@ class Connection:
         self.file = self.socket.makefile("rb")
 
     def send(self, *words):
-        parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-        self.socket.sendall(b"*%d\r\n" % len(parts)
-                            + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts))
+        self.socket.sendall(request(*words))
 
     def read(self):
         line = self.file.readline().decode(errors="replace").rstrip("\r\n")

@@ -76,14 +76,30 @@ static bool is_parsed(struct command_call *call, const struct schema *schema,
     return schema != NULL;
 }
 
-/* Emits the fields from `first` on; with the first field, the index too. Redis would take a field
- * named `weight` for an option of the one before it, so such a field begins a new command. */
+/* The end of the fields that share an effect with the field `first`. Redis would take a field named
+ * `weight` for an option of the one before it, so such a field begins a new command. */
+static uint32_t end_of_effect(const struct schema *schema, uint32_t first) {
+    uint32_t end = first + 1;
+    while (end < schema->field_count && !schema_is_field_option(schema->fields[end].path))
+        end++;
+    return end;
+}
+
+/* Each effect of emit_fields() repeats the index's name. Call it before changing anything. */
+static bool can_emit_fields(struct command_call *call, const struct schema *schema,
+                            uint32_t first) {
+    if (!effects_are_on(call->storages)) return true;
+    uint64_t count = 0;
+    for (; first < schema->field_count; first = end_of_effect(schema, first))
+        count++;
+    return effects_are_affordable(call, count, schema->name.size);
+}
+
+/* Emits the fields from `first` on; with the first field, the index too. */
 static void emit_fields(struct command_call *call, const struct schema *schema, uint32_t first) {
     if (!effects_are_on(call->storages)) return;
     for (uint32_t end; first < schema->field_count; first = end) {
-        end = first + 1;
-        while (end < schema->field_count && !schema_is_field_option(schema->fields[end].path))
-            end++;
+        end = end_of_effect(schema, first);
         uint32_t from = first == 0 ? 0 : schema->fields[first].first_argument;
         uint32_t to = end == schema->field_count ? schema->argument_count
                                                  : schema->fields[end].first_argument;
@@ -107,7 +123,8 @@ static void create(struct command_call *call, enum form form) {
         return;
     struct buffer error = {0};
     const struct schema *schema = schema_parse(call->args + 1, call->count - 1, &error);
-    if (is_parsed(call, schema, &error) && succeeds(call, schemas_add(call->storages, schema))) {
+    if (is_parsed(call, schema, &error) && can_emit_fields(call, schema, 0) &&
+        succeeds(call, schemas_add(call->storages, schema))) {
         allowance_charge(call, schema_logical_size(schema));
         emit_fields(call, schema, 0);
         reply_ok(call->reply);
@@ -156,6 +173,7 @@ static void alter(struct command_call *call, enum form form) {
     const struct schema *schema = schema_extend(old, added, count, &error);
     if (is_parsed(call, schema, &error) &&
         (is_replayed(call) || succeeds(call, widening_error(old, schema))) &&
+        can_emit_fields(call, schema, old_fields) &&
         succeeds(call, schemas_replace(call->storages, schema))) {
         allowance_charge(call, schema_logical_size(schema) - old_size);
         emit_fields(call, schema, old_fields);

@@ -325,6 +325,27 @@ Test(definitions, info_describes_a_disabled_index) {
     expect_info("+background indexing status, +disabled after crashes");
 }
 
+/* A field that is named like an option begins a new effect, which repeats the index's name. */
+Test(definitions, effects_beyond_the_budget_change_nothing) {
+    static const char refused[] =
+        "-ERR the command was refused: it needs more work than command-budget";
+    for (unsigned i = 0; i < 500; i++)
+        buffer_append_format(&text, " unf AS f%u GEO", i);
+    buffer_append_byte(&text, '\0');
+    OK("RAFT SET command-budget 1000000");
+    cr_expect_str_eq(fixture_format(fixture, "FT.CREATE %020000d SCHEMA%s", 1, text.data), "+OK");
+    OK("FLUSHALL");
+
+    (void)fixture_run(fixture, "RAFT EFFECTS ON 0 1000");
+    cr_expect_str_eq(fixture_format(fixture, "FT.CREATE %020000d SCHEMA%s", 1, text.data), refused);
+    cr_assert_eq(schemas_count(fixture_storages(fixture)), 0);
+    cr_expect_str_eq(fixture_format(fixture, "FT.CREATE %020000d SCHEMA t TAG", 1), "+OK");
+    cr_expect_str_eq(fixture_format(fixture, "FT.ALTER %020000d SCHEMA ADD%s", 1, text.data),
+                     refused);
+    cr_expect_eq(schemas_at(fixture_storages(fixture), 0)->field_count, 1);
+    cr_expect_str_eq(fixture_format(fixture, "FT.CREATE short SCHEMA%s", text.data), "+OK");
+}
+
 /* --- DD --------------------------------------------------------------------------------------- */
 
 Test(definitions, dd_deletes_only_documents) {

@@ -15,9 +15,12 @@ enum form { FORM_STRICT, FORM_IDEMPOTENT };
 
 /* --- helpers ---------------------------------------------------------------------------------- */
 
+static bool has_byte(struct bytes text, char byte) {
+    return text.size > 0 && memchr(text.data, byte, text.size) != NULL;
+}
+
 void reply_name(struct reply *reply, struct bytes text) {
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] != '\r' && text.data[i] != '\n' && text.data[i] != '\0') continue;
+    if (has_byte(text, '\r') || has_byte(text, '\n') || has_byte(text, '\0')) {
         reply_bulk(reply, text);
         return;
     }

@@ -175,7 +175,7 @@ static struct bytes make_stem(struct analyzer *analyzer, enum language language,
     if (++analyzer->stems_made == CACHED_STEMS)
         analyzer->cache = memory_allocate_zeroed(CACHED_STEMS * sizeof(*analyzer->cache));
     const sb_symbol *stem = sb_stemmer_stem(*stemmer, (const sb_symbol *)word.data, (int)word.size);
-    CHECK(stem != NULL); /* Out of memory ends the process, as in base/memory.h. */
+    if (stem == NULL) return word; /* Some stemmers fail for certain words. */
     int size = sb_stemmer_length(*stemmer);
     return size > 0 ? bytes_of(stem, (size_t)size) : word;
 }

@@ -80,6 +80,15 @@ Test(search, stems_only_in_fields_without_nostem) {
     expect("FT.SEARCH i @s:running NOCONTENT", "[:2, 'a', 'b']");
 }
 
+/* The Greek stemmer of libstemmer 2.2.0 returns an error for this word. */
+Test(search, finds_a_word_for_which_the_stemmer_fails) {
+    run("FT.CREATE i LANGUAGE greek SCHEMA n NUMERIC s TEXT");
+    expect(KEYS("ισαισα"), "[:0]");
+    run("HSET a n 1 s 'ισαισα γατες'");
+    expect(KEYS("ισαισα"), "[:1, 'a']");
+    expect(KEYS("γατα"), "[:1, 'a']");
+}
+
 Test(search, counts_characters_in_patterns) {
     run("FT.CREATE i SCHEMA n NUMERIC s TEXT k TAG");
     run("HSET a n 1 s größe k 'a*b'");

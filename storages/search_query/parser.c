@@ -280,7 +280,8 @@ size_t parser_word_size(struct bytes text) {
 }
 
 void parser_skip_blanks(struct parser *parser) {
-    while (!parser_is_at_end(parser) && byte_is_space(parser_peek(parser, 0)))
+    while (!parser_is_at_end(parser) && byte_is_space(parser_peek(parser, 0)) &&
+           guard_spend(parser->guard, 1))
         parser->at++;
 }
 

@@ -446,6 +446,24 @@ Test(query_syntax, limits_depth_but_not_width) {
     }
 }
 
+/* Each enclosing operand looks for its attributes after the arrow. */
+Test(query_syntax, charges_blanks_that_are_scanned_repeatedly) {
+    struct buffer text = {0};
+    for (int i = 0; i < 200; i++)
+        buffer_append_bytes(&text, BYTES("@t:"));
+    buffer_append_bytes(&text, BYTES("x=>"));
+    for (int i = 0; i < 50000; i++)
+        buffer_append_byte(&text, ' ');
+    struct bytes query = buffer_bytes(&text);
+    for (int64_t dialect = 1; dialect <= 2; dialect++) {
+        struct search_guard guard = guard_begin(NULL, 5000, MEMORY);
+        struct buffer got = parse(&query, 1, dialect, &guard);
+        expect_text(&got, "-", "blanks");
+        cr_expect_eq(guard.stop, GUARD_TIMED_OUT);
+    }
+    buffer_clear(&text);
+}
+
 Test(query_syntax, charges_each_use_of_a_parameter) {
     static const struct {
         const char *letter;

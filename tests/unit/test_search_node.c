@@ -174,6 +174,20 @@ Test(search_node, a_wait_may_outlast_the_time_limit_of_reads) {
     end();
 }
 
+Test(search_node, a_wait_outlasts_a_stall_of_the_node) {
+    begin_with_backlog(50);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        box_client_send(&box, clients[node], COUNT);
+        expect_waiting(clients[node]);
+    }
+    step(6000 * 1000);
+    is_indexing_paused = false;
+    for (uint32_t node = 1; node <= NODES; node++)
+        await(clients[node], "*1\r\n:50\r\n");
+    run_ms(3000); /* for an election */
+    end();
+}
+
 Test(search_node, a_backlog_may_appear_after_the_admission) {
     static const char *const requests[] = {COUNT "DEL k:1\r\n",
                                            "MULTI\r\n" COUNT "EXEC\r\nDEL k:2\r\n"};

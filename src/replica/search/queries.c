@@ -145,9 +145,9 @@ static bool awaits_backlog(struct replica *replica, const struct query_waiter *w
 /* Queued reads time out if they get no read index (reads.c). This wait must not count. */
 static void renew_reads(const struct replica *replica, struct session *session) {
     const struct pending *first = pending_at(session, 0);
-    bool has_index = first->attached || first->context <= replica->reads.ready_context ||
-                     replica->config.read_mode == REPLICA_READ_LOCAL;
-    if (!has_index || replica->now.now_us - first->since_us < RENEW_AFTER_US) return;
+    if (!replica_has_read_index(replica, first) ||
+        replica->now.now_us - first->since_us < RENEW_AFTER_US)
+        return;
     for (uint32_t i = 0; i < session->pending_count; i++)
         if (pending_at(session, i)->kind == PENDING_READ)
             pending_at(session, i)->since_us = replica->now.now_us;

@@ -40,8 +40,21 @@ uint64_t replica_oldest_read_us(const struct replica *replica) {
     return oldest;
 }
 
+bool replica_has_read_index(const struct replica *replica, const struct pending *read) {
+    return read->attached || read->context <= replica->reads.ready_context ||
+           replica->config.read_mode == REPLICA_READ_LOCAL;
+}
+
+/* Such a query waits for this node, not for a leader. Each event-loop iteration renews its time
+ * (search/queries.c), but after a stall the timers run first. */
+static bool has_deferred_query(const struct replica *replica, const struct session *session) {
+    return session->queries.is_deferred && session->pending_count > 0 &&
+           replica_has_read_index(replica, &session->pending[session->pending_first]);
+}
+
 void session_fail_old_reads(const struct replica *replica, struct session *session,
                             uint64_t bound) {
+    if (bound > 0 && has_deferred_query(replica, session)) return;
     for (uint32_t k = 0; k < session->pending_count; k++) {
         struct pending *pending =
             &session->pending[(session->pending_first + k) & (session->pending_capacity - 1)];

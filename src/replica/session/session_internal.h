@@ -458,6 +458,8 @@ enum { READ_RETRY_US = 100 * 1000 };
 bool replica_drain_reads(struct replica *replica);
 /* The oldest read in line waits since: UINT64_MAX if none does. */
 uint64_t replica_oldest_read_us(const struct replica *replica);
+/* Whether a queued read has its read index, or needs none. */
+bool replica_has_read_index(const struct replica *replica, const struct pending *read);
 /* Those that have waited for so long; 0: all. */
 void replica_fail_old_reads(struct replica *replica, uint64_t bound);
 /* The same for one session. The errors are written when it is pumped. */

@@ -269,7 +269,14 @@ Test(three, a_leader_that_slept_reads_nothing_stale) {
 
 /* --- a node that was away --------------------------------------------------------------------- */
 
-enum { AWAY_PART_BYTES = 256 * 1024, AWAY_PARTS = 400, AWAY_KEYS = 8 };
+/* Together they exceed raft-log-memory. Tiny segments would make 19,000 files of the larger size.
+ */
+#ifdef HAMOK_TINY_LIMITS
+enum { AWAY_PART_BYTES = 16 * 1024 };
+#else
+enum { AWAY_PART_BYTES = 256 * 1024 };
+#endif
+enum { AWAY_PARTS = 400, AWAY_KEYS = 8 };
 
 /* The same few keys again and again: the log grows, the keyspace does not. */
 static void write_parts(redisContext *client) {

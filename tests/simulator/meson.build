@@ -53,8 +53,8 @@ test('simulate', simulate, suite: 'simulator', timeout: 300, priority: 1,
   args: ['--seeds', is_sanitized ? '10' : '80', '--regressions', files('regressions.txt')])
 test('simulate-shards', simulate, suite: 'simulator', timeout: 300, priority: 1,
   args: ['--shards', '--seeds', is_sanitized ? '20' : '250', '--regressions', files('shards/regressions.txt')])
-test('simulate-witness', simulate, suite: is_sanitized ? ['simulator', 'long'] : 'simulator', timeout: 900,
-  priority: 1, args: ['--witness', '--first', '101', '--seeds', '60'])
+test('simulate-witness', simulate, suite: is_sanitized ? ['simulator', 'long'] : 'simulator', timeout: 1800,
+  priority: 1, args: ['--witness', '--first', '101', '--seeds', is_sanitized ? '150' : '60'])
 test('simulate-search', simulate, suite: 'simulator', timeout: 300,
   args: ['--search', '--seeds', is_sanitized ? '3' : '20'])
 if is_sanitized

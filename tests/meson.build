@@ -300,7 +300,7 @@ if get_option('tests') and not get_option('fuzzing')
         'TEST_SCENARIOS': meson.current_source_dir() / 'scenarios', 'SCRIPTS': meson.project_source_root() / 'scripts'})
     if name == 'source_simulation'
       test('source_simulation_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,
-        env: {'SOURCE_SEEDS': '3000'})
+        env: {'SOURCE_SEEDS': get_option('b_sanitize') == 'none' ? '3000' : '500'})
     endif
     if name == 'search_documents'
       test('search_model_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/sha1.h"
 #include "src/replica/search/search.h"
 #include "src/replica/state/apply_marker.h"
 #include "src/replica/state/replica_internal.h"
@@ -41,8 +42,8 @@ static void note_marker(void *marker) {
 }
 
 static void configure(struct replica_config *config) {
-    config->search =
-        (struct search_config){.has_room = has_room, .slowdown = slowdown, .ends_iterations = true};
+    config->search = (struct search_config){
+        .has_room = has_room, .may_grow = has_room, .slowdown = slowdown, .ends_iterations = true};
     config->driver = config->apply_marker = &markers[config->raft.id];
     config->marker_running = config->marker_completed = note_marker;
     if (clock_step_us != 0) config->apply_clock_us = read_clock;
@@ -273,6 +274,69 @@ Test(search_node, a_wait_ends_with_the_index_or_the_client) {
     end();
 }
 
+Test(search_node, stored_scripts_and_functions_wait_before_they_are_proposed) {
+    begin_with_backlog(50);
+    ask(clients[leader],
+        "FUNCTION LOAD \"#!lua name=lib\\nredis.register_function{function_name='count',"
+        "flags={'no-writes'},callback=function() return " LUA_COUNT " end}\"\r\n",
+        "lib\r\n");
+    static const char script[] = "return " LUA_COUNT;
+    char sha[SHA1_TEXT_SIZE], by_sha[100];
+    sha1_text(bytes_of_text(script), sha);
+    ask(clients[leader], "SCRIPT LOAD \"return " LUA_COUNT "\"\r\n", "$40");
+    snprintf(by_sha, sizeof(by_sha), "MULTI\r\nEVALSHA_RO %.40s 0\r\nEXEC\r\n", sha);
+    const char *const requests[] = {
+        by_sha,
+        "MULTI\r\nFCALL_RO count 0\r\nEXEC\r\n",
+        "MULTI\r\nEVAL \"#!lua flags=no-writes\\nreturn " LUA_COUNT "\" 0\r\nEXEC\r\n",
+    };
+    run_ms(200);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        box_client_send(&box, clients[node], requests[node - 1]);
+        expect_waiting(clients[node]);
+    }
+    is_indexing_paused = false;
+    for (uint32_t node = 1; node <= NODES; node++)
+        await(clients[node], "*1\r\n:50\r\n");
+    end();
+}
+
+Test(search_node, many_queries_wait_at_once) {
+    struct box_client *many[40];
+    begin_with_backlog(50);
+    for (size_t i = 0; i < COUNT_OF(many); i++) {
+        many[i] = replica_box_client(&box, follower);
+        box_client_send(&box, many[i], COUNT);
+    }
+    run_ms(100);
+    cr_expect_eq(replica_search_status(box.replicas[follower]).waiting_clients, COUNT_OF(many));
+    is_indexing_paused = false;
+    for (size_t i = 0; i < COUNT_OF(many); i++) {
+        await(many[i], "*1\r\n:50\r\n");
+        box_client_close(&box, many[i]);
+    }
+    end();
+}
+
+Test(search_node, a_query_waits_with_an_error_queued_behind_it) {
+    begin_with_backlog(50);
+    box_client_send(&box, clients[follower], COUNT "GET\r\n");
+    expect_waiting(clients[follower]);
+    is_indexing_paused = false;
+    await(clients[follower], "*1\r\n:50\r\n-ERR wrong number of arguments");
+    end();
+}
+
+Test(search_node, a_node_can_stop_while_a_query_waits) {
+    begin_with_backlog(50);
+    box_client_send(&box, clients[follower], COUNT);
+    expect_waiting(clients[follower]);
+    restart(follower);
+    is_indexing_paused = false;
+    ask(clients[follower], COUNT, ":50\r\n");
+    end();
+}
+
 Test(search_node, a_wait_ends_although_writes_outpace_the_slices) {
     begin_with_backlog(50);
     box_client_send(&box, clients[follower], COUNT);
@@ -309,7 +373,7 @@ static void begin_with_burst(void) {
     is_indexing_paused = false;
     run_ms(3);
     add_keys(50, 280); /* With tiny limits, more marks would give way to a scan. */
-    for (int i = 0; !box.replicas[follower]->search.holds_apply; i++) {
+    for (int i = 0; !replica_search_holds_apply(box.replicas[follower]); i++) {
         cr_assert_lt(i, STEPS_MAX);
         step(1000);
     }
@@ -511,6 +575,60 @@ Test(search_node, other_commands_get_several_iterations_after_a_slow_slice) {
     end();
 }
 
+/* --- the module's switch ---------------------------------------------------------------------- */
+
+#define SEARCH_OFF "RAFT SET enabled-modules 3\r\n"
+#define SEARCH_ON "RAFT SET enabled-modules 7\r\n"
+#define UNKNOWN "-ERR unknown command 'ft."
+
+Test(search_node, commands_are_unknown_exactly_while_the_module_is_off) {
+    begin(1);
+    ask(clients[leader], SEARCH_OFF, "+OK");
+    for (uint32_t node = 1; node <= NODES; node++) {
+        ask(clients[node], CREATE, UNKNOWN);
+        ask(clients[node], COUNT, UNKNOWN);
+        ask(clients[node], "FT.SEARCH\r\n", UNKNOWN);
+    }
+    ask(clients[leader], SEARCH_ON, "+OK");
+    ask(clients[follower], CREATE COUNT, "+OK\r\n*1\r\n:1\r\n");
+    ask(clients[follower], "FT.SEARCH\r\n", "-ERR wrong number of arguments");
+    ask(clients[follower], "FT.EXPLAIN i *\r\n", "Hamok does not support explaining");
+    end();
+}
+
+Test(search_node, the_module_is_checked_again_where_a_command_runs) {
+    begin(1);
+    ask(clients[follower], SEARCH_OFF CREATE, "+OK\r\n" UNKNOWN);
+    ask(clients[follower], SEARCH_ON CREATE, "+OK\r\n+OK\r\n");
+    ask(clients[follower], SEARCH_OFF COUNT, "+OK\r\n" UNKNOWN);
+    end();
+}
+
+Test(search_node, a_partitioned_node_does_not_call_a_command_unknown) {
+    begin(1);
+    ask(clients[leader], SEARCH_OFF, "+OK");
+    run_ms(200);
+    box.cut[follower] = true;
+    ask(clients[leader], SEARCH_ON CREATE, "+OK\r\n+OK");
+    box_client_send(&box, clients[follower], COUNT);
+    for (int i = 0; i < 200 && clients[follower]->replies.size == 0; i++)
+        step(100 * 1000);
+    await(clients[follower], "-CLUSTERDOWN");
+    box.cut[follower] = false;
+    run_ms(3000);
+    ask(clients[follower], COUNT, ":1\r\n");
+    end();
+}
+
+Test(search_node, a_denied_command_is_unknown_while_the_module_is_off) {
+    begin(1);
+    ask(clients[leader], "RAFT USER default allchannels -@search\r\n", "+OK");
+    ask(clients[follower], CREATE, "-NOPERM");
+    ask(clients[leader], SEARCH_OFF, "+OK");
+    ask(clients[follower], CREATE, UNKNOWN);
+    end();
+}
+
 /* --- memory and crashes ----------------------------------------------------------------------- */
 
 Test(search_node, an_index_that_does_not_fit_is_built_later) {
@@ -521,6 +639,20 @@ Test(search_node, an_index_that_does_not_fit_is_built_later) {
     cr_expect_eq(replica_search_status(box.replicas[follower]).out_of_memory, 1);
     lacks_memory = false;
     ask(clients[follower], COUNT, ":20\r\n");
+    end();
+}
+
+Test(search_node, an_index_that_outgrows_the_memory_is_built_again) {
+    begin(1);
+    ask(clients[follower], CREATE COUNT, ":1\r\n");
+    lacks_memory = true;
+    for (uint32_t first = 1; first < 2000; first += 100) {
+        add_keys(first, 100);
+        run_ms(100);
+    }
+    ask(clients[follower], COUNT, "-OOM the index 'i'");
+    lacks_memory = false;
+    ask(clients[follower], COUNT, ":2001\r\n");
     end();
 }
 

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "src/replica/session/witness_checks.h"
 #include "src/replica/witness/witness_internal.h"
 #include "tests/unit/replica_box.h"
 
@@ -202,6 +203,8 @@ Test(witness, no_file_stays_for_a_fetch_that_has_stopped, .init = begin_slow_fet
     for (uint32_t round = 0; round < 100 && kept_bytes() == 0; round++)
         save_during_fetch();
     cr_expect_gt(kept_bytes(), 0);
+    cr_expect(replica_is_compacting_by_fetch(box.replicas[WITNESS]));
+    cr_expect_not(replica_is_compacting_by_fetch(box.replicas[follower]));
     replica_box_kill(&box, WITNESS);
     deliver_part_requests();
     run(31 * SECOND_US);
@@ -385,8 +388,52 @@ Test(witness, does_not_stop_for_the_former_role_of_a_node, .init = begin, .fini 
 }
 
 Test(witness, refuses_to_run_beside_an_older_node, .init = begin, .fini = end) {
+    cr_expect_not(replica_role_is_rejected(box.replicas[WITNESS]));
     replica_peer_speaks(box.replicas[WITNESS], 1, LEVEL_OF_WITNESSES - 1);
     expect_trouble(WITNESS, "node 1 supports only 15");
+    cr_expect(replica_role_is_rejected(box.replicas[WITNESS]));
+}
+
+Test(witness, learns_whether_the_cluster_restricts_its_clients, .init = begin, .fini = end) {
+    run(SECOND_US);
+    cr_expect_eq(replica_cluster_access(box.replicas[WITNESS]), CLUSTER_ACCESS_OPEN);
+    expect_reply(leader, "RAFT USER default allchannels -flushall\r\n", "+OK\r\n");
+    run(2 * SECOND_US);
+    cr_expect_eq(replica_cluster_access(box.replicas[WITNESS]), CLUSTER_ACCESS_RESTRICTED);
+}
+
+Test(witness, learns_which_redis_the_cluster_follows, .init = begin, .fini = end) {
+    run(SECOND_US);
+    expect_reply(leader, "RAFT REPLICAOF redis 6379 DISCARD\r\n", "+OK\r\n");
+    run(SECOND_US / 50);
+    for (uint32_t node = 1; node <= box.count; node++) {
+        if (node == follower) continue; /* It applies the entry after the next heartbeat. */
+        const struct source_state *source = replica_followed_source(box.replicas[node]);
+        cr_expect_str_eq(source->host, "redis", "node %u", node);
+        cr_expect_eq(source->port, 6379);
+    }
+}
+
+Test(witness, runs_only_the_listed_commands_of_its_own_process) {
+    static const struct {
+        struct command command;
+        const char *refusal; /* its beginning */
+    } cases[] = {
+        {{.name = "ping", .place = COMMAND_LOCAL}, NULL},
+        {{.name = "config|get", .place = COMMAND_LOCAL}, NULL},
+        {{.name = "client|id", .place = COMMAND_LOCAL}, NULL},
+        {{.name = "object|help", .place = COMMAND_LOCAL}, NULL},
+        {{.name = "config|set", .place = COMMAND_LOG, .flags = COMMAND_ADMIN}, "ERR"},
+        {{.name = "client|tracking", .place = COMMAND_LOCAL}, "CLUSTERDOWN"},
+        {{.name = "lastsave", .place = COMMAND_LOCAL}, "CLUSTERDOWN"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct verdict verdict = check_witness_command(&cases[i].command);
+        const char *refusal = cases[i].refusal;
+        cr_assert_eq(verdict.kind, refusal == NULL ? VERDICT_RUN : VERDICT_REFUSE, "row %zu", i);
+        if (refusal != NULL)
+            cr_expect_eq(strstr(verdict.text, refusal), verdict.text, "row %zu", i);
+    }
 }
 
 /* --- pacing ----------------------------------------------------------------------------------- */

@@ -409,7 +409,7 @@ Test(witness, learns_which_redis_the_cluster_follows, .init = begin, .fini = end
     for (uint32_t node = 1; node <= box.count; node++) {
         if (node == follower) continue; /* It applies the entry after the next heartbeat. */
         const struct source_state *source = replica_followed_source(box.replicas[node]);
-        cr_expect_str_eq(source->host, "redis", "node %u", node);
+        cr_expect_eq(strcmp(source->host, "redis"), 0, "node %u", node);
         cr_expect_eq(source->port, 6379);
     }
 }

@@ -53,7 +53,7 @@ class Named:
             condition = CONDITIONS.get(when.split(" ")[0], looks_like)
             if not condition(when, asked, (wanted, got), story):
                 return False
-        if self.how == "parts":
+        if self.how in ("parts", "parts anyway"):
             story.has_parted = True
         elif self.how != "any" and not corpus.equal(f"{self.how} ({self.reason})", wanted, got):
             return False
@@ -93,13 +93,15 @@ class Difference:
 class Judge:
     def __init__(self, reference, focus=()):
         self.named = read_named(reference)
+        self.for_equal_replies = [named for named in self.named if named.how == "parts anyway"]
         self.focus = focus  # shell patterns: a difference in another command ends a sequence without a report
 
     def reports(self, asked):
         return not self.focus or any(fnmatch.fnmatchcase(asked.name, pattern) for pattern in self.focus)
 
     def is_same(self, asked, wanted, got, story):
-        return wanted == got or any(named.explains(asked, wanted, got, story) for named in self.named)
+        rows = self.for_equal_replies if wanted == got else self.named
+        return any(named.explains(asked, wanted, got, story) for named in rows) or wanted == got
 
     def first_difference(self, all_asked, all_wanted, all_got):
         """None if there is none. A transaction's replies are judged as those of its commands."""

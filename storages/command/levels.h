@@ -47,6 +47,6 @@ enum storages_level {
     LEVEL_OF_MODULES = 17,        /* JSON, Bloom and Cuckoo filters, count-min sketches */
     LEVEL_OF_LEX_RANGES = 17,     /* lexicographical ranges do not depend on the tree's shape */
     LEVEL_OF_SEARCH = 18,         /* search indexes and FT.SEARCH */
-    LEVEL_OF_AGGREGATION = 19,     /* FT.AGGREGATE and FT.CURSOR */
+    LEVEL_OF_AGGREGATION = 19,    /* FT.AGGREGATE and FT.CURSOR */
     LEVEL_NEWEST = LEVEL_OF_AGGREGATION,
 };

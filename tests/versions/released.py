@@ -29,6 +29,7 @@ RELEASES = (
     ("69c0d659a50e2627e45c339723eeca19ec70eff6", 15),
     ("0ad7c742d990ade640aeee548157847edaa79a59", 16),
     ("54bfd935932473c5ec8c0088260ef65ad95ad35a", 17),
+    ("21d60b57028ffe39bbcf4e33b626a621cf89ab95", 18),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

@@ -5,6 +5,7 @@ import functools
 import os
 import shutil
 import socket
+import struct
 import subprocess
 import sys
 import tarfile
@@ -41,7 +42,34 @@ SETTINGS = {3: ("databases", "proto-max-bulk-len", "hash-max-listpack-entries",
             "raft-election-timeout"),
             4: ("stream-node-max-entries", "hll-sparse-max-bytes", "notify-keyspace-events",
                 "maxmemory-policy"),
-            17: ("enabled-modules", "bf-error-rate", "cf-bucket-size")}
+            17: ("enabled-modules", "bf-error-rate", "cf-bucket-size"),
+            18: ("search-default-dialect", "search-timeout")}
+
+# A user with "+@search -ft.aggregate -ft.cursor". The last two rules have no effect in 0.18, which does not list them.
+# The user is therefore not in the picture; test-stored checks its permissions.
+SEARCHER = "searcher"
+ALIASES = ("shop", "moved", "late", "dropped alias")
+INDEX_FIELDS = (b"index_options", b"index_definition", b"attributes", b"stopwords_list", b"num_docs",
+                b"hash_indexing_failures")
+# The arguments of FT.SEARCH, by what they test.
+QUERIES = {
+    "stems": ("shop", "run shoe", "NOCONTENT"),
+    "no stems": ("shop", "@code:code3 | @code:codes2", "NOCONTENT"),
+    "stop words": ("shop", "the year 12", "RETURN", 1, "name"),
+    "filter": ("shop", "@price:[5 25]", "SORTBY", "price", "DESC", "RETURN", 1, "price"),
+    "tags": ("shop", "@color:{blue} -@name:walk", "SORTBY", "name", "NOCONTENT"),
+    "places": ("shop", "@place:[13.1 52.5 1 km]", "NOCONTENT"),
+    "empty and missing": ("shop", '@brand:{""} | (ismissing(@brand) @price:[1000 inf])', "NOCONTENT"),
+    "scores": ("shop", "walking 13", "WITHSCORES", "NOCONTENT"),
+    "hnsw": ("shop", "*=>[KNN 3 @shape $v AS d]", "PARAMS", 2, "v", struct.pack("<4f", 29.25, 2, 1, 0),
+             "SORTBY", "d", "RETURN", 1, "d"),
+    "hnsw with a filter": ("shop", "@color:{red}=>[KNN 2 @shape $v AS d]", "PARAMS", 2, "v",
+                           struct.pack("<4f", 8, 2, 1, 0), "SORTBY", "d", "RETURN", 1, "d"),
+    "json": ("moved", "haus @tags:{tag2} @rank:[0 10]", "SORTBY", "rank", "RETURN", 1, "$.rank"),
+    "json places": ("notes", "@at:[12.5 41.06 3 km] -@tags:{any}", "SORTBY", "rank", "NOCONTENT"),
+    "json vectors": ("notes", "*=>[KNN 3 @direction $v AS d]", "PARAMS", 2, "v", struct.pack("<3d", 5.2, 9, 1),
+                     "SORTBY", "d", "NOCONTENT"),
+}
 
 
 def level_of(name):
@@ -271,6 +299,28 @@ def key_text(key):
     return nodes.corpus.join_words([key]) if len(key) <= SHORT else value_text([key])
 
 
+def reply_text(reply):
+    return nodes.corpus.join_words(list(flatten(reply)))
+
+
+def index_info(node, name):
+    return dict(zip(*[iter(node.do("FT.INFO", name))] * 2))
+
+
+def search_picture(node):
+    for name in sorted(node.do("FT._LIST")):
+        info = index_info(node, name)
+        for field in INDEX_FIELDS:
+            yield f"search index {name.decode()} {field.decode()}", reply_text(info.get(field))
+    for alias in ALIASES:
+        try:
+            yield f"search alias {alias}", index_info(node, alias)[b"index_name"].decode()
+        except redis.ResponseError:
+            yield f"search alias {alias}", "(none)"
+    for what, arguments in QUERIES.items():
+        yield f"search query {what}", reply_text(node.do("FT.SEARCH", *arguments, "DIALECT", 2))
+
+
 def picture(node, level):
     """What clients see of what there was at this level, a line each: {what: value}."""
     seen = {}
@@ -281,6 +331,9 @@ def picture(node, level):
     if level >= 5:
         for line in node.do("ACL", "LIST"):
             seen["user " + line.split()[1].decode()] = line.decode()
+        seen.pop(f"user {SEARCHER}", None)
+    if level >= 18:
+        seen.update(search_picture(node))
     for db in range(DATABASES):
         node.do("SELECT", db)
         for key in sorted(node.do("KEYS", "*")):

@@ -7,5 +7,6 @@
 
 #include <stdint.h>
 
-/* Never 0. Takes about a millisecond. `region`: see engine.h. */
+/* Never 0. Takes some milliseconds, and has one result for all levels from ENGINE_LEVEL_NEWEST on.
+ * `region`: see engine.h. */
 uint32_t probe_programs(void *region, uint32_t level);

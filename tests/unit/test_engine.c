@@ -374,6 +374,13 @@ Test(engine, programs_come_to_the_same_at_each_level) {
     }
 }
 
+/* The server runs the probe once for all these levels. */
+Test(engine, later_levels_have_the_probe_of_the_last_change) {
+    uint32_t expected = probe_programs(NULL, ENGINE_LEVEL_NEWEST);
+    for (uint32_t level = ENGINE_LEVEL_NEWEST + 1; level <= LEVEL_NEWEST; level++)
+        cr_expect_eq(probe_programs(NULL, level), expected, "level %u", level);
+}
+
 /* --- images -------------------------------------------------------------------------------------
  */
 

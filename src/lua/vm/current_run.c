@@ -58,7 +58,8 @@ void library_charge(lua_State *lua, uint64_t units) {
 }
 
 uint32_t library_level(lua_State *lua) {
-    return engine_of(lua)->config.level;
+    uint32_t level = engine_of(lua)->config.level;
+    return level < ENGINE_LEVEL_NEWEST ? level : ENGINE_LEVEL_NEWEST;
 }
 
 bool library_is_as_redis_8(lua_State *lua) {

@@ -16,6 +16,7 @@
 
 #include "base/sha1.h"
 #include "resp/reply.h"
+#include "storages/command/levels.h"
 #include "storages/structures/growth_watch.h"
 #include "storages/structures/memory_limit.h"
 
@@ -47,6 +48,10 @@ struct engine_host {
     struct engine_room room; /* out, before the run and by call() and log() */
     uint64_t memory_used;    /* in, for call(): the part of the room that the run has taken */
 };
+
+/* The last level that changed the engine or its libraries. They behave at all later levels as at
+ * this one, because library_level() reports no higher one. */
+enum { ENGINE_LEVEL_NEWEST = LEVEL_OF_REDIS_8 };
 
 struct engine_config {
     void *region;    /* lent, of one engine at a time; NULL: it reserves its own */

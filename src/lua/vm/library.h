@@ -28,7 +28,8 @@ void library_open_math(lua_State *lua);   /* equal results on all processors */
 void library_charge(lua_State *lua, uint64_t units);
 
 /* The engine's: what all nodes know, as it was when the program's command came into the log. What a
- * library does otherwise than in a release, it does from a new level on. */
+ * library does otherwise than in a release, it does from a new level on. That level has to become
+ * ENGINE_LEVEL_NEWEST (engine.h), which is the most that this returns. */
 uint32_t library_level(lua_State *lua);
 
 /* The engine's: whether `redis-compatibility` is 8. */

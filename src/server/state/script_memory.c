@@ -3,13 +3,16 @@
 
 #include "base/region.h"
 #include "src/lua/probe.h"
+#include "src/lua/vm/engine.h"
 
 /* The last versions, of which links compare the one that they speak (handshake.h). */
 static void probe(struct server *server) {
+    uint32_t result = 0;
     for (uint32_t i = 0; i < HANDSHAKE_PROBES && LEVEL_NEWEST - i >= LEVEL_OF_SCRIPTS; i++) {
         uint32_t level = LEVEL_NEWEST - i;
-        server->script_probes[level % HANDSHAKE_PROBES] =
-            probe_programs(server->script_region, level);
+        if (i == 0 || level < ENGINE_LEVEL_NEWEST)
+            result = probe_programs(server->script_region, level);
+        server->script_probes[level % HANDSHAKE_PROBES] = result;
     }
 }
 

@@ -1,7 +1,10 @@
 if get_option('tests') and not get_option('fuzzing')
   # There are some 250 test programs, and mold links each in a third of the time.
   fast_link = declare_dependency(link_args: meson.get_compiler('c').get_supported_link_arguments('-fuse-ld=mold'))
-  criterion = declare_dependency(dependencies: [dependency('criterion'), fast_link])
+  no_certificates = declare_dependency(link_with: static_library('no_certificates', 'no_certificates.c'),
+    link_args: ['-Wl,--undefined=mbedtls_x509_crt_parse_file',
+      '-Wl,--export-dynamic-symbol=mbedtls_x509_crt_parse_file'])
+  criterion = declare_dependency(dependencies: [dependency('criterion'), no_certificates, fast_link])
   hiredis = dependency('hiredis')
   run_criterion = find_program('run-criterion')
 

@@ -27,6 +27,11 @@ endif
 if get_option('b_sanitize') != 'none'
   add_project_arguments('-fno-sanitize-recover=all', language: 'c')
 endif
+if get_option('b_sanitize').contains('address') and meson.get_compiler('c').get_id() == 'gcc'
+  # The shared runtime is slower at every call, and each start of a position-independent program
+  # relocates the sanitizers' tables. -rdynamic lets the runtime intercept the calls of shared libraries.
+  add_project_link_arguments('-static-libasan', '-static-libubsan', '-rdynamic', '-no-pie', language: 'c')
+endif
 if get_option('fuzzing')
   # Every library is instrumented; only the targets link libFuzzer's main (tests/fuzz/meson.build).
   # Warnings are gcc's affair: clang has others under the same names.

@@ -3,6 +3,7 @@
 #include "tests/simulator/disk.h"
 
 #include <stdio.h>
+#include <sys/mman.h>
 
 #include "base/buffer.h"
 #include "base/memory.h"
@@ -10,7 +11,7 @@
 #include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 
-enum { SECTOR_SIZE = 512, QUEUES = 3, QUEUE_MAX = 256 };
+enum { SECTOR_SIZE = 512, QUEUES = 3, QUEUE_MAX = 256, MAPPED_SIZE_MIN = 1 << 20 };
 
 /* How far a CREATE or a REPLACE has come (raft/types/disk.h). */
 enum stage {
@@ -39,6 +40,7 @@ struct file {
     size_t dirty_low, dirty_high; /* none outside of these */
     size_t synced_size;           /* its size when it was synced last */
     bool may_vanish;              /* made without a sync of the directory */
+    bool is_mapped;               /* `kernel` and `durable` are from map_zeros() */
 };
 
 /* What the kernel has done to a name while the process ended: the directory was not synced. */
@@ -82,10 +84,37 @@ static struct file *file_of(const struct simulated_disk *disk, const char *name)
     return at < disk->file_count ? disk->files[at] : NULL;
 }
 
+/* Most of a new segment is never written, and then takes neither memory nor time. calloc() would
+ * touch all of it under MALLOC_PERTURB_, which meson sets. */
+static struct buffer map_zeros(size_t size) {
+    char *data = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    CHECK(data != MAP_FAILED);
+    return (struct buffer){.data = data, .size = size, .capacity = size};
+}
+
+static void release_array(const struct file *file, struct buffer *array) {
+    if (file->is_mapped)
+        munmap(array->data, array->capacity);
+    else
+        buffer_clear(array);
+}
+
+/* A mapped array cannot grow. */
+static void move_to_heap(struct file *file) {
+    struct buffer *arrays[] = {&file->kernel, &file->durable};
+    for (size_t i = 0; i < COUNT_OF(arrays); i++) {
+        struct buffer copy = {0};
+        buffer_append_bytes(&copy, buffer_bytes(arrays[i]));
+        release_array(file, arrays[i]);
+        *arrays[i] = copy;
+    }
+    file->is_mapped = false;
+}
+
 static void file_destroy(struct file *file) {
     if (file == NULL) return;
-    buffer_clear(&file->kernel);
-    buffer_clear(&file->durable);
+    release_array(file, &file->kernel);
+    release_array(file, &file->durable);
     buffer_clear(&file->before);
     memory_release(file->dirty);
     memory_release(file);
@@ -106,6 +135,7 @@ static size_t sector_count(size_t size) {
 static void file_resize(struct file *file, size_t size) {
     struct buffer *buffers[] = {&file->kernel, &file->durable};
     size_t old = file->kernel.size;
+    if (size > old && file->is_mapped) move_to_heap(file);
     for (size_t i = 0; i < COUNT_OF(buffers); i++) {
         if (size > old) memset(buffer_reserve(buffers[i], size - old), 0, size - old);
         buffers[i]->size = size;
@@ -130,7 +160,14 @@ static struct file *file_create(struct simulated_disk *disk, const char *name, s
     struct file *file = memory_allocate_zeroed(sizeof(*file));
     file->id = ++disk->last_id;
     snprintf(file->name, sizeof(file->name), "%s", name);
-    file_resize(file, size);
+    file->is_mapped = size >= MAPPED_SIZE_MIN;
+    if (file->is_mapped) {
+        file->kernel = map_zeros(size);
+        file->durable = map_zeros(size);
+        file->dirty = memory_allocate_zeroed(sector_count(size) + 1);
+    } else {
+        file_resize(file, size);
+    }
     file->synced_size = size;
     file_add(disk, file);
     return file;

@@ -22,6 +22,7 @@
 #include "storages/record/hyperloglog_commands.h"
 #include "storages/record/increx.h"
 #include "storages/record/record.h"
+#include "storages/search_aggregate/aggregate_commands.h"
 #include "storages/search_query/definition_commands.h"
 #include "storages/search_query/search_commands.h"
 #include "storages/search_schema/schema_set.h"
@@ -97,6 +98,7 @@ static const struct command_family *const families[] = {
     &index_info_family,
     &search_config_family,
     &search_family,
+    &aggregate_family,
     &user_family, /* after its container */
 };
 /* clang-format on */

@@ -263,7 +263,7 @@ static const char *unknown_error(const struct caller *caller, const struct comma
                                  char room[ACL_VERDICT_TEXT_SIZE]) {
     const struct command_call *outer = caller->outer;
     char text[MODULE_REFUSAL_SIZE];
-    if (command == NULL || command->module == 0 ||
+    if (command == NULL || command->module == 0 || !command_has_level(outer, command->level) ||
         !command_has_level(outer, module_level(command->module)))
         return "ERR Unknown Redis command called from script";
     (void)snprintf(room, ACL_VERDICT_TEXT_SIZE, "%s (Unknown Redis command called from script)",

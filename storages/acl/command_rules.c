@@ -136,7 +136,7 @@ static uint8_t module_of_rule(const struct rights *rights, struct bytes rule) {
     }
     /* Only the commands of search could be named before they existed. */
     const struct command *command = command_find(rights->registry, bytes_slice(rule, 1, SIZE_MAX));
-    return command == NULL ? 0 : command->module & MODULE_SEARCH;
+    return command == NULL || command->level > rights->level ? 0 : command->module & MODULE_SEARCH;
 }
 
 static bool names_module(const struct rights *rights, struct bytes text) {

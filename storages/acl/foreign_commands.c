@@ -247,7 +247,6 @@ static const char *missing_search_feature(struct bytes name) {
     static const struct {
         const char *feature, *names[14];
     } rows[] = {
-        {"aggregation queries", {"ft.aggregate", "ft.cursor"}},
         {"hybrid queries", {"ft.hybrid"}},
         {"explaining or profiling queries", {"ft.explain", "ft.explaincli", "ft.profile"}},
         {"synonyms", {"ft.synadd", "ft.syndump", "ft.synupdate"}},

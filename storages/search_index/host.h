@@ -3,6 +3,7 @@
 
 #include "storages/vector/vector.h"
 
+struct cursors;
 struct schema;
 struct storages;
 
@@ -29,7 +30,8 @@ enum search_planted {
 /* Any member may be NULL. */
 struct search_host {
     const struct vector_kernels *kernels;
-    uint32_t planted; /* enum search_planted */
+    struct cursors *cursors; /* search_query/cursors.h */
+    uint32_t planted;        /* enum search_planted */
     /* A monotonic clock. Without one, a query's time is estimated from its work. */
     uint64_t (*now_us)(struct search_host *host);
     /* Whether a new index may take so many more bytes. Without it, there is no limit. */

@@ -41,8 +41,8 @@ static const char *const default_stop_words[] = {
     "the", "their", "then", "there", "these", "they", "this", "to",  "was", "will", "with",
 };
 
-/* Appends the first character in lower case, and returns its size in the text. */
-static size_t fold_multibyte(struct bytes text, struct buffer *out) {
+/* Appends the first character in lower or upper case, and returns its size in the text. */
+static size_t convert_character(struct bytes text, bool is_upper, struct buffer *out) {
     utf8proc_int32_t code;
     utf8proc_ssize_t size =
         utf8proc_iterate((const utf8proc_uint8_t *)text.data, (utf8proc_ssize_t)text.size, &code);
@@ -51,7 +51,8 @@ static size_t fold_multibyte(struct bytes text, struct buffer *out) {
         return 1;
     }
     utf8proc_uint8_t *to = (utf8proc_uint8_t *)buffer_reserve(out, 4);
-    out->size += (size_t)utf8proc_encode_char(utf8proc_tolower(code), to);
+    code = is_upper ? utf8proc_toupper(code) : utf8proc_tolower(code);
+    out->size += (size_t)utf8proc_encode_char(code, to);
     return (size_t)size;
 }
 
@@ -63,8 +64,13 @@ void text_fold(struct bytes text, struct buffer *out) {
         for (; at < text.size && (uint8_t)text.data[at] < 0x80; at++)
             to[at - start] = byte_lower(text.data[at]);
         out->size += at - start;
-        if (at < text.size) at += fold_multibyte(bytes_slice(text, at, 4), out);
+        if (at < text.size) at += convert_character(bytes_slice(text, at, 4), false, out);
     }
+}
+
+void text_upper(struct bytes text, struct buffer *out) {
+    for (size_t at = 0; at < text.size;)
+        at += convert_character(bytes_slice(text, at, 4), true, out);
 }
 
 bool text_next_word(struct bytes *rest, struct buffer *out) {

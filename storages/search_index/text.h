@@ -13,8 +13,9 @@ static inline bool text_is_word_byte(char byte) {
            code >= 0x80;
 }
 
-/* Appends the text in lower case. */
+/* These append the text in lower or upper case, which at most doubles its size. */
 void text_fold(struct bytes text, struct buffer *out);
+void text_upper(struct bytes text, struct buffer *out);
 
 /* These take the next word or tag from *rest, and replace the contents of `out` with it. They
  * return false at the end. A word is unescaped, folded and not empty. A tag is trimmed if the field

@@ -8,6 +8,7 @@
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
+#include "storages/search_query/cursors.h"
 #include "storages/search_query/drop_documents.h"
 #include "storages/search_schema/schema_set.h"
 
@@ -173,6 +174,7 @@ static void alter(struct command_call *call, enum form form) {
     struct buffer error = {0};
     uint64_t old_size = schema_logical_size(old);
     uint32_t old_fields = old->field_count;
+    (void)schema_retain(old);
     const struct schema *schema = schema_extend(old, added, count, &error);
     if (is_parsed(call, schema, &error) &&
         (is_replayed(call) || succeeds(call, widening_error(old, schema))) &&
@@ -180,8 +182,10 @@ static void alter(struct command_call *call, enum form form) {
         succeeds(call, schemas_replace(call->storages, schema))) {
         allowance_charge(call, schema_logical_size(schema) - old_size);
         emit_fields(call, schema, old_fields);
+        cursors_follow(cursors_of(call->storages), old, schema);
         reply_ok(call->reply);
     }
+    schema_release(old);
     schema_release(schema);
 }
 DEFINE_FORMS(alter)

@@ -13,6 +13,7 @@ bool prefixes_of_named_index(const struct storages *storages, const struct bytes
 /* A simple string, as Redis sends names; a bulk string if the text cannot be one. */
 void reply_name(struct reply *reply, struct bytes text);
 
-#define SEARCH_ROW(number, command_name, function, arguments_count)                                \
+#define SEARCH_ROW(...) SEARCH_ROW_FROM(LEVEL_OF_SEARCH, __VA_ARGS__)
+#define SEARCH_ROW_FROM(first_level, number, command_name, function, arguments_count)              \
     .id = (number), .name = (command_name), .run = (function), .arity = (arguments_count),         \
-    .level = LEVEL_OF_SEARCH, .module = MODULE_SEARCH, .group = "search"
+    .level = (first_level), .module = MODULE_SEARCH, .group = "search"

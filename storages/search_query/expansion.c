@@ -14,7 +14,7 @@ struct expansion {
     struct term_visitor visitor;
     struct evaluation *evaluation;
     const struct query_node *pattern;
-    struct buffer *lists;
+    struct term_visitor *consumer;
     uint32_t *characters; /* of a fuzzy term */
     size_t character_count;
 };
@@ -143,19 +143,40 @@ static bool visit_term(struct term_visitor *visitor, struct bytes term,
                        const struct postings *postings) {
     struct expansion *expansion = (struct expansion *)visitor;
     if (matches(expansion, term) &&
-        evaluation_reserve(expansion->evaluation, expansion->lists, sizeof(void *)))
-        buffer_append(expansion->lists, (const void *)&postings, sizeof(void *));
+        !expansion->consumer->visit(expansion->consumer, term, postings))
+        return false;
     return guard_spend(expansion->evaluation->guard, COST_OF_TERM + term.size / 8);
 }
 
-void expansion_find(struct evaluation *evaluation, const struct query_node *pattern,
-                    struct buffer *lists) {
+void expansion_walk(struct evaluation *evaluation, const struct query_node *pattern,
+                    struct term_visitor *visitor) {
     struct expansion expansion = {
-        .visitor = {visit_term}, .evaluation = evaluation, .pattern = pattern, .lists = lists};
+        .visitor = {visit_term}, .evaluation = evaluation, .pattern = pattern, .consumer = visitor};
     struct bytes prefix = BYTES("");
     if (pattern->kind == QUERY_PREFIX) prefix = pattern->term.text;
     if (pattern->kind == QUERY_WILDCARD)
         prefix = literal_prefix(evaluation->guard, pattern->term.text);
     if (pattern->kind == QUERY_FUZZY && !decode_pattern(&expansion)) return;
     index_walk_terms(evaluation->index, pattern->term.dictionary, prefix, &expansion.visitor);
+}
+
+struct list_collector {
+    struct term_visitor visitor;
+    struct evaluation *evaluation;
+    struct buffer *lists;
+};
+
+static bool collect_list(struct term_visitor *visitor, struct bytes term,
+                         const struct postings *postings) {
+    struct list_collector *collector = (struct list_collector *)visitor;
+    (void)term;
+    if (!evaluation_reserve(collector->evaluation, collector->lists, sizeof(void *))) return false;
+    buffer_append(collector->lists, (const void *)&postings, sizeof(void *));
+    return true;
+}
+
+void expansion_find(struct evaluation *evaluation, const struct query_node *pattern,
+                    struct buffer *lists) {
+    struct list_collector collector = {{collect_list}, evaluation, lists};
+    expansion_walk(evaluation, pattern, &collector.visitor);
 }

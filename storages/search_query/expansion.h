@@ -8,3 +8,6 @@
  * guard limits their number. */
 void expansion_find(struct evaluation *evaluation, const struct query_node *pattern,
                     struct buffer *lists);
+/* Visits the same terms. */
+void expansion_walk(struct evaluation *evaluation, const struct query_node *pattern,
+                    struct term_visitor *visitor);

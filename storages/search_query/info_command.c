@@ -4,6 +4,7 @@
  * that Hamok lacks, such as the garbage collector's process, is zero. */
 #include <math.h>
 
+#include "storages/search_query/cursors.h"
 #include "storages/search_query/definition_commands.h"
 #include "storages/search_query/query_access.h"
 
@@ -255,12 +256,24 @@ static void reply_field_statistics(struct reply *reply, const struct query_acces
 
 /* --- the command ------------------------------------------------------------------------------ */
 
-static void reply_info(struct reply *reply, const struct query_access *access,
+/* A cursor is idle whenever another command runs. */
+static void reply_cursors(struct reply *reply, const struct storages *storages,
+                          const struct schema *schema) {
+    struct cursors *cursors = cursors_of(storages);
+    cursors_review(cursors, storages);
+    struct map map = open_map(reply);
+    put_count(&map, "global_idle", cursors_count(cursors, NULL));
+    put_count(&map, "global_total", cursors_count(cursors, NULL));
+    put_count(&map, "index_capacity", CURSORS_PER_INDEX_MAX);
+    put_count(&map, "index_total", cursors_count(cursors, schema));
+    close_map(&map);
+}
+
+static void reply_info(struct command_call *call, const struct query_access *access,
                        const struct index_report *report) {
-    static const char *const cursors[] = {"global_idle", "global_total", "index_capacity",
-                                          "index_total"};
     static const char *const dialects[] = {"dialect_1", "dialect_2", "dialect_3", "dialect_4"};
     const struct schema *schema = access->schema;
+    struct reply *reply = call->reply;
     struct map map = open_map(reply);
     reply_name(put(&map, "index_name"), schema->name);
     reply_index_options(put(&map, "index_options"), schema->options);
@@ -271,7 +284,7 @@ static void reply_info(struct reply *reply, const struct query_access *access,
     put_sizes(&map, report);
     put_progress(&map, report);
     reply_collector(put(&map, "gc_stats"));
-    reply_zeros(put(&map, "cursor_stats"), cursors);
+    reply_cursors(put(&map, "cursor_stats"), call->storages, schema);
     if (schema->options & SCHEMA_OWN_STOP_WORDS)
         reply_stop_words(put(&map, "stopwords_list"), schema);
     reply_zeros(put(&map, "dialect_stats"), dialects);
@@ -286,7 +299,7 @@ static void run_info(struct command_call *call) {
     struct query_access access;
     if (!query_begin_describing(&access, call)) return;
     struct index_report report = indexes_report(call->storages, access.schema);
-    reply_info(call->reply, &access, &report);
+    reply_info(call, &access, &report);
     query_end(&access, call);
 }
 

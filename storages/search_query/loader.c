@@ -1,9 +1,6 @@
 /* loader.c: see loader.h. */
 #include "storages/search_query/loader.h"
 
-#include <math.h>
-#include <stdio.h>
-
 #include "base/prefetch.h"
 #include "storages/json/json_document.h"
 #include "storages/json/json_select.h"
@@ -121,6 +118,10 @@ static struct loaded_value loaded_text(struct bytes text) {
     return (struct loaded_value){LOADED_TEXT, text};
 }
 
+static struct loaded_value loaded_number(struct bytes text) {
+    return (struct loaded_value){LOADED_TEXT, text, .is_number = true};
+}
+
 static const struct loaded_value nothing = {.kind = LOADED_NOTHING};
 
 static struct loaded_value read_hash_field(struct loader *loader, struct bytes name,
@@ -136,9 +137,8 @@ static struct loaded_value read_hash_field(struct loader *loader, struct bytes n
 
 /* --- JSON ------------------------------------------------------------------------------------- */
 
-/* A path cannot check the clock while it runs, so its budget is the rest of the query's time. That
- * is measured again only after the guard has checked its own time. */
-static uint64_t units_left(struct loader *loader) {
+/* The time is measured again only after the guard has checked its own. */
+uint64_t loader_grant_work(struct loader *loader) {
     struct search_guard *guard = loader->evaluation->guard;
     if (loader->units_left == 0 || loader->units_left_at_us != guard->estimated_us) {
         uint64_t elapsed_us = guard_has_clock(guard)
@@ -149,6 +149,15 @@ static uint64_t units_left(struct loader *loader) {
         loader->units_left_at_us = guard->estimated_us;
     }
     return loader->units_left;
+}
+
+bool loader_settle_work(struct loader *loader, uint64_t granted, const struct json_budget *budget) {
+    struct search_guard *guard = loader->evaluation->guard;
+    if (budget->work == 0 && guard->stop == GUARD_RUNNING) {
+        guard->stop = GUARD_TIMED_OUT;
+        guard->until_check = 0;
+    }
+    return guard_spend(guard, granted - budget->work);
 }
 
 struct guarded_budget {
@@ -196,28 +205,24 @@ static bool select_path(struct selection *selection, const struct json_path *pat
                         document_id document) {
     struct loader *loader = selection->loader;
     struct search_guard *guard = loader->evaluation->guard;
-    uint64_t granted = units_left(loader);
+    uint64_t granted = loader_grant_work(loader);
     struct guarded_budget budget = {{granted, permits}, guard};
     struct json_query query = {.path = path,
                                .root = json_document_root(item_value(open_key(loader, document))),
                                .budget = &budget.budget};
     loader->text.size = 0;
     json_select(&query, &selection->visitor);
-    if (budget.budget.work == 0 && guard->stop == GUARD_RUNNING) {
-        guard->stop = GUARD_TIMED_OUT;
-        guard->until_check = 0;
-    }
-    return guard_spend(guard, granted - budget.budget.work);
+    return loader_settle_work(loader, granted, &budget.budget);
 }
 
 static struct loaded_value convert_json(struct loader *loader, struct json_value value) {
     enum json_kind kind = json_kind_of(value);
     if (kind == JSON_NULL) return (struct loaded_value){.kind = LOADED_NULL};
-    if (kind == JSON_BOOLEAN) return loaded_text(value.data[0] == 't' ? BYTES("1") : BYTES("0"));
+    if (kind == JSON_BOOLEAN) return loaded_number(value.data[0] == 't' ? BYTES("1") : BYTES("0"));
     if (kind == JSON_NUMBER) {
         struct bytes text = json_plain_text(value);
         if (text.size > 2 && memcmp(text.data + text.size - 2, ".0", 2) == 0) text.size -= 2;
-        return loaded_text(text);
+        return loaded_number(text);
     }
     bool may_copy = kind == JSON_STRING || json_node_of(value) != NULL;
     if (may_copy && !reserve_text(loader, value.size)) return nothing;
@@ -247,18 +252,13 @@ static struct loaded_value read_first_match(struct loader *loader, const struct 
 
 /* --- values ----------------------------------------------------------------------------------- */
 
-/* As in Redis, an integer is printed in full and another number with 12 digits. */
 static struct loaded_value read_distance(struct loader *loader, struct distance *distance,
                                          document_id document) {
     double value;
     if (!distance_of(distance, loader->evaluation, document, &value) ||
         !guard_spend(loader->evaluation->guard, COST_OF_PRINTING))
         return nothing;
-    if (isnan(value)) return loaded_text(BYTES("nan"));
-    size_t size = fabs(value) < 0x1p63 && trunc(value) == value
-                      ? number_print_i64(loader->digits, (int64_t)value)
-                      : (size_t)snprintf(loader->digits, sizeof(loader->digits), "%.12g", value);
-    return loaded_text(bytes_of(loader->digits, size));
+    return loaded_text(bytes_of(loader->digits, expression_print_number(loader->digits, value)));
 }
 
 struct loaded_value loader_read(struct loader *loader, const struct field_source *source,
@@ -269,8 +269,7 @@ struct loaded_value loader_read(struct loader *loader, const struct field_source
                     : read_first_match(loader, source->path, document, false);
 }
 
-/* As in Redis, SORTABLE makes the order of texts ignore case. */
-static bool sorts_folded(const struct schema_field *field) {
+bool loader_folds(const struct schema_field *field) {
     return (field->type == SCHEMA_TEXT || field->type == SCHEMA_TAG) &&
            (field->options & (SCHEMA_SORTABLE | SCHEMA_UNF)) == SCHEMA_SORTABLE;
 }
@@ -287,7 +286,7 @@ static struct sort_value sort_value_of_text(struct loader *loader, const struct 
                          expression_parse_number(&budget.budget, text, &number);
         return is_number ? sort_value_of(number) : missing;
     }
-    if (field != NULL && sorts_folded(field)) {
+    if (field != NULL && loader_folds(field)) {
         loader->folded.size = 0;
         if (!evaluation_reserve(evaluation, &loader->folded, text.size * FOLDED_GROWTH) ||
             !guard_spend(evaluation->guard, text.size * COST_OF_FOLDED_BYTE))
@@ -295,8 +294,7 @@ static struct sort_value sort_value_of_text(struct loader *loader, const struct 
         text_fold(text, &loader->folded);
         if (!bytes_equal(text, buffer_bytes(&loader->folded))) text = buffer_bytes(&loader->folded);
     }
-    bool is_temporary = text.data == loader->digits || text.data == loader->text.data ||
-                        text.data == loader->folded.data;
+    bool is_temporary = loader_is_temporary(loader, text);
     return (struct sort_value){.kind = SORT_TEXT, .is_temporary = is_temporary, .text = text};
 }
 

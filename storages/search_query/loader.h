@@ -25,6 +25,7 @@ enum loaded_kind { LOADED_NOTHING, LOADED_NULL, LOADED_TEXT };
 struct loaded_value {
     enum loaded_kind kind;
     struct bytes text; /* valid until the loader next reads */
+    bool is_number;    /* a JSON number or boolean */
 };
 
 struct loader { /* Set the first two members, and zero the others. */
@@ -36,7 +37,7 @@ struct loader { /* Set the first two members, and zero the others. */
     struct parsed_path *paths;
     struct buffer text, folded;
     char digits[NUMBER_DOUBLE_TEXT_MAX];
-    uint64_t units_left, units_left_at_us; /* see units_left() */
+    uint64_t units_left, units_left_at_us; /* see loader_grant_work() */
 };
 
 void loader_clear(struct loader *loader);
@@ -50,6 +51,20 @@ struct loaded_value loader_read(struct loader *loader, const struct field_source
 /* A temporary text is valid until the loader next reads. */
 struct sort_value loader_read_sort_value(struct loader *loader, const struct field_source *source,
                                          document_id document);
+
+/* Whether a text that the loader has returned is valid only until it next reads. */
+static inline bool loader_is_temporary(const struct loader *loader, struct bytes text) {
+    return text.data == loader->digits || text.data == loader->text.data ||
+           text.data == loader->folded.data;
+}
+/* As in Redis, SORTABLE makes the sort value of a text lower case. */
+bool loader_folds(const struct schema_field *field);
+
+/* A JSON path or an expression cannot check the clock while it runs, so its budget is the rest of
+ * the query's time. The second call spends what it has used, and returns false if the guard stops.
+ */
+uint64_t loader_grant_work(struct loader *loader);
+bool loader_settle_work(struct loader *loader, uint64_t granted, const struct json_budget *budget);
 
 /* NULL if the document is not a hash. */
 const struct map *loader_open_hash(struct loader *loader, document_id document);

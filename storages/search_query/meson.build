@@ -1,6 +1,7 @@
 storages_sources += files(
   'bm25.c',
   'config_command.c',
+  'cursors.c',
   'definition_commands.c',
   'distances.c',
   'drop_documents.c',

@@ -52,9 +52,8 @@ static bool defer(struct query_access *access, struct command_call *call) {
 
 /* --- beginning -------------------------------------------------------------------------------- */
 
-static const struct schema *find_schema(struct command_call *call,
-                                        enum missing_index_error missing_error) {
-    struct bytes name = call->args[1];
+const struct schema *query_find_schema(struct command_call *call, struct bytes name,
+                                       enum missing_index_error missing_error) {
     const struct schema *schema = schemas_find(call->storages, name);
     if (schema != NULL && call->db == 0) return schema;
     if (schema != NULL)
@@ -103,7 +102,7 @@ static bool open_index(struct query_access *access, struct command_call *call,
     /* A script in the log runs on every node (src/lua/caller.c). */
     CHECK(!call->in_script || call->only_reads);
     struct storages *storages = call->storages;
-    *access = (struct query_access){.schema = find_schema(call, missing_error),
+    *access = (struct query_access){.schema = query_find_schema(call, call->args[1], missing_error),
                                     .work_before = storages->work.done,
                                     .errors_before = call->reply->errors};
     if (access->schema == NULL || reply_is_discarded(call->reply)) return false;
@@ -159,12 +158,14 @@ static const char *stop_text(const struct query_access *access) {
     return "Timeout limit was reached: narrow the query, or raise its TIMEOUT or search-timeout";
 }
 
+void query_fail(struct query_access *access, struct command_call *call, const char *error) {
+    reply_rewind(call->reply, access->reply_mark);
+    call->reply->errors = access->errors_before;
+    reply_error(call->reply, error);
+}
+
 void query_end(struct query_access *access, struct command_call *call) {
     enum guard_stop stop = access->guard.stop;
-    if (stop != GUARD_RUNNING) {
-        reply_rewind(call->reply, access->reply_mark);
-        call->reply->errors = access->errors_before;
-        reply_error(call->reply, stop_text(access));
-    }
+    if (stop != GUARD_RUNNING) query_fail(access, call, stop_text(access));
     finish(access, call, stop == GUARD_TIMED_OUT ? QUERY_TIMED_OUT : QUERY_ANSWERED);
 }

@@ -267,9 +267,8 @@ static struct bytes trimmed(struct bytes text) {
     return text;
 }
 
-/* The longitude and the latitude, separated by a comma or a space. */
-static bool parse_position(struct json_budget *budget, struct bytes text,
-                           struct geo_position *position) {
+bool document_parse_position(struct json_budget *budget, struct bytes text,
+                             struct geo_position *position) {
     enum { POSITION_TEXT_MAX = 256 };
     if (text.size > POSITION_TEXT_MAX) return false;
     text = trimmed(text);
@@ -290,7 +289,8 @@ static bool add_text(struct reading *reading, const struct schema_field *field, 
     if (field->type == SCHEMA_NUMERIC &&
         !expression_parse_number(&reading->budget, text, &value.number))
         return refuse(reading, "Invalid numeric value");
-    if (field->type == SCHEMA_GEO && !parse_position(&reading->budget, text, &value.position))
+    if (field->type == SCHEMA_GEO &&
+        !document_parse_position(&reading->budget, text, &value.position))
         return refuse(reading, "Invalid geo coordinates");
     if (field->type == SCHEMA_VECTOR && text.size != vector_size(field->vector.shape))
         return refuse(reading, "Invalid vector size");

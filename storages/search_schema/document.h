@@ -61,3 +61,7 @@ enum document_status document_read(struct document *document, const struct schem
                                    const struct storages *storages, const struct item *item,
                                    int64_t now_ms, struct json_budget *budget);
 void document_clear(struct document *document);
+
+/* A GEO value: the longitude and the latitude, separated by a comma or a space. */
+bool document_parse_position(struct json_budget *budget, struct bytes text,
+                             struct geo_position *position);

@@ -10,6 +10,7 @@ enum { COST_OF_TERM = 4, COST_OF_POWER = 40 };
 
 bool expression_is_true(struct expression_value value) {
     if (value.kind == EXPRESSION_STRING) return value.text.size > 0;
+    if (value.kind == EXPRESSION_LIST) return value.list.count > 0;
     return value.kind == EXPRESSION_NUMBER && value.number != 0 && !isnan(value.number);
 }
 
@@ -118,10 +119,6 @@ evaluate_call(const struct expression *expression, const struct term *call,
     return expression_call(context, call->function, args, count);
 }
 
-static struct bytes text_of(const struct expression *expression, const struct term *term) {
-    return bytes_of(expression->texts.data + term->text.at, term->text.size);
-}
-
 static struct expression_value evaluate(const struct expression *expression, uint32_t id,
                                         struct expression_context *context) {
     if (!json_spend(context->budget, COST_OF_TERM))
@@ -134,9 +131,9 @@ static struct expression_value evaluate(const struct expression *expression, uin
     case TERM_NUMBER:
         return expression_number(term->number);
     case TERM_STRING:
-        return expression_string(text_of(expression, term));
+        return expression_string(expression_text_of(expression, term));
     case TERM_PROPERTY:
-        return context->property(context, text_of(expression, term));
+        return context->property(context, expression_text_of(expression, term));
     case TERM_NOT:
         operand = evaluate(expression, term->first, context);
         if (operand.kind == EXPRESSION_UNDEFINED) return operand;

@@ -1,9 +1,11 @@
 /* expression.h: parses and evaluates the FILTER of an index, such as `@n > 1 && exists(@t)`.
  *
  * The apply evaluates these, so their results are equal on all nodes and their work is counted.
- * The syntax, the results and the costs can change only with a new feature level. */
+ * The syntax, the results and the costs can change only with a new feature level. FT.AGGREGATE
+ * adds to the language with an extension (expression_internal.h), which a FILTER never has. */
 #pragma once
 
+#include "base/number.h"
 #include "storages/json/json_budget.h"
 #include "storages/search_schema/text_space.h"
 
@@ -27,7 +29,8 @@ enum expression_kind {
     EXPRESSION_UNDEFINED,
     EXPRESSION_NULL,
     EXPRESSION_NUMBER,
-    EXPRESSION_STRING
+    EXPRESSION_STRING,
+    EXPRESSION_LIST, /* only with an extension; its items are numbers and strings */
 };
 
 struct expression_value {
@@ -36,6 +39,10 @@ struct expression_value {
         const char *problem; /* a constant */
         double number;
         struct bytes text; /* its `data` is not NULL */
+        struct {
+            const struct expression_value *items;
+            size_t count;
+        } list;
     };
 };
 
@@ -45,7 +52,9 @@ struct expression_context {
     struct expression_value (*property)(struct expression_context *context, struct bytes name);
     struct json_budget *budget;
     struct text_space *space; /* for the strings that functions build */
-    size_t built_size;        /* private */
+    /* Whether a string of this size may be built there. May be NULL. */
+    bool (*reserve)(struct expression_context *context, size_t size);
+    size_t built_size; /* private */
 };
 
 /* A string borrows from the expression, a property or the space. The result is void if the budget
@@ -53,7 +62,7 @@ struct expression_context {
 struct expression_value expression_evaluate(const struct expression *expression,
                                             struct expression_context *context);
 
-/* True for a string that is not empty, and for a number other than 0 and NaN. */
+/* True for a string or list that is not empty, and for a number other than 0 and NaN. */
 bool expression_is_true(struct expression_value value);
 
 static inline struct expression_value expression_undefined(const char *problem) {
@@ -67,6 +76,12 @@ static inline struct expression_value expression_number(double number) {
 static inline struct expression_value expression_string(struct bytes text) {
     return (struct expression_value){EXPRESSION_STRING, .text = text};
 }
+
+/* The `problem` of a time before 1970 or after 9999. */
+extern const char expression_time_out_of_range[];
+
+/* Prints an integer in full, and another number with 12 digits. Returns the size. */
+size_t expression_print_number(char text[static NUMBER_DOUBLE_TEXT_MAX], double number);
 
 /* Parses a string that is used as a number, here or in a NUMERIC field, and spends the work. */
 bool expression_parse_number(struct json_budget *budget, struct bytes text, double *number);

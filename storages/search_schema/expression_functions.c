@@ -10,7 +10,9 @@
 #include "storages/keyspace/costs.h"
 
 enum { COST_OF_CALL = 12, COST_OF_SEARCH = 20, PARSED_NUMBER_MAX = 1024 };
-enum { SECONDS_PER_DAY = 86400, DAYS_BEFORE_YEAR_10000 = 2932897 };
+enum { DAYS_BEFORE_YEAR_10000 = 2932897 };
+
+const char expression_time_out_of_range[] = "The time is out of range";
 
 /* --- conversions ------------------------------------------------------------------------------ */
 
@@ -57,7 +59,7 @@ static struct expression_value as_time(struct expression_context *context,
     if (value.kind == EXPRESSION_UNDEFINED ||
         (value.number >= 0 && value.number < (double)DAYS_BEFORE_YEAR_10000 * SECONDS_PER_DAY))
         return value;
-    return expression_undefined("The time is out of range");
+    return expression_undefined(expression_time_out_of_range);
 }
 
 static struct expression_value too_long(void) {
@@ -66,11 +68,12 @@ static struct expression_value too_long(void) {
 
 static bool may_build(struct expression_context *context, size_t size) {
     if (size > EXPRESSION_BUILT_MAX - context->built_size) return false;
+    if (context->reserve != NULL && !context->reserve(context, size)) return false;
     context->built_size += size;
     return json_spend(context->budget, cost_of_new_bytes(size));
 }
 
-static size_t print_number(char text[static NUMBER_DOUBLE_TEXT_MAX], double number) {
+size_t expression_print_number(char text[static NUMBER_DOUBLE_TEXT_MAX], double number) {
     if (isnan(number)) return (size_t)snprintf(text, NUMBER_DOUBLE_TEXT_MAX, "nan");
     if (fabs(number) < 0x1p63 && floor(number) == number)
         return number_print_i64(text, (int64_t)number);
@@ -80,10 +83,10 @@ static size_t print_number(char text[static NUMBER_DOUBLE_TEXT_MAX], double numb
 static struct expression_value as_string(struct expression_context *context,
                                          struct expression_value value) {
     if (value.kind == EXPRESSION_STRING || value.kind == EXPRESSION_UNDEFINED) return value;
-    if (value.kind == EXPRESSION_NULL)
+    if (value.kind != EXPRESSION_NUMBER)
         return expression_undefined("Could not convert value to a string");
     char text[NUMBER_DOUBLE_TEXT_MAX];
-    size_t size = print_number(text, value.number);
+    size_t size = expression_print_number(text, value.number);
     if (!json_spend(context->budget, COST_PRINT_FLOAT) || !may_build(context, size))
         return too_long();
     return expression_string(text_space_copy(context->space, bytes_of(text, size)));
@@ -215,28 +218,26 @@ static struct expression_value run_day(const struct expression_call *call) {
     return start_of(call, SECONDS_PER_DAY);
 }
 
-struct date {
-    int year;
-    int month, day_of_month, day_of_year; /* from 0 */
-};
-
-/* Since 1970. */
-static int days_before(int year) {
-    int past = year - 1;
-    return past * 365 + past / 4 - past / 100 + past / 400 - 719162;
+int calendar_days_before(int year, int month) {
+    static const int days_before_month[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334};
+    int past = year - 1, last_february = month >= 2 ? year : past;
+    int leap_days = last_february / 4 - last_february / 100 + last_february / 400;
+    return past * 365 + leap_days + days_before_month[month] - 719162;
 }
 
-static struct date date_of(const struct expression_call *call) {
-    int days = (int)(seconds_of(call) / SECONDS_PER_DAY);
-    struct date date = {.year = 1970 + days / 365};
-    while (days_before(date.year) > days)
+struct calendar_date calendar_date_of(int days) {
+    struct calendar_date date = {.year = 1970 + days / 365, .month = 11};
+    while (calendar_days_before(date.year, 0) > days)
         date.year--;
-    date.day_of_month = date.day_of_year = days - days_before(date.year);
-    int february = days_before(date.year + 1) - days_before(date.year) - 365 + 28;
-    const int lengths[] = {31, february, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    while (date.day_of_month >= lengths[date.month])
-        date.day_of_month -= lengths[date.month++];
+    while (calendar_days_before(date.year, date.month) > days)
+        date.month--;
+    date.day_of_year = days - calendar_days_before(date.year, 0);
+    date.day_of_month = days - calendar_days_before(date.year, date.month);
     return date;
+}
+
+static struct calendar_date date_of(const struct expression_call *call) {
+    return calendar_date_of((int)(seconds_of(call) / SECONDS_PER_DAY));
 }
 
 static struct expression_value run_month(const struct expression_call *call) {
@@ -301,15 +302,24 @@ static const struct expression_function functions[] = {
     {"matched_terms"},
 };
 
-const struct expression_function *expression_find_function(struct bytes name) {
-    for (size_t i = 0; i < COUNT_OF(functions); i++)
-        if (bytes_equal_ignoring_case(name, bytes_of_text(functions[i].name))) return &functions[i];
+static const struct expression_function *find_in(const struct expression_function *rows,
+                                                 size_t count, struct bytes name) {
+    for (size_t i = 0; i < count; i++)
+        if (bytes_equal_ignoring_case(name, bytes_of_text(rows[i].name))) return &rows[i];
     return NULL;
+}
+
+const struct expression_function *
+expression_find_function(struct bytes name, const struct expression_extension *extension) {
+    const struct expression_function *found =
+        extension == NULL ? NULL : find_in(extension->functions, extension->function_count, name);
+    return found != NULL ? found : find_in(functions, COUNT_OF(functions), name);
 }
 
 bool expression_function_takes(const struct expression_function *function, uint32_t count) {
     size_t fixed = strcspn(function->arguments, "*");
-    if (function->arguments[fixed] == '\0') return count == fixed;
+    if (function->arguments[fixed] == '\0')
+        return count <= fixed && count + function->optional_count >= fixed;
     return count >= fixed && count <= EXPRESSION_ARGUMENTS_MAX;
 }
 

@@ -46,6 +46,7 @@ struct parser {
     size_t at;
     unsigned depth;
     struct expression *expression;
+    struct expression_extension *extension; /* or NULL */
     struct buffer *error;
 };
 
@@ -133,6 +134,22 @@ static uint32_t parse_property(struct parser *parser) {
     return parser->at > start ? id : fail(parser, "expected the name of a property");
 }
 
+/* The value is one string, so it cannot change the structure of the expression. */
+static uint32_t parse_parameter(struct parser *parser) {
+    struct buffer *texts = &parser->expression->texts;
+    size_t start = parser->at;
+    while (is_word_byte(peek(parser, 0)))
+        parser->at++;
+    struct bytes name = bytes_slice(parser->text, start, parser->at - start), value;
+    if (!parser->extension->parameter(parser->extension, name, &value))
+        return fail(parser, "no such parameter");
+    if (texts->size + value.size > EXPRESSION_SIZE_MAX)
+        return fail(parser, "the expression is too long");
+    struct term term = {TERM_STRING, .text = {(uint32_t)texts->size, (uint32_t)value.size}};
+    buffer_append_bytes(texts, value);
+    return add_term(parser, term);
+}
+
 static uint32_t parse_number(struct parser *parser) {
     size_t size = 0;
     while (is_digit(peek(parser, size)) || peek(parser, size) == '.')
@@ -160,7 +177,7 @@ static void add_child(struct parser *parser, uint32_t parent, uint32_t *last, ui
 
 static uint32_t parse_call(struct parser *parser, struct bytes name) {
     enum { SHOWN_NAME_MAX = 64 };
-    const struct expression_function *function = expression_find_function(name);
+    const struct expression_function *function = expression_find_function(name, parser->extension);
     if (function == NULL) {
         buffer_append_format(parser->error, "Unknown function name '%.*s'",
                              (int)bytes_slice(name, 0, SHOWN_NAME_MAX).size, name.data);
@@ -211,6 +228,7 @@ static uint32_t parse_any_operand(struct parser *parser) {
     if (take(parser, "-")) return parse_unary(parser, TERM_MINUS);
     if (take(parser, "+")) return parse_operand(parser);
     if (take(parser, "@")) return parse_property(parser);
+    if (parser->extension != NULL && take(parser, "$")) return parse_parameter(parser);
     if (take(parser, "(")) {
         uint32_t inner = parse_level(parser, PRECEDENCE_OR);
         return inner == 0 || take(parser, ")") ? inner : fail(parser, "expected ')'");
@@ -263,14 +281,20 @@ static uint32_t parse_whole(struct parser *parser) {
                                                         : fail(parser, "expected an operator");
 }
 
-struct expression *expression_parse(struct bytes text, struct buffer *error) {
+struct expression *expression_parse_extended(struct bytes text,
+                                             struct expression_extension *extension,
+                                             struct buffer *error) {
     struct expression *expression = memory_allocate_zeroed(sizeof(*expression));
     (void)buffer_reserve(&expression->texts, 1); /* An empty string has an address too. */
-    expression->root =
-        parse_whole(&(struct parser){text, .expression = expression, .error = error});
+    expression->root = parse_whole(
+        &(struct parser){text, .expression = expression, .extension = extension, .error = error});
     if (expression->root != 0) return expression;
     expression_destroy(expression);
     return NULL;
+}
+
+struct expression *expression_parse(struct bytes text, struct buffer *error) {
+    return expression_parse_extended(text, NULL, error);
 }
 
 void expression_destroy(struct expression *expression) {

@@ -277,6 +277,7 @@ else
   test('metrics', find_program('test-metrics'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
   test('search_node_processes', find_program('test-search-node'), suite: 'cluster', timeout: 300,
     args: [hamok_server, get_option('b_sanitize') == 'none' ? [] : ['--sanitized']])
+  test('search_cursors', find_program('test-search-cursors'), suite: 'cluster', timeout: 200, args: [hamok_server])
   test('prometheus', find_program('test-prometheus'), suite: ['cluster', 'once', 'long'], timeout: 400,
     args: [hamok_server])
 endif

@@ -42,6 +42,7 @@ static const struct {
     const char *name, *arguments;
 } usual_forms[] = {
     {"ft.search", "s:index s:query s:search-option?* s:parameters"},
+    {"ft.aggregate", "s:index s:query s:pipeline s:parameters"},
     {"ft.create", NEW_INDEX},
     {"ft._createifnx", NEW_INDEX},
     {"_ft._createifnx", NEW_INDEX},

@@ -2,6 +2,7 @@
 #include "tests/generator/coverage.h"
 
 #include "base/memory.h"
+#include "storages/search_aggregate/aggregate_commands.h"
 #include "storages/shards/shard_commands.h"
 #include "tests/generator/samples.h"
 
@@ -65,8 +66,10 @@ static void add_goals(struct buffer *goals, const struct command *command) {
         if (coverage_can_run(command, UNIT_MULTI)) buffer_append(goals, &goal, sizeof(goal));
     }
     goal.kind = GOAL_SUCCESS;
-    /* RAFT SHARDS succeeds only with a report of another group. */
-    if (uses_state(command) && command->id != COMMAND_ID_RAFT_SHARDS)
+    /* RAFT SHARDS succeeds only with a report of another group. FT.CURSOR needs an id from an
+     * earlier reply, which only a script in programs.c has. */
+    if (uses_state(command) && command->id != COMMAND_ID_RAFT_SHARDS &&
+        command->id != COMMAND_ID_FT_CURSOR)
         buffer_append(goals, &goal, sizeof(goal));
 }
 

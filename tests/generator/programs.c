@@ -16,6 +16,10 @@ const char *const program_scripts[] = {
     "return {string.find(ARGV[1] or '', ARGV[2] or ''), tonumber(ARGV[1] or '')}",
     "redis.log(redis.LOG_DEBUG, ARGV[1] or '') return redis.error_reply(ARGV[1] or 'ERR')",
     "#!lua flags=no-writes\nreturn redis.call('exists', KEYS[1] or 'k0')",
+    ("#!lua flags=no-writes\nlocal id = redis.call('ft.aggregate', 'live', '*', 'load', '*', "
+     "'withcursor', 'count', 1)[2] "
+     "return {redis.pcall('ft.cursor', 'read', 'live', id), "
+     "redis.pcall('ft.cursor', 'del', 'live', id)}"),
     "#!lua flags=allow-oom\nredis.call('del', KEYS[1] or 'k0') error({err = ARGV[1]})",
 };
 const uint32_t program_script_count = COUNT_OF(program_scripts);

@@ -497,7 +497,8 @@ static bool step(struct run *run) {
         prepare(run, &plans[count], conditions[count]);
     if (count > 0 && count < STEP_UNITS_MAX && generator_one_in(run->generator, 4)) {
         /* Queries have far more cases than their share of the rows covers. */
-        const struct bytes name = BYTES("ft.search");
+        const struct bytes name =
+            generator_one_in(run->generator, 3) ? BYTES("ft.aggregate") : BYTES("ft.search");
         plans[count] = unit_plan_random(run->generator, command_lookup(run->registry, &name, 1));
         conditions[count++] = 0;
     }

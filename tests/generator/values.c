@@ -58,6 +58,16 @@
 #define EXTREME_SEARCH_OPTIONS                                                                     \
     "limit 1000000 1000000|limit {max} 1|return 2 {huge} {empty}|return 1 $..*..*|sortby v|"       \
     "sortby p|inkeys 1 {empty}|slop 2147483647|timeout {max}|timeout 1|return {max}|highlight"
+#define PIPELINES                                                                                  \
+    "load *|load 4 __key t as title addscores|load * withcursor count 1 maxidle {n}1|"             \
+    "sortby 4 @n desc @t asc max {d} withcursor count 1{d}|filter @n>{d} limit {d} 1{d}|"          \
+    "groupby 1 @g reduce count 0 reduce sum 1 @n reduce tolist 1 @t reduce quantile 2 @n 0.{d}|"   \
+    "apply split(@t,$p) as w groupby 1 @w reduce first_value 3 @u by @n reduce stddev 1 @n|"       \
+    "apply matched_terms() as m apply upper(@t) as u groupby 0 reduce random_sample 2 @u {d}"
+#define EXTREME_PIPELINES                                                                          \
+    "load 3 {huge} as {empty}|load 1 $..*..*|load {max}|apply {binary}|apply timefmt(@n,@t)|"      \
+    "sortby 1 @v max {max} limit {max} {max}|withcursor count {max} maxidle {max}|"                \
+    "apply split(@t,'x') as a apply @a as b groupby 2 @a @b|groupby 1 @v reduce avg 1 @v"
 #define DEFINITIONS                                                                                \
     "prefix 2 k1 {anykey} " SEARCH_HASH_SCHEMA "|on json " SEARCH_JSON_SCHEMA                      \
     "|prefix 1 k stopwords 1 red score_field 1 schema {d} as t text indexempty f as g tag"
@@ -125,6 +135,7 @@ static const struct values {
     {"search", " field identifier ", "g|g|n|t|p|$.s|{d}", EXTREME_STRINGS},
     {"search", " query ", QUERIES, EXTREME_QUERIES},
     {"search", " search-option ", SEARCH_OPTIONS, EXTREME_SEARCH_OPTIONS},
+    {"search", " pipeline ", PIPELINES, EXTREME_PIPELINES},
     {"search", " parameters ", "params 2 p {d} dialect 2|params 2 p {d} dialect 3|params 2 p {d}",
      "params 2 p {huge} dialect 2|params 2 p {empty} dialect 4|params 2 p {binary}"},
     {"ft.config", " option ", "timeout|default_dialect|minprefix|maxsearchresults|*",

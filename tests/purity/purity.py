@@ -77,7 +77,7 @@ PURE_FUNCTIONS_OF = {
     # Their results may differ between versions, but stay in the node-local search indexes.
     "storages/search_index/text.c": set(
         """sb_stemmer_new sb_stemmer_delete sb_stemmer_stem sb_stemmer_length
-        utf8proc_iterate utf8proc_tolower utf8proc_encode_char""".split()
+        utf8proc_iterate utf8proc_tolower utf8proc_toupper utf8proc_encode_char""".split()
     ),
 }
 

@@ -135,6 +135,8 @@ static bool check_query(struct model_world *world, bool may_pass_time) {
     struct model_row *rows = memory_allocate(world->contents.count * sizeof(*rows));
     size_t count = model_evaluate(&query, &world->contents, rows);
     check_all_rows(world, &query, rows, count);
+    model_check_pipeline(world, &query, rows, count);
+    model_sort(&query, &world->contents, rows, count);
     check_page(world, &query, rows, count, may_pass_time);
     memory_release(rows);
     return count > 0;

@@ -171,3 +171,9 @@ void model_change(struct model_world *world);
 /* Time passes, keys expire or are evicted, or a node loads a snapshot. */
 void model_disturb(struct model_world *world);
 void model_create_index(struct model_world *world, struct model_index *index);
+
+/* --- search_model_pipeline.c ------------------------------------------------------------------ */
+
+/* Checks FT.AGGREGATE with a random pipeline on the query's rows, which it reorders. */
+void model_check_pipeline(struct model_world *world, const struct model_query *query,
+                          struct model_row *rows, size_t count);

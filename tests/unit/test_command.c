@@ -588,6 +588,8 @@ static const struct {
     {1122, "_ft.aliasupdate"},
     {1130, "ft.search"},
     {1131, "ft.tagvals"},
+    {1132, "ft.aggregate"},
+    {1133, "ft.cursor"},
 };
 
 Test(command, ids_never_change) {

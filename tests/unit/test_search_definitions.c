@@ -605,3 +605,30 @@ Test(permissions, rules_from_level_17_apply_after_the_upgrade) {
         cr_expect_eq(verdict_for(cases[i].line), cases[i].verdict, "%s", cases[i].rules);
     }
 }
+
+/* At level 18 these names were foreign commands, which were in no category. */
+Test(permissions, rules_from_level_18_apply_to_aggregation) {
+    static const struct {
+        const char *rules, *line;
+        enum acl_verdict verdict;
+    } cases[] = {
+        {"+@search", "FT.AGGREGATE i *", VERDICT_ALLOWED},
+        {"+@read", "FT.CURSOR READ i 1", VERDICT_ALLOWED},
+        {"+ft.aggregate", "FT.AGGREGATE i *", VERDICT_ALLOWED},
+        {"+@all -ft.aggregate", "FT.AGGREGATE i *", VERDICT_NO_COMMAND},
+        {"+@search -ft.aggregate", "FT.AGGREGATE i *", VERDICT_NO_COMMAND},
+        {"+@read -ft.cursor", "FT.CURSOR READ i 1", VERDICT_NO_COMMAND},
+        {"+ft.aggregate -@read", "FT.AGGREGATE i *", VERDICT_NO_COMMAND},
+        {"+ft.cursor|read +ft.cursor|other", "FT.CURSOR READ i 1", VERDICT_ALLOWED},
+        {"+ft.cursor|read", "FT.CURSOR DEL i 1", VERDICT_NO_COMMAND},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        fixture_destroy(fixture);
+        fixture = fixture_create();
+        (void)fixture_run(fixture, "%level 18");
+        set_rules(cases[i].rules);
+        (void)verdict_for("PFCOUNT k");
+        (void)fixture_run(fixture, "%level 19");
+        cr_expect_eq(verdict_for(cases[i].line), cases[i].verdict, "%s", cases[i].rules);
+    }
+}

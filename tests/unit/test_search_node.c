@@ -427,6 +427,91 @@ Test(search_node, a_query_runs_although_keys_expire_all_the_time) {
     end();
 }
 
+#define OPEN_CURSOR "'FT.AGGREGATE','i','*','SORTBY',1,'@n','WITHCURSOR','COUNT',1"
+
+/* Returns the id of a cursor whose next row has n = 1. */
+static long long open_cursor(struct box_client *client) {
+    box_client_send(&box, client,
+                    "EVAL_RO \"return {redis.call(" OPEN_CURSOR ")[2], 'end'}\" 0\r\n");
+    for (int i = 0; i < STEPS_MAX && !has_reply(client, "end"); i++)
+        step(1000);
+    cr_assert(has_reply(client, "*2\r\n:"));
+    long long id = strtoll(client->replies.data + strlen("*2\r\n:"), NULL, 10);
+    client->replies.size = 0;
+    return id;
+}
+
+Test(search_node, a_deferred_script_neither_consumes_nor_leaves_a_cursor) {
+    begin(50);
+    struct box_client *client = clients[follower];
+    ask(client, CREATE COUNT, ":50\r\n");
+    long long id = open_cursor(client);
+    const char *script = "EVAL_RO \"local page = redis.call('FT.CURSOR','READ','i',ARGV[1]) "
+                         "redis.call(" OPEN_CURSOR ") redis.call('FT.INFO',ARGV[2]) "
+                         "return 'n=' .. page[1][2][2]\" 0";
+    char line[400];
+    snprintf(line, sizeof(line), "%s %lld i\r\n", script, id);
+    ask(client, line, "n=1");
+
+    is_indexing_paused = true;
+    ask(clients[leader], "FT.CREATE late SCHEMA n NUMERIC\r\n", "+OK");
+    snprintf(line, sizeof(line), "%s %lld late\r\n", script, id);
+    box_client_send(&box, client, line);
+    expect_waiting(client);
+    cr_expect_eq(replica_search_status(box.replicas[follower]).cursors, 2);
+    is_indexing_paused = false;
+    await(client, "n=2");
+    cr_expect_eq(replica_search_status(box.replicas[follower]).cursors, 3);
+    cr_expect_eq(replica_search_status(box.replicas[leader]).cursors, 0);
+    end();
+}
+
+Test(search_node, a_cursor_advances_once_in_a_transaction_and_counts_as_client_memory) {
+    begin(50);
+    struct box_client *client = clients[follower];
+    struct replica *replica = box.replicas[follower];
+    ask(client, CREATE COUNT, ":50\r\n");
+    uint64_t before = replica_clients_memory(replica);
+    char line[100];
+    snprintf(line, sizeof(line), "MULTI\r\nFT.CURSOR READ i %lld\r\nINCR a\r\nEXEC\r\n",
+             open_cursor(client));
+    ask(client, line, "$1\r\n1\r\n");
+    ask(client, line, "$1\r\n2\r\n");
+    cr_expect_gt(replica_cursors_memory(replica), 0);
+    cr_expect_geq(replica_clients_memory(replica), before + replica_cursors_memory(replica));
+
+    box_client_close(&box, client);
+    replica_set_client_memory_limit(replica, (struct client_memory_limit){.total_bytes = 64});
+    cr_expect_eq(replica_search_status(replica).cursors, 0);
+    replica_set_client_memory_limit(replica, (struct client_memory_limit){0});
+    clients[follower] = replica_box_client(&box, follower);
+    ask(clients[follower], line, "-Cursor not found");
+    end();
+}
+
+Test(search_node, a_query_that_waits_for_a_tick_leaves_one_cursor) {
+    slowdown = 0;
+    begin(100);
+    ask(clients[leader], CREATE COUNT, ":100\r\n");
+    ask(clients[leader],
+        "EVAL \"for n = 10, 99 do redis.call('PEXPIRE', 'k:' .. n, n) end return 7\" 0\r\n", ":7");
+    const struct search_statistics *statistics = replica_search_statistics(box.replicas[leader]);
+    uint64_t queries = statistics->queries;
+    for (int i = 0; i < 10; i++) {
+        box.now_us += 5000;
+        ask(clients[leader], "FT.AGGREGATE i * WITHCURSOR COUNT 1 MAXIDLE 1000\r\n", "*0\r\n:");
+    }
+    cr_expect_gt(statistics->queries, queries + 10, "some have run again");
+    cr_expect_eq(replica_search_status(box.replicas[leader]).cursors, 10);
+
+    /* No command is needed to free them. */
+    run_ms(10);
+    cr_expect_leq(replica_search_deadline_us(box.replicas[leader]), box.now_us + 1000000);
+    run_ms(1010);
+    cr_expect_eq(replica_search_deadline_us(box.replicas[leader]), UINT64_MAX);
+    end();
+}
+
 Test(search_node, an_installed_snapshot_replaces_the_contents) {
     begin(20);
     ask(clients[follower], CREATE COUNT, ":20\r\n");

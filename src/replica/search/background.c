@@ -89,6 +89,7 @@ void replica_search_end_iteration(struct replica *replica) {
     if (search->debt > 0 && has_held_too_long(search)) search->debt = 0;
     replica->search.holds_apply = search->debt > 0;
     search_review_crashes(replica);
+    cursors_work(replica_cursors(replica), replica->storages);
     replica->search.has_work =
         search_resume_queries(replica, skips_slice ? 0 : search->slice_us) || has_more;
 }
@@ -100,5 +101,7 @@ void replica_search_await(struct replica *replica) {
 uint64_t replica_search_deadline_us(const struct replica *replica) {
     const struct node_search *search = search_of(replica);
     if (replica->search.has_work) return 0;
-    return search->waiter_count > 0 || search->has_no_share ? search->rest_until_us : UINT64_MAX;
+    uint64_t cursors_us = cursors_deadline_us(replica_cursors(replica));
+    bool awaits_rest = search->waiter_count > 0 || search->has_no_share;
+    return awaits_rest && search->rest_until_us < cursors_us ? search->rest_until_us : cursors_us;
 }

@@ -1,4 +1,5 @@
 /* host.c: creates the node's struct search_host, and reports on its indexes. */
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/search/search_internal.h"
@@ -18,12 +19,18 @@ static bool may_grow(struct search_host *host, uint64_t bytes) {
     return config->search.may_grow(config->driver, bytes);
 }
 
+/* It differs between nodes, and between the processes of one node. */
+static uint64_t cursor_seed(const struct replica_config *config) {
+    return hash_bytes(bytes_of(config->node_uuid, sizeof(config->node_uuid)), config->nonce);
+}
+
 void search_create(struct replica *replica) {
     const struct replica_config *config = &replica->config;
     struct node_search *search = memory_allocate_zeroed(sizeof(*search));
     search->replica = replica;
     search->host = (struct search_host){
         .kernels = config->search.kernels,
+        .cursors = cursors_create(cursor_seed(config), &replica->now.now_us),
         /* That bug begins with the first snapshot that is installed. */
         .planted = config->search.planted & ~(uint32_t)SEARCH_PLANTED_SKIP_RESCAN,
         .now_us = config->apply_clock_us == NULL ? NULL : now_us,
@@ -38,6 +45,7 @@ void search_create(struct replica *replica) {
 }
 
 void search_destroy(struct replica *replica) {
+    cursors_destroy(replica_cursors(replica));
     memory_release(search_of(replica));
 }
 
@@ -63,6 +71,8 @@ struct search_statistics *replica_search_statistics(struct replica *replica) {
 struct search_status replica_search_status(struct replica *replica) {
     struct storages *storages = replica->storages;
     struct search_status status = {.indexes = schemas_count(storages)};
+    cursors_review(replica_cursors(replica), storages);
+    status.cursors = cursors_count(replica_cursors(replica), NULL);
     if (!replica_search_has_keys(replica)) {
         status.scanning = status.indexes;
         return status;

@@ -116,6 +116,7 @@ static void ignore_later_expiry(struct replica *replica, struct session *session
 bool search_run(struct replica *replica, struct session *session, struct command_call *call) {
     struct node_search *search = search_of(replica);
     search->read = (struct running_read){.session = session};
+    cursors_begin_attempt(replica_cursors(replica)); /* session_run() ends it. */
     storages_run(call);
     struct running_read read = search->read;
     search->read = (struct running_read){0};

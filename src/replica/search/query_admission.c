@@ -5,6 +5,7 @@
  * its client's earlier queries, because its apply would force them to run. */
 #include "src/replica/search/search_internal.h"
 #include "src/replica/state/request_record.h"
+#include "storages/search_aggregate/aggregate_commands.h"
 #include "storages/search_schema/schema_set.h"
 
 static bool may_query(struct replica *replica, const struct request *request) {
@@ -13,9 +14,10 @@ static bool may_query(struct replica *replica, const struct request *request) {
            ((flags & COMMAND_SCRIPTED) != 0 && script_may_query(replica, request));
 }
 
-/* A script may use any index. */
+/* A script may use any index. A cursor has its rows already. */
 static bool has_backlog(struct replica *replica, const struct request *request) {
     if (request->command->flags & COMMAND_SCRIPTED) return !replica_search_is_current(replica);
+    if (request->command->id == COMMAND_ID_FT_CURSOR) return false;
     const struct schema *schema = schemas_find(replica->storages, request->args[1]);
     return schema != NULL && search_backlog_exceeds(replica, schema, BACKLOG_MAX_US);
 }

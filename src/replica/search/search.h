@@ -31,6 +31,7 @@ struct search_status {
     uint32_t indexes;
     uint32_t scanning, out_of_memory, disabled; /* of those */
     uint32_t waiting_clients;
+    uint32_t cursors;
     struct index_report total;
 };
 /* It visits every index and session. All indexes are empty while the node loads its data. */

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "src/replica/search/search.h"
-#include "src/replica/session/session_internal.h"
+#include "src/replica/session/client_memory.h"
 
 /* The first entry of this session's reply queue is a deferred query. */
 struct query_waiter {

@@ -181,27 +181,35 @@ static void sweep(struct replica *replica) {
 
 /* The clients that cannot be evicted leave a part of the limit to the others, so that one of them
  * does not lock everybody else out. */
-static bool is_over_limit(const struct client_memory *memory) {
+static bool is_over_limit(const struct replica *replica) {
+    const struct client_memory *memory = &replica->client_memory;
+    uint64_t evictable = memory->evictable_bytes + cursors_evictable(replica_cursors(replica));
     uint64_t limit = memory->limit.total_bytes, exempt_max = limit - limit / LIMIT_PARTS;
     uint64_t exempt = memory->total_bytes - memory->evictable_bytes;
     uint64_t largest = memory->heap_count == 0 ? 0 : memory->heap[0]->memory.bytes;
     if (largest > memory->limit.largest_bytes) largest = memory->limit.largest_bytes;
-    return limit != 0 &&
-           memory->evictable_bytes + (exempt < exempt_max ? exempt : exempt_max) > limit + largest;
+    return limit != 0 && evictable + (exempt < exempt_max ? exempt : exempt_max) > limit + largest;
 }
 
 static void enforce_limit(struct replica *replica) {
     struct client_memory *memory = &replica->client_memory;
     uint64_t part = memory->limit.total_bytes / LIMIT_PARTS;
-    if (is_over_limit(memory) && (memory->grown_bytes - memory->swept_bytes >= part ||
-                                  replica->now.now_us - memory->swept_us >= SWEEP_INTERVAL_US))
+    if (is_over_limit(replica) && (memory->grown_bytes - memory->swept_bytes >= part ||
+                                   replica->now.now_us - memory->swept_us >= SWEEP_INTERVAL_US))
         sweep(replica);
-    while (is_over_limit(memory)) {
+    while (is_over_limit(replica)) {
+        size_t client_bytes = memory->heap_count == 0 ? 0 : memory->heap[0]->memory.bytes;
+        if (cursors_evict(replica_cursors(replica), client_bytes)) continue;
         struct session *largest = memory->heap[0];
         count(largest);
-        if (memory->heap_count > 0 && memory->heap[0] == largest && is_over_limit(memory))
+        if (memory->heap_count > 0 && memory->heap[0] == largest && is_over_limit(replica))
             evict(replica, largest);
     }
+}
+
+static void limit_cursors(struct replica *replica) {
+    uint64_t limit = replica->client_memory.limit.total_bytes;
+    cursors_set_limit(replica_cursors(replica), limit == 0 ? UINT64_MAX : limit / 2);
 }
 
 /* One iteration of the event loop can serve many clients and apply many entries, so the limit may
@@ -214,6 +222,7 @@ static void report_growth(struct replica *replica) {
     memory->reported_bytes = memory->grown_bytes;
     if (replica->config.clients_grew != NULL)
         replica->config.clients_grew(replica->config.driver, &memory->limit);
+    limit_cursors(replica);
 }
 
 void client_memory_recount(struct session *session) {
@@ -320,7 +329,11 @@ void replica_client_stop_counting(struct session *session) {
 }
 
 uint64_t replica_clients_memory(const struct replica *replica) {
-    return replica->client_memory.allocated_bytes;
+    return replica->client_memory.allocated_bytes + replica_cursors_memory(replica);
+}
+
+uint64_t replica_cursors_memory(const struct replica *replica) {
+    return cursors_allocated(replica_cursors(replica));
 }
 
 uint64_t replica_arriving_memory(const struct replica *replica) {
@@ -329,5 +342,6 @@ uint64_t replica_arriving_memory(const struct replica *replica) {
 
 void replica_set_client_memory_limit(struct replica *replica, struct client_memory_limit limit) {
     replica->client_memory.limit = limit;
+    limit_cursors(replica);
     enforce_limit(replica);
 }

@@ -6,11 +6,20 @@
  * buffers are freed at once and its session ends. So any call here may free the output of any
  * session; a struct reply that points to it overflows at its next write.
  *
+ * The cursors of FT.AGGREGATE belong to no client, but count in the total. They get at most half of
+ * the limit, and a cursor that is larger than every client is deleted before a client is evicted.
+ *
  * All of this is node-local. The commands of an evicted client have the same effects as on the
  * nodes where their replies are discarded. The driver's own sessions are not counted. */
 #pragma once
 
 #include "src/replica/session/session_internal.h"
+#include "storages/search_index/host.h"
+#include "storages/search_query/cursors.h"
+
+static inline struct cursors *replica_cursors(const struct replica *replica) {
+    return replica->search.host->cursors;
+}
 
 void client_memory_open(struct replica *replica, struct session *session);
 void client_memory_close(struct session *session);

@@ -2,6 +2,7 @@
  *
  * session_run() is the counterpart of run_command() in apply.c. The functions after it run the
  * commands that cannot wait for their place in the reply queue. */
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/module_checks.h"
 #include "src/replica/session/node_checks.h"
 #include "src/replica/session/output.h"
@@ -73,11 +74,12 @@ static bool saw_due_key(struct replica *replica, const struct command_call *call
     return call->deadline_met_ms <= replica_read_present_ms(replica);
 }
 
-/* Takes back the reply and the messages of a command that has to run again. */
+/* Takes back the reply, the messages and the use of cursors of a command that has to run again. */
 static void discard_run(struct replica *replica, struct session *session,
                         const struct command_call *call, size_t output_before) {
     session_rewind_output(session, output_before);
     outbox_take_back(storages_outbox(replica->storages), call->letters);
+    cursors_end_attempt(replica_cursors(replica), false);
 }
 
 /* The read runs again after a tick has expired the key (SAFETY 3). */
@@ -145,6 +147,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     }
 
     /* Report its results. */
+    if (UNLIKELY((command->flags & COMMAND_MAY_QUERY) != 0))
+        cursors_end_attempt(replica_cursors(replica), true);
     struct reply_extent added = reply_since(&reply, (struct reply_extent){.bytes = before});
     session_end_reply(replica, session, &reply);
     if (UNLIKELY(call.notes_reads)) storages_note_reads(&call, command);

@@ -289,6 +289,8 @@ void replica_set_client_memory_limit(struct replica *replica, struct client_memo
 size_t replica_client_memory(const struct session *session);
 /* Those of all clients when they were last counted, without driver_memory(). */
 uint64_t replica_clients_memory(const struct replica *replica);
+/* The part of that in the cursors of FT.AGGREGATE, which belong to no client. */
+uint64_t replica_cursors_memory(const struct replica *replica);
 /* The part of them that is in the chunks of large arguments (session/arrival.h). */
 uint64_t replica_arriving_memory(const struct replica *replica);
 /* Counts a client's memory again, which may evict clients. Call it about once a second. */

@@ -290,7 +290,7 @@ static void print_allocator(const struct info_facts *facts, struct buffer *out) 
 }
 DEFINE_NUMBER(backlog_bytes, server_backlog_memory(facts->server))
 static uint64_t clients_memory(const struct info_facts *facts) {
-    uint64_t bytes = 0;
+    uint64_t bytes = replica_cursors_memory(facts->server->replica);
     for (const struct client *client = facts->server->clients; client != NULL;
          client = client->next)
         if (!client->is_replica) bytes += replica_client_memory(client->session);

@@ -29,6 +29,8 @@ static void print_totals(struct replica *replica, struct buffer *out) {
         {"search_indexes_disabled", status.disabled},
         {"search_backlog_keys", status.total.backlog_keys},
         {"search_waiting_clients", status.waiting_clients},
+        {"search_cursors", status.cursors},
+        {"search_used_memory_cursors", replica_cursors_memory(replica)},
         {"search_total_query_waits", statistics->waits},
         {"search_total_query_timeouts", statistics->timeouts},
     };

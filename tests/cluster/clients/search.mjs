@@ -28,6 +28,28 @@ async function round(number) {
   await transaction.exec();
 }
 
+async function verifyAggregation(client, rounds) {
+  const { results } = await client.ft.aggregate("items", "@title:run", {
+    STEPS: [
+      { type: "APPLY", expression: "@number * 2", AS: "double" },
+      { type: "GROUPBY", properties: "@title", REDUCE: [{ type: "SUM", property: "@double", AS: "sum" }] },
+    ],
+  });
+  const sum = String(rounds * (rounds + 1));
+  assert.deepEqual(results.map((row) => ({ ...row })), [{ title: "running shoes", sum }]);
+
+  const steps = [{ type: "SORTBY", BY: "@number", MAX: rounds }];
+  let page = await client.ft.aggregateWithCursor("items", "*", { STEPS: steps, COUNT: 2 });
+  const rows = [...page.results];
+  while (page.cursor !== 0) {
+    page = await client.ft.cursorRead("items", page.cursor);
+    rows.push(...page.results);
+  }
+  assert.deepEqual(rows.map((row) => Number(row.number)), Array.from({ length: rounds }, (_, at) => at + 1));
+  const { cursor } = await client.ft.aggregateWithCursor("items", "*", { COUNT: 1 });
+  if (rounds > 1) assert.equal(await client.ft.cursorDel("items", cursor), "OK");
+}
+
 async function verify(rounds) {
   const vector = Buffer.from(new Float32Array(await vectorOf(rounds)).buffer);
   for (const client of clients) {
@@ -45,6 +67,7 @@ async function verify(rounds) {
     assert.equal(Number((await client.ft.info("items")).num_docs), rounds);
     assert.deepEqual([...await client.ft._list()].sort(), ["items", "states"]);
     assert.deepEqual([...await client.ft.tagVals("states", "state")].sort(), rounds > 1 ? ["done", "open"] : ["open"]);
+    await verifyAggregation(client, rounds);
   }
 }
 

@@ -1,0 +1,18 @@
+storages_sources += files(
+  'aggregate_commands.c',
+  'exact_sum.c',
+  'execution.c',
+  'functions.c',
+  'groups.c',
+  'matched_terms.c',
+  'output.c',
+  'page.c',
+  'pipeline_bind.c',
+  'pipeline_parse.c',
+  'reducers.c',
+  'rows.c',
+  'selection.c',
+  'sorting.c',
+  'time_format.c',
+  'values.c',
+)

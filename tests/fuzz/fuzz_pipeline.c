@@ -66,8 +66,10 @@ static void run(struct node *node, struct bytes text, char separator, struct rep
 }
 
 static void create_nodes(void) {
-    registry = command_registry_create();
-    storages_register(registry);
+    if (registry == NULL) {
+        registry = command_registry_create();
+        storages_register(registry);
+    }
     for (size_t i = 0; i < COUNT_OF(nodes); i++) {
         struct node *node = &nodes[i];
         struct reply nowhere = {.protocol = 2};
@@ -124,7 +126,7 @@ static bool aggregate(struct node *node, char index, struct bytes input, int64_t
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    if (registry == NULL) create_nodes();
+    create_nodes();
     struct bytes input = bytes_of(data, size);
     for (const char *index = "hj"; *index != '\0'; index++) {
         struct buffer outs[3] = {{0}};
@@ -137,5 +139,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         for (size_t i = 0; i < COUNT_OF(outs); i++)
             buffer_clear(&outs[i]);
     }
+    for (size_t i = 0; i < COUNT_OF(nodes); i++)
+        storages_destroy(nodes[i].storages);
     return 0;
 }

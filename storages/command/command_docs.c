@@ -773,7 +773,7 @@ static void reply_keys(struct command_call *call, bool with_flags) {
     else if (!command_arity_fits(command, count))
         error = "ERR Invalid number of arguments specified for command";
     else if (((!call->replies_as_redis_8 && !has_every_key(command, count)) ||
-              !command_key_positions(command, args, count, &positions)) &&
+              !command_key_positions(command, args, count, &positions) || positions.size == 0) &&
              !(command->flags & COMMAND_NO_MANDATORY_KEYS))
         error = "ERR Invalid arguments specified for command";
     if (error != NULL) {

@@ -66,6 +66,7 @@ Test(command, get_keys) {
         {"COMMAND GETKEYS ZUNION 3 a b", "-ERR Invalid arguments specified for command"},
         {"COMMAND GETKEYS ZUNION 0 a b", "-ERR Invalid arguments specified for command"},
         {"COMMAND GETKEYS ZUNION x a b", "-ERR Invalid arguments specified for command"},
+        {"COMMAND GETKEYS XREAD COUNT 1 STREAMS a", "-ERR Invalid arguments specified for command"},
         {"COMMAND GETKEYS SINTERSTORE d a b", "[\"d\", \"a\", \"b\"]"},
         {"COMMAND GETKEYS SET a 1 EX 10", "[\"a\"]"},
         {"COMMAND GETKEYS SORT a STORE b STORE c", "[\"a\", \"c\"]"},

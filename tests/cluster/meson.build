@@ -341,6 +341,7 @@ test('module_dumps', find_program('../migration/test-module-dumps'), suite: 'cor
 
 # Random commands, the same in each run, put to Debian's redis-server and to ours.
 test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_server], suite: 'corpus', timeout: 300)
+test('compare_judge', find_program('../compare/test-judge'), args: [hamok_server], suite: 'corpus', timeout: 300)
 
 # Random pipelines that change their connection's state, compared in the same way.
 foreach name, options : {'': [], '_long': ['--pipelines', '3000'],

@@ -4,6 +4,7 @@ import os
 import re
 
 import corpus
+import ties
 
 PATH = os.path.join(os.path.dirname(os.path.abspath(__file__)), "named-differences")
 
@@ -16,11 +17,14 @@ class Story:
     def __init__(self):
         self.names = set()
         self.encodings = []  # what Redis said just before of the keys that are asked for
+        self.probed = {}  # its replies to the probes just before, by name
+        self.in_exec = False
         self.has_parted = False
 
     def add(self, asked, wanted):
         self.names.add(asked.name)
         self.encodings = self.encodings + [wanted] if asked.name == "object|encoding" else []
+        self.probed = {**self.probed, asked.name: wanted} if asked.is_probe else {}
 
 
 def looks_like(when, asked, replies, story):
@@ -31,6 +35,8 @@ def looks_like(when, asked, replies, story):
 CONDITIONS = {
     "hashtable": lambda when, asked, replies, story: any(
         re.search(b"hashtable|skiplist|QUEUED", encoding) for encoding in story.encodings),
+    "unordered": lambda when, asked, replies, story: ties.is_unordered(asked.name, asked.words, story.probed),
+    "transaction": lambda when, asked, replies, story: story.in_exec,
     "cursor": lambda when, asked, replies, story: not all(map(CURSOR_ZERO.match, replies)),
     "after": lambda when, asked, replies, story: not story.names.isdisjoint(when.split()[1:]),
     "redis": lambda when, asked, replies, story: fnmatch.fnmatchcase(corpus.escape(replies[0]), when.split(" ", 1)[1]),
@@ -38,6 +44,8 @@ CONDITIONS = {
         re.search(when.split(" ", 1)[1].encode(), encoding) for encoding in story.encodings),
     "argument": lambda when, asked, replies, story: any(
         re.search(corpus.unescape(when.split(" ", 1)[1]), word) for word in asked.words),
+    "twice": lambda when, asked, replies, story: sum(word.upper() == when.split()[1].encode()
+                                                     for word in asked.words) > 1,
 }
 
 
@@ -55,6 +63,8 @@ class Named:
                 return False
         if self.how in ("parts", "parts anyway"):
             story.has_parted = True
+        elif self.how == "length":
+            return wanted[:1] == b"*" and wanted.split(b"\r\n")[0] == got.split(b"\r\n")[0]
         elif self.how != "any" and not corpus.equal(f"{self.how} ({self.reason})", wanted, got):
             return False
         return True
@@ -108,7 +118,8 @@ class Judge:
         queued, story = [], Story()
         for at, (asked, wanted, got) in enumerate(zip(all_asked, all_wanted, all_got)):
             pairs = [(asked, wanted, got)]
-            if asked.name == "exec" and wanted != got:
+            story.in_exec = asked.name == "exec"
+            if story.in_exec:
                 inner = elements(wanted), elements(got)
                 if None not in inner and len(inner[0]) == len(inner[1]) == len(queued):
                     pairs = list(zip(queued, *inner))

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The corpus's own test: what is recorded is large enough, reads and writes back unchanged, and the
 comparisons let pass what they should and no more."""
 import glob

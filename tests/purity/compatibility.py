@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """docs/reference/compatibility.md lists no command as unsupported that the server has.
 
 usage: compatibility.py

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The generated parts of docs/reference/directives.md and docs/reference/directive-list.md match the server's
 table of directives and their descriptions in src/manual.
 

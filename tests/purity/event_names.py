@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Every keyspace event that a command tells has a row in storages/keyspace/events.c: a node that came upon
 one without would stop, as soon as somebody listens.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Checks the order of the sub-folders, on includes and on the symbols of compiled objects.
 
 A file may use only its own sub-folder and those listed before it in the table of its top-level

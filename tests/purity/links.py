@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Every relative link and anchor in the Markdown files resolves, and so does every docs/ path in any file.
 
 usage: links.py

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Checks that the compiler has kept the prefetches in the server.
 
 Without them every reply stays the same and pipelined commands cost up to 70% more, so no other

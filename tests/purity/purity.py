@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The design's direction and purity, checked on sources and on compiled objects.
 
     base <- resp <- storages <- src/lua <- src        base <- raft <- src

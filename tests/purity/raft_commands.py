@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """docs/reference/raft-commands.md has an entry for every RAFT subcommand, and for no other.
 
 An entry is a section, or a row in the table of internal commands.

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Tests of tests/cluster/cases.py, and of what tests/tally makes of its output. Ends with "N passed, N failed"."""
 import importlib.machinery
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Tests of layers.py: each kind of violation, added to a small tree, is found. Ends with a line
 "N passed, N failed"."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Tests of links.py: it reports each kind of broken reference, and nothing else."""
 import pathlib
 import tempfile

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Tests of purity.py: every kind of violation, planted in a small tree, is found; a clean tree
 passes. Ends with a line "N passed, N failed"."""
 import os

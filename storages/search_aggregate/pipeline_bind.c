@@ -89,10 +89,10 @@ static void bind_keys(struct binder *binder, struct step *step) {
 /* The first column of a name stays. */
 static void load_field(struct binder *binder, struct returned_field field) {
     uint32_t column = find_column(binder, field.name);
-    if (column == NO_COLUMN)
-        (void)add_column(binder, column_of_document(binder, field, true));
-    else
+    if (column < binder->width)
         binder->columns[column].is_loaded = true;
+    else
+        (void)add_column(binder, column_of_document(binder, field, true));
 }
 
 static void bind_load(struct binder *binder, const struct step *step) {

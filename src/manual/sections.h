@@ -300,6 +300,9 @@
         "A shorter prefix in a query matches nothing.")                                            \
     DIRECTIVE(SEARCH_QUERY_MEMORY,                                                                 \
         "The temporary memory that one query may use. A query that needs more fails.")             \
+    DIRECTIVE(SEARCH_VECTOR_GRAPHS,                                                                \
+        "Whether this node builds the graphs of HNSW fields. Without them, its vector queries "    \
+        "are exact, and slow for many vectors.")                                                   \
     DIRECTIVE(BF_ERROR_RATE,                                                                       \
         "The false positive rate of a new Bloom filter, unless its command gives one. A rate "     \
         "above 0.25 is used as 0.25.")                                                             \

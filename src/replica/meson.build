@@ -42,6 +42,7 @@ replica_sources = files(
   'search/background.c',
   'search/crashes.c',
   'search/host.c',
+  'search/linking.c',
   'search/queries.c',
   'search/query_admission.c',
   'search/scripts.c',

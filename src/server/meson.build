@@ -238,6 +238,8 @@ server_sources = files(
   'sentinel/sentinel_client.c',
   'sentinel/sentinel_listener.c',
   'sentinel/sentinel_view.c',
+  'search/graph_files.c',
+  'search/graph_io.c',
   'search/search_info.c',
   'search/search_log.c',
   'search/search_setup.c',

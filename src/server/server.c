@@ -53,6 +53,7 @@
 #include "src/server/psync/psync.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
+#include "src/server/search/graph_files.h"
 #include "src/server/search/search_log.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/state/process_memory.h"
@@ -327,11 +328,12 @@ static void end_turn(struct server *server) {
     note_state(server);
     bool gate_opened = server->startup_gate.is_closed && startup_gate_tend(server);
     readiness_tend(server);
+    bool graphs_go_on = graph_files_tend(server->graph_files);
     profiles_tend(server);
     bool stop_goes_on = server_tend_stop(server);
     sentinel_tend(server);
     set_replica_timer(server);
-    if (stop_goes_on || psync_goes_on || gate_opened || flushed == FLUSHED_SLICE)
+    if (stop_goes_on || psync_goes_on || graphs_go_on || gate_opened || flushed == FLUSHED_SLICE)
         ev_idle_start(server->loop, &server->event_loop->no_wait);
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))

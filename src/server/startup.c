@@ -52,6 +52,7 @@
 #include "src/server/replication/migration.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
+#include "src/server/search/graph_files.h"
 #include "src/server/search/search_setup.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/shards/member_list.h"
@@ -285,6 +286,7 @@ bool server_open(struct server *server, struct buffer *error) {
     server->evictor = evictor_create(server);
     server->source = source_driver_create(server);
     server->verifier = verifier_create(server);
+    server->graph_files = graph_files_create(server);
     psync_open(server);
     event_loop_start(server);
     if (!bootstrap_resume(server, error)) return false;
@@ -334,6 +336,7 @@ void server_close(struct server *server) {
     promotions_clear(server);
     source_driver_destroy(server->source);
     verifier_destroy(server->verifier);
+    graph_files_destroy(server->graph_files);
     import_destroy(server->import);
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
                     replica_state(server->replica) == REPLICA_RUNNING;

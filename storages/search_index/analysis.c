@@ -71,6 +71,7 @@ static void measure_values(struct analysis *analysis, const struct search_index 
         const struct schema_field *field = &index->schema->fields[value->field];
         fingerprint = hash_chain(fingerprint, value->field);
         if (field->type == SCHEMA_VECTOR) analysis->value_bytes += value->vector.size;
+        analysis->vector_count += field->type == SCHEMA_VECTOR;
         if (has_terms(field)) analysis->value_bytes += value->text.size;
         if (analysis->value_bytes > ANALYSIS_BYTES_MAX) {
             reject(analysis, "The indexed values of the document exceed 16 MiB");
@@ -98,6 +99,7 @@ void analysis_read(struct analysis *analysis, const struct search_index *index,
     analysis->expiry_ms[0] = analysis->expiry_ms[1] = NO_EXPIRY;
     analysis->units = UNITS_PER_KEY;
     analysis->value_bytes = analysis->value_count = analysis->length = analysis->term_count = 0;
+    analysis->vector_count = 0;
     analysis->runs.size = analysis->texts.size = analysis->occurrences.size = 0;
     if (!analysis_has_type(schema, item)) return;
 
@@ -274,12 +276,13 @@ struct bytes analysis_occurrences(struct analysis *analysis, uint32_t number) {
     return buffer_bytes(&analysis->scratch);
 }
 
-uint64_t analysis_growth(const struct analysis *analysis) {
+uint64_t analysis_growth(const struct analysis *analysis, const struct search_index *index) {
     if (analysis->status != DOCUMENT_VALID) return BYTES_PER_KEY;
     uint64_t occurrences = analysis->occurrences.size / sizeof(struct linked_occurrence);
     return BYTES_PER_KEY + analysis->value_bytes + analysis->texts.size +
            (uint64_t)analysis->term_count * BYTES_PER_TERM + occurrences * BYTES_PER_OCCURRENCE +
-           (uint64_t)analysis->document.value_count * BYTES_PER_VALUE;
+           (uint64_t)analysis->document.value_count * BYTES_PER_VALUE +
+           (uint64_t)analysis->vector_count * index->largest_node_size;
 }
 
 void analysis_trim(struct analysis *analysis) {

@@ -32,6 +32,7 @@ struct analysis {
     /* With DOCUMENT_VALID. Equal fingerprints mean equal terms, and runs of equal lengths. */
     uint64_t fingerprint;
     uint64_t value_bytes;
+    uint32_t vector_count;
     struct buffer runs; /* of struct analysis_run: numbers and positions, and then vectors */
 
     /* Set by analysis_find_terms(). */
@@ -64,7 +65,7 @@ struct analysis_term analysis_term(const struct analysis *analysis, uint32_t num
 struct bytes analysis_occurrences(struct analysis *analysis, uint32_t number);
 
 /* About the most that the document adds to an index, without the key's name. */
-uint64_t analysis_growth(const struct analysis *analysis);
+uint64_t analysis_growth(const struct analysis *analysis, const struct search_index *index);
 
 /* Frees the memory that an unusually large document has left. */
 void analysis_trim(struct analysis *analysis);

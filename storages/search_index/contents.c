@@ -20,13 +20,52 @@ enum {
 
 enum { ENTRIES_PER_ALLOCATION = 16, WEIGHT_MAX = 1 << 24, NO_SLOT = UINT32_MAX };
 
+/* --- the totals of vector fields -------------------------------------------------------------- */
+
+/* The factor is 1 or -1. */
+static void add_to_totals(struct search_index *index, uint32_t field, int factor) {
+    const struct vector_graph *graph = index->fields[field].graph;
+    index->vector_memory += (uint64_t)factor * index_vector_memory(index, field);
+    if (graph == NULL) return;
+    index->unlinked_vectors += (uint64_t)factor * vector_graph_report(graph).unlinked;
+    index->graphs_with_work += (uint32_t)factor * vector_graph_has_work(graph);
+}
+
+void contents_begin_vector_change(struct search_index *index, uint32_t field) {
+    add_to_totals(index, field, -1);
+}
+
+void contents_end_vector_change(struct search_index *index, uint32_t field) {
+    add_to_totals(index, field, 1);
+}
+
 /* --- life ------------------------------------------------------------------------------------- */
 
 static struct bytes name_of(const void *key) {
     return indexed_key_name(key);
 }
 
-struct search_index *contents_create(const struct schema *schema, uint64_t hash_seed) {
+static void create_vectors(struct search_index *index, uint32_t position, uint64_t hash_seed,
+                           struct search_host *host) {
+    const struct schema_vector *vector = &index->schema->fields[position].vector;
+    struct indexed_field *field = &index->fields[position];
+    if (vector->algorithm == VECTOR_HNSW &&
+        (host == NULL || host->omits_graphs == NULL || !host->omits_graphs(host))) {
+        field->graph = vector_graph_create(
+            &(struct graph_parameters){vector->shape, vector->links, vector->ef_construction,
+                                       host == NULL ? NULL : host->kernels, hash_seed});
+        field->vectors = vector_graph_store(field->graph);
+        uint32_t node_size = (uint32_t)vector_graph_report(field->graph).node_size;
+        if (node_size > index->largest_node_size) index->largest_node_size = node_size;
+        index->graph_count++;
+    } else {
+        field->vectors = vector_store_create(vector->shape);
+    }
+    contents_end_vector_change(index, position);
+}
+
+struct search_index *contents_create(const struct schema *schema, uint64_t hash_seed,
+                                     struct search_host *host) {
     size_t size = sizeof(struct search_index) + schema->field_count * sizeof(struct indexed_field);
     struct search_index *index = memory_allocate_zeroed(size);
     index->schema = schema_retain(schema);
@@ -40,8 +79,7 @@ struct search_index *contents_create(const struct schema *schema, uint64_t hash_
             double weight = field->weight < WEIGHT_MAX ? field->weight : WEIGHT_MAX;
             index->text_weights[field->text_number] = weight >= 1 ? (uint32_t)weight : 1;
         } else if (field->type == SCHEMA_VECTOR) {
-            index->fields[i].vectors = vector_store_create(field->vector.shape);
-            index->vector_memory += vector_store_memory(index->fields[i].vectors);
+            create_vectors(index, i, hash_seed, host);
         }
     }
     return index;
@@ -71,10 +109,11 @@ static bool discard_keys(struct search_index *index, struct tree *keys, uint64_t
 static bool discard_field(struct search_index *index, uint32_t position, uint64_t *budget) {
     struct indexed_field *field = &index->fields[position];
     if (field->vectors != NULL) {
-        index->vector_memory -= vector_store_memory(field->vectors);
-        if (vector_store_destroy_some(field->vectors, budget)) return true;
-        index->vector_memory += vector_store_memory(field->vectors);
-        return false;
+        contents_begin_vector_change(index, position);
+        bool is_gone = field->graph != NULL ? vector_graph_destroy_some(field->graph, budget)
+                                            : vector_store_destroy_some(field->vectors, budget);
+        if (!is_gone) contents_end_vector_change(index, position);
+        return is_gone;
     }
     return index->schema->fields[position].type == SCHEMA_TAG
                ? dictionary_destroy_some(&field->tree, budget, &index->memory)
@@ -186,12 +225,26 @@ static bool has_numbers(enum schema_type type, struct run run, const struct anal
     return true;
 }
 
+static uint32_t add_vector(struct indexed_field *field, struct bytes vector, document_id document) {
+    return field->graph != NULL ? vector_graph_add(field->graph, vector, document)
+                                : vector_store_add(field->vectors, vector, document);
+}
+
+static void remove_vector(struct indexed_field *field, uint32_t slot) {
+    if (slot == NO_SLOT) return;
+    if (field->graph != NULL)
+        vector_graph_remove(field->graph, slot);
+    else
+        vector_store_remove(field->vectors, slot);
+}
+
 /* Takes over each slot of `old`, which may be `run` itself, whose vector has not changed. */
 static uint64_t store_vectors(struct search_index *index, document_id document, struct run run,
                               const struct analysis_run *source, struct run old) {
-    struct vector_store *store = index->fields[run.field].vectors;
+    struct indexed_field *field = &index->fields[run.field];
+    struct vector_store *store = field->vectors;
     uint64_t units = (uint64_t)run.count * UNITS_PER_VECTOR;
-    index->vector_memory -= vector_store_memory(store);
+    contents_begin_vector_change(index, run.field);
     for (uint32_t i = 0; i < run.count; i++) {
         struct bytes vector = source->values[i].vector;
         uint32_t slot = i < old.count ? old.slots[i] : NO_SLOT;
@@ -199,22 +252,21 @@ static uint64_t store_vectors(struct search_index *index, document_id document, 
         if (slot != NO_SLOT && vector_store_equals(store, slot, vector)) {
             vector_store_set_owner(store, slot, document);
         } else {
-            if (slot != NO_SLOT) vector_store_remove(store, slot);
-            slot = vector_store_add(store, vector, document);
-            units += vector.size / VECTOR_BYTES_PER_UNIT;
+            remove_vector(field, slot);
+            slot = add_vector(field, vector, document);
+            units += (vector.size + index->largest_node_size) / VECTOR_BYTES_PER_UNIT;
         }
         run.slots[i] = slot;
     }
-    index->vector_memory += vector_store_memory(store);
+    contents_end_vector_change(index, run.field);
     return units;
 }
 
 static uint64_t remove_vectors(struct search_index *index, struct run run) {
-    struct vector_store *store = index->fields[run.field].vectors;
-    index->vector_memory -= vector_store_memory(store);
+    contents_begin_vector_change(index, run.field);
     for (uint32_t i = 0; i < run.count; i++)
-        if (run.slots[i] != NO_SLOT) vector_store_remove(store, run.slots[i]);
-    index->vector_memory += vector_store_memory(store);
+        remove_vector(&index->fields[run.field], run.slots[i]);
+    contents_end_vector_change(index, run.field);
     return (uint64_t)run.count * UNITS_PER_VECTOR;
 }
 

@@ -8,8 +8,9 @@
 
 struct indexed_key;
 
-/* Takes its own reference to the schema. */
-struct search_index *contents_create(const struct schema *schema, uint64_t hash_seed);
+/* Takes its own reference to the schema. The host may be NULL. */
+struct search_index *contents_create(const struct schema *schema, uint64_t hash_seed,
+                                     struct search_host *host);
 /* Frees about *budget allocations and subtracts their number. Returns true when the index is gone.
  * After the first call, only contents_memory() may be called besides. */
 bool contents_destroy_some(struct search_index *index, uint64_t *budget);
@@ -24,6 +25,10 @@ uint64_t contents_amend(struct search_index *index, struct indexed_key *key,
  * table of keys, or TABLE_NONE; `hash` is for that table. */
 uint64_t contents_replace(struct search_index *index, uint32_t position, struct bytes name,
                           uint64_t hash, struct analysis *analysis);
+
+/* Call these around any change to the vectors or the graph of a field. They update the totals. */
+void contents_begin_vector_change(struct search_index *index, uint32_t field);
+void contents_end_vector_change(struct search_index *index, uint32_t field);
 
 /* The earliest expiry of one kind, or NO_EXPIRY. */
 int64_t contents_next_expiry_ms(const struct search_index *index, bool is_date);

@@ -7,7 +7,7 @@
 /* What the structures contain, to compare with the running totals. */
 struct tally {
     uint64_t memory, vector_memory;
-    uint64_t words_and_stems, postings, vectors;
+    uint64_t words_and_stems, postings, vectors, unlinked_vectors, graphs_with_work;
     uint32_t invalid_keys[SCHEMA_FIELDS_MAX];
     uint64_t terms_of_keys, vectors_of_keys, length, expiries[2];
 };
@@ -41,6 +41,12 @@ static void check_numbers(const struct search_index *index, uint32_t field) {
     }
 }
 
+static void check_graph(const struct vector_graph *graph, struct tally *tally) {
+    vector_graph_check(graph);
+    tally->unlinked_vectors += vector_graph_report(graph).unlinked;
+    tally->graphs_with_work += vector_graph_has_work(graph);
+}
+
 static void check_field(const struct search_index *index, uint32_t position, struct tally *tally) {
     const struct indexed_field *field = &index->fields[position];
     enum schema_type type = index->schema->fields[position].type;
@@ -49,8 +55,9 @@ static void check_field(const struct search_index *index, uint32_t position, str
     if (type == SCHEMA_TAG) {
         check_dictionary(index, position, &field->tree, tally);
     } else if (type == SCHEMA_VECTOR) {
-        tally->vector_memory += vector_store_memory(field->vectors);
+        tally->vector_memory += index_vector_memory(index, position);
         tally->vectors += vector_store_count(field->vectors);
+        if (field->graph != NULL) check_graph(field->graph, tally);
     } else {
         check_numbers(index, position);
     }
@@ -124,6 +131,8 @@ void contents_check(const struct search_index *index) {
     CHECK(tally.postings == index->record_count);
     CHECK(tally.words_and_stems == index->term_count);
     CHECK(tally.vectors == tally.vectors_of_keys);
+    CHECK(tally.unlinked_vectors == index->unlinked_vectors);
+    CHECK(tally.graphs_with_work == index->graphs_with_work);
     CHECK(tally.length == index->total_length);
     CHECK(tally.memory == index->memory);
     CHECK(tally.vector_memory == index->vector_memory);

@@ -43,6 +43,10 @@ struct search_host {
     void (*note_indexing)(struct search_host *host, const struct bytes *name);
     /* Whether this node must not build the index, because that has crashed it. */
     bool (*is_disabled)(struct search_host *host, struct bytes name);
+    /* Called with true before work on a vector graph, and with false afterwards. */
+    void (*note_linking)(struct search_host *host, bool is_linking);
+    /* Whether new contents get no vector graphs, so that all their queries are exact. */
+    bool (*omits_graphs)(struct search_host *host);
     /* Called in pairs. Without them, a query is never deferred and has only its own limit. */
     struct query_grant (*begin_query)(struct search_host *host);
     void (*end_query)(struct search_host *host, const struct query_outcome *outcome);

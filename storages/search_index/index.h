@@ -9,7 +9,7 @@
 #include "storages/search_index/text.h"
 #include "storages/search_index/tree.h"
 #include "storages/search_schema/document.h"
-#include "storages/vector/vector_store.h"
+#include "storages/vector/vector_graph.h"
 
 struct search_index;
 struct postings; /* the documents that have one term */
@@ -125,6 +125,10 @@ void index_find_range(const struct search_index *index, uint32_t field, struct n
 
 /* The owners in the store are documents. */
 const struct vector_store *index_vectors(const struct search_index *index, uint32_t field);
+/* NULL if the field has none. */
+const struct vector_graph *index_graph(const struct search_index *index, uint32_t field);
+/* Of the store and the graph. */
+uint64_t index_vector_memory(const struct search_index *index, uint32_t field);
 struct vector_slots {
     const uint32_t *at;
     uint32_t count;

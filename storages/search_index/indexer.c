@@ -120,6 +120,8 @@ static void publish_figures(struct indexer *indexer, uint64_t marked) {
         figures[FIGURE_RECORDS] = contents->record_count;
         figures[FIGURE_MEMORY] = contents_memory(contents);
         figures[FIGURE_VECTOR_MEMORY] = contents->vector_memory;
+        figures[FIGURE_UNLINKED_VECTORS] = contents->unlinked_vectors;
+        figures[FIGURE_GRAPHS_WITH_WORK] = indexer->was_built ? contents->graphs_with_work : 0;
     }
     set_figures(indexer, figures);
 }
@@ -142,6 +144,7 @@ void indexer_review(struct indexer *indexer) {
 /* --- life ------------------------------------------------------------------------------------- */
 
 static void discard_contents(struct indexer *indexer) {
+    indexer_leave_transfer(indexer);
     dropped_add(&indexer->indexing->dropped, indexer->contents, &indexer->marks);
     leave_scan(indexer);
     indexer->contents = NULL;
@@ -397,12 +400,16 @@ static bool update_key(struct indexer *indexer, const struct mark *mark, uint64_
     struct indexed_key *stored = position == TABLE_NONE ? NULL : table_at(contents->keys, position);
     *units += UNITS_PER_LOOKUP + units_of_name(name);
     if (contents_has_terms(stored, analysis)) {
+        /* A graph keeps a replaced vector until its next sweep. */
+        uint64_t before = contents->vector_memory;
         *units += analysis->units + contents_amend(contents, stored, analysis);
-        return true;
+        return contents->vector_memory <= before ||
+               reserve(indexer, contents->vector_memory - before);
     }
     analysis_find_terms(analysis, contents);
     *units += analysis->units;
-    if (analysis_is_stored(analysis) && !reserve(indexer, analysis_growth(analysis) + name.size))
+    if (analysis_is_stored(analysis) &&
+        !reserve(indexer, analysis_growth(analysis, contents) + name.size))
         return false;
     *units += contents_replace(contents, position, name, mark->hash, analysis);
     return true;
@@ -435,8 +442,9 @@ static uint64_t index_marks(struct indexer *indexer, uint64_t units) {
 uint64_t indexer_step(struct indexer *indexer, uint64_t units) {
     uint64_t done = UNITS_PER_STEP;
     if (indexer->contents == NULL) {
+        const struct storages *storages = indexer->indexing->storages;
         indexer->contents =
-            contents_create(indexer->schema, indexer->indexing->storages->hash_seed);
+            contents_create(indexer->schema, storages->hash_seed, storages->search_host);
         done += UNITS_PER_CONTENTS + (uint64_t)indexer->schema->stop_word_count * UNITS_PER_LOOKUP;
     }
     if (indexer->queue == QUEUE_MARKED)

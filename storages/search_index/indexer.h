@@ -16,6 +16,8 @@ enum figure {
     FIGURE_INVALID,
     FIGURE_MEMORY, /* without the marks */
     FIGURE_VECTOR_MEMORY,
+    FIGURE_UNLINKED_VECTORS,
+    FIGURE_GRAPHS_WITH_WORK, /* 0 until the index is built */
     FIGURE_MARK_MEMORY,
     FIGURE_BACKLOG_KEYS,
     FIGURE_BACKLOG_UNITS,
@@ -39,6 +41,7 @@ struct scan {
 
 struct indexing {
     struct storages *storages;
+    struct table *indexers;     /* by the address of the schema */
     struct prefix_map prefixes; /* the owners are indexers */
     struct indexer *queues[QUEUE_IDLE];
     struct scan *next_scan; /* has not begun; or NULL */
@@ -49,6 +52,10 @@ struct indexing {
     struct dropped dropped;
     struct analysis analysis;
     const struct indexer *noted; /* the last argument of host->note_indexing() */
+
+    /* graphs.c */
+    uint32_t linking_position, linking_field; /* the indexer and the field whose turn it is */
+    struct graph_transfer *transfer;          /* or NULL */
 };
 
 struct indexer {
@@ -73,6 +80,11 @@ struct indexer {
     uint64_t units_done;
     uint64_t figures[FIGURES];
 };
+
+/* indexes.c. It has noticed all changes of the definitions. NULL if there is no index. */
+struct indexing *indexing_of(struct storages *storages);
+/* graphs.c. For contents that are about to be discarded. */
+void indexer_leave_transfer(const struct indexer *indexer);
 
 struct indexer *indexer_create(struct indexing *indexing, const struct schema *schema);
 /* This and the next two take constant time. */

@@ -25,8 +25,7 @@ enum { STEP_UNITS = 25 * GUARD_UNITS_PER_US, UNITS_PER_CHANGE = 60 };
 struct search_indexes {
     struct key_observer observer; /* first, so that its address is that of the whole */
     struct indexing indexing;
-    struct table *indexers; /* by the address of the schema */
-    uint64_t generation;    /* of the definitions that they match */
+    uint64_t generation; /* of the definitions that the indexers match */
 
     struct marks changed;
     struct mark_estimate per_change; /* a moving average */
@@ -34,11 +33,11 @@ struct search_indexes {
 };
 
 static struct indexer *indexer_at(const struct search_indexes *indexes, uint32_t position) {
-    return table_at(indexes->indexers, position);
+    return table_at(indexes->indexing.indexers, position);
 }
 
 static void for_each_indexer(struct search_indexes *indexes, void (*visit)(struct indexer *)) {
-    for (uint32_t i = 0; i < table_size(indexes->indexers); i++)
+    for (uint32_t i = 0; i < table_size(indexes->indexing.indexers); i++)
         visit(indexer_at(indexes, i));
 }
 
@@ -48,7 +47,7 @@ static struct bytes schema_address(const void *indexer) {
 
 static struct indexer *find_indexer(const struct search_indexes *indexes,
                                     const struct schema *schema) {
-    return table_get(indexes->indexers, bytes_of(&schema, sizeof(const struct schema *)));
+    return table_get(indexes->indexing.indexers, bytes_of(&schema, sizeof(const struct schema *)));
 }
 
 /* --- the observer ----------------------------------------------------------------------------- */
@@ -81,7 +80,7 @@ static bool destroy_some(void *value, uint64_t *budget) {
     if (!dropped_free_some(&indexes->indexing.dropped, budget)) return false;
     prefix_map_clear(&indexes->indexing.prefixes);
     analysis_clear(&indexes->indexing.analysis);
-    table_destroy(indexes->indexers);
+    table_destroy(indexes->indexing.indexers);
     memory_release(indexes);
     return true;
 }
@@ -104,8 +103,9 @@ static struct search_indexes *create_indexes(struct storages *storages) {
     struct search_indexes *indexes = memory_allocate(sizeof(*indexes));
     *indexes = (struct search_indexes){
         .observer = {on_key_changed, on_database_changed},
-        .indexing = {.storages = storages, .earliest_ms = {NO_EXPIRY, NO_EXPIRY}},
-        .indexers = table_create(schema_address, storages->hash_seed),
+        .indexing = {.storages = storages,
+                     .indexers = table_create(schema_address, storages->hash_seed),
+                     .earliest_ms = {NO_EXPIRY, NO_EXPIRY}},
         .generation = schemas_generation(storages) - 1};
     storages->destroy_indexes = turn_into_garbage;
     return storages->indexes = indexes;
@@ -127,7 +127,7 @@ static void follow_definitions(struct search_indexes *indexes) {
         const struct schema *schema = schemas_at(storages, i);
         struct indexer *indexer = find_indexer(indexes, schema);
         if (indexer == NULL) {
-            table_add(indexes->indexers, indexer = indexer_create(indexing, schema));
+            table_add(indexes->indexing.indexers, indexer = indexer_create(indexing, schema));
             if (indexes->per_change.units < indexer->key_units)
                 indexes->per_change.units = indexer->key_units;
         }
@@ -136,11 +136,11 @@ static void follow_definitions(struct search_indexes *indexes) {
             prefix_map_add(&indexing->prefixes, schema->prefixes[k], indexer);
     }
     prefix_map_finish(&indexing->prefixes);
-    for (uint32_t i = table_size(indexes->indexers); i-- > 0;)
+    for (uint32_t i = table_size(indexes->indexing.indexers); i-- > 0;)
         if (indexer_at(indexes, i)->generation != indexes->generation)
-            indexer_destroy(table_remove(indexes->indexers, i));
+            indexer_destroy(table_remove(indexes->indexing.indexers, i));
 
-    if (table_size(indexes->indexers) > 0)
+    if (table_size(indexes->indexing.indexers) > 0)
         keyspace_observe(storages, &indexes->observer);
     else
         stop_observing(indexes);
@@ -168,6 +168,11 @@ static struct search_indexes *current_indexes(struct storages *storages) {
     }
     follow_time(indexes);
     return indexes;
+}
+
+struct indexing *indexing_of(struct storages *storages) {
+    struct search_indexes *indexes = current_indexes(storages);
+    return indexes == NULL ? NULL : &indexes->indexing;
 }
 
 /* The schema is one of the definitions. */
@@ -241,7 +246,7 @@ bool indexes_work(struct storages *storages, uint64_t units) {
     }
     indexing_pause(indexing);
     if (has_work(indexes)) return true;
-    if (table_size(indexes->indexers) == 0) {
+    if (table_size(indexes->indexing.indexers) == 0) {
         storages->indexes = NULL;
         CHECK(destroy_some(indexes, &(uint64_t){1}));
     }
@@ -334,6 +339,7 @@ struct index_report indexes_report(struct storages *storages, const struct schem
         .records = at[FIGURE_RECORDS],
         .invalid_documents = at[FIGURE_INVALID],
         .backlog_keys = at[FIGURE_BACKLOG_KEYS],
+        .unlinked_vectors = at[FIGURE_UNLINKED_VECTORS],
         .memory = at[FIGURE_MEMORY] + at[FIGURE_MARK_MEMORY],
         .vector_memory = at[FIGURE_VECTOR_MEMORY],
         .reclaimable_memory =
@@ -355,7 +361,7 @@ void indexes_check(struct storages *storages) {
     const struct search_indexes *indexes = storages->indexes;
     if (indexes == NULL) return;
     uint64_t totals[FIGURES] = {0};
-    for (uint32_t i = 0; i < table_size(indexes->indexers); i++) {
+    for (uint32_t i = 0; i < table_size(indexes->indexing.indexers); i++) {
         const struct indexer *indexer = indexer_at(indexes, i);
         for (enum figure figure = 0; figure < FIGURES; figure++)
             totals[figure] += indexer->figures[figure];

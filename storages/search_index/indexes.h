@@ -39,6 +39,7 @@ struct index_report {
     const char *last_problem;    /* or NULL */
     uint32_t last_problem_field; /* with `last_problem`; or SCHEMA_NO_FIELD */
     uint64_t backlog_keys;       /* marked, or not yet scanned */
+    uint64_t unlinked_vectors;   /* not yet in their graph */
     uint64_t memory, vector_memory;
     uint64_t reclaimable_memory; /* the part that indexes_work() will probably free */
     uint64_t backlog_memory;     /* an estimate of what the marked keys will add */

@@ -43,7 +43,12 @@ enum { RUN_END_BITS = 21, RUN_END_MASK = (1 << RUN_END_BITS) - 1, TERM_ADDRESS_S
 struct indexed_field {
     struct tree tree; /* TAG: its dictionary; NUMERIC and GEO: (number_key(), document) */
     struct vector_store *vectors;
-    uint64_t invalid_keys; /* because of their value in this field */
+    struct vector_graph *graph; /* or NULL; it owns the store */
+    uint64_t invalid_keys;      /* because of their value in this field */
+
+    /* graphs.c */
+    bool has_looked_for_file, has_file;
+    uint64_t saved_changes; /* the graph's changes that its file has */
 };
 
 struct search_index {
@@ -58,6 +63,9 @@ struct search_index {
     uint64_t total_length, term_count, record_count;
     uint64_t memory; /* without the table and the vectors */
     uint64_t vector_memory;
+    uint64_t unlinked_vectors;
+    uint32_t graph_count, graphs_with_work;
+    uint32_t largest_node_size;                    /* of its graphs */
     uint32_t text_weights[SCHEMA_TEXT_FIELDS_MAX]; /* by text_number */
     uint32_t field_count;
     struct indexed_field fields[];

@@ -68,6 +68,16 @@ const struct vector_store *index_vectors(const struct search_index *index, uint3
     return index->fields[field].vectors;
 }
 
+const struct vector_graph *index_graph(const struct search_index *index, uint32_t field) {
+    return index->fields[field].graph;
+}
+
+uint64_t index_vector_memory(const struct search_index *index, uint32_t position) {
+    const struct indexed_field *field = &index->fields[position];
+    return field->graph != NULL ? vector_graph_report(field->graph).memory
+                                : vector_store_memory(field->vectors);
+}
+
 struct vector_slots index_vector_slots(const struct search_index *index, uint32_t field,
                                        document_id document) {
     struct run run = indexed_key_find_run(key_of(index, document), run_name(field, true));

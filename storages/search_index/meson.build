@@ -4,6 +4,7 @@ storages_sources += files(
   'contents_check.c',
   'dictionary.c',
   'dropped.c',
+  'graphs.c',
   'indexer.c',
   'indexes.c',
   'lookup.c',

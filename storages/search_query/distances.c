@@ -17,6 +17,7 @@ struct distance *distances_add_knn(struct distances *distances, struct evaluatio
     *distance = (struct distance){
         .name = knn->vector.distance_name,
         .field = knn->field,
+        .query = &knn->vector,
         .store = index_vectors(evaluation->index, knn->field),
         .probe = vector_probe_create(guard->host == NULL ? NULL : guard->host->kernels, shape,
                                      knn->vector.vector),

@@ -13,6 +13,7 @@ struct distance {
     uint32_t field;
     bool is_range;
     double radius;
+    const struct query_vector *query;
     const struct vector_store *store;
     struct vector_probe *probe;
     uint64_t cost; /* of one comparison */

@@ -246,10 +246,10 @@ static void reply_field_statistics(struct reply *reply, const struct query_acces
     put_errors(&errors, &own);
     close_map(&errors);
     if (field->type == SCHEMA_VECTOR) {
-        const struct vector_store *store =
-            access->index == NULL ? NULL : index_vectors(access->index, position);
-        put_count(&map, "memory", store == NULL ? 0 : vector_store_memory(store));
-        put_count(&map, "marked_deleted", 0);
+        const struct search_index *index = access->index;
+        const struct vector_graph *graph = index == NULL ? NULL : index_graph(index, position);
+        put_count(&map, "memory", index == NULL ? 0 : index_vector_memory(index, position));
+        put_count(&map, "marked_deleted", graph == NULL ? 0 : vector_graph_report(graph).removed);
     }
     close_map(&map);
 }

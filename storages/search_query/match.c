@@ -13,6 +13,7 @@ enum {
     COST_OF_GEO_DISTANCE = 60,
     COST_OF_SCORE = 3,
     COST_OF_PREFETCH = 60,
+    COST_OF_REWIND = 10,
 };
 
 static document_id probe(struct matcher *matcher, struct match_node *node, document_id document);
@@ -98,13 +99,18 @@ static bool has_position(const struct evaluation *evaluation, const struct match
     return false;
 }
 
-static document_id probe_values(const struct evaluation *evaluation, struct match_node *node,
+static document_id probe_values(struct evaluation *evaluation, struct match_node *node,
                                 document_id document) {
     struct match_values *values = &node->values;
     if (values->has_candidates) {
         document_id found = seek_candidate(evaluation->guard, values, document);
-        if (found != document || node->kind != MATCH_GEO) return found;
+        bool is_certain = node->kind == MATCH_NUMBERS || node->kind == MATCH_KEYS;
+        if (found != document || is_certain) return found;
     }
+    double distance;
+    if (node->kind == MATCH_VECTORS)
+        return bound_after_test(document,
+                                distance_of(values->distance, evaluation, document, &distance));
     return bound_after_test(document, node->kind == MATCH_GEO
                                           ? has_position(evaluation, values, document)
                                           : has_number(evaluation, values, document));
@@ -113,7 +119,6 @@ static document_id probe_values(const struct evaluation *evaluation, struct matc
 static document_id probe_by_kind(struct matcher *matcher, struct match_node *node,
                                  document_id document) {
     struct evaluation *evaluation = matcher->evaluation;
-    double distance;
     switch (node->kind) {
     case MATCH_NOTHING:
         break;
@@ -135,10 +140,8 @@ static document_id probe_by_kind(struct matcher *matcher, struct match_node *nod
     case MATCH_NUMBERS:
     case MATCH_GEO:
     case MATCH_KEYS:
-        return probe_values(evaluation, node, document);
     case MATCH_VECTORS:
-        return bound_after_test(document,
-                                distance_of(node->distance, evaluation, document, &distance));
+        return probe_values(evaluation, node, document);
     }
     return DOCUMENT_END;
 }
@@ -151,6 +154,37 @@ static document_id probe(struct matcher *matcher, struct match_node *node, docum
 
 bool matcher_takes_all(const struct matcher *matcher) {
     return matcher->root.kind == MATCH_ALL;
+}
+
+uint64_t matcher_estimate(const struct matcher *matcher) {
+    uint64_t documents = index_document_count(matcher->evaluation->index);
+    return matcher->root.estimate < documents ? matcher->root.estimate : documents;
+}
+
+bool matcher_accepts(struct matcher *matcher, document_id document) {
+    matcher->document = document;
+    return probe(matcher, &matcher->root, document) == document &&
+           !evaluation_has_stopped(matcher->evaluation);
+}
+
+static void rewind_node(const struct evaluation *evaluation, struct match_node *node) {
+    if (!guard_spend(evaluation->guard, COST_OF_REWIND)) return;
+    node->bound = 0;
+    if (node->kind >= MATCH_NUMBERS) {
+        node->values.passed = 0;
+    } else if (node->kind >= MATCH_AND) {
+        for (size_t i = 0; i < node->group.count; i++) {
+            if (node->kind == MATCH_OR) node->group.heap[i].bound = 0;
+            rewind_node(evaluation, &node->group.children[i]);
+        }
+    } else if (node->kind >= MATCH_WORD) {
+        postings_open(&node->list.cursor, evaluation->index, node->list.postings);
+    }
+}
+
+void matcher_rewind(struct matcher *matcher) {
+    matcher->document = 0;
+    rewind_node(matcher->evaluation, &matcher->root);
 }
 
 static void prefetch_lead(struct matcher *matcher) {

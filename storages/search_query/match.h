@@ -16,6 +16,12 @@ void matcher_destroy(struct matcher *matcher); /* NULL is allowed. */
 
 /* True if the query has no condition at all. */
 bool matcher_takes_all(const struct matcher *matcher);
+/* Roughly the number of matches, and at most that of all documents. */
+uint64_t matcher_estimate(const struct matcher *matcher);
+/* Tests one document instead of walking the stream. The documents must be live and rise. */
+bool matcher_accepts(struct matcher *matcher, document_id document);
+/* Starts again before the first document. */
+void matcher_rewind(struct matcher *matcher);
 /* The next document. DOCUMENT_END at the end, or if the guard has stopped the query. */
 document_id matcher_next(struct matcher *matcher);
 /* The score of that document. Call it at most once for each. */

@@ -15,10 +15,10 @@ enum match_kind {
     MATCH_OR,
     MATCH_NOT,
     MATCH_OPTIONAL,
-    MATCH_NUMBERS, /* this and the next two: `values` */
+    MATCH_NUMBERS, /* this and the next three: `values` */
     MATCH_GEO,
     MATCH_KEYS,
-    MATCH_VECTORS, /* `distance` */
+    MATCH_VECTORS,
 };
 
 struct match_list {
@@ -51,6 +51,7 @@ struct match_values {
     struct number_range range; /* of the numbers, or of the latitudes */
     struct place center, reach;
     double radius_m;
+    struct distance *distance;
     /* If it has candidates, only these documents can match. They are in rising order. */
     bool has_candidates;
     struct buffer candidates;
@@ -68,7 +69,6 @@ struct match_node {
         struct match_list list;
         struct match_group group;
         struct match_values values;
-        struct distance *distance;
     };
 };
 

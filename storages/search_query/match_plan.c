@@ -2,6 +2,7 @@
  *
  * Estimates and dead terms differ between nodes. They may change the plan, but never the documents
  * or the order in which scores are summed. */
+#include "storages/search_query/approximation.h"
 #include "storages/search_query/expansion.h"
 #include "storages/search_query/match_internal.h"
 
@@ -241,6 +242,9 @@ static void list_narrow_ranges(const struct planner *planner, struct match_node 
         begin_candidates(planner, &node->values);
         index_find_range(evaluation->index, node->values.field, node->values.range,
                          evaluation->guard, &node->values.candidates);
+    } else if (node->kind == MATCH_VECTORS) {
+        if (approximate_range(node->values.distance, evaluation, tests, &node->values.candidates))
+            begin_candidates(planner, &node->values);
     } else if (node->kind == MATCH_AND) {
         for (size_t i = 0; i < node->group.count; i++)
             list_narrow_ranges(planner, &node->group.children[node->group.selected[i]],
@@ -297,7 +301,8 @@ static void plan(struct planner *planner, struct match_node *node, const struct 
     case QUERY_VECTORS:
         node->kind = MATCH_VECTORS;
         node->estimate = planner->document_count + 1;
-        node->distance = distances_add_range(planner->distances, evaluation, query);
+        node->values = (struct match_values){
+            .distance = distances_add_range(planner->distances, evaluation, query)};
         break;
     }
 }

@@ -1,4 +1,5 @@
 storages_sources += files(
+  'approximation.c',
   'bm25.c',
   'config_command.c',
   'cursors.c',

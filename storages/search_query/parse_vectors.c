@@ -100,7 +100,7 @@ void parse_name_knn(struct parser *parser, struct query_node *node) {
     buffer_clear(&name);
 }
 
-/* All options but the name and EF_RUNTIME are hints, which are only validated. */
+/* BATCH_SIZE and SHARD_K_RATIO are hints, which are only validated. */
 void parse_vector_option(struct parser *parser, struct query_node *node, struct bytes name,
                          struct parsed_value value) {
     bool is_graph = parser->schema->fields[node->field].vector.algorithm == VECTOR_HNSW;
@@ -114,8 +114,10 @@ void parse_vector_option(struct parser *parser, struct query_node *node, struct 
         node->vector.ef_runtime = count > UINT32_MAX ? UINT32_MAX : (uint32_t)count;
     } else if (is_graph && is_keyword(name, "epsilon")) {
         is_valid = parser_number(parser, value, &number) && number > 0;
+        node->vector.epsilon = number;
     } else if (is_keyword(name, "hybrid_policy")) {
-        is_valid = is_keyword(value.text, "adhoc_bf") || is_keyword(value.text, "batches");
+        node->vector.is_exact = is_keyword(value.text, "adhoc_bf");
+        is_valid = node->vector.is_exact || is_keyword(value.text, "batches");
     } else if (is_keyword(name, "batch_size")) {
         is_valid = parser_count(value, &count) && count > 0;
     } else if (is_keyword(name, "shard_k_ratio")) {

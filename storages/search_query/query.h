@@ -44,6 +44,8 @@ struct query_vector {
     double radius;       /* VECTOR_RANGE */
     uint64_t neighbors;  /* KNN */
     uint32_t ef_runtime; /* 0: the field's */
+    double epsilon;      /* 0: the field's */
+    bool is_exact;       /* HYBRID_POLICY ADHOC_BF */
 };
 
 struct query_node {

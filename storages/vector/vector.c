@@ -8,13 +8,6 @@
 
 #include "base/memory.h"
 
-struct vector_probe {
-    vector_kernel *kernel;
-    struct vector_shape shape;
-    double squared_norm;
-    char vector[];
-};
-
 const char *vector_type_name(enum vector_type type) {
     static const char *const names[VECTOR_TYPES] = {"FLOAT32", "FLOAT64", "BFLOAT16",
                                                     "FLOAT16", "INT8",    "UINT8"};
@@ -122,17 +115,21 @@ double vector_probe_distance(const struct vector_probe *probe, const char *vecto
     return probe->shape.metric == VECTOR_L2 ? result : 1 - result;
 }
 
+vector_kernel *vector_kernel_for(const struct vector_kernels *kernels, struct vector_shape shape) {
+    if (kernels == NULL) kernels = &vector_kernels_baseline;
+    return shape.metric == VECTOR_L2 ? kernels->of[shape.type].squared_distance
+                                     : kernels->of[shape.type].product;
+}
+
 struct vector_probe *vector_probe_create(const struct vector_kernels *kernels,
                                          struct vector_shape shape, struct bytes vector) {
     CHECK(vector.size == vector_size(shape));
-    if (kernels == NULL) kernels = &vector_kernels_baseline;
     struct vector_probe *probe = memory_allocate(sizeof(*probe) + vector.size);
-    probe->kernel = shape.metric == VECTOR_L2 ? kernels->of[shape.type].squared_distance
-                                              : kernels->of[shape.type].product;
+    probe->kernel = vector_kernel_for(kernels, shape);
     probe->shape = shape;
     probe->squared_norm =
         shape.metric == VECTOR_COSINE ? vector_squared_norm(shape, vector.data) : 0;
-    memcpy(probe->vector, vector.data, vector.size);
+    probe->vector = memcpy(probe + 1, vector.data, vector.size);
     return probe;
 }
 

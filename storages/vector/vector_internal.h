@@ -55,6 +55,16 @@ struct vector_kernels {
     } of[VECTOR_TYPES];
 };
 
+/* NULL kernels: the baseline. */
+vector_kernel *vector_kernel_for(const struct vector_kernels *kernels, struct vector_shape shape);
+
+struct vector_probe {
+    vector_kernel *kernel;
+    struct vector_shape shape;
+    double squared_norm;
+    const char *vector;
+};
+
 /* What COSINE keeps beside a vector: its product with itself. It is 0 only for a zero vector, and
  * negative if a kernel might overflow or underflow with this vector. */
 double vector_squared_norm(struct vector_shape shape, const char *vector);

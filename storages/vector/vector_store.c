@@ -1,12 +1,12 @@
 /* vector_store.c: see vector_store.h.
  *
- * A slot is its owner, the norm if the metric is COSINE, and the vector. A free slot has the number
- * of the block's next free slot in place of the vector. A new vector goes into the first block that
- * has room, so that the last blocks of a shrinking store get empty. */
+ * A free slot has the number of the block's next free slot in place of the vector. A new vector
+ * goes into the first block that has room, so that the last blocks of a shrinking store get empty.
+ */
 #include "storages/vector/vector_store.h"
 
 #include "base/memory.h"
-#include "storages/vector/vector_internal.h"
+#include "storages/vector/store_layout.h"
 
 #ifdef HAMOK_TINY_LIMITS
 enum { BLOCK_BYTES = 128 };
@@ -14,69 +14,41 @@ enum { BLOCK_BYTES = 128 };
 enum { BLOCK_BYTES = 256 << 10 };
 #endif
 
-enum { OWNER_SIZE = sizeof(uint64_t), NORM_SIZE = sizeof(double), NO_SLOT = UINT32_MAX };
-
-/* Its numbers count slots, from the start of the block. */
-struct block {
-    char *slots; /* NULL while it is empty */
-    uint32_t count, capacity;
-    uint32_t span;       /* the slots from here on have never been used */
-    uint32_t first_free; /* below the span, or NO_SLOT */
-};
 static const struct block empty_block = {.first_free = NO_SLOT};
-
-struct vector_store {
-    struct vector_shape shape;
-    uint32_t vector_offset, slot_size; /* bytes */
-    uint32_t slots_per_block;
-    uint32_t count;
-    size_t allocated_slots;
-    struct buffer blocks;      /* struct block; the last one is not empty */
-    struct buffer full_blocks; /* a bit for each block, in words of 64 */
-};
-
-static uint32_t block_count(const struct vector_store *store) {
-    return (uint32_t)(store->blocks.size / sizeof(struct block));
-}
-
-static struct block *block_at(const struct vector_store *store, uint32_t number) {
-    return (struct block *)(void *)store->blocks.data + number;
-}
 
 static uint64_t *full_word(const struct vector_store *store, uint32_t block) {
     return (uint64_t *)(void *)store->full_blocks.data + block / 64;
 }
 
-static char *slot_in(const struct vector_store *store, const struct block *block, uint32_t at) {
-    return block->slots + (size_t)at * store->slot_size;
-}
-
-/* NULL if the slot has no memory. */
-static char *find_slot(const struct vector_store *store, uint32_t slot) {
+char *store_find_slot(const struct vector_store *store, uint32_t slot) {
     uint32_t number = slot / store->slots_per_block, at = slot % store->slots_per_block;
     if (number >= block_count(store) || at >= block_at(store, number)->span) return NULL;
     return slot_in(store, block_at(store, number), at);
 }
 
 static char *used_slot(const struct vector_store *store, uint32_t slot) {
-    char *found = find_slot(store, slot);
-    CHECK(found != NULL && load_u64(found) != 0);
+    char *found = store_find_slot(store, slot);
+    CHECK(found != NULL && slot_owner(store, found) != 0);
     return found;
 }
 
-struct vector_store *vector_store_create(struct vector_shape shape) {
+struct vector_store *store_create_with_nodes(struct vector_shape shape, uint32_t node_size) {
     CHECK(shape.dimension > 0 && shape.dimension <= VECTOR_DIMENSION_MAX);
     struct vector_store *store = memory_allocate_zeroed(sizeof(*store));
     store->shape = shape;
-    store->vector_offset = OWNER_SIZE + (shape.metric == VECTOR_COSINE ? NORM_SIZE : 0);
+    store->owner_offset = node_size;
+    store->vector_offset = node_size + OWNER_SIZE + (shape.metric == VECTOR_COSINE ? NORM_SIZE : 0);
     store->slot_size = store->vector_offset + (uint32_t)(vector_size(shape) + 7) / 8 * 8;
     store->slots_per_block = store->slot_size < BLOCK_BYTES ? BLOCK_BYTES / store->slot_size : 1;
     return store;
 }
 
+struct vector_store *vector_store_create(struct vector_shape shape) {
+    return store_create_with_nodes(shape, 0);
+}
+
 static void release_block(struct vector_store *store, struct block *block) {
     store->allocated_slots -= block->capacity;
-    store->count -= block->count;
     memory_release(block->slots);
     *block = empty_block;
 }
@@ -145,29 +117,48 @@ uint32_t vector_store_add(struct vector_store *store, struct bytes vector, uint6
     CHECK(vector.size == vector_size(store->shape));
     CHECK(owner != 0);
     uint32_t slot = take_slot(store);
-    char *at = find_slot(store, slot);
-    store_u64(at, owner);
+    char *at = store_find_slot(store, slot);
+    memset(at, 0, store->owner_offset);
+    store_u64(at + store->owner_offset, owner);
     if (store->shape.metric == VECTOR_COSINE)
-        memcpy(at + OWNER_SIZE, &(double){vector_squared_norm(store->shape, vector.data)},
-               NORM_SIZE);
+        memcpy(at + store->owner_offset + OWNER_SIZE,
+               &(double){vector_squared_norm(store->shape, vector.data)}, NORM_SIZE);
     memcpy(at + store->vector_offset, vector.data, vector.size);
     return slot;
 }
 
-void vector_store_remove(struct vector_store *store, uint32_t slot) {
-    char *at = used_slot(store, slot);
+void store_retire(struct vector_store *store, uint32_t slot) {
+    store_u64(used_slot(store, slot) + store->owner_offset, 0);
+    store->count--;
+}
+
+void store_release(struct vector_store *store, uint32_t slot) {
+    char *at = store_find_slot(store, slot);
+    CHECK(at != NULL && slot_owner(store, at) == 0);
     uint32_t number = slot / store->slots_per_block;
     struct block *block = block_at(store, number);
-    store_u64(at, 0);
     store_u32(at + store->vector_offset, block->first_free);
     block->first_free = slot % store->slots_per_block;
     *full_word(store, number) &= ~(1ull << number % 64);
-    store->count--;
     if (--block->count > 0) return;
     release_block(store, block);
     while (block_count(store) > 0 && block_at(store, block_count(store) - 1)->count == 0)
         store->blocks.size -= sizeof(struct block);
     buffer_trim(&store->blocks);
+}
+
+void vector_store_remove(struct vector_store *store, uint32_t slot) {
+    store_retire(store, slot);
+    store_release(store, slot);
+}
+
+uint32_t store_next_slot(const struct vector_store *store, uint32_t from) {
+    uint32_t at = from % store->slots_per_block;
+    for (uint32_t number = from / store->slots_per_block; number < block_count(store); number++) {
+        if (at < block_at(store, number)->span) return number * store->slots_per_block + at;
+        at = 0;
+    }
+    return NO_SLOT;
 }
 
 bool vector_store_equals(const struct vector_store *store, uint32_t slot, struct bytes vector) {
@@ -177,7 +168,7 @@ bool vector_store_equals(const struct vector_store *store, uint32_t slot, struct
 
 void vector_store_set_owner(struct vector_store *store, uint32_t slot, uint64_t owner) {
     CHECK(owner != 0);
-    store_u64(used_slot(store, slot), owner);
+    store_u64(used_slot(store, slot) + store->owner_offset, owner);
 }
 
 uint32_t vector_store_span(const struct vector_store *store) {
@@ -187,14 +178,11 @@ uint32_t vector_store_span(const struct vector_store *store) {
 }
 
 uint64_t vector_store_owner(const struct vector_store *store, uint32_t slot) {
-    const char *at = find_slot(store, slot);
-    return at == NULL ? 0 : load_u64(at);
+    const char *at = store_find_slot(store, slot);
+    return at == NULL ? 0 : slot_owner(store, at);
 }
 
 double vector_store_distance(const struct vector_store *store, uint32_t slot,
                              const struct vector_probe *probe) {
-    const char *at = used_slot(store, slot);
-    double squared_norm = 0;
-    if (store->shape.metric == VECTOR_COSINE) memcpy(&squared_norm, at + OWNER_SIZE, NORM_SIZE);
-    return vector_probe_distance(probe, at + store->vector_offset, squared_norm);
+    return slot_distance(store, used_slot(store, slot), probe);
 }

@@ -88,6 +88,8 @@ void replica_search_end_iteration(struct replica *replica) {
     if (!has_more || search->backlog_left == 0) search->debt = 0;
     if (search->debt > 0 && has_held_too_long(search)) search->debt = 0;
     replica->search.holds_apply = search->debt > 0;
+    search_link_some(replica, replica_search_has_keys(replica) && !replica->stopping &&
+                                  search->debt == 0 && !search->is_awaited);
     search_review_crashes(replica);
     cursors_work(replica_cursors(replica), replica->storages);
     replica->search.has_work =
@@ -101,7 +103,8 @@ void replica_search_await(struct replica *replica) {
 uint64_t replica_search_deadline_us(const struct replica *replica) {
     const struct node_search *search = search_of(replica);
     if (replica->search.has_work) return 0;
-    uint64_t cursors_us = cursors_deadline_us(replica_cursors(replica));
+    uint64_t due_us = cursors_deadline_us(replica_cursors(replica));
+    if (search->linking.due_us < due_us) due_us = search->linking.due_us;
     bool awaits_rest = search->waiter_count > 0 || search->has_no_share;
-    return awaits_rest && search->rest_until_us < cursors_us ? search->rest_until_us : cursors_us;
+    return awaits_rest && search->rest_until_us < due_us ? search->rest_until_us : due_us;
 }

@@ -1,10 +1,14 @@
 /* crashes.c: counts crashes while indexing, and keeps them apart from those of the apply.
  *
  * While the node indexes, the apply marker names an entry that no log reaches, with the hash of the
- * index's name. The next process counts a crash at that position like any other. */
+ * index's name. The next process counts a crash at that position like any other. The work
+ * on all vector graphs counts as one more index, because the indexes can do without them. */
 #include "base/hash.h"
 #include "src/replica/search/search_internal.h"
+#include "storages/search_index/graphs.h"
 #include "storages/search_schema/schema_set.h"
+
+enum { HASH_OF_GRAPHS = 1 };
 
 static uint64_t hash_of(struct bytes name) {
     return hash_bytes(name, 0);
@@ -25,21 +29,31 @@ static void move_marker(struct replica *replica, struct apply_position position)
     replica_mark_running(replica, position.record);
 }
 
-void search_note_indexing(struct search_host *host, const struct bytes *name) {
-    struct node_search *search = search_of_host(host);
+static void note_work(struct node_search *search, bool is_working, uint64_t hash) {
     struct replica *replica = search->replica;
     const struct apply_marker *marker = replica->halt.marker;
     if (!search->is_indexing)
         search->before_indexing =
             (struct apply_position){marker->index, marker->hash, marker->running};
-    search->is_indexing = name != NULL;
-    if (name == NULL) {
-        move_marker(replica, search->before_indexing);
-        return;
-    }
-    move_marker(replica, (struct apply_position){APPLY_MARKER_INDEXING, hash_of(*name), 1});
-    const char *crashing_index = replica->config.search.crashing_index;
-    CHECK(crashing_index == NULL || !bytes_equal(*name, bytes_of_text(crashing_index)));
+    search->is_indexing = is_working;
+    move_marker(replica, is_working ? (struct apply_position){APPLY_MARKER_INDEXING, hash, 1}
+                                    : search->before_indexing);
+}
+
+void search_note_indexing(struct search_host *host, const struct bytes *name) {
+    struct node_search *search = search_of_host(host);
+    note_work(search, name != NULL, name == NULL ? 0 : hash_of(*name));
+    const char *crashing_index = search->replica->config.search.crashing_index;
+    CHECK(name == NULL || crashing_index == NULL ||
+          !bytes_equal(*name, bytes_of_text(crashing_index)));
+}
+
+void search_note_linking(struct search_host *host, bool is_linking) {
+    struct node_search *search = search_of_host(host);
+    note_work(search, is_linking, HASH_OF_GRAPHS);
+    const char *crashing_graph = search->replica->config.search.crashing_graph;
+    CHECK(crashing_graph == NULL ||
+          schemas_find(search->replica->storages, bytes_of_text(crashing_graph)) == NULL);
 }
 
 void search_mark_query(struct node_search *search) {
@@ -63,20 +77,37 @@ static bool disables_all(const struct apply_marker *marker) {
     return indexes >= INDEXES_MAX;
 }
 
-bool search_is_disabled(struct search_host *host, struct bytes name) {
-    const struct apply_marker *marker = search_of_host(host)->replica->halt.marker;
-    if (disables_all(marker)) return true;
+static bool has_crashed_twice(const struct apply_marker *marker, uint64_t hash) {
     for (uint32_t i = 0; i < APPLY_MARKER_CRASHES; i++) {
         const struct apply_crash *crash = &marker->crashes[i];
-        if (is_of_indexing(crash) && crash->position.hash == hash_of(name))
+        if (is_of_indexing(crash) && crash->position.hash == hash)
             return crash->count >= HALT_AFTER_CRASHES;
     }
     return false;
 }
 
+bool search_is_disabled(struct search_host *host, struct bytes name) {
+    const struct apply_marker *marker = search_of_host(host)->replica->halt.marker;
+    return disables_all(marker) || has_crashed_twice(marker, hash_of(name));
+}
+
+bool replica_search_graphs_crashed(const struct replica *replica) {
+    return has_crashed_twice(replica->halt.marker, HASH_OF_GRAPHS);
+}
+
+bool search_omits_graphs(struct search_host *host) {
+    const struct replica *replica = search_of_host(host)->replica;
+    return replica->config.search.omits_graphs || replica_search_graphs_crashed(replica);
+}
+
 /* A process that is killed from outside is often indexing. Such crashes must not add up over the
  * months, so a single one is forgotten when the index has been built. */
 static bool is_obsolete(struct storages *storages, const struct apply_crash *crash) {
+    if (crash->position.hash == HASH_OF_GRAPHS) {
+        struct index_report report = indexes_report(storages, NULL);
+        return crash->count < HALT_AFTER_CRASHES && report.state == INDEX_READY &&
+               report.backlog_keys + report.unlinked_vectors == 0 && !graphs_have_work(storages);
+    }
     for (uint32_t i = 0; i < schemas_count(storages); i++) {
         const struct schema *schema = schemas_at(storages, i);
         if (hash_of(schema->name) == crash->position.hash)

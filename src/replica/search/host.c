@@ -28,6 +28,7 @@ void search_create(struct replica *replica) {
     const struct replica_config *config = &replica->config;
     struct node_search *search = memory_allocate_zeroed(sizeof(*search));
     search->replica = replica;
+    search->linking.due_us = UINT64_MAX;
     search->host = (struct search_host){
         .kernels = config->search.kernels,
         .cursors = cursors_create(cursor_seed(config), &replica->now.now_us),
@@ -38,6 +39,8 @@ void search_create(struct replica *replica) {
         .may_grow = config->search.may_grow == NULL ? NULL : may_grow,
         .note_indexing = search_note_indexing,
         .is_disabled = search_is_disabled,
+        .note_linking = search_note_linking,
+        .omits_graphs = search_omits_graphs,
         .begin_query = search_begin_query,
         .end_query = search_end_query,
     };
@@ -64,13 +67,24 @@ bool replica_search_holds_apply(const struct replica *replica) {
     return replica->search.holds_apply;
 }
 
+/* Below these sizes, the manual calls a volume too small. */
+uint64_t replica_search_spare_disk(const struct replica *replica) {
+    enum { SNAPSHOTS = 4, FIXED_BYTES = 100 << 20 };
+    const struct disk_space *space = &replica->disk_space;
+    if (!space->is_measured) return UINT64_MAX;
+    uint64_t volume = space->capacity + space->dump_bytes;
+    uint64_t needed = SNAPSHOTS * replica->snapshots.size + FIXED_BYTES;
+    return volume <= needed || journal_is_full(replica->journal) ? 0 : volume - needed;
+}
+
 struct search_statistics *replica_search_statistics(struct replica *replica) {
     return &search_of(replica)->statistics;
 }
 
 struct search_status replica_search_status(struct replica *replica) {
     struct storages *storages = replica->storages;
-    struct search_status status = {.indexes = schemas_count(storages)};
+    struct search_status status = {.indexes = schemas_count(storages),
+                                   .omits_graphs = search_omits_graphs(replica->search.host)};
     cursors_review(replica_cursors(replica), storages);
     status.cursors = cursors_count(replica_cursors(replica), NULL);
     if (!replica_search_has_keys(replica)) {

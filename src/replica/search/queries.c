@@ -71,6 +71,7 @@ void search_end_query(struct search_host *host, const struct query_outcome *outc
     struct node_search *search = search_of_host(host);
     search_unmark_query(search);
     search->spent_us += outcome->elapsed_us;
+    search->linking.query_us += outcome->elapsed_us;
     search->statistics.query_us += outcome->elapsed_us;
     search->statistics.timeouts += outcome->result == QUERY_TIMED_OUT;
     if (outcome->result == QUERY_DEFERRED)

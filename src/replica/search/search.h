@@ -19,6 +19,11 @@ bool replica_search_is_current(struct replica *replica);
 /* Whether the apply pauses for indexing. That delays no entry by more than two seconds. */
 bool replica_search_holds_apply(const struct replica *replica);
 
+/* The bytes of the volume that the log and the snapshots do not need, for the files of graphs. */
+uint64_t replica_search_spare_disk(const struct replica *replica);
+/* Whether new indexes get no vector graphs, because the work on graphs has crashed twice. */
+bool replica_search_graphs_crashed(const struct replica *replica);
+
 struct search_statistics {
     uint64_t queries; /* answered, also with an error */
     uint64_t timeouts;
@@ -32,6 +37,7 @@ struct search_status {
     uint32_t scanning, out_of_memory, disabled; /* of those */
     uint32_t waiting_clients;
     uint32_t cursors;
+    bool omits_graphs; /* by configuration, or after crashes */
     struct index_report total;
 };
 /* It visits every index and session. All indexes are empty while the node loads its data. */

@@ -28,6 +28,14 @@ struct library_scan {
     bool has_found;
 };
 
+/* The time that vector graphs get. */
+struct linking {
+    uint64_t due_us;   /* the next slice; UINT64_MAX if there is no work */
+    uint64_t ended_us; /* the last one */
+    uint64_t activity; /* a count of commands at that time */
+    uint64_t query_us; /* since then */
+};
+
 struct node_search {
     struct search_host host;
     struct replica *replica;
@@ -53,6 +61,8 @@ struct node_search {
     uint64_t slice_us;     /* the length of the last slice */
     uint64_t held_index;   /* the commit index at held_since_us */
     uint64_t held_since_us;
+
+    struct linking linking;
 
     /* crashes.c */
     uint32_t running_before_query;
@@ -93,6 +103,10 @@ void search_create(struct replica *replica);
 /* After its storages are destroyed. */
 void search_destroy(struct replica *replica);
 
+/* --- linking.c -------------------------------------------------------------------------------- */
+/* Runs a slice if one is due, and sets linking.due_us. */
+void search_link_some(struct replica *replica, bool may_work);
+
 /* --- scripts.c -------------------------------------------------------------------------------- */
 /* Whether this is a read-only script or function that probably calls a query. */
 bool script_may_query(struct replica *replica, const struct request *request);
@@ -119,6 +133,8 @@ void search_clear_waiters(struct replica *replica);
 /* Of struct search_host. */
 void search_note_indexing(struct search_host *host, const struct bytes *name);
 bool search_is_disabled(struct search_host *host, struct bytes name);
+void search_note_linking(struct search_host *host, bool is_linking);
+bool search_omits_graphs(struct search_host *host);
 /* Between these calls, a crash is not counted against the running transaction. */
 void search_mark_query(struct node_search *search);
 void search_unmark_query(struct node_search *search);

@@ -145,6 +145,8 @@ struct search_config {
     bool (*has_room)(void *driver, uint64_t bytes);
     bool (*may_grow)(void *driver, uint64_t bytes);
     const char *crashing_index; /* for tests and drills: indexing for it fails an assertion */
+    const char *crashing_graph; /* likewise: while this index exists, the work on any graph does */
+    bool omits_graphs;          /* all vector queries are exact */
     /* For tests: indexing counts as so many times slower, so that a few keys are a large backlog.
      * At most 10,000. */
     uint32_t slowdown;

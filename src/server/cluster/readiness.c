@@ -60,7 +60,8 @@ static void await_indexes(struct server *server, const struct readiness *readine
 }
 
 bool readiness_awaits_indexes(const struct server *server) {
-    return !server->indexes.were_current && !replica_search_is_current(server->replica);
+    return server->indexes.were_current ? server->indexes.awaits_graphs
+                                        : !replica_search_is_current(server->replica);
 }
 
 void readiness_tend(struct server *server) {

@@ -193,6 +193,7 @@
     SETTING(SEARCH_MAX_SEARCH_RESULTS, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)              \
     SETTING(SEARCH_MIN_PREFIX, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                      \
     SETTING(SEARCH_QUERY_MEMORY, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)                     \
+    X(SEARCH_VECTOR_GRAPHS, "search-vector-graphs", NULL, "yes", 0, NULL, CONFIG_YES_NO)           \
     X(ACTIVEREHASHING, "activerehashing", NULL, "yes",                                             \
       CONFIG_MUTABLE, "hash tables always grow incrementally", CONFIG_YES_NO)                      \
     X(ACTIVE_EXPIRE_EFFORT, "active-expire-effort", NULL, "1",                                     \

@@ -8,6 +8,7 @@
 #define PROBE_FILE_NAME "lua-probe"      /* probe_file.h */
 #define HISTORY_DIRECTORY "raft-history" /* archive.h */
 #define RECOVERED_FILE_NAME "recovered"  /* recovery_files.h */
+#define GRAPHS_DIRECTORY "search-graphs" /* graph_io.h */
 #define ADMIN_SOCKET_NAME "admin.sock"
 #define UNSYNCED_STREAM_NAME "unsynced-stream" /* fork_guard.h */
 

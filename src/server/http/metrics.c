@@ -602,6 +602,8 @@ static const struct metric metrics[] = {
           FIELD("search_errors_indexing_failures"), .needs_data = true),
     GAUGE("hamok_search_backlog_keys", "Keys that are not indexed yet.", FIELD("search_backlog_keys"),
           .needs_data = true),
+    GAUGE("hamok_search_unlinked_vectors", "Vectors that are not yet in their graph, and slow its queries down.",
+          FIELD("search_unlinked_vectors"), .needs_data = true),
     GAUGE("hamok_search_memory_bytes", "Memory of all search indexes.", FIELD("search_used_memory_indexes"),
           .needs_data = true),
     GAUGE("hamok_search_waiting_clients", "Clients whose query waits for a backlog.",

@@ -273,6 +273,7 @@ static void put_search(const struct info_values *info, struct buffer *out) {
         {"disabled", "search_indexes_disabled"},
         {"documents", "search_total_num_docs_in_indexes"},
         {"backlog_keys", "search_backlog_keys"},
+        {"unlinked_vectors", "search_unlinked_vectors"},
         {"waiting_clients", "search_waiting_clients"},
         {"memory_bytes", "search_used_memory_indexes"},
     };

@@ -28,6 +28,8 @@ static void print_totals(struct replica *replica, struct buffer *out) {
         {"search_indexes_out_of_memory", status.out_of_memory},
         {"search_indexes_disabled", status.disabled},
         {"search_backlog_keys", status.total.backlog_keys},
+        {"search_unlinked_vectors", status.total.unlinked_vectors},
+        {"search_vector_graphs_enabled", !status.omits_graphs},
         {"search_waiting_clients", status.waiting_clients},
         {"search_cursors", status.cursors},
         {"search_used_memory_cursors", replica_cursors_memory(replica)},

@@ -57,6 +57,13 @@ static void log_change(const struct log *log, const struct unready_index *before
 
 void search_log_update(struct search_log *logged, struct server *server) {
     if (!replica_search_has_keys(server->replica)) return;
+    if (!logged->has_logged_graph_crashes && replica_search_graphs_crashed(server->replica)) {
+        logged->has_logged_graph_crashes = true;
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Vector graphs are disabled on this node, because the process ended twice while "
+                 "working on them. Vector queries are exact and may be slow: fix the cause, then "
+                 "stop and start the node to try again");
+    }
     struct storages *storages = replica_storages(server->replica);
     struct buffer unready = {0};
     for (uint32_t i = 0; i < schemas_count(storages); i++) {

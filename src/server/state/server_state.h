@@ -31,6 +31,7 @@ struct credentials;
 struct elections;
 struct event_loop;
 struct file_command;
+struct graph_files;
 struct history;
 struct http;
 struct handover;
@@ -148,6 +149,7 @@ struct index_memory {
     uint64_t reclaimable_bytes; /* of those: they belong to deleted keys and dropped indexes */
     uint64_t expected_bytes;    /* for written keys that are not indexed yet */
     bool were_current;          /* once since the data was loaded: cluster/readiness.c */
+    bool awaits_graphs;         /* their files are not restored since then: search/graph_files.c */
 
     /* search/search_setup.c */
     uint64_t measured_us;
@@ -175,6 +177,7 @@ struct server {
     struct disk *disk;
     struct saver *saver;
     struct history *history;
+    struct graph_files *graph_files;
     struct verifier *verifier;
     struct psync *psync;             /* Redis replicas: psync.h */
     struct psync_links *psync_links; /* link.h */

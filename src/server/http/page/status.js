@@ -291,12 +291,13 @@ function renderSearch({ search }) {
   if (!search) return;
   const [tone, condition] = searchCondition(search);
   const waiting = search.waiting_clients ? ` · ${integer(search.waiting_clients)} waiting` : "";
+  const unlinked = search.unlinked_vectors ? ` · ${count(search.unlinked_vectors)} vectors to link` : "";
   const cell = (label, text) => html("td", { class: "number", "data-label": label }, text);
   patch(byId("indexes"), [html("tr", {},
     html("td", {}, html("b", {}, `${integer(search.indexes)} ${search.indexes === 1 ? "index" : "indexes"}`)),
     html("td", {}, html("span", { class: `pill ${tone}` }, condition)),
     cell("Documents", exact(search.documents)),
-    cell("Backlog", `${count(search.backlog_keys)} keys${waiting}`),
+    cell("Backlog", `${count(search.backlog_keys)} keys${waiting}${unlinked}`),
     cell("Memory", bytes(search.memory_bytes)))]);
 }
 

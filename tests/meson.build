@@ -102,7 +102,9 @@ if get_option('tests') and not get_option('fuzzing')
     'operations': [replica],
     'packed': [base],
     'blocked': [replica],
+    'search_graphs': [storages],
     'search_node': [replica],
+    'vector_graph': [storages, libm],
     'speculation': [replica],
     'stalled_disk': [replica],
     'pacing': [replica],
@@ -239,6 +241,7 @@ if get_option('tests') and not get_option('fuzzing')
     'json_model': ['unit/json_model.c', 'unit/json_model_path.c', 'unit/shadow.c', 'unit/view_box.c'],
     'search_aggregate': command_lines,
     'search_definitions': command_lines,
+    'search_graphs': command_lines,
     'search_documents': command_lines + ['unit/search_model.c', 'unit/search_model_changes.c', 'unit/search_model_keys.c',
       'unit/search_model_match.c', 'unit/search_model_pipeline.c', 'unit/search_model_query.c', 'unit/search_pair.c'],
     'malformed': ['unit/replica_box.c', 'simulator/disk.c'],
@@ -306,6 +309,10 @@ if get_option('tests') and not get_option('fuzzing')
     if name == 'source_simulation'
       test('source_simulation_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,
         env: {'SOURCE_SEEDS': get_option('b_sanitize') == 'none' ? '3000' : '500'})
+    endif
+    if name == 'vector_graph'
+      test('vector_graph_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,
+        env: {'GRAPH_SEEDS': '2000'})
     endif
     if name == 'search_documents'
       test('search_model_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,

@@ -4,8 +4,9 @@
 #include "storages/search_query/approximation.h"
 
 enum { COST_OF_SLOT = 2, COST_OF_LOOKUP = 20 };
-/* A search with a filter asks for this many times the vectors that it expects to need. */
-enum { FILTER_MARGIN = 2 };
+/* With a filter, or several vectors in a document, a search asks for this many times the vectors
+ * that it expects to need. */
+enum { MARGIN = 2 };
 
 /* Reads the vectors in the order of their memory. A document that may have several is measured at
  * its first slot. */
@@ -53,14 +54,16 @@ static void apply_filter(struct approximation *found, struct matcher *filter) {
 /* Asks the graph for more and more vectors, until they belong to enough matching documents. */
 static bool search_graph(struct approximation *found, uint64_t neighbors, struct matcher *filter) {
     bool has_filter = !matcher_takes_all(filter);
+    uint64_t documents = index_document_count(found->evaluation->index);
+    uint64_t vectors = vector_store_count(found->distance->store);
     double wanted = (double)neighbors;
-    if (has_filter)
-        wanted *= FILTER_MARGIN * (double)(index_document_count(found->evaluation->index) + 1) /
+    if (has_filter || vectors > documents)
+        wanted *= MARGIN * (double)((vectors > documents ? vectors : documents) + 1) /
                   (double)(matcher_estimate(filter) + 1);
     while (approximation_search(found, wanted)) {
         if (has_filter) apply_filter(found, filter);
         if (found->count >= neighbors) return true;
-        wanted *= FILTER_MARGIN * (double)neighbors / (double)(found->count + 1);
+        wanted *= MARGIN * (double)neighbors / (double)(found->count + 1);
     }
     return false;
 }

@@ -39,6 +39,7 @@ import servers
 import sharding
 import streaming
 import string_memory
+import vectors
 import waiting
 import witness
 import workloads
@@ -249,6 +250,7 @@ PARTS = {
     "newer": newer.measure_newer,
     "modules": modules.measure_modules,
     "search": search.measure_search,
+    "vectors": vectors.measure_vectors,
     "memory": memory.measure_memory,
     "string-memory": string_memory.measure_string_memory,
     "field-memory": memory.measure_field_memory,
@@ -274,7 +276,7 @@ PARTS = {
 }
 # The options that a part cannot run without. By default, such a part runs only if they are given.
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
-         "workloads": ["--redis-8", "--valkey"]}
+         "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"]}
 
 
 class Report:
@@ -283,6 +285,7 @@ class Report:
     def __init__(self):
         self.parts, self.voids, self.goals = [], [], []
         self.chart, self.blocks, self.last_rows = Chart(), {}, []  # for --update-manual
+        self.recall_chart = None
 
     def judge(self, what, goal, seen, reached):
         self.goals.append([what, goal, seen, "yes" if reached else "no"])
@@ -408,7 +411,8 @@ def parse_options(arguments):
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
                         help="newer, modules, search, workloads: only the cases whose names match, e.g. '^X'")
     parser.add_argument("--documents", type=positive(int), default=search.DOCUMENTS,
-                        help="search: the number of documents, a multiple of 10. Its cases: " + ", ".join(search.CASES))
+                        help="search, vectors: the most documents, a multiple of 10. The cases of search: "
+                             + ", ".join(search.CASES))
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
                         help="how many leaders to kill")
     parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,
@@ -422,7 +426,7 @@ def parse_options(arguments):
                         help="one more argument for each Hamok node, e.g. --directive=--raft-fsync --directive=no")
     parser.add_argument("--markdown", metavar="FILE", help="write the tables there")
     parser.add_argument("--update-manual", action="store_true",
-                        help="write the tables and the throughput chart into docs/reference")
+                        help="write the tables and the charts into docs/reference")
     parser.epilog = "The data is kept in the system's directory for temporary files, or in " \
                     "$BENCH_DIRECTORY: it should be on a real disk."
     parser.add_argument("--server", required=True, help=argparse.SUPPRESS)

@@ -4,11 +4,11 @@ The page has a block for each part in COLUMNS and each name in OWN_BLOCKS, betwe
 import pathlib
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/performance.md"
-CHART = PAGE.with_name("throughput.svg")
+CHART, RECALL_CHART = PAGE.with_name("throughput.svg"), PAGE.with_name("vectors.svg")
 # Parts that format their blocks themselves, with Report.block().
 OWN_BLOCKS = {"peers": ["peers", "peers-ratios", "peers-cpu"], "io-threads": ["io-threads"], "etcd": ["etcd"],
               "latency": ["latency"], "workloads": ["workloads", "workloads-cpu"],
-              "witness": ["witness", "witness-cluster"]}
+              "witness": ["witness", "witness-cluster"], "vectors": ["vectors"]}
 COLUMNS = {
     "failover": ["Failovers", "Median", "Fastest", "Slowest"],
     "transfer": ["Cause", "Median ms", "Longest ms"],
@@ -56,3 +56,5 @@ def update(part, report, machine):
     PAGE.write_text(page, encoding="utf-8")
     if part in ("peers", "etcd") and report.chart.baseline:
         CHART.write_text(report.chart.svg(), encoding="utf-8")
+    if part == "vectors":
+        RECALL_CHART.write_text(report.recall_chart, encoding="utf-8")

@@ -14,7 +14,7 @@ import servers
 from figures import FAILURES, Summary, expect
 
 DOCUMENTS = 1_000_000
-SMALL = 100_000  # also the most documents that are written per run, or that have a text or a vector
+SMALL = 100_000  # also the most documents that are written per run, or that have a vector
 BATCH = families.CLIENTS * families.PIPELINE
 RESULTS = 10
 QUERIES = 32_000
@@ -195,9 +195,9 @@ def record_rows(options, report):
 
 
 def text_rows(options, report):
-    count = min(options.documents, SMALL)
-    with running(options, texts(count)) as cluster:
-        yield from building_rows(report, cluster, f"a text of {WORDS} words", TEXT, count)
+    for count in sorted({min(options.documents, SMALL), options.documents}):
+        with running(options, texts(count)) as cluster:
+            yield from building_rows(report, cluster, f"a text of {WORDS} words", TEXT, count)
 
 
 def nearest_ms(cluster, probes):

@@ -278,6 +278,8 @@ else
   test('search_node_processes', find_program('test-search-node'), suite: 'cluster', timeout: 300,
     args: [hamok_server, get_option('b_sanitize') == 'none' ? [] : ['--sanitized']])
   test('search_cursors', find_program('test-search-cursors'), suite: 'cluster', timeout: 200, args: [hamok_server])
+  test('search_graphs_processes', find_program('test-search-graphs'), suite: 'cluster', timeout: 300,
+    args: [hamok_server, get_option('b_sanitize') == 'none' ? [] : ['--sanitized']])
   test('prometheus', find_program('test-prometheus'), suite: ['cluster', 'once', 'long'], timeout: 400,
     args: [hamok_server])
 endif

@@ -12,6 +12,7 @@ fuzz_targets = {
     'storages/keyspace/databases.c', 'storages/keyspace/item.c', 'storages/generic/keys.c', 'storages/map/map_commands.c',
     'storages/queue/queue_commands.c', 'storages/record/record.c', 'storages/keyspace/scan.c', 'storages/set/set_commands.c',
     'storages/sorted_set/sorted_set_commands.c', 'storages/sorted_set/sorted_set_ranges.c']],
+  'graph_file': [storages, ['storages/vector/graph_restorer.c']],
   'journal': [raft, ['raft/journal/sector_stamps.c', 'raft/journal/journal_reader.c', 'raft/journal/journal_recovery.c', 'raft/journal/record.c',
     'raft/journal/segment.c']],
   'expression': [storages, ['storages/search_schema/expression.c', 'storages/search_schema/expression_functions.c',

@@ -10,7 +10,7 @@
 #include "storages/command/modules.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/work.h"
-#include "storages/search_index/indexes.h"
+#include "storages/search_index/graphs.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 
@@ -225,6 +225,7 @@ static void index_in_background(struct search_pair *pair, unsigned node) {
     pair_trace(pair, "node %u indexes for %" PRIu64 " units%s", node, units,
                lacks_memory ? " without memory" : "");
     (void)indexes_work(storages, units);
+    (void)graphs_work(storages, units);
     if (pair_chance(pair, 10)) (void)indexes_report(storages, NULL);
     lacks_memory = false;
     (void)storages_free_some(storages, pair_below(pair, 100));

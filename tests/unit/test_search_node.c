@@ -23,7 +23,7 @@ static uint32_t leader, follower;
 
 static struct apply_marker markers[NODES + 1];
 static uint32_t slowdown = 10000;
-static bool is_indexing_paused, lacks_memory;
+static bool is_indexing_paused, lacks_memory, omits_graphs;
 static uint64_t clock_us, clock_step_us; /* the clock advances whenever it is read */
 static void (*on_marker)(const struct apply_marker *marker);
 
@@ -42,8 +42,12 @@ static void note_marker(void *marker) {
 }
 
 static void configure(struct replica_config *config) {
-    config->search = (struct search_config){
-        .has_room = has_room, .may_grow = has_room, .slowdown = slowdown, .ends_iterations = true};
+    config->search = (struct search_config){.has_room = has_room,
+                                            .may_grow = has_room,
+                                            .slowdown = slowdown,
+                                            .ends_iterations = true,
+                                            .omits_graphs = omits_graphs,
+                                            .crashing_graph = "absent"};
     config->driver = config->apply_marker = &markers[config->raft.id];
     config->marker_running = config->marker_completed = note_marker;
     if (clock_step_us != 0) config->apply_clock_us = read_clock;
@@ -811,5 +815,113 @@ Test(search_node, crashes_in_many_indexes_disable_all) {
     replica_stop(box.replicas[follower], replica_box_moment(&box, follower));
     restart(follower);
     ask(clients[follower], COUNT, ":1\r\n");
+    end();
+}
+
+/* --- vector graphs ---------------------------------------------------------------------------- */
+
+static uint64_t unlinked_vectors(void) {
+    return replica_search_status(box.replicas[follower]).total.unlinked_vectors;
+}
+
+static void await_vectors(void) {
+    ask(clients[follower], "FT.SEARCH v * LIMIT 0 0\r\n", ":900\r\n");
+}
+
+static void begin_with_vectors(void) {
+    slowdown = 20;
+    begin(1);
+    ask(clients[leader],
+        "EVAL \"for n = 1000, 1899 do redis.call('HSET', n, 'v', n) end return 7\" 0\r\n"
+        "FT.CREATE v PREFIX 1 1 SCHEMA v VECTOR HNSW 10 TYPE UINT8 DIM 4 DISTANCE_METRIC L2 M 4 "
+        "EF_CONSTRUCTION 8\r\n",
+        "+OK");
+    await_vectors();
+}
+
+/* Runs the follower's event loop for 20 ms of its time, and returns the part that it has linked. */
+static double share_of_linking(const char *request, uint64_t request_us) {
+    struct replica *replica = box.replicas[follower];
+    uint64_t began_us = box.now_us, before_us = replica_search_statistics(replica)->indexing_us;
+    while (box.now_us < began_us + 20000) {
+        if (request != NULL) box_client_send(&box, clients[follower], request);
+        box.now_us += request_us;
+        replica_box_run(&box, 0);
+        uint64_t linked_us = replica_search_statistics(replica)->indexing_us;
+        replica_search_end_iteration(replica);
+        box.now_us += replica_search_statistics(replica)->indexing_us - linked_us;
+        cr_assert_leq(replica_search_deadline_us(replica), box.now_us + 1500);
+    }
+    return (double)(replica_search_statistics(replica)->indexing_us - before_us) /
+           (double)(box.now_us - began_us);
+}
+
+Test(search_node, linking_takes_a_quarter_of_a_busy_node_and_all_of_an_idle_one) {
+    for (int has_clock = 0; has_clock < 2; has_clock++) {
+        clock_step_us = has_clock ? 100 : 0;
+        begin_with_vectors();
+        cr_expect_float_eq(share_of_linking("GET key\r\n", 100), 0.25, 0.04);
+        cr_expect_float_eq(share_of_linking("GET key\r\n", 6000), 0.25, 0.06);
+        cr_expect_gt(share_of_linking(NULL, 10), 0.85);
+        for (int i = 0; i < STEPS_MAX && unlinked_vectors() > 0; i++)
+            step(1000);
+        run_ms(2);
+        cr_expect_eq(unlinked_vectors(), 0);
+        cr_expect_eq(replica_search_deadline_us(box.replicas[follower]), UINT64_MAX);
+        end();
+    }
+}
+
+static void note_linking_marker(const struct apply_marker *marker) {
+    if (marker == &markers[follower] && marker->running && marker->index == APPLY_MARKER_INDEXING)
+        marker_while_indexing = *marker;
+}
+
+static void crash_while_linking(void) {
+    run_ms(10);
+    on_marker = note_linking_marker;
+    run_ms(10);
+    on_marker = NULL;
+    markers[follower] = marker_while_indexing;
+    restart(follower);
+    await_vectors();
+}
+
+Test(search_node, two_crashes_while_linking_disable_only_the_graphs) {
+    begin_with_vectors();
+    crash_while_linking();
+    for (int i = 0; i < STEPS_MAX && unlinked_vectors() > 0; i++)
+        step(1000);
+    cr_expect_null(apply_marker_find(&markers[follower], 0, 1), "a single crash is forgotten");
+    restart(follower);
+    await_vectors();
+    crash_while_linking();
+    cr_expect_gt(unlinked_vectors(), 0);
+    crash_while_linking();
+    run_ms(300);
+    cr_expect_eq(unlinked_vectors(), 0);
+    cr_expect(replica_search_status(box.replicas[follower]).omits_graphs);
+    end();
+}
+
+Test(search_node, graphs_can_be_turned_off) {
+    omits_graphs = true;
+    begin_with_vectors();
+    cr_expect_eq(unlinked_vectors(), 0);
+    cr_expect_not(replica_search_graphs_crashed(box.replicas[follower]));
+    end();
+}
+
+Test(search_node, files_of_graphs_get_only_the_disk_space_that_is_spare) {
+    begin(1);
+    struct replica *replica = box.replicas[follower];
+    struct disk_space unmeasured = replica->disk_space;
+    cr_expect_eq(replica_search_spare_disk(replica), UINT64_MAX);
+    replica->disk_space.is_measured = true;
+    replica->disk_space.capacity = 99 << 20;
+    cr_expect_eq(replica_search_spare_disk(replica), 0);
+    replica->disk_space.capacity = 101 << 20;
+    cr_expect_eq(replica_search_spare_disk(replica), 1 << 20);
+    replica->disk_space = unmeasured;
     end();
 }

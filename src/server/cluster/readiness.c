@@ -60,14 +60,16 @@ static void await_indexes(struct server *server, const struct readiness *readine
 }
 
 bool readiness_awaits_indexes(const struct server *server) {
-    return server->indexes.were_current ? server->indexes.awaits_graphs
-                                        : !replica_search_is_current(server->replica);
+    if (server->indexes.awaits_graphs && server->readiness->has_applied &&
+        replica_search_has_keys(server->replica))
+        return true;
+    return !server->indexes.were_current && !replica_search_is_current(server->replica);
 }
 
 void readiness_tend(struct server *server) {
     struct readiness *readiness = server->readiness;
-    await_indexes(server, readiness);
     if (readiness->barrier != 0) await_read_index(server, readiness);
+    await_indexes(server, readiness);
     if (readiness->barrier != 0 || !has_started(server)) return;
     if (readiness->has_applied) {
         bool is_wanted =

@@ -23,7 +23,7 @@ static uint32_t leader, follower;
 
 static struct apply_marker markers[NODES + 1];
 static uint32_t slowdown = 10000;
-static bool is_indexing_paused, lacks_memory, omits_graphs;
+static bool is_indexing_paused, lacks_memory, omits_graphs, has_graph_files;
 static uint64_t clock_us, clock_step_us; /* the clock advances whenever it is read */
 static void (*on_marker)(const struct apply_marker *marker);
 
@@ -37,6 +37,11 @@ static bool has_room(void *driver, uint64_t bytes) {
     return !lacks_memory;
 }
 
+static bool awaits_graphs(void *driver) {
+    (void)driver;
+    return has_graph_files;
+}
+
 static void note_marker(void *marker) {
     if (on_marker != NULL) on_marker(marker);
 }
@@ -46,7 +51,7 @@ static void configure(struct replica_config *config) {
                                             .may_grow = has_room,
                                             .slowdown = slowdown,
                                             .ends_iterations = true,
-                                            .omits_graphs = omits_graphs,
+                                            .omits_graphs = omits_graphs, .awaits_graphs = awaits_graphs,
                                             .crashing_graph = "absent"};
     config->driver = config->apply_marker = &markers[config->raft.id];
     config->marker_running = config->marker_completed = note_marker;
@@ -901,6 +906,17 @@ Test(search_node, two_crashes_while_linking_disable_only_the_graphs) {
     run_ms(300);
     cr_expect_eq(unlinked_vectors(), 0);
     cr_expect(replica_search_status(box.replicas[follower]).omits_graphs);
+    end();
+}
+
+Test(search_node, linking_waits_until_the_files_of_graphs_are_restored) {
+    has_graph_files = true;
+    begin_with_vectors();
+    run_ms(20);
+    cr_expect_eq(unlinked_vectors(), 900);
+    has_graph_files = false;
+    run_ms(20);
+    cr_expect_lt(unlinked_vectors(), 900);
     end();
 }
 

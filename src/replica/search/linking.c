@@ -49,7 +49,9 @@ static uint64_t run_slice(struct replica *replica, uint64_t length_us) {
 void search_link_some(struct replica *replica, bool may_work) {
     struct node_search *search = search_of(replica);
     struct linking *linking = &search->linking;
-    if (!may_work || !graphs_have_work(replica->storages)) {
+    bool (*awaits_graphs)(void *) = replica->config.search.awaits_graphs;
+    if (!may_work || !graphs_have_work(replica->storages) ||
+        (awaits_graphs != NULL && awaits_graphs(replica->config.driver))) {
         linking->due_us = UINT64_MAX;
         return;
     }

@@ -144,6 +144,8 @@ struct search_config {
     const struct vector_kernels *kernels;
     bool (*has_room)(void *driver, uint64_t bytes);
     bool (*may_grow)(void *driver, uint64_t bytes);
+    /* Whether graphs may still be restored from files, so that linking has to wait. Or NULL. */
+    bool (*awaits_graphs)(void *driver);
     const char *crashing_index; /* for tests and drills: indexing for it fails an assertion */
     const char *crashing_graph; /* likewise: while this index exists, the work on any graph does */
     bool omits_graphs;          /* all vector queries are exact */

@@ -26,7 +26,8 @@ struct readiness_report {
  * than two election timeouts does not change the result. */
 struct readiness_report readiness_evaluate(struct server *server);
 
-/* Whether the node is building its search indexes after a start or a snapshot from the leader. */
+/* Whether the node is building its search indexes, or restoring their graphs, after a start or a
+ * snapshot from the leader. */
 bool readiness_awaits_indexes(const struct server *server);
 
 struct readiness *readiness_create(void);

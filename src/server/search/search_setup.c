@@ -76,6 +76,11 @@ static bool may_grow(void *driver, uint64_t bytes) {
     return fits_process(driver, bytes, GROWTH_PERCENT);
 }
 
+static bool awaits_graphs(void *driver) {
+    const struct server *server = driver;
+    return server->indexes.awaits_graphs;
+}
+
 static const struct vector_kernels *choose_kernels(void) {
 #if defined(__x86_64__)
     /* Clang 14 does not know F16C by name. */
@@ -92,6 +97,7 @@ struct search_config search_setup(const struct config *config) {
     return (struct search_config){.kernels = choose_kernels(),
                                   .has_room = has_room,
                                   .may_grow = may_grow,
+                                  .awaits_graphs = awaits_graphs,
                                   .crashing_index = is_debug_allowed ? "raft:crash" : NULL,
                                   .crashing_graph = is_debug_allowed ? "raft:crash-graph" : NULL,
                                   .omits_graphs = !CONFIG_IS_ON(config, SEARCH_VECTOR_GRAPHS),

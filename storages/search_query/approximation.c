@@ -4,6 +4,8 @@
 /* A scan that takes less time than this is always preferred, because it is exact. */
 enum { EXACT_UNITS_MAX = 250 * GUARD_UNITS_PER_US };
 enum { COST_OF_SCANNED_DOCUMENT = 10, COST_OF_FOUND_VECTOR = 60 };
+/* This part more than EF_RUNTIME gives the recall that Redis's vector sets have with it. */
+enum { EXTRA_WIDTH_DIVISOR = 4 };
 /* The search for a range grows until less than half of its vectors are within the radius. */
 enum { RANGE_FIRST_WANTED = 32, RANGE_GROWTH = 4 };
 
@@ -48,10 +50,13 @@ static bool spend(void *context, uint64_t units, uint64_t bytes) {
 static bool find_slots(struct approximation *approximation, double wanted) {
     const struct distance *distance = approximation->distance;
     if (approximation->graph == NULL || wanted >= vector_store_count(distance->store)) return false;
-    uint32_t width = distance->query->ef_runtime;
+    uint64_t width = distance->query->ef_runtime;
     if (width == 0) width = definition_of(approximation)->ef_runtime;
-    struct graph_search search = {distance->probe, (uint32_t)wanted, width, spend, approximation};
-    if (search.width < search.wanted) search.width = search.wanted;
+    if (width < (uint64_t)wanted) width = (uint64_t)wanted;
+    width += width / EXTRA_WIDTH_DIVISOR;
+    if (width > UINT32_MAX) return false;
+    struct graph_search search = {distance->probe, (uint32_t)wanted, (uint32_t)width, spend,
+                                  approximation};
     uint64_t expected = vector_graph_search_units(approximation->graph, search.width);
     size_t bytes = (size_t)search.wanted * 2 * (sizeof(uint32_t) + sizeof(document_id));
     if (expected >= approximation->units_left ||

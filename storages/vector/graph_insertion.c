@@ -77,6 +77,7 @@ static uint64_t choose(struct graph_insertion *job) {
     struct selection *selection = &job->selection;
     if (!selection_is_done(selection)) return selection_step(selection, graph);
     uint32_t level = job->beam.level;
+    selection_fill_up(selection);
     for (uint32_t i = 0; i < selection->chosen_count; i++)
         buffer_append(&job->planned, &(struct link){job->slot, level, selection->chosen[i]},
                       sizeof(struct link));

@@ -28,6 +28,13 @@ static inline bool selection_is_done(const struct selection *selection) {
            selection->chosen_count >= selection->wanted;
 }
 
+/* When it is done: adds the nearest covered candidates until the wanted number is chosen. */
+static inline void selection_fill_up(struct selection *selection) {
+    for (uint32_t i = 0;
+         i < selection->covered_count && selection->chosen_count < selection->wanted; i++)
+        selection->chosen[selection->chosen_count++] = neighbor_slot(selection->candidates[i]);
+}
+
 /* Examines one candidate, and returns the units spent. */
 static inline uint64_t selection_step(struct selection *selection,
                                       const struct vector_graph *graph) {

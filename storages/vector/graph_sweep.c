@@ -110,8 +110,7 @@ static uint64_t finish_repair(struct vector_graph *graph) {
     struct graph_repair *repair = graph->repair;
     struct selection *selection = &repair->selection;
     struct link_list *list = node_list(graph, node_at(graph, repair->slot), repair->level);
-    for (uint32_t i = 0; i < selection->covered_count && selection->chosen_count < list->count; i++)
-        selection->chosen[selection->chosen_count++] = neighbor_slot(selection->candidates[i]);
+    selection_fill_up(selection);
     uint32_t kept = 0, before = list->count;
     for (uint32_t i = 0; i < before; i++) {
         if (!slot_set_has(&graph->swept, list->slots[i]))

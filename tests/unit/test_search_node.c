@@ -51,7 +51,8 @@ static void configure(struct replica_config *config) {
                                             .may_grow = has_room,
                                             .slowdown = slowdown,
                                             .ends_iterations = true,
-                                            .omits_graphs = omits_graphs, .awaits_graphs = awaits_graphs,
+                                            .omits_graphs = omits_graphs,
+                                            .awaits_graphs = awaits_graphs,
                                             .crashing_graph = "absent"};
     config->driver = config->apply_marker = &markers[config->raft.id];
     config->marker_running = config->marker_completed = note_marker;

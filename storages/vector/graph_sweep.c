@@ -10,9 +10,10 @@
 enum {
     SWEEP_DIVISOR = 64,      /* of all vectors */
     CANDIDATES_PER_ROOM = 3, /* for the links that a list has lost */
+    OFFERS_PER_ROOM = 12,    /* the links among which they are chosen */
     UNITS_PER_REPAIR = 200,
 };
-_Static_assert(CANDIDATES_PER_ROOM *GRAPH_LIST_MAX <= SELECTION_CANDIDATES_MAX, "they fit");
+_Static_assert(SELECTION_CANDIDATES_MAX / GRAPH_LIST_MAX >= CANDIDATES_PER_ROOM, "they fit");
 
 /* The replacement of the links in one list. */
 struct graph_repair {
@@ -70,7 +71,7 @@ static uint32_t gather_candidates(const struct vector_graph *graph, struct graph
     const struct link_list *own = node_list(graph, node_at(graph, repair->slot), repair->level);
     neighbor *candidates = repair->selection.candidates;
     uint32_t count = 0, room = list_room(graph, repair->level);
-    for (uint32_t at = 0; at < room; at++) {
+    for (uint32_t at = 0; at < room && at * lost_count < OFFERS_PER_ROOM * room; at++) {
         for (uint32_t i = 0; i < lost_count && count < CANDIDATES_PER_ROOM * room; i++) {
             const struct link_list *list = node_list(graph, node_at(graph, lost[i]), repair->level);
             uint32_t slot = at < list->count ? list->slots[at] : repair->slot;
@@ -102,7 +103,7 @@ static uint64_t begin_repair(struct vector_graph *graph, uint32_t slot, uint32_t
     graph_measure_all(graph, &probe, selection->candidates, count);
     neighbors_sort(selection->candidates, count);
     return UNITS_PER_REPAIR + count * (graph->distance_units + UNITS_PER_SLOT) +
-           (uint64_t)lost_count * list_room(graph, level) * UNITS_PER_SLOT / 2;
+           (uint64_t)list_room(graph, level) * OFFERS_PER_ROOM * UNITS_PER_SLOT / 2;
 }
 
 /* The list keeps its length, with covered candidates if necessary. */

@@ -87,16 +87,18 @@ static unsigned pick_number_column(const struct sheet *sheet) {
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
-/* The remainder shows the last bits of a number. */
-static void add_apply(struct sheet *sheet) {
-    unsigned from = pick_number_column(sheet), form = pair_below(sheet->pair, 3);
-    unsigned to = pair_chance(sheet->pair, 25) ? from : add_column(sheet, NULL, false);
-    static const char *const forms[] = {"/3", "%2", "*1048576%1"};
+/* A third has many digits, and the last form shows the last bits of a number. */
+enum form { FORM_THIRD, FORM_PARITY, FORM_LAST_BITS, FORMS };
+
+static void add_apply(struct sheet *sheet, unsigned from, enum form form, bool replaces) {
+    static const char *const forms[FORMS] = {"/3", "%2", "*1048576%1"};
+    unsigned to = replaces ? from : add_column(sheet, NULL, false);
     words_add(sheet->words, "APPLY @%s%s AS %s", sheet->names[from], forms[form], sheet->names[to]);
     for (struct line *line = sheet->lines; line < sheet->lines + sheet->count; line++) {
         double x = line->cells[from].number;
-        double y = form == 0 ? x / 3 : form == 1 ? fmod(x, 2) : fmod(x * 1048576, 1);
-        line->cells[to] = is_numeric(line->cells[from]) ? cell_of(y) : line->cells[from];
+        const double results[FORMS] = {x / 3, fmod(x, 2), fmod(x * 1048576, 1)};
+        line->cells[to] =
+            is_numeric(line->cells[from]) ? cell_of(results[form]) : line->cells[from];
     }
 }
 
@@ -245,6 +247,9 @@ static void add_group(struct sheet *sheet) {
     }
     sheet->total = sheet->count;
     sheet->has_selection = false;
+    for (unsigned i = 0; i < reducer_count; i++)
+        if (reducers[i].kind == SUM && pair_chance(sheet->pair, 50))
+            add_apply(sheet, has_key + i, FORM_LAST_BITS, true);
 }
 
 /* --- the documents and the reply -------------------------------------------------------------- */
@@ -279,6 +284,7 @@ static void load_documents(struct sheet *sheet, const struct model_contents *con
         for (size_t i = 0; i < sheet->count; i++)
             sheet->lines[i].cells[column] =
                 is_present ? first_number(contents, rows[i].document, field) : cell_of(7);
+        if (pair_chance(sheet->pair, 50)) add_apply(sheet, column, FORM_THIRD, true);
     }
 }
 
@@ -342,8 +348,10 @@ void model_check_pipeline(struct model_world *world, const struct model_query *q
     if (!query->has_knn) sort_lines(&sheet, 0, false);
     for (unsigned left = pair_below(pair, STEPS_MAX + 1); left > 0; left--) {
         unsigned choice = pair_below(pair, 10);
+        unsigned column = pick_number_column(&sheet);
+        enum form form = pair_below(pair, FORMS);
         if (choice < 3)
-            add_apply(&sheet);
+            add_apply(&sheet, column, form, pair_chance(pair, 25));
         else if (choice < 4)
             add_filter(&sheet);
         else if (choice < 7 && !sheet.has_selection)

@@ -109,7 +109,10 @@ static uint64_t read_node(struct graph_restorer *restorer, struct bytes *input) 
     if (restorer->levels[number] > GRAPH_LEVEL_MAX + 1) return stop(restorer, GRAPH_FILE_CORRUPT);
     uint64_t units = UNITS_PER_SLOT;
     if (restorer->levels[number] == 0) return units;
-    *find_hash(restorer, restorer->hashes[number], &units) = number + 1;
+    /* Of equal vectors, the first is the most likely to have links to it. */
+    uint32_t *place = find_hash(restorer, restorer->hashes[number], &units);
+    if (*place != 0) return units;
+    *place = number + 1;
     restorer->saved_nodes++;
     return units;
 }

@@ -253,6 +253,27 @@ Test(graph_file, restores_the_links_of_the_vectors_that_are_left) {
     destroy(saved);
 }
 
+/* With IP, a vector need not be near itself, so the search for its neighbors may miss its equal. */
+Test(graph_file, is_used_although_equal_vectors_were_saved_as_nodes) {
+    struct vector_graph *graphs[2];
+    for (size_t i = 0; i < COUNT_OF(graphs); i++) {
+        graphs[i] = create((struct vector_shape){VECTOR_FLOAT32, VECTOR_IP, DIMENSION}, 8);
+        for (uint32_t number = 0; number < COUNT / 4; number++)
+            add(graphs[i], number);
+        const float placeholder[DIMENSION] = {0};
+        for (uint32_t count = 0; count < COUNT / 2; count++)
+            (void)vector_graph_add(graphs[i], bytes_of(placeholder, sizeof(placeholder)), 1);
+    }
+    finish_work(graphs[0]);
+    struct buffer file = save(graphs[0]);
+    cr_expect_eq(restore(graphs[1], buffer_bytes(&file)), GRAPH_FILE_DONE);
+    cr_expect_lt(vector_graph_report(graphs[1]).unlinked, COUNT / 4);
+    finish_work(graphs[1]);
+    buffer_clear(&file);
+    destroy(graphs[0]);
+    destroy(graphs[1]);
+}
+
 Test(graph_file, is_refused_if_it_is_corrupt_or_of_another_field) {
     struct vector_graph *graph = create_unlinked(0, 60), *other = create(shape, 9);
     finish_work(graph);

@@ -232,9 +232,10 @@ static void plan_keys(const struct planner *planner, struct match_node *node,
 }
 
 /* Lists the documents of each range that is narrow compared with the number of documents at which
- * it would be tested. */
+ * it would be tested. A graph may miss documents, which a negation would turn into false matches.
+ */
 static void list_narrow_ranges(const struct planner *planner, struct match_node *node,
-                               uint64_t tests) {
+                               uint64_t tests, bool may_miss) {
     struct evaluation *evaluation = planner->evaluation;
     if (!guard_spend(evaluation->guard, 2)) return;
     if (node->kind == MATCH_NUMBERS || node->kind == MATCH_GEO) {
@@ -242,16 +243,17 @@ static void list_narrow_ranges(const struct planner *planner, struct match_node 
         begin_candidates(planner, &node->values);
         index_find_range(evaluation->index, node->values.field, node->values.range,
                          evaluation->guard, &node->values.candidates);
-    } else if (node->kind == MATCH_VECTORS) {
+    } else if (node->kind == MATCH_VECTORS && may_miss) {
         if (approximate_range(node->values.distance, evaluation, tests, &node->values.candidates))
             begin_candidates(planner, &node->values);
     } else if (node->kind == MATCH_AND) {
         for (size_t i = 0; i < node->group.count; i++)
             list_narrow_ranges(planner, &node->group.children[node->group.selected[i]],
-                               i == 0 ? tests : least(tests, node->estimate));
+                               i == 0 ? tests : least(tests, node->estimate), may_miss);
     } else if (node->kind == MATCH_OR || node->kind == MATCH_NOT || node->kind == MATCH_OPTIONAL) {
         for (size_t i = 0; i < node->group.count; i++)
-            list_narrow_ranges(planner, &node->group.children[i], tests);
+            list_narrow_ranges(planner, &node->group.children[i], tests,
+                               may_miss && node->kind != MATCH_NOT);
     }
 }
 
@@ -346,7 +348,7 @@ struct matcher *matcher_create(struct evaluation *evaluation, const struct searc
                               .document_count = index_document_count(evaluation->index)};
     plan_root(&planner, &matcher->root, request);
     buffer_clear(&planner.lists);
-    list_narrow_ranges(&planner, &matcher->root, planner.document_count);
+    list_narrow_ranges(&planner, &matcher->root, planner.document_count, true);
     if (evaluation_has_stopped(evaluation)) {
         matcher_destroy(matcher);
         return NULL;

@@ -150,6 +150,24 @@ Test(search_graphs, scan_if_that_is_cheaper_or_the_graph_finds_too_few) {
     end();
 }
 
+/* A key that the graph misses would be returned although it is within the radius. */
+Test(search_graphs, are_not_used_for_a_negated_range) {
+    static const char *const queries[] = {
+        "-@graph:[VECTOR_RANGE^1^$v]",
+        "@t:{t1|t2|t3}^-(@n:[0^1]|@graph:[VECTOR_RANGE^1^$v])",
+    };
+    begin();
+    for (size_t i = 0; i < COUNT_OF(queries); i++) {
+        char line[200];
+        snprintf(line, sizeof(line), "FT.SEARCH i %s LIMIT 0 0 PARAMS 2 v SAMPLE DIALECT 2",
+                 queries[i]);
+        comparisons = 0;
+        cr_expect_eq(run(line, FIRST_QUERY)[0], '[', "%s", queries[i]);
+        cr_expect_gt(comparisons, COUNT * 2 / 3, "%s", queries[i]);
+    }
+    end();
+}
+
 static const char *nearest_to(uint64_t sample) {
     return run("FT.SEARCH i *=>[KNN^1^@graph^$v] NOCONTENT PARAMS 2 v SAMPLE DIALECT 2", sample);
 }

@@ -14,7 +14,7 @@ enum { FIRST_BLOCK_SIZE = 64, BLOCK_SIZE_MAX = 128, FREED_AT_ONCE = 256 };
 #else
 enum { FIRST_BLOCK_SIZE = 1024, BLOCK_SIZE_MAX = 256 << 10, FREED_AT_ONCE = 2 << 20 };
 #endif
-enum { ID_BITS = 52, IDLE_BEGINS_AFTER_US = 1000 };
+enum { IDLE_BEGINS_AFTER_US = 1000 };
 
 /* Each row is preceded by its size, as a uint64_t. */
 struct block {
@@ -171,7 +171,7 @@ struct cursor *cursors_add(struct cursors *cursors, const struct schema *schema,
         cursors_count(cursors, schema) >= CURSORS_PER_INDEX_MAX)
         return NULL;
     do
-        summary.id = 1 + (random_next(&cursors->random) >> (64 - ID_BITS));
+        summary.id = 1 + random_next(&cursors->random) % INT32_MAX;
     while (find(cursors, summary.id) != NULL);
     summary.rows_left = 0;
     struct cursor *cursor = cursors->at[cursors->count++] = memory_allocate(sizeof(*cursor));

@@ -23,7 +23,7 @@ struct cursors *cursors_of(const struct storages *storages);
 /* --- one cursor ------------------------------------------------------------------------------- */
 
 struct cursor_summary {
-    uint64_t id;        /* from 1 to 2^52, which a JavaScript or Lua number can hold */
+    uint64_t id;        /* from 1 to INT32_MAX: some clients keep it in 32 bits */
     uint64_t total;     /* the number that every page reports */
     uint64_t page_rows; /* COUNT */
     uint64_t idle_max_us;

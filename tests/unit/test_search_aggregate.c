@@ -453,6 +453,13 @@ Test(cursors, return_the_rows_of_their_query_in_either_protocol) {
     cr_expect_eq(cursors_allocated(host.cursors), 0);
 }
 
+Test(cursors, have_ids_that_fit_a_signed_32_bit_integer) {
+    for (int i = 0; i < CURSORS_PER_INDEX_MAX; i++) {
+        uint64_t id = open_cursor("COUNT 1");
+        cr_assert(id >= 1 && id <= INT32_MAX, "%" PRIu64, id);
+    }
+}
+
 Test(cursors, expire_after_their_last_use) {
     uint64_t id = open_cursor("COUNT 1 MAXIDLE 100");
     pass_ms(2000); /* as after a slow query */

@@ -222,6 +222,18 @@ static void read_limit(struct clause_reader *reader) {
 
 /* --- options ---------------------------------------------------------------------------------- */
 
+/* redis-py multiplies a float of seconds by 1,000, and sends such texts as "1500.0". */
+static uint64_t take_idle_ms(struct clause_reader *reader) {
+    enum { NUMBER_SIZE_MAX = 64 };
+    double ms;
+    if (!take_values(reader, 1)) return 0;
+    struct bytes text = reader->values[0];
+    if (text.size <= NUMBER_SIZE_MAX && number_parse_double(text, &ms) && ms >= 1)
+        return ms < IDLE_MAX_MS ? (uint64_t)ms : IDLE_MAX_MS;
+    fail_clause(reader, ": expected a number of 1 or more");
+    return 0;
+}
+
 static void read_cursor(struct clause_reader *reader) {
     struct cursor_options *cursor = &reader->pipeline->cursor;
     *cursor = (struct cursor_options){true, PAGE_ROWS_BY_DEFAULT, IDLE_MAX_MS};
@@ -229,11 +241,10 @@ static void read_cursor(struct clause_reader *reader) {
         if (take_word(reader, "count"))
             cursor->page_rows = take_integer(reader, 1);
         else if (take_word(reader, "maxidle"))
-            cursor->idle_max_ms = take_integer(reader, 1);
+            cursor->idle_max_ms = take_idle_ms(reader);
         else
             break;
     }
-    if (cursor->idle_max_ms > IDLE_MAX_MS) cursor->idle_max_ms = IDLE_MAX_MS;
 }
 
 static void read_scores(struct clause_reader *reader) {

@@ -473,6 +473,16 @@ Test(cursors, expire_after_their_last_use) {
     expect_page(id, "", NULL, true);
 }
 
+Test(cursors, take_an_idle_time_with_a_fraction) {
+    (void)open_cursor("COUNT 1 MAXIDLE 1100.0000000000002");
+    pass_ms(1);
+    cr_expect_eq(cursors_deadline_us(host.cursors), now_us + 1100000);
+    expect(ALL "WITHCURSOR MAXIDLE 0.5", "-Bad arguments for WITHCURSOR");
+    expect(ALL "WITHCURSOR MAXIDLE nan", "-Bad arguments for WITHCURSOR");
+    expect(ALL "WITHCURSOR MAXIDLE", "-Bad arguments for WITHCURSOR");
+    cr_expect_neq(open_cursor("COUNT 1 MAXIDLE 1e300"), 0);
+}
+
 Test(cursors, belong_to_one_index) {
     uint64_t id = open_cursor("COUNT 1");
     run("FT.CREATE other SCHEMA n NUMERIC");

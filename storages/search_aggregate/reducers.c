@@ -122,7 +122,10 @@ static struct expression_value finish_quantile(const struct reducing *reducing) 
     for (uint32_t i = 0; i < numbers->count; i++)
         orders[i] = value_order_of_number(numbers->at[i]);
     evaluation_sort(evaluation, orders, numbers->count);
-    size_t rank = (size_t)ceil(reducing->reducer->parameter * numbers->count);
+    double share = reducing->reducer->parameter;
+    size_t rank = (size_t)ceil(share * numbers->count);
+    /* The product may be just above an integer: 0.55 * 100 is 55.00000000000001. */
+    if (rank > 0 && (double)(rank - 1) / numbers->count >= share) rank--;
     return expression_number(value_number_of_order(orders[rank == 0 ? 0 : rank - 1]));
 }
 

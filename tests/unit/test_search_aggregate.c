@@ -337,6 +337,17 @@ static void add_keys(int count) {
         (void)fixture_format(fixture, "HSET k%d n %d g t%d,u%d s w%d", i, i, i % 7, i % 3, i);
 }
 
+Test(aggregate, finds_each_percentile) {
+    add_keys(101);
+    run("DEL ka kb kc kd k0");
+    for (int percent = 1; percent < 100; percent++) {
+        char line[200], answer[100];
+        snprintf(line, sizeof(line), ALL "GROUPBY 0 REDUCE QUANTILE 2 n 0.%02d AS q", percent);
+        snprintf(answer, sizeof(answer), "[:1, ['q', '%d']]", percent);
+        expect(line, answer);
+    }
+}
+
 Test(aggregate, fails_whole_at_any_memory_limit) {
     static const char *const lines[] = {
         ALL "LOAD * APPLY upper(@g) AS u APPLY 'format(\"%s%s\", @u, @n)' AS v",

@@ -41,7 +41,6 @@ struct execution {
 struct formula_context {
     struct function_context functions;
     const struct step *step;
-    bool has_read_null;
 };
 
 static struct expression_value read_property(struct expression_context *context,
@@ -51,10 +50,7 @@ static struct expression_value read_property(struct expression_context *context,
     for (; !bytes_equal(property->name, name); property++)
         if (!json_spend(context->budget, evaluation_cost_of_bytes(name.size)))
             return value_absent();
-    const struct expression_value *value =
-        row_value(formula->functions.reader, formula->functions.row, property->column);
-    formula->has_read_null |= value->kind == EXPRESSION_NULL;
-    return *value;
+    return *row_value(formula->functions.reader, formula->functions.row, property->column);
 }
 
 static bool reserve_text(struct expression_context *context, size_t size) {
@@ -68,7 +64,7 @@ static void note_problem(struct execution *execution, const char *problem) {
         execution->problem = problem;
 }
 
-/* What is computed from an absent or null property is absent or null too. */
+/* What is computed from an absent property or a null is absent or null too. */
 static struct expression_value evaluate(struct execution *execution, const struct step *step,
                                         struct row *row) {
     uint64_t granted = loader_grant_work(&execution->loader);
@@ -85,7 +81,7 @@ static struct expression_value evaluate(struct execution *execution, const struc
         expression_evaluate(step->formula.expression, &context.functions.context);
     if (!loader_settle_work(&execution->loader, granted, &budget)) return value_absent();
     if (value.kind != EXPRESSION_UNDEFINED || value.problem == value_absence) return value;
-    if (!context.has_read_null && value.problem != expression_time_out_of_range)
+    if (value.problem != expression_null_operand && value.problem != expression_time_out_of_range)
         note_problem(execution, value.problem);
     return value_null();
 }

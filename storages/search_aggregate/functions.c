@@ -151,7 +151,7 @@ static bool take_place(const struct expression_call *call, uint32_t *at, struct 
 /* In meters, rounded to centimeters. */
 static struct expression_value run_geodistance(const struct expression_call *call) {
     for (uint32_t i = 0; i < call->count; i++)
-        if (call->args[i].kind == EXPRESSION_UNDEFINED) return call->args[i];
+        if (call->args[i].kind <= EXPRESSION_NULL) return call->args[i];
     uint32_t at = 0;
     struct place from, to;
     if (!take_place(call, &at, &from) || !take_place(call, &at, &to) || at < call->count)

@@ -47,7 +47,7 @@ static struct expression_value compare(struct expression_context *context,
         return expression_number(order_satisfies(operation, (a.number < b.number),
                                                  a.number == b.number, (a.number > b.number)));
     if (operation != OPERATOR_EQUAL && operation != OPERATOR_UNEQUAL)
-        return a.kind == EXPRESSION_NUMBER ? b : a;
+        return a.kind == EXPRESSION_NUMBER || right.kind == EXPRESSION_NULL ? b : a;
     bool are_null = left.kind == EXPRESSION_NULL && right.kind == EXPRESSION_NULL;
     return expression_number(are_null == (operation == OPERATOR_EQUAL));
 }

@@ -77,8 +77,8 @@ static inline struct expression_value expression_string(struct bytes text) {
     return (struct expression_value){EXPRESSION_STRING, .text = text};
 }
 
-/* The `problem` of a time before 1970 or after 9999. */
-extern const char expression_time_out_of_range[];
+/* The `problem` of a time before 1970 or after 9999, and that of a null operand. */
+extern const char expression_time_out_of_range[], expression_null_operand[];
 
 /* Prints an integer in full, and another number with 12 digits. Returns the size. */
 size_t expression_print_number(char text[static NUMBER_DOUBLE_TEXT_MAX], double number);

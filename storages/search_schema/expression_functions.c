@@ -13,6 +13,7 @@ enum { COST_OF_CALL = 12, COST_OF_SEARCH = 20, PARSED_NUMBER_MAX = 1024 };
 enum { DAYS_BEFORE_YEAR_10000 = 2932897 };
 
 const char expression_time_out_of_range[] = "The time is out of range";
+const char expression_null_operand[] = "An operand is null";
 
 /* --- conversions ------------------------------------------------------------------------------ */
 
@@ -46,6 +47,7 @@ bool expression_parse_number(struct json_budget *budget, struct bytes text, doub
 struct expression_value expression_as_number(struct expression_context *context,
                                              struct expression_value value) {
     if (value.kind == EXPRESSION_NUMBER || value.kind == EXPRESSION_UNDEFINED) return value;
+    if (value.kind == EXPRESSION_NULL) return expression_undefined(expression_null_operand);
     double number;
     if (value.kind == EXPRESSION_STRING &&
         expression_parse_number(context->budget, value.text, &number))
@@ -83,6 +85,7 @@ size_t expression_print_number(char text[static NUMBER_DOUBLE_TEXT_MAX], double 
 static struct expression_value as_string(struct expression_context *context,
                                          struct expression_value value) {
     if (value.kind == EXPRESSION_STRING || value.kind == EXPRESSION_UNDEFINED) return value;
+    if (value.kind == EXPRESSION_NULL) return expression_undefined(expression_null_operand);
     if (value.kind != EXPRESSION_NUMBER)
         return expression_undefined("Could not convert value to a string");
     char text[NUMBER_DOUBLE_TEXT_MAX];

@@ -201,6 +201,11 @@ Test(aggregate, evaluates_its_own_functions) {
         {"parsetime(\"29 february 00 1:02 pm +01:30\", \"%d %b %y %I:%M %p %z\")", "'951823920'"},
         {"parsetime(\"1969-365\", \"%Y-%j\")", "'-86400'"},
         {"parsetime(\"2000-13\", \"%Y-%m\")", "nil"},
+        {"year(parsetime(\"x\", \"%Y\"))", "nil"},
+        {"upper(case(1, NULL, 0))", "nil"},
+        {"-NULL + 1", "nil"},
+        {"\"word\" < NULL", "nil"},
+        {"geodistance(NULL, 0, 0)", "nil"},
         {"geodistance(0, 0, 1, 0)", "'111226.3'"},
         {"geodistance(\"0,0\", 1, 0)", "'111226.3'"},
         {"geodistance(1, 0, \"0 0\")", "'111226.3'"},
@@ -213,6 +218,8 @@ Test(aggregate, evaluates_its_own_functions) {
         expect(line, answer);
     }
     expect(ALL "APPLY 'geodistance(0, 0, 1)'", "-Could not convert value to a position");
+    expect(ALL "APPLY NULL AS z APPLY 'case(exists(@z), 0, \"word\" + 1)'",
+           "-Could not convert value to a number");
     expect(ALL "APPLY strlen(split(@g))", "-Could not convert value to a string");
     expect("FT.AGGREGATE i '(red | shoe | ha* | @g:{b} | red) -blue' APPLY matched_terms() AS t "
            "APPLY matched_terms(1) AS u DIALECT 2",

@@ -14,6 +14,10 @@
 
 /* --- FT.AGGREGATE ----------------------------------------------------------------------------- */
 
+/* In Redis the limit applies to each page, so programs give no TIMEOUT however many rows they read.
+ */
+enum { CURSOR_TIMEOUT_FACTOR = 4 };
+
 static void answer(struct pipeline *pipeline, struct query_access *access) {
     struct query_environment environment = {
         .schema = access->schema,
@@ -24,7 +28,11 @@ static void answer(struct pipeline *pipeline, struct query_access *access) {
     uint32_t count = (uint32_t)(pipeline->query_args.size / sizeof(*args));
     struct search_request request = {0};
     if (search_request_parse(&request, args, count, &environment, &pipeline->error)) {
-        if (request.timeout_ms >= 0) query_set_timeout(access, request.timeout_ms);
+        if (request.timeout_ms >= 0)
+            query_set_timeout(access, request.timeout_ms);
+        else if (pipeline->cursor.is_wanted)
+            query_set_timeout(access,
+                              environment.settings->search_timeout_ms * CURSOR_TIMEOUT_FACTOR);
         execution_run(pipeline, &request);
     } else {
         buffer_append_byte(&pipeline->error, '\0');
@@ -84,7 +92,8 @@ static void delete_cursor(struct command_call *call, const struct schema *schema
     reply_ok(call->reply);
 }
 
-/* A transaction runs on every node, but only the node that has the cursor finds its id. */
+/* A transaction runs on every node, but only the node that has the cursor finds its id. That node
+ * must keep the page if it is not the one that replies. */
 static void run_cursor(struct command_call *call) {
     CHECK(!call->in_script || call->only_reads); /* src/lua/caller.c */
     bool is_read = command_option(call, 1, "READ") &&
@@ -95,7 +104,7 @@ static void run_cursor(struct command_call *call) {
         return;
     }
     const struct schema *schema = query_find_schema(call, call->args[2], MISSING_NO_SUCH_INDEX);
-    if (schema == NULL) return;
+    if (schema == NULL || (is_read && reply_is_discarded(call->reply))) return;
     uint64_t id;
     cursors_review(cursors_of(call->storages), call->storages);
     if (!number_parse_u64(call->args[3], &id))

@@ -394,6 +394,14 @@ static void expect_repeated(const char *line, const char *text, unsigned times,
     buffer_clear(&whole);
 }
 
+Test(aggregate, has_more_time_with_a_cursor) {
+    add_keys(300);
+    run("RAFT SET search-timeout 1");
+    expect_repeated(ALL "@@", " SORTBY 1 @n MAX 30", 12, "-Timeout limit was reached");
+    expect_repeated(ALL "@@ WITHCURSOR LIMIT 0 0", " SORTBY 1 @n MAX 30", 12, "[[:304], :0]");
+    expect_repeated(ALL "@@ WITHCURSOR TIMEOUT 1", " SORTBY 1 @n MAX 30", 12, "-Timeout limit");
+}
+
 /* The fixture has no clock, so a query's time is its work. */
 Test(aggregate, stops_expensive_pipelines) {
     add_keys(300);

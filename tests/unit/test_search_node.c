@@ -486,6 +486,8 @@ Test(search_node, a_cursor_advances_once_in_a_transaction_and_counts_as_client_m
     snprintf(line, sizeof(line), "MULTI\r\nFT.CURSOR READ i %lld\r\nINCR a\r\nEXEC\r\n",
              open_cursor(client));
     ask(client, line, "$1\r\n1\r\n");
+    ask(clients[leader], line, "-Cursor not found");
+    run_ms(200);
     ask(client, line, "$1\r\n2\r\n");
     cr_expect_gt(replica_cursors_memory(replica), 0);
     cr_expect_geq(replica_clients_memory(replica), before + replica_cursors_memory(replica));

@@ -169,13 +169,16 @@ static uint64_t unsaved_changes(const struct indexed_field *field) {
     return changes >= report.linked / UNSAVED_DIVISOR ? changes : 0;
 }
 
-struct graph_transfer *graphs_begin_save(struct storages *storages, uint64_t size_max) {
+struct graph_transfer *graphs_begin_save(struct storages *storages, uint64_t spare_bytes) {
     const struct indexing *indexing = indexing_of(storages);
     struct graph_place best = {0};
     uint64_t most = 0;
     for (struct graph_place place = {0}; next_graph(indexing, &place);) {
         uint64_t changes = unsaved_changes(place.found);
-        if (changes <= most || graph_file_size_estimate(place.found->graph) > size_max) continue;
+        /* A first file has to leave room for its successor. */
+        uint64_t size =
+            graph_file_size_estimate(place.found->graph) * (place.found->has_file ? 1 : 2);
+        if (changes <= most || size > spare_bytes) continue;
         best = place;
         most = changes;
     }

@@ -30,9 +30,9 @@ struct graph_transfer {
 
 /* For the next large graph that is new. Each graph is offered once. NULL if there is none. */
 struct graph_transfer *graphs_begin_restore(struct storages *storages);
-/* For the graph whose file is most outdated, among those of up to so many bytes. NULL if no file is
- * outdated enough. */
-struct graph_transfer *graphs_begin_save(struct storages *storages, uint64_t size_max);
+/* For the graph whose file is most outdated, among those that fit the spare disk space. NULL if no
+ * file is outdated enough. */
+struct graph_transfer *graphs_begin_save(struct storages *storages, uint64_t spare_bytes);
 /* See graph_file.h. A save appends to `output`, and a restore takes from `input`. */
 enum graph_file_status graph_transfer_step(struct graph_transfer *transfer, uint64_t units,
                                            struct bytes *input, struct buffer *output);

@@ -1,7 +1,7 @@
 /* graph_beam.h: the search at one level of a graph, in steps. */
 #pragma once
 
-#include "storages/vector/graph_layout.h"
+#include "storages/vector/vector_graph_internal.h"
 
 /* Neighbors in a binary heap, with the least on top. */
 struct neighbor_heap {

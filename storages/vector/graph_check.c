@@ -1,6 +1,6 @@
 /* graph_check.c: the invariants of a graph, for tests. */
 #include "base/memory.h"
-#include "storages/vector/graph_layout.h"
+#include "storages/vector/vector_graph_internal.h"
 
 struct tally {
     uint32_t *incoming; /* by slot */

@@ -3,7 +3,7 @@
 
 #include "base/hash.h"
 #include "storages/vector/graph_file.h"
-#include "storages/vector/graph_layout.h"
+#include "storages/vector/vector_graph_internal.h"
 
 struct graph_header {
     char magic[8];

@@ -6,7 +6,7 @@
 #include "storages/vector/graph_beam.h"
 #include "storages/vector/graph_selection.h"
 
-enum { UNITS_PER_INSERTION = 400, UNITS_PER_SORTED = 12 };
+enum { UNITS_PER_INSERTION = 400, UNITS_PER_SORTED = 12, AUDIT_WIDTH = 8 };
 
 enum stage { STAGE_SEARCH, STAGE_CHOOSE, STAGE_CONNECT, STAGE_PRUNE, STAGE_DONE, STAGE_FAILED };
 
@@ -17,6 +17,7 @@ struct link {
 struct graph_insertion {
     struct vector_graph *graph;
     enum stage stage;
+    bool is_audit;
     uint32_t slot, level;
     uint32_t own_distance; /* from itself */
     struct beam beam;
@@ -30,7 +31,9 @@ struct graph_insertion {
 
 static void search_level(struct graph_insertion *job, uint32_t level) {
     struct vector_probe probe = node_probe(job->graph, job->slot);
-    beam_begin_level(&job->beam, &probe, level, level > job->level ? 1 : job->graph->build_width);
+    uint32_t width = level > job->level ? 1 : job->graph->build_width;
+    if (job->is_audit) width = level > 0 ? 1 : AUDIT_WIDTH;
+    beam_begin_level(&job->beam, &probe, level, width);
     job->stage = STAGE_SEARCH;
 }
 
@@ -50,7 +53,7 @@ static uint64_t begin_choice(struct graph_insertion *job) {
     for (uint32_t i = 0; i < job->beam.found.count; i++)
         if (neighbor_slot(selection->candidates[i]) != job->slot) /* It may have been removed. */
             selection->candidates[count++] = selection->candidates[i];
-    selection_begin(selection, count, job->graph->links);
+    selection_begin(selection, count, job->is_audit ? 1 : job->graph->links);
     job->stage = STAGE_CHOOSE;
     return (uint64_t)count * UNITS_PER_SORTED;
 }
@@ -60,6 +63,8 @@ static uint64_t search(struct graph_insertion *job) {
     if (beam_is_done(beam) && beam->level <= job->level) return begin_choice(job);
     if (beam_is_done(beam)) {
         search_level(job, beam->level - 1);
+    } else if (job->is_audit && neighbor_distance(beam->open.at[0]) <= job->own_distance) {
+        job->stage = STAGE_DONE;
     } else if (is_original(job, beam->open.at[0])) {
         graph_make_copy(job->graph, job->slot, neighbor_slot(beam->open.at[0]));
         job->stage = STAGE_DONE;
@@ -179,27 +184,35 @@ static uint32_t draw_level(struct vector_graph *graph) {
     return level;
 }
 
-static struct graph_insertion *begin(struct vector_graph *graph) {
-    uint32_t slot = slot_set_next(&graph->unlinked, graph->cursor);
-    if (slot == NO_SLOT) slot = slot_set_next(&graph->unlinked, 0);
-    graph->cursor = slot + 1;
+static void begin(struct vector_graph *graph, uint32_t slot, bool is_audit) {
     const struct graph_node *node = node_at(graph, slot);
     struct vector_probe probe = node_probe(graph, slot);
-
-    struct graph_insertion *job = memory_allocate(sizeof(*job));
+    struct graph_insertion *job = graph->insertion = memory_allocate(sizeof(*job));
     memset(job, 0, offsetof(struct graph_insertion, selection));
     job->graph = graph;
+    job->is_audit = is_audit;
     job->slot = slot;
     job->level = node->role == ROLE_NODE ? node->level : draw_level(graph);
     job->own_distance = neighbor_distance(graph_measure(graph, &probe, slot));
-    beam_init(&job->beam, graph, graph->build_width);
+    beam_init(&job->beam, graph, is_audit ? AUDIT_WIDTH : graph->build_width);
     if (graph->entry != NO_SLOT) {
         search_level(job, node_at(graph, graph->entry)->level);
     } else {
         graph_make_node(graph, slot, job->level);
         finish(job);
     }
-    return job;
+}
+
+static void begin_next(struct vector_graph *graph) {
+    uint32_t slot = slot_set_next(&graph->unlinked, graph->cursor);
+    if (slot == NO_SLOT) slot = slot_set_next(&graph->unlinked, 0);
+    graph->cursor = slot + 1;
+    begin(graph, slot, false);
+}
+
+void graph_begin_audit(struct vector_graph *graph, uint32_t slot) {
+    CHECK(graph->insertion == NULL && graph->entry != NO_SLOT);
+    begin(graph, slot, true);
 }
 
 uint64_t graph_insert_some(struct vector_graph *graph, uint64_t units) {
@@ -208,7 +221,7 @@ uint64_t graph_insert_some(struct vector_graph *graph, uint64_t units) {
                                                                   [STAGE_CONNECT] = connect,
                                                                   [STAGE_PRUNE] = prune};
     uint64_t done = graph->insertion == NULL ? UNITS_PER_INSERTION : 1;
-    if (graph->insertion == NULL) graph->insertion = begin(graph);
+    if (graph->insertion == NULL) begin_next(graph);
     struct graph_insertion *job = graph->insertion;
     while (job->stage < STAGE_DONE) {
         done += steps[job->stage](job);

@@ -4,7 +4,7 @@
  * one than to the node. So the links point in different directions. */
 #pragma once
 
-#include "storages/vector/graph_layout.h"
+#include "storages/vector/vector_graph_internal.h"
 
 enum { SELECTION_CANDIDATES_MAX = GRAPH_BUILD_WIDTH_MAX };
 

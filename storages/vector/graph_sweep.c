@@ -185,7 +185,7 @@ static uint64_t detach_step(struct vector_graph *graph) {
 static uint64_t release_step(struct vector_graph *graph) {
     uint32_t slot = slot_set_next(&graph->swept, graph->cursor);
     if (slot == NO_SLOT) {
-        enter(graph, PHASE_LINKING);
+        enter(graph, PHASE_AUDITING);
         return UNITS_PER_SLOT;
     }
     graph->cursor = slot + 1;
@@ -201,6 +201,23 @@ static uint64_t release_step(struct vector_graph *graph) {
     return units;
 }
 
+/* A cluster of vectors may have lost all links from outside, and still have its own. Any but a tiny
+ * one has a node above level 0. */
+static uint64_t audit_step(struct vector_graph *graph) {
+    uint32_t slot = store_next_slot(graph->store, graph->cursor);
+    if (slot == NO_SLOT) {
+        enter(graph, PHASE_LINKING);
+        return UNITS_PER_SLOT;
+    }
+    graph->cursor = slot + 1;
+    const struct graph_node *node = node_at(graph, slot);
+    if (node->role != ROLE_NODE || node->level == 0 || node_is_removed(graph, node) ||
+        slot_set_has(&graph->unlinked, slot))
+        return UNITS_PER_SLOT;
+    graph_begin_audit(graph, slot);
+    return UNITS_PER_REPAIR;
+}
+
 static uint64_t begin_sweep(struct vector_graph *graph) {
     struct slot_set empty = graph->swept;
     graph->swept = graph->removed;
@@ -214,15 +231,14 @@ bool graph_sweep_is_due(const struct vector_graph *graph) {
 }
 
 uint64_t graph_sweep_some(struct vector_graph *graph, uint64_t units) {
-    static uint64_t (*const steps[])(struct vector_graph *) = {[PHASE_LINKING] = begin_sweep,
-                                                               [PHASE_DETACHING] = detach_step,
-                                                               [PHASE_REPAIRING] = repair_step,
-                                                               [PHASE_RELEASING] = release_step,
-                                                               [PHASE_RESETTING] = reset_step};
+    static uint64_t (*const steps[])(struct vector_graph *) = {
+        [PHASE_LINKING] = begin_sweep,   [PHASE_DETACHING] = detach_step,
+        [PHASE_REPAIRING] = repair_step, [PHASE_RELEASING] = release_step,
+        [PHASE_AUDITING] = audit_step,   [PHASE_RESETTING] = reset_step};
     if (graph->phase != PHASE_RESETTING && is_mostly_removed(graph)) graph_begin_reset(graph);
     uint64_t done = 0;
     do
         done += steps[graph->phase](graph);
-    while (done < units && graph->phase != PHASE_LINKING);
+    while (done < units && graph->phase != PHASE_LINKING && graph->insertion == NULL);
     return done;
 }

@@ -2,7 +2,7 @@
 #include <math.h>
 
 #include "base/memory.h"
-#include "storages/vector/graph_layout.h"
+#include "storages/vector/vector_graph_internal.h"
 
 enum { UNITS_PER_DISTANCE = 24, BYTES_PER_UNIT = 24, SLOTS_PER_ALLOCATION = 16 };
 
@@ -179,7 +179,7 @@ bool vector_graph_has_work(const struct vector_graph *graph) {
            (graph->insertion != NULL || graph->unlinked.count > 0 || must_sweep(graph));
 }
 
-/* No vector is linked during a sweep, so a swept node gets no new links. */
+/* No link is inserted while a sweep still has nodes to free, so those get no new links. */
 uint64_t vector_graph_work(struct vector_graph *graph, uint64_t units) {
     if (!vector_graph_has_work(graph)) return 0;
     return graph->insertion == NULL && must_sweep(graph) ? graph_sweep_some(graph, units)

@@ -6,7 +6,7 @@
 #include "storages/vector/vector_store.h"
 
 #include "base/memory.h"
-#include "storages/vector/store_layout.h"
+#include "storages/vector/vector_store_internal.h"
 
 #ifdef HAMOK_TINY_LIMITS
 enum { BLOCK_BYTES = 128 };

@@ -143,6 +143,41 @@ Test(vector_graph, keeps_its_recall_when_whole_clusters_or_most_vectors_are_remo
     }
 }
 
+/* The clusters are far apart, and follow each other like the topics in a cache. */
+static struct bytes drifting_vector(uint64_t number, uint64_t noise, float *vector) {
+    enum { PER_CLUSTER = 50 };
+    for (uint64_t i = 0; i < DIMENSION; i++)
+        vector[i] =
+            20 * sample_noise(number / PER_CLUSTER << 8 | i) + sample_noise(~noise << 8 | i);
+    return bytes_of(vector, DIMENSION * sizeof(float));
+}
+
+Test(vector_graph, loses_no_cluster_while_the_oldest_vectors_are_replaced) {
+    enum { LIVE = 1000 };
+    struct vector_graph *graph = create(shape, 8);
+    const struct vector_store *store = vector_graph_store(graph);
+    uint32_t searches = 0, misses = 0;
+    for (uint32_t number = 0; number < 8 * LIVE; number++) {
+        float vector[DIMENSION];
+        if (number >= LIVE) vector_graph_remove(graph, slots[number % LIVE]);
+        slots[number % LIVE] = vector_graph_add(graph, drifting_vector(number, number, vector), 1);
+        while (vector_graph_work(graph, 100000) > 0)
+            continue;
+        if (number < 2 * LIVE) continue;
+        uint32_t wanted = number - 50 - (uint32_t)(random_mix(number) % (LIVE - 100)), found;
+        struct vector_probe *probe =
+            vector_probe_create(NULL, shape, drifting_vector(wanted, FIRST_QUERY + number, vector));
+        searches++;
+        misses += search(graph, probe, 1, 30, &found) &&
+                  vector_store_distance(store, found, probe) > 4 * DIMENSION;
+        vector_probe_destroy(probe);
+    }
+    vector_graph_check(graph);
+    cr_expect_lt(misses, searches / 100, "%u of %u searches end in another cluster", misses,
+                 searches);
+    destroy(graph);
+}
+
 Test(vector_graph, is_not_misled_by_many_equal_vectors) {
     struct vector_graph *graph = create(shape, 8);
     float vector[DIMENSION];

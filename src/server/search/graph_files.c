@@ -195,7 +195,7 @@ static void look(struct graph_files *files) {
     uint64_t spare_bytes = replica_search_spare_disk(server->replica);
     if (begin_cleaning(files, storages, spare_bytes > 0)) return;
     if (server->turn_began_us >= files->next_save_us)
-        (void)begin_transfer(files, graphs_begin_save(storages, spare_bytes / 2));
+        (void)begin_transfer(files, graphs_begin_save(storages, spare_bytes));
 }
 
 bool graph_files_tend(struct graph_files *files) {

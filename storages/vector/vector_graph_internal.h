@@ -1,4 +1,4 @@
-/* graph_layout.h: the inside of a graph, for the files of this folder.
+/* vector_graph_internal.h: the inside of a graph, for the files of this folder.
  *
  * Links are directed, and always lead to a node that has their level. A node whose vector was
  * removed stays until a sweep has replaced the links to it. Only one job changes links at a time,
@@ -7,8 +7,8 @@
 
 #include "base/random.h"
 #include "storages/vector/slot_set.h"
-#include "storages/vector/store_layout.h"
 #include "storages/vector/vector_graph.h"
+#include "storages/vector/vector_store_internal.h"
 
 enum { GRAPH_LINKS_MIN = 2, GRAPH_LINKS_MAX = 128, GRAPH_LIST_MAX = 2 * GRAPH_LINKS_MAX };
 enum { GRAPH_BUILD_WIDTH_MAX = 1024, GRAPH_LEVEL_MAX = 15 };
@@ -41,9 +41,10 @@ enum { FIRST_LIST_OFFSET = 20 };
 
 enum graph_phase {
     PHASE_LINKING,
-    PHASE_DETACHING, /* this and the next two are a sweep */
+    PHASE_DETACHING, /* this and the next three are a sweep */
     PHASE_REPAIRING,
     PHASE_RELEASING,
+    PHASE_AUDITING,
     PHASE_RESETTING, /* all vectors become unlinked */
 };
 
@@ -151,8 +152,12 @@ void graph_relink(struct vector_graph *graph, uint32_t slot);
 uint32_t graph_better_entry(const struct vector_graph *graph, uint32_t best, uint32_t slot);
 
 /* --- graph_insertion.c ------------------------------------------------------------------------ */
-/* Works for the next unlinked vector, and returns the units spent. */
+/* Continues the insertion, or begins that of the next unlinked vector, and returns the units spent.
+ */
 uint64_t graph_insert_some(struct vector_graph *graph, uint64_t units);
+/* Begins an insertion that searches for a node as a query would. If it does not find the node, it
+ * links it with those where the search has ended. */
+void graph_begin_audit(struct vector_graph *graph, uint32_t slot);
 void graph_cancel_insertion(struct vector_graph *graph);
 /* For a slot without a role that is about to be freed. */
 void graph_cancel_insertion_of(struct vector_graph *graph, uint32_t slot);

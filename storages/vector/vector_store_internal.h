@@ -1,4 +1,4 @@
-/* store_layout.h: the inside of a vector store, for the files of this folder.
+/* vector_store_internal.h: the inside of a vector store, for the files of this folder.
  *
  * A slot is a graph's node if the store has a graph, the owner, the norm if the metric is COSINE,
  * and the vector. The address of a slot is valid until the next vector is added. */

@@ -52,7 +52,7 @@ static void configure(struct replica_config *config) {
                                             .slowdown = slowdown,
                                             .ends_iterations = true,
                                             .omits_graphs = omits_graphs,
-                                            .awaits_graphs = awaits_graphs,
+                                            .awaits_graphs = has_graph_files ? awaits_graphs : NULL,
                                             .crashing_graph = "absent"};
     config->driver = config->apply_marker = &markers[config->raft.id];
     config->marker_running = config->marker_completed = note_marker;

@@ -165,3 +165,14 @@ class RedisServer:
         self.process.kill()
         self.process.wait()
         shutil.rmtree(self.directory, ignore_errors=True)
+
+
+def compact_log(node, index):
+    """Only whole log files are removed, so it needs some more writes."""
+    def is_compacted():
+        for _ in range(16):
+            client.do("SET", "padding", "x" * 65536)
+        client.ask("SAVE")
+        return int(client.info("raft_first_index")) > index
+    with Connection(node) as client:
+        wait_until(is_compacted, "the log is compacted", [node])

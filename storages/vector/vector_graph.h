@@ -46,7 +46,7 @@ struct graph_report vector_graph_report(const struct vector_graph *graph);
 struct graph_search {
     const struct vector_probe *probe;
     uint32_t wanted, width; /* the width is the number of candidates, at least the wanted one */
-    /* Is told the work, and any memory before it is allocated. Returns false to end the search. */
+    /* Called with the work done, and the bytes about to be allocated. False ends the search. */
     bool (*spend)(void *context, uint64_t units, uint64_t bytes);
     void *context;
 };

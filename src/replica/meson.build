@@ -91,6 +91,7 @@ replica_sources = files(
   'shards/relay.c',
   'shards/reports.c',
   'shards/settling.c',
+  'shards/statuses.c',
   'snapshot/catch_up.c',
   'snapshot/catch_up_rate.c',
   'snapshot/compaction.c',

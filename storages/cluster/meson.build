@@ -2,6 +2,7 @@ storages_sources += files(
   'shard_members.c',
   'shard_state.c',
   'shard_state_codec.c',
+  'shard_status.c',
   'slot_clocks.c',
   'slot_rules.c',
 )

@@ -42,6 +42,21 @@ struct shard_members {
     struct shard_member at[SHARD_MEMBERS_MAX];
 };
 
+/* The values of cluster-preferred-endpoint-type. */
+enum shard_endpoint { SHARD_ENDPOINT_IP, SHARD_ENDPOINT_HOSTNAME, SHARD_ENDPOINT_UNKNOWN };
+
+/* How MOVED names a node to one client. Zeroed: by its host and its plain port. */
+struct shard_addressing {
+    enum shard_endpoint endpoint;
+    bool is_tls;
+    /* May replace a host that this client cannot use. NULL: none is replaced. */
+    void (*adapt_host)(const void *client, char host[static SHARD_HOST_SIZE]);
+    const void *client;
+};
+
+/* The room for a MOVED error. */
+enum { SLOT_REDIRECTION_SIZE = SHARD_HOST_SIZE + 32 };
+
 /* Writes the leader first. A text with other characters is written as an empty one. */
 void shard_members_encode(const struct shard_members *members, struct buffer *out);
 /* False if the bytes are anything but one list. Empty bytes are an empty list. */

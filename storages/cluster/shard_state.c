@@ -22,6 +22,7 @@ void shard_state_destroy(struct shard_state *state) {
     }
     for (uint32_t i = 0; i < state->job_count; i++)
         buffer_clear(&state->jobs[i].ranges);
+    buffer_clear(&state->catalog.head.goal);
     memory_release(state);
 }
 
@@ -54,6 +55,16 @@ void shard_state_note_flush(struct shard_state *state, int64_t now_ms) {
     state->flushed_ms = now_ms;
     for (uint32_t i = 0; i < state->record_count; i++)
         state->records[i].import.is_flushed = shard_import_is_complete(&state->records[i].import);
+}
+
+/* The next home must have every version, so a change voids a copy of slot 0. */
+void shard_state_raise_catalog(struct shard_state *state) {
+    CHECK(shard_state_is_home(state));
+    struct catalog_version *version = &state->catalog.head.version;
+    if (state->epochs[0] > version->epoch) version->epoch = state->epochs[0];
+    version->counter++;
+    if (state->statuses[0] == SLOT_FROZEN) shard_state_void_copy(state);
+    state->revision++;
 }
 
 /* --- shards ----------------------------------------------------------------------------------- */

@@ -6,7 +6,9 @@
  * rest is a hint for redirections. */
 #pragma once
 
+#include "storages/cluster/shard_catalog.h"
 #include "storages/cluster/shard_members.h"
+#include "storages/cluster/shard_status.h"
 #include "storages/slots/key_slot.h"
 
 struct storages;
@@ -60,11 +62,12 @@ struct shard_import {
 struct shard_record {
     struct shard_id id;
     uint32_t standing;
-    struct shard_id heir;  /* with STANDING_LOST: the shard that takes its slots */
-    bool is_unreachable;   /* for this shard's leader */
-    uint64_t term, serial; /* of the leader's report that `members` is from */
-    struct buffer members; /* shard_members.h; empty for SHARD_SELF */
-    uint64_t closed_step;  /* its steps up to this one were taken or dropped here */
+    struct shard_id heir;       /* with STANDING_LOST: the shard that takes its slots */
+    bool is_unreachable;        /* for this shard's leader */
+    uint64_t term, serial;      /* of the leader's report that `members` is from */
+    struct buffer members;      /* shard_members.h; empty for SHARD_SELF */
+    struct shard_status status; /* as it was logged last */
+    uint64_t closed_step;       /* its steps up to this one were taken or dropped here */
     struct shard_import import;
     uint64_t relay_term, relay_serial; /* the last of its PUBLISH messages that was delivered */
 };
@@ -122,8 +125,9 @@ struct shard_state {
     struct shard_counters counters;
     uint64_t flushes;   /* of database 0, from LEVEL_OF_PORTIONS on */
     int64_t flushed_ms; /* the log time of the last one */
-    bool has_arrivals;  /* derived: some slot is SLOT_ARRIVING */
-    uint64_t revision;  /* node-local: rises with each change */
+    struct shard_catalog catalog;
+    bool has_arrivals; /* derived: some slot is SLOT_ARRIVING */
+    uint64_t revision; /* node-local: rises with each change */
 };
 
 /* NULL unless the group has met another one. In storages/keyspace. */
@@ -137,6 +141,17 @@ void shard_state_update_statuses(struct shard_state *state);
 
 static inline bool shard_state_owns(const struct shard_state *state, uint16_t slot) {
     return state->statuses[slot] <= SLOT_FROZEN;
+}
+
+/* The owner of slot 0 decides for the whole cluster: its catalog, its cuts and its balancing. */
+static inline bool shard_state_is_home(const struct shard_state *state) {
+    return state->owners[0] == SHARD_SELF;
+}
+
+/* Whether this shard has the cluster's catalog, and not users, functions and settings of its own.
+ */
+static inline bool shard_state_shares_catalog(const struct shard_state *state) {
+    return catalog_version_is_set(state->catalog.head.version);
 }
 
 static inline bool shard_is_forgotten(const struct shard_record *record) {
@@ -176,6 +191,9 @@ static inline void shard_state_void_copy(struct shard_state *state) {
 
 /* Database 0 was flushed. NULL is allowed. */
 void shard_state_note_flush(struct shard_state *state, int64_t now_ms);
+
+/* Call on the home after a change of catalog.head. It makes a version, which the others fetch. */
+void shard_state_raise_catalog(struct shard_state *state);
 
 /* These return a record's index, or SHARD_NOBODY. */
 uint8_t shard_state_find(const struct shard_state *state, const struct shard_id *id);

@@ -3,11 +3,17 @@
  * A format byte, the cluster's id, the records, the slot map, the jobs, the step and the counters,
  * with their fields in the order in which the functions below write them. Format 2 appends the
  * fields of LEVEL_OF_PORTIONS, and is written only if one of them is set. Format 3 also appends
- * the step's giver, and is written only while that is in use. */
+ * the step's giver, and is written only while that is in use. Format 4 also appends sections, each
+ * with a tag (1 byte) and a size (4), and is written only if one of them is in use. */
 #include "base/hash.h"
 #include "storages/cluster/shard_state.h"
 
-enum { STATE_FORMAT = 1, STATE_FORMAT_WITH_PORTIONS, STATE_FORMAT_WITH_GIVER };
+enum {
+    STATE_FORMAT = 1,
+    STATE_FORMAT_WITH_PORTIONS,
+    STATE_FORMAT_WITH_GIVER,
+    STATE_FORMAT_WITH_SECTIONS
+};
 
 void slot_range_put(struct slot_range range, struct buffer *out) {
     wire_put_u16(out, range.first);
@@ -197,14 +203,6 @@ static void take_step(struct wire *wire, uint32_t record_count, struct shard_ste
 
 /* --- portions and flushes --------------------------------------------------------------------- */
 
-static uint8_t format_of(const struct shard_state *state) {
-    if (shard_state_uses_former_id(state)) return STATE_FORMAT_WITH_GIVER;
-    bool is_newer = state->flushes != 0 || state->step.has_leftovers;
-    for (uint32_t i = 0; i < state->record_count; i++)
-        is_newer |= state->records[i].import.taken_size != 0;
-    return is_newer ? STATE_FORMAT_WITH_PORTIONS : STATE_FORMAT;
-}
-
 static void put_portions(const struct shard_state *state, struct buffer *out) {
     buffer_append_u64(out, state->flushes);
     buffer_append_u64(out, (uint64_t)state->flushed_ms);
@@ -233,12 +231,85 @@ static void take_portions(struct wire *wire, struct shard_state *state) {
     }
 }
 
+/* --- sections --------------------------------------------------------------------------------- */
+
+static bool has_statuses(const struct shard_state *state) {
+    for (uint32_t i = 0; i < state->record_count; i++)
+        if (state->records[i].status.is_known) return true;
+    return false;
+}
+
+static void put_statuses(const struct shard_state *state, struct buffer *out) {
+    struct buffer status = {0};
+    for (uint32_t i = 0; i < state->record_count; i++) {
+        status.size = 0;
+        if (state->records[i].status.is_known)
+            shard_status_write(&state->records[i].status, &status);
+        wire_put_sized(out, buffer_bytes(&status));
+    }
+    buffer_clear(&status);
+}
+
+static void take_statuses(struct wire *wire, struct shard_state *state) {
+    for (uint32_t i = 0; i < state->record_count; i++) {
+        struct bytes status = wire_sized(wire);
+        if (status.size > 0)
+            wire_require(wire, shard_status_read(status, &state->records[i].status));
+    }
+}
+
+/* The tags are stored. */
+enum { SECTION_STATUSES = 1, SECTION_CLAIMS, SECTION_CATALOG, SECTION_CUT, SECTION_BALANCING };
+
+static const struct section {
+    uint8_t tag;
+    bool (*is_used)(const struct shard_state *state);
+    void (*put)(const struct shard_state *state, struct buffer *out);
+    void (*take)(struct wire *wire, struct shard_state *state);
+} sections[] = {
+    {SECTION_STATUSES, has_statuses, put_statuses, take_statuses},
+};
+
+static void put_sections(const struct shard_state *state, struct buffer *out) {
+    struct buffer body = {0};
+    for (size_t i = 0; i < COUNT_OF(sections); i++) {
+        if (!sections[i].is_used(state)) continue;
+        body.size = 0;
+        sections[i].put(state, &body);
+        wire_put_u8(out, sections[i].tag);
+        wire_put_sized(out, buffer_bytes(&body));
+    }
+    buffer_clear(&body);
+}
+
+/* They must be in the order of the table. */
+static void take_sections(struct wire *wire, struct shard_state *state) {
+    for (size_t i = 0; i < COUNT_OF(sections) && !wire->is_malformed && wire->rest.size > 0; i++) {
+        if ((uint8_t)wire->rest.data[0] != sections[i].tag) continue;
+        (void)wire_u8(wire);
+        struct wire body = {.rest = wire_sized(wire)};
+        sections[i].take(&body, state);
+        wire_require(wire, wire_is_complete(&body) && sections[i].is_used(state));
+    }
+}
+
 /* --- the whole state -------------------------------------------------------------------------- */
+
+static uint8_t format_of(const struct shard_state *state) {
+    for (size_t i = 0; i < COUNT_OF(sections); i++)
+        if (sections[i].is_used(state)) return STATE_FORMAT_WITH_SECTIONS;
+    if (shard_state_uses_former_id(state)) return STATE_FORMAT_WITH_GIVER;
+    bool is_newer = state->flushes != 0 || state->step.has_leftovers;
+    for (uint32_t i = 0; i < state->record_count; i++)
+        is_newer |= state->records[i].import.taken_size != 0;
+    return is_newer ? STATE_FORMAT_WITH_PORTIONS : STATE_FORMAT;
+}
 
 _Static_assert(sizeof(struct shard_counters) == 7 * sizeof(uint64_t), "it is stored as it is");
 
 void shard_state_save(const struct shard_state *state, struct buffer *out) {
-    wire_put_u8(out, format_of(state));
+    uint8_t format = format_of(state);
+    wire_put_u8(out, format);
     buffer_append(out, &state->cluster, sizeof(state->cluster));
     wire_put_u8(out, (uint8_t)state->record_count);
     for (uint32_t i = 0; i < state->record_count; i++)
@@ -250,8 +321,9 @@ void shard_state_save(const struct shard_state *state, struct buffer *out) {
     buffer_append_u64(out, state->last_job);
     put_step(&state->step, out);
     buffer_append(out, &state->counters, sizeof(state->counters));
-    if (format_of(state) >= STATE_FORMAT_WITH_PORTIONS) put_portions(state, out);
-    if (format_of(state) == STATE_FORMAT_WITH_GIVER) wire_put_u8(out, state->step.giver);
+    if (format >= STATE_FORMAT_WITH_PORTIONS) put_portions(state, out);
+    if (format >= STATE_FORMAT_WITH_GIVER) wire_put_u8(out, state->step.giver);
+    put_sections(state, out);
 }
 
 struct shard_state *shard_state_load(struct bytes bytes) {
@@ -273,7 +345,8 @@ struct shard_state *shard_state_load(struct bytes bytes) {
     take_step(&wire, state->record_count, &state->step);
     wire_copy(&wire, &state->counters, sizeof(state->counters));
     if (format >= STATE_FORMAT_WITH_PORTIONS) take_portions(&wire, state);
-    if (format == STATE_FORMAT_WITH_GIVER) state->step.giver = wire_u8(&wire);
+    if (format >= STATE_FORMAT_WITH_GIVER) state->step.giver = wire_u8(&wire);
+    if (format >= STATE_FORMAT_WITH_SECTIONS) take_sections(&wire, state);
     wire_require(&wire, state->step.giver < state->record_count);
     if (!wire_is_complete(&wire) || format != format_of(state)) {
         shard_state_destroy(state);

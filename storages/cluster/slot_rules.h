@@ -40,21 +40,8 @@ enum slot_verdict slot_rules_check(const struct storages_settings *settings,
 /* The error for a client; NULL for SLOT_ALLOWED. Not for SLOT_NOT_OWNED. */
 const char *slot_verdict_text(enum slot_verdict verdict);
 
-/* The values of cluster-preferred-endpoint-type. */
-enum shard_endpoint { SHARD_ENDPOINT_IP, SHARD_ENDPOINT_HOSTNAME, SHARD_ENDPOINT_UNKNOWN };
-
-/* How MOVED names a node to one client. Zeroed: by its host and its plain port. */
-struct shard_addressing {
-    enum shard_endpoint endpoint;
-    bool is_tls;
-    /* May replace a host that this client cannot use. NULL: none is replaced. */
-    void (*adapt_host)(const void *client, char host[static SHARD_HOST_SIZE]);
-    const void *client;
-};
-
 /* The error for a slot that this shard does not own: MOVED, or CLUSTERDOWN if no owner is known.
  * It may be stored in `room`. */
-enum { SLOT_REDIRECTION_SIZE = SHARD_HOST_SIZE + 32 };
 const char *slot_redirection(const struct shard_state *shards, uint16_t slot,
                              struct shard_addressing addressing,
                              char room[static SLOT_REDIRECTION_SIZE]);

@@ -232,6 +232,9 @@ struct command {
      * Returns true if the command deletes such keys. */
     bool (*key_prefixes)(const struct storages *storages, const struct bytes *args, uint32_t count,
                          struct buffer *prefixes);
+    /* LOG, with `waits`, or NULL: whether these arguments change what several shards share. The
+     * command then runs in the log of the catalog's home (docs/internals/catalog.md). */
+    bool (*changes_catalog)(const struct bytes *args, uint32_t count);
     /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
      * (task.h). LOG: it changes the users or settings by which those commands are admitted. */
     bool waits;
@@ -359,6 +362,12 @@ bool command_int(struct command_call *call, uint32_t at, int64_t *value);
 /* An integer from `min` up; otherwise answers with `text`, as also for what is no integer. */
 bool command_at_least(struct command_call *call, uint32_t at, int64_t min, const char *text,
                       int64_t *value);
+/* The `changes_catalog` of a command that does so with any arguments. */
+static inline bool command_always_changes_catalog(const struct bytes *args, uint32_t count) {
+    (void)args;
+    (void)count;
+    return true;
+}
 /* The function of containers ("object"): never called, because command_resolve() finds a
  * subcommand or refuses. */
 void command_run_container(struct command_call *call);

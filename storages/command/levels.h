@@ -48,5 +48,10 @@ enum storages_level {
     LEVEL_OF_LEX_RANGES = 17,     /* lexicographical ranges do not depend on the tree's shape */
     LEVEL_OF_SEARCH = 18,         /* search indexes and FT.SEARCH */
     LEVEL_OF_AGGREGATION = 19,    /* FT.AGGREGATE and FT.CURSOR */
+    LEVEL_OF_SHARD_STATUS = 19,   /* shards log each other's status */
+    LEVEL_OF_CLAIMS = 19,         /* vacant slots; a group joins with its keys */
+    LEVEL_OF_CATALOG = 19,        /* shards share users, functions and settings */
+    LEVEL_OF_CUTS = 19,           /* CLUSTER BACKUP */
+    LEVEL_OF_BALANCING = 19,      /* CLUSTER REBALANCE and DRAIN */
     LEVEL_NEWEST = LEVEL_OF_AGGREGATION,
 };

@@ -53,6 +53,16 @@ static void apply_health(const struct shard_apply *apply, struct wire *wire) {
         state->records[index].is_unreachable = is_unreachable;
 }
 
+static void apply_status(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    uint8_t index = read_shard(state, wire);
+    struct shard_status status;
+    wire_require(wire, apply->storages->level >= LEVEL_OF_SHARD_STATUS);
+    wire_require(wire, shard_status_read(wire_sized(wire), &status));
+    if (wire_is_complete(wire) && index != SHARD_NOBODY && index != SHARD_SELF)
+        state->records[index].status = status;
+}
+
 static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
     struct shard_state *state = apply->storages->shards;
     uint8_t index = read_shard(state, wire);
@@ -71,14 +81,23 @@ static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
 
 /* --- dispatch --------------------------------------------------------------------------------- */
 
+/* clang-format off */
 static void (*const appliers[])(const struct shard_apply *, struct wire *) = {
-    [SHARD_ENTRY_FOUND] = apply_found,        [SHARD_ENTRY_REPORT] = apply_report,
-    [SHARD_ENTRY_HEALTH] = apply_health,      [SHARD_ENTRY_INHERIT] = apply_inherit,
-    [SHARD_ENTRY_FREEZE] = shard_step_freeze, [SHARD_ENTRY_GIVE] = shard_step_give,
-    [SHARD_ENTRY_ABORT] = shard_step_abort,   [SHARD_ENTRY_DONE] = shard_step_done,
-    [SHARD_ENTRY_FAIL] = shard_step_fail,     [SHARD_ENTRY_PIECE] = shard_step_piece,
-    [SHARD_ENTRY_TAKE] = shard_step_take,     [SHARD_ENTRY_DROP] = shard_step_drop,
+    [SHARD_ENTRY_FOUND] = apply_found,
+    [SHARD_ENTRY_REPORT] = apply_report,
+    [SHARD_ENTRY_HEALTH] = apply_health,
+    [SHARD_ENTRY_INHERIT] = apply_inherit,
+    [SHARD_ENTRY_FREEZE] = shard_step_freeze,
+    [SHARD_ENTRY_GIVE] = shard_step_give,
+    [SHARD_ENTRY_ABORT] = shard_step_abort,
+    [SHARD_ENTRY_DONE] = shard_step_done,
+    [SHARD_ENTRY_FAIL] = shard_step_fail,
+    [SHARD_ENTRY_PIECE] = shard_step_piece,
+    [SHARD_ENTRY_TAKE] = shard_step_take,
+    [SHARD_ENTRY_DROP] = shard_step_drop,
+    [SHARD_ENTRY_STATUS] = apply_status,
 };
+/* clang-format on */
 
 bool shard_entry_apply(const struct shard_apply *apply, struct bytes body) {
     struct storages *storages = apply->storages;

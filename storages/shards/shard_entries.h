@@ -27,6 +27,7 @@ enum shard_entry_kind {
     SHARD_ENTRY_TAKE,       /* the source's id, struct shard_take, portion */
     SHARD_ENTRY_DROP,       /* the source's id; only for SHARD_PLANTED_TARGET_TIMES_OUT */
     SHARD_ENTRY_RELAY = 16, /* relay_entry.h; not for shard_entry_apply() */
+    SHARD_ENTRY_STATUS,     /* a shard's id, and shard_status.h with a size (4) */
 };
 
 /* False if the body is malformed or of an unknown kind; nothing has changed then. */

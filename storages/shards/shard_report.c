@@ -61,7 +61,10 @@ bool shard_report_read(struct bytes bytes, struct shard_report *report) {
         struct reported_record record = take_record(&wire);
         struct shard_members members;
         wire_require(&wire, shard_members_decode(record.members, &members));
-        if (i == 0) report->sender = record.id;
+        if (i > 0) continue;
+        report->sender = record.id;
+        report->term = record.term;
+        report->serial = record.serial;
     }
     report->runs = wire.rest;
     struct slot_run run;

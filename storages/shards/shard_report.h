@@ -26,6 +26,7 @@ void shard_report_write(const struct shard_state *state, const struct shard_self
 /* Lends the bytes that it was read from. */
 struct shard_report {
     struct shard_id cluster, sender;
+    uint64_t term, serial; /* of the sender's own record */
     uint64_t finished_step;
     bool is_giving;
     uint32_t record_count;

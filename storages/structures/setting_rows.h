@@ -34,6 +34,9 @@ enum { LUA_WRITE_BUDGET_FACTOR = 12 };
 /* Which Redis to answer like, where versions give different replies to the same request. */
 enum redis_compatibility { COMPATIBILITY_REDIS_7_0, COMPATIBILITY_REDIS_8 };
 
+/* The values of cluster-rebalance. */
+enum rebalance_policy { REBALANCE_MANUAL, REBALANCE_ON_JOIN };
+
 /* The values of maxmemory-policy. */
 enum eviction_policy {
     EVICT_VOLATILE_LRU,
@@ -147,7 +150,9 @@ enum eviction_policy {
       1000000, 0, INT32_MAX, LEVEL_OF_SEARCH)                                                      \
     X(SEARCH_MIN_PREFIX, search_min_prefix, "search-min-prefix", 2, 1, INT32_MAX, LEVEL_OF_SEARCH) \
     X(SEARCH_QUERY_MEMORY, search_query_memory, "search-query-memory",                             \
-      256 << 20, 1 << 16, INT64_MAX, LEVEL_OF_SEARCH)
+      256 << 20, 1 << 16, INT64_MAX, LEVEL_OF_SEARCH)                                              \
+    X(CLUSTER_REBALANCE, cluster_rebalance, "cluster-rebalance",                                   \
+      REBALANCE_MANUAL, REBALANCE_MANUAL, REBALANCE_ON_JOIN, LEVEL_OF_BALANCING)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

@@ -154,6 +154,7 @@ void shards_tend(struct replica *replica) {
     if (!shards_are_led(replica)) return;
     import_tend(replica);
     export_tend(replica);
+    statuses_tend(replica);
     reports_tend(replica);
 }
 

@@ -30,6 +30,17 @@ void reports_write(struct replica *replica, struct buffer *out) {
     buffer_clear(&members);
 }
 
+/* `receiver` is the index of a record, or SHARD_NOBODY. */
+static void write_message(struct replica *replica, uint8_t receiver, bool asks,
+                          struct buffer *out) {
+    wire_put_u8(out, asks);
+    reports_write(replica, out);
+    if (storages_level(replica->storages) < LEVEL_OF_SHARD_STATUS) return;
+    struct shard_status status = statuses_own(replica);
+    status.knows_receiver = receiver != SHARD_NOBODY;
+    shard_status_write(&status, out);
+}
+
 static uint64_t propose_about(struct replica *replica, enum shard_entry_kind kind,
                               const struct shard_id *id, struct bytes rest) {
     struct buffer entry = {0};
@@ -72,28 +83,42 @@ static void tend_inheritance(struct replica *replica) {
 
 /* --- receiving -------------------------------------------------------------------------------- */
 
+/* Reports may overtake each other. */
+static void note_status(struct shard_link *link, const struct shard_report *report,
+                        const struct shard_status *status) {
+    if (report->term < link->status_term ||
+        (report->term == link->status_term && report->serial < link->status_serial))
+        return;
+    link->status = *status;
+    link->status_term = report->term;
+    link->status_serial = report->serial;
+}
+
 bool reports_receive(struct replica *replica, const struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct wire wire = {.rest = envelope->body};
     bool asks = wire_u8(&wire) != 0;
     struct shard_report report;
+    struct shard_status status;
     if (wire.is_malformed || !shard_report_read(wire.rest, &report) ||
+        !shard_status_read(report.rest, &status) ||
         !shard_id_equal(&report.sender, &envelope->from))
         return false;
-    if (asks && may_report(state)) {
-        struct buffer *out = shards_answer(replica, envelope, MESSAGE_REPORT);
-        wire_put_u8(out, 0);
-        reports_write(replica, out);
-    }
+    if (asks && may_report(state))
+        write_message(replica, envelope->sender, false,
+                      shards_answer(replica, envelope, MESSAGE_REPORT));
     /* New shards share the own link, which has no other use. */
     bool is_known = envelope->sender != SHARD_NOBODY;
     struct shard_link *link = shards_link(replica, is_known ? envelope->sender : SHARD_SELF);
     link->reported_us = replica->now.now_us;
     link->awaits_report = false;
+    if (is_known) note_status(link, &report, &status);
     if (!shard_report_is_news(replica->storages, &report)) {
         if (shard_report_confirms_losses(state, &report)) link->confirmed_losses = losses_of(state);
     } else if (link->report_index <= replica->applied_index) {
-        link->report_index = propose_about(replica, SHARD_ENTRY_REPORT, NULL, wire.rest);
+        link->report_index =
+            propose_about(replica, SHARD_ENTRY_REPORT, NULL,
+                          bytes_of(wire.rest.data, wire.rest.size - report.rest.size));
     } else {
         link->awaits_report = true; /* It is asked again soon. */
     }
@@ -114,6 +139,8 @@ static uint64_t news_of(const struct replica *replica) {
     news = hash_chain(news, job == NULL && state->step.phase != STEP_NONE);
     for (uint32_t i = 0; i < state->record_count; i++)
         news = hash_chain(news, state->records[i].standing);
+    news = hash_chain(news, storages_level(replica->storages));
+    news = hash_chain(news, state->catalog.head.version.counter);
     return hash_chain(news, replica->shard_links->inherit_index <= replica->applied_index);
 }
 
@@ -138,9 +165,7 @@ static void tend_shard(struct replica *replica, uint8_t shard) {
     uint64_t pause_us = link->awaits_report ? 2 * config->retry_us : config->report_us;
     if (link->is_told && replica->now.now_us - link->told_us < pause_us) return;
     if (link->awaits_report) shards_try_next_node(replica, shard);
-    struct buffer *out = shards_send(replica, shard, MESSAGE_REPORT);
-    wire_put_u8(out, 1);
-    reports_write(replica, out);
+    write_message(replica, shard, true, shards_send(replica, shard, MESSAGE_REPORT));
     link->is_told = link->awaits_report = true;
     link->told_us = replica->now.now_us;
 }

@@ -12,7 +12,7 @@ enum shard_message_kind {
     MESSAGE_WELCOME,    /* the answer: a report, and the parts of the summary that differ (1) */
     MESSAGE_REFUSAL,    /* or a text */
     MESSAGE_REDIRECT,   /* the address of the sender's leader */
-    MESSAGE_REPORT,     /* 1 if it asks for one in return, and the report (shard_report.h) */
+    MESSAGE_REPORT,     /* 1 if it asks for one in return; shard_report.h; shard_status.h */
     MESSAGE_PIECE,      /* see import.c */
     MESSAGE_TAKE,       /* likewise */
     MESSAGE_PROGRESS,   /* the answer to both */
@@ -55,6 +55,11 @@ struct shard_link {
     bool awaits_report;
     uint64_t report_index, health_index; /* of the last such entries */
     uint64_t confirmed_losses;           /* which lost shards it has confirmed; 0: none */
+
+    /* statuses.c */
+    struct shard_status status;          /* the newest that this leader has heard */
+    uint64_t status_term, status_serial; /* of the report that it came with */
+    uint64_t status_index;               /* of the last entry about it */
 
     /* import.c */
     struct shard_address answer_to;
@@ -197,6 +202,11 @@ void shards_clear(struct replica *replica);
 void reports_tend(struct replica *replica);
 void reports_write(struct replica *replica, struct buffer *out);
 bool reports_receive(struct replica *replica, const struct shard_envelope *envelope);
+
+/* statuses.c */
+void statuses_tend(struct replica *replica);
+/* This shard's own, except for what depends on the receiver. */
+struct shard_status statuses_own(struct replica *replica);
 
 /* export.c */
 extern const char export_disk_full_text[];

@@ -1,7 +1,7 @@
 /* shard_config.h: what the protocol between shards needs from the driver. */
 #pragma once
 
-#include "storages/cluster/slot_rules.h"
+#include "storages/cluster/shard_members.h"
 
 struct session;
 

@@ -52,6 +52,8 @@ CONFIG_CHOICES(sanitize) = {{"no", 0}, {"yes", 1}, {"clients", 2}, {NULL, 0}};
 CONFIG_CHOICES(diskless_load) = {{"disabled", 0}, {"on-empty-db", 1},       {"swapdb", 2},
                                  {"flushdb", 3},  {"flush-before-load", 3}, {NULL, 0}};
 CONFIG_CHOICES(endpoint) = {{"ip", 0}, {"hostname", 1}, {"unknown-endpoint", 2}, {NULL, 0}};
+CONFIG_CHOICES(rebalance) = {
+    {"manual", REBALANCE_MANUAL}, {"on-join", REBALANCE_ON_JOIN}, {NULL, 0}};
 CONFIG_CHOICES(tls_clients) = {{"no", 0}, {"yes", 1}, {"optional", 2}, {NULL, 0}};
 CONFIG_CHOICES(certified_user) = {{"off", 0}, {"CN", 1}, {NULL, 0}};
 CONFIG_CHOICES(log_format) = {{"legacy", 0}, {"logfmt", 1}, {"json", 2}, {NULL, 0}};

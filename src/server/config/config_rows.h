@@ -360,6 +360,7 @@
     SETTING(CLUSTER_ENABLED, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                            \
     SETTING(CLUSTER_MIGRATION_MAX_SLOT_SIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)         \
     SETTING(CLUSTER_MIGRATION_PACE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
+    SETTING(CLUSTER_REBALANCE, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(rebalance))            \
     SETTING(CLUSTER_SHARD_WIDE_NUMSUB, NULL, "no", CONFIG_MUTABLE, CONFIG_YES_NO)                  \
     X(CLUSTER_CONFIG_FILE, "cluster-config-file", NULL, "nodes.conf",                              \
       0, "the members are stored in the Raft log", CONFIG_ANY_TEXT)                                \

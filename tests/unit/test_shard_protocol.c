@@ -2,6 +2,7 @@
  * are malformed or out of place. The key "b" is in slot 3300. */
 #include <criterion/criterion.h>
 
+#include "src/replica/shards/group_summary.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/keyspace/storages.h"
 #include "storages/scripts/libraries.h"
@@ -289,7 +290,7 @@ Test(shard_messages, have_no_effect_if_their_body_is_malformed, .init = begin, .
         {MESSAGE_PIECE, BYTES(ZEROS_8)},    {MESSAGE_TAKE, BYTES(ZEROS_8)},
         {MESSAGE_PROGRESS, BYTES(ZEROS_8)}, {MESSAGE_PROGRESS, BYTES(ZEROS_8 ZEROS_8 ZEROS_8 "\4")},
         {MESSAGE_RELAY, BYTES("")},         {MESSAGE_RELAY, BYTES(ZEROS_8 "\1")},
-        {MESSAGE_RELAYED, BYTES(ZEROS_8)},
+        {MESSAGE_RELAYED, BYTES(ZEROS_8)},  {MESSAGE_MEET_ANSWER, BYTES(ZEROS_8)},
     };
     uint64_t last_index = raft_last_index(leader(A)->raft);
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
@@ -370,6 +371,72 @@ Test(shard_messages, of_release_0_12_welcome_only_a_protected_group, .init = beg
     cr_expect_neq(progress_after_an_old_welcome(B), MEET_REFUSED);
     close_default_user(C);
     cr_expect_eq(progress_after_an_old_welcome(C), MEET_ANSWERED);
+}
+
+/* C begins a MEET. Returns the answer of the node at `address`, which is not delivered. Without
+ * `is_recent` that node behaves like release 0.18, which reads nothing after the summary. */
+static struct shard_message *hold_answer(uint32_t asked, struct shard_address address,
+                                         bool is_recent, uint64_t *ticket) {
+    struct bytes answer;
+    *ticket = replica_meet_begin(leader(C), &address);
+    cr_assert_eq(replica_meet_poll(leader(C), *ticket, &answer), MEET_WAITING);
+    struct shard_message *request = leader(C)->shard_links->first;
+    request->to = address_of(asked);
+    if (!is_recent) {
+        struct buffer *old = compose(C, asked, MESSAGE_MEET);
+        wire_put_u8(old, 1);
+        group_summary_write(leader(C), old);
+        shard_message_destroy(replica_next_shard_message(leader(C)));
+    }
+    cr_assert_eq(send(C), ERROR_NONE);
+    return replica_next_shard_message(leader(asked));
+}
+
+static enum meet_progress progress_after(struct shard_message *message, uint64_t ticket) {
+    struct bytes answer;
+    cr_assert_eq(replica_shard_message(leader(C), buffer_bytes(&message->body),
+                                       replica_box_moment(&box.groups[C], 1)),
+                 ERROR_NONE);
+    shard_message_destroy(message);
+    return replica_meet_poll(leader(C), ticket, &answer);
+}
+
+Test(shard_meet, ignores_a_late_answer_of_another_group, .init = begin, .fini = end) {
+    for (unsigned recent = 0; recent < 4; recent++) {
+        uint64_t ticket;
+        struct shard_message *late = hold_answer(A, address_of(A), recent & 1, &ticket);
+        struct shard_message *due = hold_answer(B, address_of(B), recent & 2, &ticket);
+        cr_expect_eq(progress_after(late, ticket), MEET_WAITING, "case %u", recent);
+        cr_expect_eq(progress_after(due, ticket), MEET_ANSWERED, "case %u", recent);
+    }
+}
+
+Test(shard_meet, ignores_a_late_refusal_of_the_same_group, .init = begin, .fini = end) {
+    uint64_t ticket;
+    close_default_user(A);
+    struct shard_message *late = hold_answer(A, address_of(A), true, &ticket);
+    close_default_user(C);
+    struct shard_message *due = hold_answer(A, address_of(A), true, &ticket);
+    cr_expect_eq(progress_after(late, ticket), MEET_WAITING);
+    cr_expect_eq(progress_after(due, ticket), MEET_ANSWERED);
+}
+
+Test(shard_meet, accepts_an_older_node_under_another_name_if_no_answer_is_due, .init = begin,
+     .fini = end) {
+    struct shard_address alias = {.port = 1, .host = "alias"};
+    uint64_t ticket;
+    struct shard_message *answer = hold_answer(A, alias, false, &ticket);
+    cr_expect_eq(progress_after(answer, ticket), MEET_ANSWERED);
+    shard_message_destroy(hold_answer(B, address_of(B), false, &ticket));
+    for (int attempt = 0; attempt < 2; attempt++) {
+        answer = hold_answer(A, alias, false, &ticket);
+        cr_expect_eq(progress_after(answer, ticket), MEET_WAITING);
+    }
+    answer = hold_answer(A, alias, true, &ticket);
+    cr_expect_eq(progress_after(answer, ticket), MEET_ANSWERED);
+    shard_box_run(&box, MEET_ANSWER_LIFE_US);
+    answer = hold_answer(A, alias, false, &ticket);
+    cr_expect_eq(progress_after(answer, ticket), MEET_ANSWERED);
 }
 
 Test(shard_messages, cannot_confirm_more_bytes_than_a_step_has, .init = begin, .fini = end) {

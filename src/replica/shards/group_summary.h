@@ -19,6 +19,8 @@ enum anonymous_access {
 /* A difference is a mask of 1 << part. */
 enum summary_part { SUMMARY_USERS, SUMMARY_FUNCTIONS, SUMMARY_SETTINGS, SUMMARY_PARTS };
 
+enum { GROUP_SUMMARY_SIZE = 1 + 8 * SUMMARY_PARTS };
+
 struct group_summary {
     uint8_t anonymous; /* enum anonymous_access */
     uint64_t hashes[SUMMARY_PARTS];

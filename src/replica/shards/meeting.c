@@ -6,12 +6,31 @@
  *
  * Messages and keys flow to a group from the moment that it joins, so it must not be more open to
  * clients without a password than the cluster is. Release 0.12 neither sends a summary nor checks
- * one. The other side then assumes the worst. */
+ * one. The other side then assumes the worst.
+ *
+ * The answer repeats the request's nonce, so a late answer to an earlier MEET is ignored. Releases
+ * before 0.19 neither send nor repeat one: see answers_this_meeting(). */
 #include "src/replica/shards/group_summary.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/shards/shard_commands.h"
 #include "storages/shards/shard_report.h"
 #include "storages/structures/settings.h"
+
+bool meeting_read_nonce(struct shard_envelope *envelope) {
+    struct wire wire = {.rest = envelope->body};
+    if (envelope->kind == MESSAGE_MEET) {
+        (void)wire_take(&wire, 1 + GROUP_SUMMARY_SIZE);
+        uint64_t nonce = wire_u64(&wire);
+        envelope->nonce = wire.is_malformed ? 0 : nonce;
+    } else if (envelope->kind == MESSAGE_MEET_ANSWER) {
+        envelope->nonce = wire_u64(&wire);
+        envelope->kind = wire_u8(&wire);
+        envelope->body = wire.rest;
+        return !wire.is_malformed && envelope->nonce != 0 && envelope->kind >= MESSAGE_WELCOME &&
+               envelope->kind <= MESSAGE_REDIRECT;
+    }
+    return true;
+}
 
 /* --- the group that is asked ------------------------------------------------------------------ */
 
@@ -91,8 +110,12 @@ bool meeting_receive_request(struct replica *replica, const struct shard_envelop
 
 uint64_t replica_meet_begin(struct replica *replica, const struct shard_address *address) {
     struct shard_meeting *meeting = &shards_links(replica)->meeting;
+    if (meeting->sent_us != 0 && !shard_address_equal(&meeting->address, address))
+        meeting->ambiguous_until_us = meeting->sent_us + MEET_ANSWER_LIFE_US;
+    meeting->nonce = random_next(&replica->random) | 1;
     meeting->address = *address;
-    meeting->leader.host[0] = '\0';
+    meeting->is_redirected = false;
+    meeting->leader = (struct shard_address){0};
     meeting->sent_us = 0;
     meeting->progress = MEET_WAITING;
     meeting->answer.size = 0;
@@ -107,12 +130,12 @@ static void ask(struct replica *replica, struct shard_meeting *meeting) {
         meeting->progress = MEET_REFUSED;
         return;
     }
-    const struct shard_address *to =
-        meeting->leader.host[0] != '\0' ? &meeting->leader : &meeting->address;
+    const struct shard_address *to = meeting->is_redirected ? &meeting->leader : &meeting->address;
     struct buffer *out = shards_send_to(replica, to, NULL, MESSAGE_MEET);
     wire_put_u8(out, may_join);
     group_summary_write(replica, out);
-    meeting->leader.host[0] = '\0';
+    buffer_append_u64(out, meeting->nonce);
+    meeting->is_redirected = false;
     meeting->sent_us = replica->now.now_us;
 }
 
@@ -123,7 +146,7 @@ enum meet_progress replica_meet_poll(struct replica *replica, uint64_t ticket,
         *answer = BYTES("ERR another CLUSTER MEET was sent to this node");
         return MEET_REFUSED;
     }
-    bool is_due = meeting->sent_us == 0 || meeting->leader.host[0] != '\0' ||
+    bool is_due = meeting->sent_us == 0 || meeting->is_redirected ||
                   replica->now.now_us - meeting->sent_us >= replica->config.shards.retry_us;
     if (meeting->progress == MEET_WAITING && is_due) ask(replica, meeting);
     *answer = buffer_bytes(&meeting->answer);
@@ -174,9 +197,26 @@ static bool receive_welcome(struct replica *replica, const struct shard_envelope
     return true;
 }
 
+/* An answer without a nonce is identified by its sender's address. The operator may have used
+ * another name for that node, so any address is accepted while no other answer can be on its way.
+ * A shard also gets redirections for its other messages, and therefore compares the port. */
+static bool answers_this_meeting(const struct replica *replica,
+                                 const struct shard_envelope *envelope) {
+    const struct shard_meeting *meeting = &replica->shard_links->meeting;
+    if (envelope->nonce != 0) return envelope->nonce == meeting->nonce;
+    if (shard_address_equal(&envelope->reply_to, &meeting->address) ||
+        shard_address_equal(&envelope->reply_to, &meeting->leader))
+        return true;
+    if (envelope->kind == MESSAGE_REDIRECT && storages_shards(replica->storages) != NULL &&
+        envelope->reply_to.port != meeting->address.port)
+        return false;
+    return replica->now.now_us >= meeting->ambiguous_until_us;
+}
+
 bool meeting_receive_answer(struct replica *replica, const struct shard_envelope *envelope) {
     struct shard_meeting *meeting = &shards_links(replica)->meeting;
     if (meeting->sent_us == 0 || meeting->progress != MEET_WAITING) return true;
+    if (!answers_this_meeting(replica, envelope)) return true;
     if (envelope->kind == MESSAGE_WELCOME) return receive_welcome(replica, envelope);
     if (envelope->kind == MESSAGE_REFUSAL) {
         char reason[SHARD_REASON_SIZE];
@@ -187,6 +227,8 @@ bool meeting_receive_answer(struct replica *replica, const struct shard_envelope
     struct wire wire = {.rest = envelope->body};
     struct shard_address leader;
     shard_address_take(&wire, &leader);
-    if (!wire.is_malformed) meeting->leader = leader;
-    return !wire.is_malformed;
+    if (wire.is_malformed) return false;
+    meeting->leader = leader;
+    meeting->is_redirected = leader.host[0] != '\0';
+    return true;
 }

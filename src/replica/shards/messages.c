@@ -64,7 +64,7 @@ struct buffer *shards_send_to(struct replica *replica, const struct shard_addres
     buffer_append(out, state == NULL ? &no_id : &state->cluster, sizeof(no_id));
     buffer_append(out, &own, sizeof(own));
     buffer_append(out, shard == NULL ? &no_id : shard, sizeof(no_id));
-    if (kind <= MESSAGE_REPORT) links->own_address_us = 0;
+    if (kind <= MESSAGE_REPORT || kind == MESSAGE_MEET_ANSWER) links->own_address_us = 0;
     shard_address_put(own_address(replica), out);
     return out;
 }
@@ -98,7 +98,13 @@ struct buffer *shards_send(struct replica *replica, uint8_t shard, enum shard_me
 
 struct buffer *shards_answer(struct replica *replica, const struct shard_envelope *envelope,
                              enum shard_message_kind kind) {
-    return shards_send_to(replica, &envelope->reply_to, &envelope->from, kind);
+    if (envelope->nonce == 0)
+        return shards_send_to(replica, &envelope->reply_to, &envelope->from, kind);
+    struct buffer *out =
+        shards_send_to(replica, &envelope->reply_to, &envelope->from, MESSAGE_MEET_ANSWER);
+    buffer_append_u64(out, envelope->nonce);
+    wire_put_u8(out, (uint8_t)kind);
+    return out;
 }
 
 struct shard_message *replica_next_shard_message(struct replica *replica) {
@@ -224,7 +230,7 @@ enum error replica_shard_message(struct replica *replica, struct bytes body,
     wire_copy(&wire, &envelope.to, sizeof(envelope.to));
     shard_address_take(&wire, &envelope.reply_to);
     envelope.body = wire.rest;
-    if (wire.is_malformed) return ERROR_MALFORMED;
+    if (wire.is_malformed || !meeting_read_nonce(&envelope)) return ERROR_MALFORMED;
     if (replica->state != REPLICA_RUNNING || replica->stopping || replica->is_removed ||
         replica->config.is_witness || replica->config.shards.list_members == NULL)
         return ERROR_NONE;

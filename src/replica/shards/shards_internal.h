@@ -8,7 +8,7 @@
 
 /* The numbers are on the wire. */
 enum shard_message_kind {
-    MESSAGE_MEET = 1,   /* 1 if the sender's group is free to join, else 0; and group_summary.h */
+    MESSAGE_MEET = 1,   /* 1 if the group is free to join, else 0; group_summary.h; a nonce (8) */
     MESSAGE_WELCOME,    /* the answer: a report, and the parts of the summary that differ (1) */
     MESSAGE_REFUSAL,    /* or a text */
     MESSAGE_REDIRECT,   /* the address of the sender's leader */
@@ -18,6 +18,9 @@ enum shard_message_kind {
     MESSAGE_PROGRESS,   /* the answer to both */
     MESSAGE_RELAY = 16, /* messages of PUBLISH */
     MESSAGE_RELAYED,    /* the answer */
+
+    /* To a MEET with a nonce: that (8), and the kind and body of a WELCOME, REFUSAL or REDIRECT. */
+    MESSAGE_MEET_ANSWER = 60,
 };
 
 /* What the target says of a step in MESSAGE_PROGRESS, whose fields are: the step (8), the closed
@@ -113,8 +116,12 @@ struct shard_settling {
 };
 
 /* meeting.c */
+enum { MEET_ANSWER_LIFE_US = 10 * 1000 * 1000 }; /* assumed for an answer without a nonce */
+
 struct shard_meeting {
-    uint64_t ticket, sent_us;
+    uint64_t ticket, nonce, sent_us;
+    uint64_t ambiguous_until_us;          /* an earlier MEET to another address may be answered */
+    bool is_redirected;                   /* the next request goes to `leader` */
     struct shard_address address, leader; /* the second has an empty host until it is known */
     uint8_t progress;                     /* enum meet_progress */
     uint8_t differences;                  /* from the WELCOME */
@@ -151,6 +158,7 @@ struct shard_envelope {
     struct shard_address reply_to;
     struct bytes body;
     uint8_t sender; /* the index of its record, or SHARD_NOBODY */
+    uint64_t nonce; /* of a MEET or its answer; 0 from a release before 0.19 */
 };
 
 /* Each of these queues a message and returns its body, to which the caller appends at once. */
@@ -231,6 +239,8 @@ enum error settling_receive(struct replica *replica, uint32_t from, struct bytes
 /* Leader: a node that is heard and has not settled at this index, or 0. */
 uint32_t settling_awaited_node(struct replica *replica, uint64_t index);
 
-/* meeting.c: also without a shard state; the second on any node */
+/* meeting.c: also without a shard state; only a request needs the leader */
+/* Sets the nonce, and unwraps a MESSAGE_MEET_ANSWER. False if the message is malformed. */
+bool meeting_read_nonce(struct shard_envelope *envelope) MUST_USE;
 bool meeting_receive_request(struct replica *replica, const struct shard_envelope *envelope);
 bool meeting_receive_answer(struct replica *replica, const struct shard_envelope *envelope);

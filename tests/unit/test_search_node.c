@@ -247,8 +247,10 @@ Test(search_node, transactions_and_scripts_wait_before_they_are_proposed) {
     }
     cr_expect_eq(replica_applied_index(box.replicas[leader]), applied);
     is_indexing_paused = false;
-    for (uint32_t node = 1; node <= NODES; node++)
+    for (uint32_t node = 1; node <= NODES; node++) {
         await(clients[node], "*1\r\n:50\r\n");
+        cr_expect_eq(replica_search_statistics(box.replicas[node])->waits, 1);
+    }
     end();
 }
 
@@ -615,6 +617,22 @@ Test(search_node, queries_yield_or_share_a_limit) {
         "share one limit");
     cr_expect_eq(replica_search_statistics(box.replicas[leader])->timeouts, 1);
     ask(clients[leader], COUNT, ":3\r\n");
+    clock_step_us = 1;
+    end();
+}
+
+/* A node that loses the CPU runs out of time for the rest of the backlog, and defers again. */
+Test(search_node, a_query_that_is_deferred_again_counts_as_one_wait) {
+    slowdown = 0;
+    clock_step_us = 1;
+    begin_with_backlog(2000);
+    clock_step_us = 30 * 1000;
+    is_indexing_paused = false;
+    ask(clients[leader], COUNT, ":2000\r\n");
+    const struct search_statistics *statistics = replica_search_statistics(box.replicas[leader]);
+    cr_expect_eq(statistics->waits, 1);
+    ask(clients[leader], "FT.DROPINDEX i\r\n" CREATE COUNT, ":2000\r\n");
+    cr_expect_eq(statistics->waits, 2, "the next query counts too");
     clock_step_us = 1;
     end();
 }

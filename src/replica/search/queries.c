@@ -82,6 +82,11 @@ void search_end_query(struct search_host *host, const struct query_outcome *outc
 
 /* --- a read that may query -------------------------------------------------------------------- */
 
+void search_count_wait(struct node_search *search, struct session *session, uint64_t position) {
+    search->statistics.waits += session->queries.waited_until != position + 1;
+    session->queries.waited_until = position + 1;
+}
+
 static void add_waiter(struct node_search *search, struct session *session,
                        const struct running_read *read) {
     if (search->waiter_count == search->waiter_capacity) {
@@ -96,7 +101,7 @@ static void add_waiter(struct node_search *search, struct session *session,
     session->queries.awaits_backlog = !read->has_yielded;
     if (read->has_yielded) return;
     buffer_append_bytes(&waiter->index, read->deferred_by->name);
-    search->statistics.waits++;
+    search_count_wait(search, session, waiter->position);
 }
 
 /* An index may have a key that expires in every millisecond, so that log time never reaches the

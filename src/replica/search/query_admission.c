@@ -55,7 +55,7 @@ static struct verdict admit_to_log(struct replica *replica, struct session *sess
     struct node_search *search = search_of(replica);
     if (!queries.exist) return verdict_run();
     if (queries.have_backlog) {
-        search->statistics.waits += session->wait.reason != REASON_INDEX_BACKLOG;
+        search_count_wait(search, session, session->pending_popped + session->pending_count);
         search->is_awaited = true;
         return verdict_wait(REASON_INDEX_BACKLOG);
     }

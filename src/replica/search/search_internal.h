@@ -119,6 +119,8 @@ struct verdict search_admit(struct replica *replica, struct session *session,
 /* --- queries.c -------------------------------------------------------------------------------- */
 /* replica_callbacks.run_query */
 bool search_run(struct replica *replica, struct session *session, struct command_call *call);
+/* Counts the request at this position of the reply queue once, however often it has to wait. */
+void search_count_wait(struct node_search *search, struct session *session, uint64_t position);
 /* Of struct search_host. */
 struct query_grant search_begin_query(struct search_host *host);
 void search_end_query(struct search_host *host, const struct query_outcome *outcome);

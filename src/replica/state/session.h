@@ -98,6 +98,7 @@ struct session_queries {
     bool is_deferred;      /* the first entry of the reply queue is a query that runs later */
     bool awaits_backlog;   /* that is the reason */
     uint64_t queued_until; /* the position after its last query */
+    uint64_t waited_until; /* the position after the last one that has counted as a wait */
     uint64_t due_until;    /* a query before this position has waited for a tick */
     int64_t due_ms;        /* and needs only the expiries up to this log time */
 };

@@ -353,10 +353,18 @@ int node_await_exit(struct cluster *cluster, int node) {
     return status;
 }
 
+/* The threads of a process run on until they get the signal. */
+static void await_stop(const struct cluster_node *node) {
+    siginfo_t info;
+    while (waitid(P_PID, (id_t)node->pid, &info, WSTOPPED | WEXITED | WNOWAIT) != 0)
+        cr_assert_eq(errno, EINTR, "waitid: %s", strerror(errno));
+}
+
 int node_signal(struct cluster *cluster, int node, int number) {
     struct cluster_node *own = &cluster->nodes[node];
     cr_assert(own->pid > 0, "node %d does not run", node + 1);
     (void)kill(own->pid, number);
+    if (number == SIGSTOP) await_stop(own);
     if (number != SIGKILL && number != SIGTERM) return 0;
     int status = 0;
     AWAIT_PROGRESS(cluster, has_exited(own, &status));

@@ -61,7 +61,8 @@ void node_start_with(struct cluster *cluster, int node, const char *list,
                      const char *const *arguments);
 /* With --join and this member's address. */
 void node_start_joining(struct cluster *cluster, int node, int member);
-/* The signal; for SIGKILL and SIGTERM also the end of the process, whose wait status it returns. */
+/* After SIGSTOP, waits until the process has stopped. After SIGKILL and SIGTERM, waits until it has
+ * ended, and returns its wait status. */
 int node_signal(struct cluster *cluster, int node, int signal);
 /* The process ends by itself within a bound: its wait status. */
 int node_await_exit(struct cluster *cluster, int node);

@@ -181,6 +181,13 @@ class Cluster:
         shutil.rmtree(self.root, ignore_errors=True)
 
 
+def suspend(server):
+    """Sends SIGSTOP to `server.process`. Its threads run on until they get the signal, so this waits for all."""
+    server.process.send_signal(signal.SIGSTOP)
+    if server.process.returncode is None:
+        os.waitid(os.P_PID, server.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 def follower(nodes):
     """A node that is not the leader."""
     return next(node for node in nodes if b"slave" in node.ask("ROLE"))

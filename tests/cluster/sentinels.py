@@ -172,7 +172,7 @@ class Cluster(nodes.Cluster):
     @contextlib.contextmanager
     def freeze(self, node):
         """Nobody gets an answer from the node, as if its network cable were pulled."""
-        node.process.send_signal(signal.SIGSTOP)
+        nodes.suspend(node)
         yield
         node.process.send_signal(signal.SIGCONT)
 

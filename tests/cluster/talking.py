@@ -111,9 +111,19 @@ class Connection:
     def ask(self, line):
         return self.do(*line.split())
 
-    def info(self, field):
+    def info_fields(self, *fields):
+        """Their values at one moment."""
         lines = self.do("INFO", "everything").split("\r\n")
-        return next((line.split(":", 1)[1] for line in lines if line.startswith(f"{field}:")), None)
+        return [next((line.split(":", 1)[1] for line in lines if line.startswith(f"{field}:")), None)
+                for field in fields]
+
+    def info(self, field):
+        return self.info_fields(field)[0]
+
+    def counted_memory(self):
+        """The memory that counts towards maxmemory."""
+        used, not_counted = self.info_fields("used_memory", "mem_not_counted_for_evict")
+        return int(used) - int(not_counted)
 
     def ends(self):
         """The other side closes."""

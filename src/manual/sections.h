@@ -108,6 +108,14 @@
         "Serve the protocol of Redis Cluster. The Raft group is one shard, which owns all hash "   \
         "slots until it meets others. It can be turned on while only database 0 has keys, and "    \
         "off while there is no other shard.")                                                      \
+    DIRECTIVE(CLUSTER_SLOTS,                                                                       \
+        "The slots of a new group, such as 0-5460 7000. Without cluster-meet, the group forms "    \
+        "a cluster whose other slots are vacant. With it, the group claims these slots. It "       \
+        "applies only at bootstrap, and the slots of a shard's backup replace it.")                \
+    DIRECTIVE(CLUSTER_MEET,                                                                        \
+        "Addresses (host:port) of data nodes of other groups, which are tried in turn. A group "   \
+        "that is bootstrapped with it serves no slot until it has joined their cluster. If all "   \
+        "of them are waiting too, the group that claims slot 0 forms the cluster.")                \
     DIRECTIVE(CLUSTER_MIGRATION_MAX_SLOT_SIZE,                                                     \
         "The largest slot that CLUSTER MIGRATESLOTS moves from this shard. A larger one fails "    \
         "the migration, because writes to a slot wait while it is copied.")                        \

@@ -270,6 +270,23 @@ static const char *config_list_cluster(const struct bytes *arguments, uint32_t c
     return NULL;
 }
 
+static const char *config_list_meet(const struct bytes *arguments, uint32_t count,
+                                    struct bytes before, struct buffer *text) {
+    if (config_list_cluster(arguments, count, before, text) == NULL) return NULL;
+    return "give one or more addresses, as in 10.0.0.1:6379 10.0.1.1:6379";
+}
+
+static const char *config_list_slots(const struct bytes *arguments, uint32_t count,
+                                     struct bytes before, struct buffer *text) {
+    (void)before;
+    if (!is_nothing(arguments, count)) append_words(text, arguments, count);
+    struct slot_range range;
+    for (struct bytes rest = buffer_bytes(text); rest.size > 0;)
+        if (!config_next_slots(&rest, &range))
+            return "give slots from 0 to 16383 or ranges of them, as in 0-5460 7000";
+    return NULL;
+}
+
 static const char *const output_class_names[] = {"normal", "slave", "pubsub"};
 
 static bool find_output_class(struct bytes name, enum config_client_class *client_class) {

@@ -102,7 +102,7 @@ enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
 /* Which data connections are closed so that their clients ask a Sentinel again: client/release.h */
 enum client_release { RELEASE_NONE, RELEASE_REFUSED, RELEASE_ALL };
 
-enum { STARTUP_PROPOSALS = 5 };
+enum { STARTUP_PROPOSALS = 6 };
 
 struct startup_proposals { /* control/startup_proposals.h */
     struct proposal_attempt {

@@ -86,6 +86,7 @@ replica_sources = files(
   'shards/group_summary.c',
   'shards/import.c',
   'shards/leading.c',
+  'shards/measuring.c',
   'shards/meeting.c',
   'shards/messages.c',
   'shards/relay.c',

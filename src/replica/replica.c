@@ -42,7 +42,8 @@ void replica_config_defaults(struct replica_config *config) {
                    .retry_us = 100 * 1000,
                    .step_timeout_us = 2 * 1000 * 1000,
                    .job_timeout_us = 60 * 1000 * 1000,
-                   .hold_us = 5 * 1000 * 1000},
+                   .hold_us = 5 * 1000 * 1000,
+                   .sparse_bytes = 1 << 20},
     };
 }
 

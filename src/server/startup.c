@@ -151,6 +151,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.query_buffer_limit = (size_t)CONFIG_NUMBER(config, CLIENT_QUERY_BUFFER_LIMIT);
     wanted.tracked_keys_max = (uint64_t)CONFIG_NUMBER(config, TRACKING_TABLE_MAX_KEYS);
     wanted.shards.list_members = member_list_read;
+    wanted.shards.describe = member_list_describe;
     wanted.shards.requires_login = requires_login;
     wanted.shards.context = server;
     wanted.driver_memory = client_driver_memory;

@@ -18,6 +18,11 @@ enum shard_planted {
     SHARD_PLANTED_CHECK_AT_PARSE = 1 << 8,     /* the apply does not check who owns a slot */
     SHARD_PLANTED_EVICT_FROZEN = 1 << 9,       /* a frozen key is evicted, and its copy stays */
     SHARD_PLANTED_GIVE_UNSETTLED = 1 << 10,    /* GIVE does not wait for what nodes give back */
+
+    SHARD_PLANTED_MOVE_AGAIN = 1 << 25,       /* a goal does not remember which slots have moved */
+    SHARD_PLANTED_ORDER_TWICE = 1 << 26,      /* a new leader accepts the present order again */
+    SHARD_PLANTED_STALE_MEASURES = 1 << 27,   /* the home does not wait for new measurements */
+    SHARD_PLANTED_DRAIN_ENDS_EARLY = 1 << 28, /* a shard without keys counts as drained */
 };
 
 /* In storages/keyspace. */

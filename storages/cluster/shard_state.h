@@ -66,7 +66,7 @@ struct shard_record {
     bool is_unreachable;        /* for this shard's leader */
     uint64_t term, serial;      /* of the leader's report that `members` is from */
     struct buffer members;      /* shard_members.h; empty for SHARD_SELF */
-    struct shard_status status; /* as it was logged last */
+    struct shard_status status; /* as it was logged last, also for SHARD_SELF */
     uint64_t closed_step;       /* its steps up to this one were taken or dropped here */
     struct shard_import import;
     uint64_t relay_term, relay_serial; /* the last of its PUBLISH messages that was delivered */
@@ -105,6 +105,12 @@ struct shard_job {
     char reason[SHARD_REASON_SIZE]; /* why it failed, or why its last step did; printable */
 };
 
+/* The last order of the balancing that this shard has accepted (storages/balancing). */
+struct shard_order {
+    struct catalog_version round;
+    uint64_t job; /* 0: there was nothing to move */
+};
+
 /* Since the shard joined. */
 struct shard_counters {
     uint64_t slots_exported, keys_exported, bytes_exported;
@@ -122,6 +128,7 @@ struct shard_state {
     struct shard_job jobs[SHARD_JOBS_MAX]; /* oldest first */
     uint64_t last_job;
     struct shard_step step;
+    struct shard_order order;
     struct shard_counters counters;
     uint64_t flushes;   /* of database 0, from LEVEL_OF_PORTIONS on */
     int64_t flushed_ms; /* the log time of the last one */

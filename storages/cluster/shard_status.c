@@ -7,6 +7,7 @@ void shard_status_write(const struct shard_status *status, struct buffer *out) {
     catalog_version_put(status->catalog, out);
     catalog_version_put(status->catalog_content, out);
     buffer_append_u64(out, status->catalog_hash);
+    shard_figures_put(&status->figures, out);
 }
 
 bool shard_status_read(struct bytes bytes, struct shard_status *status) {
@@ -18,11 +19,13 @@ bool shard_status_read(struct bytes bytes, struct shard_status *status) {
     status->catalog = catalog_version_take(&wire);
     status->catalog_content = catalog_version_take(&wire);
     status->catalog_hash = wire_u64(&wire);
+    shard_figures_take(&wire, &status->figures);
     return !wire.is_malformed;
 }
 
 bool shard_status_is_news(const struct shard_status *logged, const struct shard_status *heard) {
     return logged->is_known != heard->is_known || logged->level != heard->level ||
+           shard_figures_are_news(&logged->figures, &heard->figures) ||
            logged->knows_receiver != heard->knows_receiver ||
            catalog_version_compare(logged->catalog_content, heard->catalog_content) != 0 ||
            logged->catalog_hash != heard->catalog_hash;

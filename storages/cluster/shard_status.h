@@ -6,6 +6,7 @@
 #pragma once
 
 #include "storages/cluster/catalog_version.h"
+#include "storages/cluster/shard_figures.h"
 
 struct shard_status {
     bool is_known;       /* a report has arrived; if it had no status, all other fields are 0 */
@@ -15,6 +16,8 @@ struct shard_status {
     /* shard_catalog.h */
     struct catalog_version catalog, catalog_content;
     uint64_t catalog_hash;
+
+    struct shard_figures figures;
 };
 
 void shard_status_write(const struct shard_status *status, struct buffer *out);

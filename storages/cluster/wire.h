@@ -63,6 +63,16 @@ static inline struct bytes wire_sized(struct wire *wire) {
     return wire_take(wire, wire_u32(wire));
 }
 
+/* The same as a text with a terminator, which has to fit into `size` bytes. */
+static inline void wire_take_printable(struct wire *wire, char *to, size_t size) {
+    struct bytes text = wire_sized(wire);
+    wire_require(wire, text.size < size);
+    for (size_t i = 0; i < text.size; i++)
+        wire_require(wire, text.data[i] >= ' ' && text.data[i] <= '~');
+    memset(to, 0, size);
+    if (!wire->is_malformed) memcpy(to, text.data, text.size);
+}
+
 static inline void wire_put_u8(struct buffer *out, uint8_t value) {
     buffer_append_byte(out, (char)value);
 }

@@ -6,6 +6,7 @@ storages_sources += files(
   'shard_recovery.c',
   'shard_report.c',
   'shard_steps.c',
+  'slot_census.c',
   'slot_format.c',
   'slot_transfer.c',
 )

@@ -59,8 +59,7 @@ static void apply_status(const struct shard_apply *apply, struct wire *wire) {
     struct shard_status status;
     wire_require(wire, apply->storages->level >= LEVEL_OF_SHARD_STATUS);
     wire_require(wire, shard_status_read(wire_sized(wire), &status));
-    if (wire_is_complete(wire) && index != SHARD_NOBODY && index != SHARD_SELF)
-        state->records[index].status = status;
+    if (wire_is_complete(wire) && index != SHARD_NOBODY) state->records[index].status = status;
 }
 
 static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {

@@ -25,6 +25,7 @@ struct shard_link *shards_link(struct replica *replica, uint8_t shard) {
 
 static void release_keys(struct shard_links *links) {
     slot_copy_clear(&links->export.copy);
+    slot_census_clear(&links->measuring.census);
     for (size_t i = 0; i < COUNT_OF(links->at); i++)
         slot_validation_clear(&links->at[i].validation);
 }
@@ -117,6 +118,7 @@ void shards_note_term(struct replica *replica) {
     memset(links->at, 0, sizeof(links->at));
     memset(links->settling.nodes, 0, sizeof(links->settling.nodes));
     links->export = (struct shard_export){0};
+    links->measuring = (struct shard_measuring){0};
 }
 
 void shards_wake_at(struct replica *replica, uint64_t at_us) {
@@ -154,6 +156,7 @@ void shards_tend(struct replica *replica) {
     if (!shards_are_led(replica)) return;
     import_tend(replica);
     export_tend(replica);
+    measuring_tend(replica);
     statuses_tend(replica);
     reports_tend(replica);
 }

@@ -5,6 +5,7 @@
 #include "src/replica/shards/shards.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/shards/shard_entries.h"
+#include "storages/shards/slot_census.h"
 
 /* The numbers are on the wire. */
 enum shard_message_kind {
@@ -62,7 +63,7 @@ struct shard_link {
     /* statuses.c */
     struct shard_status status;          /* the newest that this leader has heard */
     uint64_t status_term, status_serial; /* of the report that it came with */
-    uint64_t status_index;               /* of the last entry about it */
+    uint64_t status_index, status_us;    /* of the last entry about it */
 
     /* import.c */
     struct shard_address answer_to;
@@ -104,6 +105,16 @@ struct shard_export {
     char obstacle[SHARD_REASON_SIZE];
 };
 
+/* measuring.c */
+struct shard_measuring {
+    struct slot_census census;
+    struct catalog_version round;            /* that asked for this pass; zeroed: none */
+    uint64_t slots_moved, changes, began_us; /* when the pass began */
+    uint64_t next_us;
+    bool is_running, has_result;
+    struct shard_data result; /* of the last complete pass */
+};
+
 /* settling.c */
 struct shard_settling {
     bool is_open;                   /* this node waits for its batches */
@@ -141,6 +152,7 @@ struct shard_links {
     bool was_forgotten; /* this shard, at the last look */
     struct shard_link at[SHARD_RECORDS_MAX];
     struct shard_export export;
+    struct shard_measuring measuring;
     struct shard_settling settling;
     struct shard_meeting meeting;
 };
@@ -215,6 +227,13 @@ bool reports_receive(struct replica *replica, const struct shard_envelope *envel
 void statuses_tend(struct replica *replica);
 /* This shard's own, except for what depends on the receiver. */
 struct shard_status statuses_own(struct replica *replica);
+
+/* measuring.c. At each look, call one of the first two. */
+void measuring_tend(struct replica *replica);
+/* The bytes of each slot, from a pass that began in this round and after the last move of a slot.
+ * NULL until that pass is complete. */
+const uint64_t *measuring_for_round(struct replica *replica, struct catalog_version round);
+struct shard_data measuring_data(struct replica *replica);
 
 /* export.c */
 extern const char export_disk_full_text[];

@@ -4,6 +4,7 @@
 #include "storages/cluster/shard_members.h"
 
 struct session;
+struct shard_condition;
 
 struct shard_config {
     /* Lists this group's nodes, this one among them, as far as this node knows. NULL: the node
@@ -11,6 +12,8 @@ struct shard_config {
     void (*list_members)(void *context, struct shard_members *members);
     /* Whether a client of this node has to log in. NULL: only the log's users decide that. */
     bool (*requires_login)(void *context);
+    /* Fills in the zeroed struct, on the leader. NULL is allowed. */
+    void (*describe)(void *context, struct shard_condition *condition);
     void *context;
     /* NULL: the host and the plain port. */
     struct shard_addressing (*addressing)(const struct session *session);
@@ -25,5 +28,6 @@ struct shard_config {
     uint64_t step_timeout_us; /* without progress, before a frozen step is aborted (2 s) */
     uint64_t job_timeout_us;  /* without progress, before a job fails (60 s) */
     uint64_t hold_us;         /* before a command that waits for a slot gets TRYAGAIN (5 s) */
+    uint64_t sparse_bytes;    /* below this mean size of a shard, slots are balanced (1 MiB) */
     uint32_t planted;         /* enum shard_planted */
 };

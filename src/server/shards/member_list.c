@@ -34,3 +34,26 @@ void member_list_read(void *context, struct shard_members *members) {
     for (uint32_t i = 0; i < members->count; i++)
         read_member(server, &figures[i], &members->at[i]);
 }
+
+void member_list_describe(void *context, struct shard_condition *condition) {
+    const struct server *server = context;
+    struct node_figures figures[RAFT_NODES_MAX];
+    uint32_t count = node_figures_list(server, figures);
+    int data_nodes = 0;
+    for (const struct node_figures *node = figures; node < figures + count; node++) {
+        if (node->standing != RAFT_VOTER) continue;
+        bool is_available = node->is_self || (node->is_available && node->is_online);
+        condition->voters++;
+        condition->available_voters += is_available;
+        data_nodes += is_available && !node->is_witness;
+    }
+    /* Serving takes a quorum, and a data node in it. */
+    int spare = condition->available_voters - (condition->voters / 2 + 1);
+    if (spare >= data_nodes) spare = data_nodes - 1;
+    condition->tolerated_failures = (uint8_t)(spare > 0 ? spare : 0);
+    uint64_t maxmemory = (uint64_t)config_maxmemory(&server->config);
+    condition->used_memory = server->used_memory;
+    condition->memory_limit = maxmemory != 0 ? maxmemory : server->process_memory;
+    condition->is_disk_full = replica_disk_is_full(server->replica);
+    condition->is_out_of_memory = server->over_memory;
+}

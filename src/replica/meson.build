@@ -82,6 +82,7 @@ replica_sources = files(
   'session/watching.c',
   'session/witness_checks.c',
   'shards/admission.c',
+  'shards/disputes.c',
   'shards/export.c',
   'shards/group_summary.c',
   'shards/import.c',

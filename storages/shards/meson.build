@@ -2,6 +2,7 @@ storages_sources += files(
   'relay_entry.c',
   'shard_changes.c',
   'shard_commands.c',
+  'shard_disputes.c',
   'shard_entries.c',
   'shard_recovery.c',
   'shard_report.c',

@@ -137,11 +137,23 @@ void shards_declare_lost(const struct shard_apply *apply, uint8_t index,
     if (is_self) give_up_all_slots(apply);
 }
 
+bool shard_heir_is_adoption(const struct shard_id *heir) {
+    static const char zeros[ADOPTION_ROUND_AT];
+    return memcmp(heir->bytes, zeros, sizeof(zeros)) == 0;
+}
+
+bool shard_heir_is_adopter(const struct shard_id *heir, const struct shard_id *id) {
+    enum { HALF = SHARD_UUID_SIZE / 2 };
+    return shard_heir_is_adoption(heir) && memcmp(&heir->bytes[HALF], &id->bytes[HALF], HALF) == 0;
+}
+
 bool shards_is_heir_of(const struct shard_state *state, uint8_t index) {
     if (state->records[SHARD_SELF].standing == STANDING_LOST) return false;
     for (uint32_t hops = 0; hops < state->record_count; hops++) {
         if (index == SHARD_NOBODY || state->records[index].standing != STANDING_LOST) break;
-        index = shard_state_find(state, &state->records[index].heir);
+        const struct shard_id *heir = &state->records[index].heir;
+        if (shard_heir_is_adopter(heir, &state->records[SHARD_SELF].id)) return true;
+        index = shard_state_find(state, heir);
         if (index == SHARD_SELF) return true;
     }
     return false;

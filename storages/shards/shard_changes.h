@@ -44,5 +44,11 @@ void shards_drop_import(struct storages *storages, struct shard_record *source);
 /* Marks another shard, or this one, as permanently lost, and ends all handovers with it. */
 void shards_declare_lost(const struct shard_apply *apply, uint8_t index,
                          const struct shard_id *heir);
+/* Of two heirs the lower id wins, in every release. A shard that adopts a lost one (see
+ * shard_disputes.h) therefore stores a value below all ids as the heir: seven zeros, a byte that
+ * falls with each adoption, and the second half of its own id. */
+enum { ADOPTION_ROUND_AT = 7 };
+bool shard_heir_is_adoption(const struct shard_id *heir);
+bool shard_heir_is_adopter(const struct shard_id *heir, const struct shard_id *id);
 /* Whether this shard has to take the slots of that one, as its heir or the heir of its heir. */
 bool shards_is_heir_of(const struct shard_state *state, uint8_t index);

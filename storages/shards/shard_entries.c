@@ -5,6 +5,7 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/search_schema/schema_set.h"
+#include "storages/shards/shard_disputes.h"
 #include "storages/shards/shard_recovery.h"
 #include "storages/shards/shard_report.h"
 #include "storages/shards/shard_steps.h"
@@ -95,6 +96,8 @@ static void (*const appliers[])(const struct shard_apply *, struct wire *) = {
     [SHARD_ENTRY_TAKE] = shard_step_take,
     [SHARD_ENTRY_DROP] = shard_step_drop,
     [SHARD_ENTRY_STATUS] = apply_status,
+    [SHARD_ENTRY_ADOPT] = shard_dispute_adopt,
+    [SHARD_ENTRY_YIELD] = shard_dispute_yield,
 };
 /* clang-format on */
 

@@ -1,13 +1,6 @@
 /* shard_report.c: see shard_report.h. */
 #include "storages/shards/shard_report.h"
 
-struct reported_record {
-    struct shard_id id, heir;
-    uint32_t standing;
-    uint64_t term, serial;
-    struct bytes members;
-};
-
 /* --- the format ------------------------------------------------------------------------------- */
 
 static void put_record(const struct shard_record *record, const struct shard_self *version,
@@ -20,7 +13,7 @@ static void put_record(const struct shard_record *record, const struct shard_sel
     wire_put_sized(out, version->members);
 }
 
-static struct reported_record take_record(struct wire *wire) {
+struct reported_record shard_report_take_record(struct wire *wire) {
     struct reported_record record;
     wire_copy(wire, &record.id, sizeof(record.id));
     record.standing = wire_u32(wire);
@@ -58,7 +51,7 @@ bool shard_report_read(struct bytes bytes, struct shard_report *report) {
     wire_require(&wire, report->record_count > 0);
     report->records = wire.rest;
     for (uint32_t i = 0; i < report->record_count; i++) {
-        struct reported_record record = take_record(&wire);
+        struct reported_record record = shard_report_take_record(&wire);
         struct shard_members members;
         wire_require(&wire, shard_members_decode(record.members, &members));
         if (i > 0) continue;
@@ -78,7 +71,7 @@ static bool find_record(const struct shard_report *report, const struct shard_id
                         struct reported_record *record) {
     struct wire wire = {.rest = report->records};
     for (uint32_t i = 0; i < report->record_count; i++) {
-        *record = take_record(&wire);
+        *record = shard_report_take_record(&wire);
         if (shard_id_equal(&record->id, id)) return true;
     }
     return false;
@@ -175,7 +168,7 @@ static void merge_members(struct merge *merge, struct shard_record *record,
 static void merge_records(struct merge *merge, const struct shard_report *report) {
     struct wire wire = {.rest = report->records};
     for (uint32_t i = 0; i < report->record_count; i++) {
-        struct reported_record reported = take_record(&wire);
+        struct reported_record reported = shard_report_take_record(&wire);
         uint8_t index = shard_state_find(merge->state, &reported.id);
         if (index == SHARD_NOBODY) index = add_record(merge, &reported, i);
         merge->indexes[i] = index;

@@ -38,6 +38,16 @@ bool shard_report_read(struct bytes bytes, struct shard_report *report) MUST_USE
 /* What the report says of this shard; 0 if nothing. */
 uint32_t shard_report_standing(const struct shard_report *report, const struct shard_id *id);
 
+struct reported_record {
+    struct shard_id id, heir;
+    uint32_t standing;
+    uint64_t term, serial;
+    struct bytes members;
+};
+
+/* The next one of shard_report.records. */
+struct reported_record shard_report_take_record(struct wire *wire);
+
 /* Whether merging would change the state. */
 bool shard_report_is_news(struct storages *storages, const struct shard_report *report);
 void shard_report_merge(const struct shard_apply *apply, const struct shard_report *report);

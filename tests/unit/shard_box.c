@@ -140,6 +140,7 @@ static void send_messages(struct shard_box *box, uint32_t group, uint32_t node) 
     while (replica != NULL && (message = replica_next_shard_message(replica)) != NULL) {
         bool leaves = !box->is_cut[group] && !box->groups[group].cut[node] &&
                       group_of(message) < box->count && message->to.port <= BOX_NODES_MAX;
+        leaves = leaves && (box->unreachable[group] >> group_of(message) & 1) == 0;
         if (leaves) box->bytes_to[group_of(message)] += message->body.size;
         if (leaves && !happens(box, box->lost_percent)) deliver(box, message);
         if (leaves && happens(box, box->repeated_percent)) {

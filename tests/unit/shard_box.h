@@ -11,8 +11,9 @@ enum { SHARD_BOX_GROUPS_MAX = 5 };
 struct shard_box {
     uint32_t count;
     struct replica_box groups[SHARD_BOX_GROUPS_MAX];
-    bool is_cut[SHARD_BOX_GROUPS_MAX];  /* from the other groups */
-    bool is_lost[SHARD_BOX_GROUPS_MAX]; /* it need not have a majority at the end */
+    bool is_cut[SHARD_BOX_GROUPS_MAX];          /* from the other groups */
+    uint32_t unreachable[SHARD_BOX_GROUPS_MAX]; /* the groups that it cannot send to, as bits */
+    bool is_lost[SHARD_BOX_GROUPS_MAX];         /* it need not have a majority at the end */
     /* Of a group from shard_box_recover(): the survivor's, whose messages it gets. */
     struct shard_address addresses[SHARD_BOX_GROUPS_MAX];
     /* Of each 100 messages between groups. A repeated one arrives again up to 300 ms later. */

@@ -285,12 +285,19 @@ Test(shard_messages, have_no_effect_if_their_body_is_malformed, .init = begin, .
         uint8_t kind;
         struct bytes body;
     } cases[] = {
-        {MESSAGE_MEET, BYTES("")},          {MESSAGE_REDIRECT, BYTES("\1")},
-        {MESSAGE_REPORT, BYTES("")},        {MESSAGE_REPORT, BYTES("\1" ZEROS_8)},
-        {MESSAGE_PIECE, BYTES(ZEROS_8)},    {MESSAGE_TAKE, BYTES(ZEROS_8)},
-        {MESSAGE_PROGRESS, BYTES(ZEROS_8)}, {MESSAGE_PROGRESS, BYTES(ZEROS_8 ZEROS_8 ZEROS_8 "\4")},
-        {MESSAGE_RELAY, BYTES("")},         {MESSAGE_RELAY, BYTES(ZEROS_8 "\1")},
-        {MESSAGE_RELAYED, BYTES(ZEROS_8)},  {MESSAGE_MEET_ANSWER, BYTES(ZEROS_8)},
+        {MESSAGE_MEET, BYTES("")},
+        {MESSAGE_REDIRECT, BYTES("\1")},
+        {MESSAGE_REPORT, BYTES("")},
+        {MESSAGE_REPORT, BYTES("\1" ZEROS_8)},
+        {MESSAGE_PIECE, BYTES(ZEROS_8)},
+        {MESSAGE_TAKE, BYTES(ZEROS_8)},
+        {MESSAGE_PROGRESS, BYTES(ZEROS_8)},
+        {MESSAGE_PROGRESS, BYTES(ZEROS_8 ZEROS_8 ZEROS_8 "\4")},
+        {MESSAGE_RELAY, BYTES("")},
+        {MESSAGE_RELAY, BYTES(ZEROS_8 "\1")},
+        {MESSAGE_RELAYED, BYTES(ZEROS_8)},
+        {MESSAGE_MEET_ANSWER, BYTES(ZEROS_8)},
+        {MESSAGE_CHALLENGE, BYTES("\1" ZEROS_8)},
     };
     uint64_t last_index = raft_last_index(leader(A)->raft);
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

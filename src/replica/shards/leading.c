@@ -154,6 +154,7 @@ void shards_tend(struct replica *replica) {
     links->revision = state->revision;
     links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;
     if (!shards_are_led(replica)) return;
+    disputes_tend(replica);
     import_tend(replica);
     export_tend(replica);
     measuring_tend(replica);

@@ -166,6 +166,7 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
         return (state != NULL && shard_state_uses_former_id(state)) ||
                meeting_receive_request(replica, envelope);
     if (envelope->kind == MESSAGE_PIECE && shard_state_uses_former_id(state)) return true;
+    if (envelope->kind == MESSAGE_CHALLENGE) return disputes_receive(replica, envelope);
     shards_wake_at(replica, 0);
     bool is_known = envelope->sender != SHARD_NOBODY &&
                     state->records[envelope->sender].standing != STANDING_LOST;
@@ -215,7 +216,7 @@ static bool receive(struct replica *replica, struct shard_envelope *envelope) {
         if (envelope->sender == SHARD_SELF) return true;
     }
     if (shards_are_led(replica)) return receive_as_leader(replica, envelope);
-    if (kind != MESSAGE_REDIRECT) redirect(replica, envelope);
+    if (kind != MESSAGE_REDIRECT && kind != MESSAGE_CHALLENGE) redirect(replica, envelope);
     return true;
 }
 

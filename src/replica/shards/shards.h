@@ -16,6 +16,7 @@ struct shard_message {
     struct shard_message *next;
     struct shard_address to;
     struct buffer body;
+    bool expects_failure; /* the node is probably gone, so a failure to connect is no news */
 };
 
 /* The next message to send, or NULL. Fetch them wherever packets are fetched. The driver owns it,

@@ -22,6 +22,7 @@ enum shard_message_kind {
 
     /* To a MEET with a nonce: that (8), and the kind and body of a WELCOME, REFUSAL or REDIRECT. */
     MESSAGE_MEET_ANSWER = 60,
+    MESSAGE_CHALLENGE, /* to a lost shard: 1 if it asks for one in return; shard_report.h */
 };
 
 /* What the target says of a step in MESSAGE_PROGRESS, whose fields are: the step (8), the closed
@@ -59,6 +60,9 @@ struct shard_link {
     bool awaits_report;
     uint64_t report_index, health_index; /* of the last such entries */
     uint64_t confirmed_losses;           /* which lost shards it has confirmed; 0: none */
+
+    /* disputes.c, only in this shard's own link */
+    uint64_t challenge_due_us, dispute_index;
 
     /* statuses.c */
     struct shard_status status;          /* the newest that this leader has heard */
@@ -234,6 +238,10 @@ void measuring_tend(struct replica *replica);
  * NULL until that pass is complete. */
 const uint64_t *measuring_for_round(struct replica *replica, struct catalog_version round);
 struct shard_data measuring_data(struct replica *replica);
+
+/* disputes.c */
+void disputes_tend(struct replica *replica);
+bool disputes_receive(struct replica *replica, const struct shard_envelope *envelope);
 
 /* export.c */
 extern const char export_disk_full_text[];

@@ -67,7 +67,8 @@ void shard_port_send(struct server *server) {
     while ((message = replica_next_shard_message(server->replica)) != NULL) {
         if (server->peers == NULL && server_is_cluster_mode(server)) try_to_open(server);
         if (server->peers != NULL) {
-            peers_send_to_shard(server->peers, &message->to, message->body);
+            peers_send_to_shard(server->peers, &message->to, message->body,
+                                message->expects_failure);
             message->body = (struct buffer){0};
         }
         shard_message_destroy(message);

@@ -210,7 +210,7 @@ void shard_link_closed(struct link *link, bool was_ready) {
     struct destination *destination = link->destination;
     frame_queue_clear(&destination->waiting);
     if (destination->peer.problem[0] == '\0') note_problem(link, "closed the connection");
-    if (!was_ready) log_problem(link->peers, destination);
+    if (!was_ready && !destination->expects_failure) log_problem(link->peers, destination);
     ev_timer_set(&link->timer, was_ready ? retry_seconds : backoff_of(destination), 0);
     ev_timer_start(link->peers->config.loop, &link->timer);
 }
@@ -281,8 +281,8 @@ static bool has_room(const struct peers *peers, const struct destination *destin
     return queued_bytes(destination) < QUEUE_BYTES_MAX && total < ALL_QUEUES_BYTES_MAX;
 }
 
-void peers_send_to_shard(struct peers *peers, const struct shard_address *to,
-                         struct buffer message) {
+void peers_send_to_shard(struct peers *peers, const struct shard_address *to, struct buffer message,
+                         bool expects_failure) {
     bool is_valid = peers->founded && to->host[0] != '\0' && to->port > 0 &&
                     to->port <= IDENTITY_PORT_MAX && message.size <= MESSAGE_BYTES_MAX;
     struct destination *destination = is_valid ? find_destination(peers, to) : NULL;
@@ -293,6 +293,7 @@ void peers_send_to_shard(struct peers *peers, const struct shard_address *to,
     }
     struct link *link = link_of(destination);
     link->used_us = clock_us();
+    destination->expects_failure = expects_failure;
     frame_queue_add_message(link->state == LINK_READY ? &link->out : &destination->waiting,
                             message);
     bool backs_off = ev_is_active(&link->timer) || ev_is_pending(&link->timer);

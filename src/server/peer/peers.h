@@ -146,9 +146,9 @@ bool peers_are_for_shards_only(const struct peers *peers);
 void peers_allow_members(struct peers *peers);
 
 /* Takes the buffer over, and connects if necessary. The message is dropped if that fails or too
- * much is queued. peers_flush() writes it. */
-void peers_send_to_shard(struct peers *peers, const struct shard_address *to,
-                         struct buffer message);
+ * much is queued. peers_flush() writes it. With `expects_failure`, a failure is not logged. */
+void peers_send_to_shard(struct peers *peers, const struct shard_address *to, struct buffer message,
+                         bool expects_failure);
 
 struct shard_link_status {
     bool is_connected;

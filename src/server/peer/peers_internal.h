@@ -73,6 +73,7 @@ struct destination {
     struct frame_queue waiting; /* until the connection is ready */
     bool is_refused;            /* peer.problem needs an operator */
     bool is_logged;             /* a failure is in the server log, and no recovery yet */
+    bool expects_failure;       /* of the last message */
 };
 
 struct peers {

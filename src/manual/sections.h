@@ -122,6 +122,9 @@
     DIRECTIVE(CLUSTER_MIGRATION_PACE,                                                              \
         "The percentage of time that a migration from this shard spends moving slots. A higher "   \
         "value is faster, and raises the latency of all clients.")                                 \
+    DIRECTIVE(CLUSTER_REBALANCE,                                                                   \
+        "With `on-join`, a shard that joins the cluster gets its share of the data without a "     \
+        "command.")                                                                                \
     DIRECTIVE(CLUSTER_SHARD_WIDE_NUMSUB,                                                           \
         "Whether PUBSUB NUMSUB and SHARDNUMSUB count the subscribers of the whole shard in "       \
         "cluster mode, instead of only the node's own. It is yes in a cluster that was "           \

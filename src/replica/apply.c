@@ -319,10 +319,14 @@ static bool run_command(struct apply *apply, const struct command_record *record
     /* Run it. */
     struct reply_extent before = reply_extent(reply);
     uint64_t digest_before = storages_rolling_digest(replica->storages);
-    if (UNLIKELY(session != NULL && session->tracking != 0))
+    if (UNLIKELY(command->changes_catalog != NULL)) {
+        request.silent = (record->flags & RECORD_SILENT) != 0;
+        if (!catalog_run_command(replica, session, &request, &call)) session = NULL; /* It waits. */
+    } else if (UNLIKELY(session != NULL && session->tracking != 0)) {
         run_tracked(apply, session, &call);
-    else
+    } else {
         storages_run(&call);
+    }
     if (UNLIKELY(call.unblocks != UNBLOCK_NOT))
         reply_integer(reply, replica_unblock(replica, call.unblocked_client, call.unblocks));
     struct reply_extent added = reply_since(reply, before); /* before deliveries add to it */

@@ -82,6 +82,8 @@ replica_sources = files(
   'session/watching.c',
   'session/witness_checks.c',
   'shards/admission.c',
+  'shards/catalog.c',
+  'shards/catalog_wait.c',
   'shards/disputes.c',
   'shards/export.c',
   'shards/group_summary.c',

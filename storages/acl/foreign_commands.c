@@ -204,8 +204,17 @@ static const struct foreign_command of_modules[] = {
     {"ts.range", ""},
     {"ts.revrange", ""},
 };
+
+/* Hamok's own subcommands of CLUSTER, from LEVEL_OF_CATALOG on. They have no row in the registry.
+ */
+static const struct foreign_command of_shards[] = {
+    {"cluster|backup", FOR_ADMINS},
+    {"cluster|drain", FOR_ADMINS},
+    {"cluster|rebalance", FOR_ADMINS},
+    {"cluster|unify", FOR_ADMINS},
+};
 _Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) + COUNT_OF(of_sentinel) +
-                       COUNT_OF(of_modules) <=
+                       COUNT_OF(of_modules) + COUNT_OF(of_shards) <=
                    FOREIGN_COMMANDS_MAX,
                "they fit");
 
@@ -217,6 +226,7 @@ uint32_t foreign_command_count(uint32_t level) {
     if (level >= LEVEL_OF_REDIS_8) count += COUNT_OF(of_redis_8);
     if (level >= LEVEL_OF_SENTINEL_RULES) count += COUNT_OF(of_sentinel);
     if (level >= LEVEL_OF_MODULES) count += COUNT_OF(of_modules);
+    if (level >= LEVEL_OF_CATALOG) count += COUNT_OF(of_shards);
     return (uint32_t)count;
 }
 
@@ -227,7 +237,9 @@ const struct foreign_command *foreign_command_at(uint32_t index) {
     if (index < COUNT_OF(of_redis_8)) return &of_redis_8[index];
     index -= (uint32_t)COUNT_OF(of_redis_8);
     if (index < COUNT_OF(of_sentinel)) return &of_sentinel[index];
-    return &of_modules[index - COUNT_OF(of_sentinel)];
+    index -= (uint32_t)COUNT_OF(of_sentinel);
+    if (index < COUNT_OF(of_modules)) return &of_modules[index];
+    return &of_shards[index - COUNT_OF(of_modules)];
 }
 
 /* Their bits follow those of our own categories. */

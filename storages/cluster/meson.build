@@ -1,4 +1,5 @@
 storages_sources += files(
+  'shard_catalog.c',
   'shard_figures.c',
   'shard_members.c',
   'shard_state.c',

@@ -18,6 +18,10 @@ enum shard_planted {
     SHARD_PLANTED_CHECK_AT_PARSE = 1 << 8,     /* the apply does not check who owns a slot */
     SHARD_PLANTED_EVICT_FROZEN = 1 << 9,       /* a frozen key is evicted, and its copy stays */
     SHARD_PLANTED_GIVE_UNSETTLED = 1 << 10,    /* GIVE does not wait for what nodes give back */
+    SHARD_PLANTED_EARLY_REPLY = 1 << 11, /* a change of the catalog does not wait for all shards */
+    SHARD_PLANTED_STEP_WITHOUT_CATALOG = 1 << 12, /* keys go to a target with an older catalog */
+    SHARD_PLANTED_OLD_CATALOG = 1 << 13,          /* so does slot 0 */
+    SHARD_PLANTED_CHANGE_TWICE = 1 << 14,         /* the home ignores its receipts */
 
     SHARD_PLANTED_MOVE_AGAIN = 1 << 25,       /* a goal does not remember which slots have moved */
     SHARD_PLANTED_ORDER_TWICE = 1 << 26,      /* a new leader accepts the present order again */

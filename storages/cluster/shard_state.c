@@ -22,7 +22,7 @@ void shard_state_destroy(struct shard_state *state) {
     }
     for (uint32_t i = 0; i < state->job_count; i++)
         buffer_clear(&state->jobs[i].ranges);
-    buffer_clear(&state->catalog.head.goal);
+    shard_catalog_clear(&state->catalog);
     memory_release(state);
 }
 

@@ -258,6 +258,18 @@ static void take_statuses(struct wire *wire, struct shard_state *state) {
     }
 }
 
+static bool has_catalog(const struct shard_state *state) {
+    return shard_catalog_is_used(&state->catalog);
+}
+
+static void put_catalog(const struct shard_state *state, struct buffer *out) {
+    shard_catalog_put(&state->catalog, out);
+}
+
+static void take_catalog(struct wire *wire, struct shard_state *state) {
+    shard_catalog_take(wire, &state->catalog);
+}
+
 /* The tags are stored. */
 enum { SECTION_STATUSES = 1, SECTION_CLAIMS, SECTION_CATALOG, SECTION_CUT, SECTION_BALANCING };
 
@@ -268,6 +280,7 @@ static const struct section {
     void (*take)(struct wire *wire, struct shard_state *state);
 } sections[] = {
     {SECTION_STATUSES, has_statuses, put_statuses, take_statuses},
+    {SECTION_CATALOG, has_catalog, put_catalog, take_catalog},
 };
 
 static void put_sections(const struct shard_state *state, struct buffer *out) {

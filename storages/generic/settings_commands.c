@@ -161,6 +161,20 @@ static void run_set(struct command_call *call) {
     reply_ok(call->reply);
 }
 
+bool setting_is_in_catalog(struct bytes name) {
+    const struct setting *setting = settings_find(name);
+    return setting != NULL && strncmp(setting->name, "raft-", strlen("raft-")) != 0 &&
+           setting->offset != offsetof(struct storages_settings, cluster_enabled);
+}
+
+static bool set_changes_catalog(const struct bytes *args, uint32_t count) {
+    bool has_option = count % 2 != 0;
+    if (has_option && !bytes_equal_ignoring_case(args[2], BYTES("NX"))) return false;
+    for (uint32_t at = 2 + has_option; at < count; at += 2)
+        if (setting_is_in_catalog(args[at])) return true;
+    return false;
+}
+
 static const struct command settings_commands[] = {
     {.id = 670,
      .name = "raft",
@@ -176,6 +190,7 @@ static const struct command settings_commands[] = {
      .run = run_set,
      .arity = -4,
      .place = COMMAND_LOG,
+     .changes_catalog = set_changes_catalog,
      .waits = true,
      .effect = EFFECT_NONE,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_IGNORES_PAUSE,

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "storages/acl/users.h"
+#include "storages/cluster/shard_catalog.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -281,6 +282,16 @@ bool storages_add_users(struct storages *storages, const struct user_rules *by,
     if (!set_named(storages, by, lines, count, complaint)) return false;
     note_change(storages, BYTES("default"), (struct bytes){0});
     return true;
+}
+
+void storages_replace_users(struct storages *storages, const struct bytes *pairs, uint32_t count) {
+    struct users *users = &storages->users;
+    users->lists++;
+    for (const struct bytes *pair = pairs; pair < pairs + 2 * (size_t)count; pair += 2) {
+        if (!has_rules(users_find(users, pair[0]), pair[1])) set_rules(storages, pair[0], pair[1]);
+        users_find(users, pair[0])->list = users->lists;
+    }
+    delete_others(storages);
 }
 
 bool storages_restore_users(struct storages *storages, struct bytes text) {

@@ -1,4 +1,8 @@
 storages_sources += files(
+  'catalog_changes.c',
+  'catalog_content.c',
+  'catalog_copies.c',
+  'catalog_repeats.c',
   'relay_entry.c',
   'shard_changes.c',
   'shard_commands.c',

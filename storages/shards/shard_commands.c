@@ -6,6 +6,8 @@
 #include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/shards/catalog_changes.h"
+#include "storages/shards/catalog_copies.h"
 #include "storages/shards/shard_entries.h"
 #include "storages/shards/shard_report.h"
 
@@ -55,6 +57,13 @@ static void adopt_modules(struct command_call *call, const struct shard_report *
     storages_set_modules(call->storages, modules & modules_of_level(call->storages->level));
 }
 
+/* The catalog follows those two bytes, unless the other group has none to offer. */
+static void adopt_catalog(struct command_call *call, const struct shard_report *report) {
+    struct wire wire = {.rest = report->rest};
+    (void)wire_u16(&wire);
+    if (command_has_level(call, LEVEL_OF_CATALOG)) catalog_adopt(call, wire_sized(&wire));
+}
+
 /* A shard that was forgotten may join its cluster again. */
 static bool join(struct command_call *call) {
     struct storages *storages = call->storages;
@@ -75,7 +84,10 @@ static bool join(struct command_call *call) {
     struct shard_apply apply = apply_of(call);
     shard_report_merge(&apply, &report);
     struct shard_record *own = &storages->shards->records[SHARD_SELF];
-    if (!is_member || shard_is_forgotten(own)) adopt_modules(call, &report);
+    if (!is_member || shard_is_forgotten(own)) {
+        adopt_modules(call, &report);
+        adopt_catalog(call, &report);
+    }
     if (shard_is_forgotten(own) && own->standing != STANDING_LOST) own->standing++;
     if (!is_member) release_any_slots(&apply);
     return true;
@@ -283,7 +295,29 @@ static bool carry_out(struct command_call *call) {
     return refuse(call, REPLY_SYNTAX_ERROR);
 }
 
+/* The actions that run in the log of the catalog's home, wherever they are sent. */
+static bool shards_change_catalog(const struct bytes *args, uint32_t count) {
+    return count == 4 && bytes_equal_ignoring_case(args[2], BYTES("unify"));
+}
+
+/* False if it is another action. */
+static bool run_catalog_action(struct command_call *call) {
+    if (call->count != 4 || call->in_group || call->storages->shards == NULL ||
+        !command_has_level(call, LEVEL_OF_CATALOG))
+        return false;
+    if (command_option(call, 2, "unify"))
+        catalog_run_unify(call, call->args[3]);
+    else if (command_option(call, 2, "change"))
+        catalog_run_request(call, call->args[3]);
+    else if (command_option(call, 2, "catalog"))
+        catalog_run_copy(call, call->args[3]);
+    else
+        return false;
+    return true;
+}
+
 static void run_shards(struct command_call *call) {
+    if (run_catalog_action(call)) return;
     if (call->count == 3 && command_option(call, 2, "leave") &&
         command_has_level(call, LEVEL_OF_LEAVING)) {
         run_leave(call);
@@ -302,6 +336,8 @@ static const struct command commands[] = {
      .run = run_shards,
      .arity = -3,
      .place = COMMAND_LOG,
+     .changes_catalog = shards_change_catalog,
+     .waits = true,
      .effect = EFFECT_NONE,
      .level = LEVEL_OF_SHARDS,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SUBSTITUTE | COMMAND_IGNORES_PAUSE,

@@ -6,6 +6,8 @@
  *   RAFT SHARDS CANCEL
  *   RAFT SHARDS FORGET <node> [FORCE]
  *   RAFT SHARDS LEAVE                            for CLUSTER REPLICATE, so it replies an error
+ *   RAFT SHARDS UNIFY <content>                  catalog_copies.h
+ *   RAFT SHARDS CHANGE|CATALOG <bytes>           the leader's own, without a reply; likewise
  *
  * <node> is the 16-byte uuid of any node of the other shard. <ranges> is a sequence of struct
  * slot_range, in any order. A MIGRATE starts all of its jobs or none. */

@@ -5,6 +5,7 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/search_schema/schema_set.h"
+#include "storages/shards/catalog_copies.h"
 #include "storages/shards/shard_disputes.h"
 #include "storages/shards/shard_recovery.h"
 #include "storages/shards/shard_report.h"
@@ -63,6 +64,12 @@ static void apply_status(const struct shard_apply *apply, struct wire *wire) {
     if (wire_is_complete(wire) && index != SHARD_NOBODY) state->records[index].status = status;
 }
 
+static void apply_share(const struct shard_apply *apply, struct wire *wire) {
+    uint64_t hash = wire_u64(wire);
+    wire_require(wire, apply->storages->level >= LEVEL_OF_CATALOG);
+    if (wire_is_complete(wire)) catalog_begin_sharing(apply->storages, apply->registry, hash);
+}
+
 static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
     struct shard_state *state = apply->storages->shards;
     uint8_t index = read_shard(state, wire);
@@ -96,6 +103,7 @@ static void (*const appliers[])(const struct shard_apply *, struct wire *) = {
     [SHARD_ENTRY_TAKE] = shard_step_take,
     [SHARD_ENTRY_DROP] = shard_step_drop,
     [SHARD_ENTRY_STATUS] = apply_status,
+    [SHARD_ENTRY_SHARE] = apply_share,
     [SHARD_ENTRY_ADOPT] = shard_dispute_adopt,
     [SHARD_ENTRY_YIELD] = shard_dispute_yield,
 };

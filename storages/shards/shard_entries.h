@@ -28,6 +28,7 @@ enum shard_entry_kind {
     SHARD_ENTRY_DROP,       /* the source's id; only for SHARD_PLANTED_TARGET_TIMES_OUT */
     SHARD_ENTRY_RELAY = 16, /* relay_entry.h; not for shard_entry_apply() */
     SHARD_ENTRY_STATUS,     /* a shard's id, and shard_status.h with a size (4) */
+    SHARD_ENTRY_SHARE,      /* the hash for catalog_begin_sharing() (8) */
 
     SHARD_ENTRY_ADOPT = 50, /* nothing; see shard_disputes.h */
     SHARD_ENTRY_YIELD,      /* the rival's report */

@@ -33,6 +33,8 @@ static uint8_t replace_own_record(struct shard_state *state, const struct shard_
     state->records[former] = (struct shard_record){
         .id = own->id, .standing = STANDING_LOST, .heir = *new_id, .is_unreachable = true};
     own->id = *new_id;
+    /* The home would take them for new ones. */
+    shard_catalog_forget_requests(&state->catalog);
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
         if (state->owners[slot] == SHARD_SELF) state->owners[slot] = former;
     return former;

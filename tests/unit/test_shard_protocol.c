@@ -152,8 +152,8 @@ Test(shard_meet, is_refused_by_a_full_cluster_except_for_a_member, .init = begin
 }
 
 #define TOO_OPEN                                                                                   \
-    "-ERR that node's group requires a password, but this group admits clients without one: copy " \
-    "the cluster's users and passwords to this group first"
+    "-ERR that node's group requires a password, but this group admits clients without one: give " \
+    "this group a password first"
 
 static void close_default_user(uint32_t group) {
     EXPECT(SHARD_BOX_CALL(&box, group, BYTES("RAFT"), BYTES("USER"), BYTES("default"),
@@ -167,6 +167,10 @@ Test(shard_meet, is_refused_if_only_the_new_group_is_open, .init = begin, .fini 
     cr_expect_null(shard_box_state(&box, C));
     EXPECT(shard_box_meet(&box, B, A), "+OK");
     forget(A, B);
+    AWAIT(!shard_state_is_listed(shard_box_state(&box, B), SHARD_SELF));
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("RAFT"), BYTES("USER"), BYTES("default"),
+                          BYTES("allchannels"), BYTES("nopass")),
+           "+OK");
     EXPECT(shard_box_meet(&box, B, A), TOO_OPEN);
     close_default_user(C);
     EXPECT(shard_box_meet(&box, C, A), "+OK");

@@ -29,7 +29,10 @@ static bool refuses_unloaded(const struct replica *replica, const struct command
 static bool refuses(struct replica *replica, struct session *session, const struct request *request,
                     struct reply *reply) {
     if (refuses_unloaded(replica, request->command, reply)) return true;
-    if (command_is_node_local(request->command)) return false;
+    /* A write with a task has been applied, and only waits for its reply. */
+    if (command_is_node_local(request->command) ||
+        (UNLIKELY(request->command->waits) && session->task != NULL))
+        return false;
     if (!replica_allows(replica, session->user, session, request, reply)) return true;
     bool has_slots = replica_is_in_cluster_mode(replica);
     if (LIKELY((has_slots | request->command->module) == 0)) return false;

@@ -161,6 +161,12 @@ static void send_pieces(struct replica *replica, const struct shard_step *step) 
     }
 }
 
+static bool has_catalog(struct replica *replica, uint8_t target, uint16_t first_slot) {
+    if (catalog_allows_step(replica, target, first_slot)) return true;
+    note_obstacle(replica, "the target does not have the newest users, functions and settings yet");
+    return false;
+}
+
 static void tend_frozen(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
     if (export->step != step->number) {
@@ -174,7 +180,8 @@ static void tend_frozen(struct replica *replica, const struct shard_step *step) 
     if (journal_is_full(replica->journal)) { /* Only ABORT can be logged. */
         note_obstacle(replica, "%s", export_disk_full_text);
         propose_with_obstacle(replica, SHARD_ENTRY_ABORT, step->number);
-    } else if (export->verdict == IMPORT_READY) {
+    } else if (export->verdict == IMPORT_READY &&
+               has_catalog(replica, step->target, step->range.first)) {
         propose_give(replica, step->number);
     } else if (export->verdict == IMPORT_REFUSED) {
         propose_with_obstacle(replica, SHARD_ENTRY_FAIL, step->job);
@@ -294,7 +301,8 @@ static void tend_job(struct replica *replica, const struct shard_job *job) {
         propose_with_obstacle(replica, SHARD_ENTRY_FAIL, job->number);
     } else if (now_us < export->rest_until_us) {
         shards_wake_at(replica, export->rest_until_us);
-    } else if (warm_up(replica, job, target) && !storages_build_slot_index(replica->storages, 0)) {
+    } else if (warm_up(replica, job, target) && has_catalog(replica, target, next.first) &&
+               !storages_build_slot_index(replica->storages, 0)) {
         freeze(replica, job, next);
     }
 }

@@ -1,11 +1,10 @@
-/* group_summary.c: see group_summary.h. The hashes ignore the order of users and of libraries. */
+/* group_summary.c: see group_summary.h. */
 #include "src/replica/shards/group_summary.h"
 
-#include "base/hash.h"
 #include "src/replica/state/replica_internal.h"
 #include "storages/acl/users.h"
 #include "storages/keyspace/settings_table.h"
-#include "storages/scripts/libraries.h"
+#include "storages/shards/catalog_content.h"
 
 /* --- clients without a password --------------------------------------------------------------- */
 
@@ -41,47 +40,17 @@ enum anonymous_access group_anonymous_access(struct replica *replica, bool defau
     return access;
 }
 
+enum anonymous_access group_node_access(struct replica *replica) {
+    const struct shard_config *config = &replica->config.shards;
+    bool requires_login = config->requires_login != NULL && config->requires_login(config->context);
+    return group_anonymous_access(replica, requires_login);
+}
+
 /* --- hashes ----------------------------------------------------------------------------------- */
 
-/* Clears the user. A copy made with ACL LIST and `reset` may differ in flags that have no effect.
- */
-static uint64_t hash_user(struct bytes name, struct user *user) {
-    struct buffer text = {0};
-    user->flags &= ~(uint32_t)(USER_SKIPS_SANITIZING | USER_SANITIZES);
-    user_print(user, &text);
-    uint64_t hash = hash_bytes(buffer_bytes(&text), hash_bytes(name, 0));
-    buffer_clear(&text);
-    user_clear(user);
-    return hash;
-}
-
-static uint64_t hash_users(struct storages *storages, const struct command_registry *registry) {
-    const struct users *users = storages_users(storages);
-    struct user user;
-    uint64_t sum = 0;
-    if (users->standard == NULL) {
-        user_init_default(&user,
-                          &(struct user_rules){.rights = storages_rights(storages, registry)});
-        sum = hash_user(BYTES("default"), &user);
-    }
-    for (uint32_t i = 0; i < users_count(users); i++) {
-        const struct account *account = users_at(users, i);
-        user_copy(&user, storages_user(storages, registry, account->number));
-        sum += hash_user(account_name(account), &user);
-    }
-    return sum;
-}
-
-static uint64_t hash_libraries(const struct libraries *libraries) {
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < libraries_count(libraries); i++)
-        sum += hash_bytes(library_text(libraries_at(libraries, i)), 0);
-    return sum;
-}
-
 static void hash_parts(struct replica *replica, uint64_t hashes[static SUMMARY_PARTS]) {
-    hashes[SUMMARY_USERS] = hash_users(replica->storages, replica->config.registry);
-    hashes[SUMMARY_FUNCTIONS] = hash_libraries(storages_libraries(replica->storages));
+    hashes[SUMMARY_USERS] = catalog_hash_of_users(replica->storages, replica->config.registry);
+    hashes[SUMMARY_FUNCTIONS] = catalog_hash_of_libraries(replica->storages);
     hashes[SUMMARY_SETTINGS] = settings_shard_hash(storages_settings(replica->storages));
 }
 

@@ -28,6 +28,8 @@ struct group_summary {
 
 /* Goes by the log. `default_is_closed` adds that this node asks for a password of its own. */
 enum anonymous_access group_anonymous_access(struct replica *replica, bool default_is_closed);
+/* The same with this node's own password, if it has one. */
+enum anonymous_access group_node_access(struct replica *replica);
 
 void group_summary_write(struct replica *replica, struct buffer *out);
 /* False if `bytes` has none, as in a message of release 0.12. Bytes that follow are ignored. */

@@ -118,6 +118,7 @@ void shards_note_term(struct replica *replica) {
     memset(links->at, 0, sizeof(links->at));
     memset(links->settling.nodes, 0, sizeof(links->settling.nodes));
     links->export = (struct shard_export){0};
+    links->catalog = (struct catalog_leading){0};
     links->measuring = (struct shard_measuring){0};
 }
 
@@ -154,6 +155,7 @@ void shards_tend(struct replica *replica) {
     links->revision = state->revision;
     links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;
     if (!shards_are_led(replica)) return;
+    catalog_tend(replica);
     disputes_tend(replica);
     import_tend(replica);
     export_tend(replica);

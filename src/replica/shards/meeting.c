@@ -12,6 +12,7 @@
  * before 0.19 neither send nor repeat one: see answers_this_meeting(). */
 #include "src/replica/shards/group_summary.h"
 #include "src/replica/shards/shards_internal.h"
+#include "storages/shards/catalog_copies.h"
 #include "storages/shards/shard_commands.h"
 #include "storages/shards/shard_report.h"
 #include "storages/structures/settings.h"
@@ -49,9 +50,7 @@ static void found(struct replica *replica) {
 
 /* `summary` is NULL if the request has none. */
 static const char *why_too_open(struct replica *replica, const struct group_summary *summary) {
-    const struct shard_config *config = &replica->config.shards;
-    bool requires_login = config->requires_login != NULL && config->requires_login(config->context);
-    enum anonymous_access own = group_anonymous_access(replica, requires_login);
+    enum anonymous_access own = group_node_access(replica);
     if (summary == NULL)
         return own == ANONYMOUS_AS_DEFAULT
                    ? NULL
@@ -59,8 +58,8 @@ static const char *why_too_open(struct replica *replica, const struct group_summ
                      "group to 0.13 or newer";
     return summary->anonymous <= own
                ? NULL
-               : "requires a password, but this group admits clients without one: copy the "
-                 "cluster's users and passwords to this group first";
+               : "requires a password, but this group admits clients without one: give this "
+                 "group a password first";
 }
 
 static const char *why_refused(struct replica *replica, const struct shard_envelope *envelope,
@@ -81,6 +80,35 @@ static const char *why_refused(struct replica *replica, const struct shard_envel
     return why_too_open(replica, summary);
 }
 
+/* The request has the feature level (4) behind its nonce. */
+static bool wants_catalog(struct replica *replica, const struct shard_envelope *envelope) {
+    struct wire wire = {.rest = envelope->body};
+    (void)wire_take(&wire, 1 + GROUP_SUMMARY_SIZE + sizeof(uint64_t));
+    return wire_u32(&wire) >= LEVEL_OF_CATALOG && replica_may_share_catalog(replica);
+}
+
+/* The only shard of a cluster has nobody to agree with. True if the answer has to wait for that. */
+static bool begin_catalog(struct replica *replica, const struct shard_envelope *envelope) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    bool is_alone =
+        state == NULL || (shard_state_count_listed(state) == 1 && shard_state_is_home(state) &&
+                          !shard_state_shares_catalog(state));
+    if (!is_alone || !wants_catalog(replica, envelope)) return false;
+    catalog_propose_sharing(replica, 0);
+    return true;
+}
+
+static void append_catalog(struct replica *replica, const struct shard_envelope *envelope,
+                           struct buffer *out) {
+    struct buffer copy = {0};
+    if (shard_state_shares_catalog(storages_shards(replica->storages)) &&
+        wants_catalog(replica, envelope))
+        catalog_copy_write(replica->storages, replica->config.registry, (struct catalog_version){0},
+                           &copy);
+    wire_put_sized(out, buffer_bytes(&copy));
+    buffer_clear(&copy);
+}
+
 static void welcome(struct replica *replica, const struct shard_envelope *envelope,
                     const struct group_summary *summary) {
     struct buffer *out = shards_answer(replica, envelope, MESSAGE_WELCOME);
@@ -88,6 +116,7 @@ static void welcome(struct replica *replica, const struct shard_envelope *envelo
     if (summary == NULL) return;
     wire_put_u8(out, group_summary_compare(replica, summary));
     wire_put_u8(out, (uint8_t)storages_settings(replica->storages)->enabled_modules);
+    append_catalog(replica, envelope, out);
 }
 
 bool meeting_receive_request(struct replica *replica, const struct shard_envelope *envelope) {
@@ -96,13 +125,14 @@ bool meeting_receive_request(struct replica *replica, const struct shard_envelop
     const struct group_summary *summary =
         group_summary_read(bytes_slice(envelope->body, 1, SIZE_MAX), &sent) ? &sent : NULL;
     const char *reason = why_refused(replica, envelope, envelope->body.data[0] != 0, summary);
-    if (reason != NULL)
+    if (reason != NULL) {
         buffer_append_bytes(shards_answer(replica, envelope, MESSAGE_REFUSAL),
                             bytes_of_text(reason));
-    else if (storages_shards(replica->storages) != NULL)
-        welcome(replica, envelope, summary);
-    else
-        found(replica);
+        return true;
+    }
+    bool is_shard = storages_shards(replica->storages) != NULL;
+    if (!is_shard) found(replica);
+    if (!begin_catalog(replica, envelope) && is_shard) welcome(replica, envelope, summary);
     return true;
 }
 
@@ -135,6 +165,7 @@ static void ask(struct replica *replica, struct shard_meeting *meeting) {
     wire_put_u8(out, may_join);
     group_summary_write(replica, out);
     buffer_append_u64(out, meeting->nonce);
+    buffer_append_u32(out, storages_level(replica->storages));
     meeting->is_redirected = false;
     meeting->sent_us = replica->now.now_us;
 }
@@ -153,8 +184,9 @@ enum meet_progress replica_meet_poll(struct replica *replica, uint64_t ticket,
     return (enum meet_progress)meeting->progress;
 }
 
-void replica_meet_differences(const struct replica *replica, struct buffer *out) {
+bool replica_meet_differences(const struct replica *replica, struct buffer *out) {
     group_summary_name_parts(replica->shard_links->meeting.differences, out);
+    return replica->shard_links->meeting.brings_catalog;
 }
 
 /* If this group cannot join anyway, that is the better reason. */
@@ -188,6 +220,9 @@ static bool receive_welcome(struct replica *replica, const struct shard_envelope
         return true;
     }
     meeting->differences = is_checked ? (uint8_t)report.rest.data[0] : 0;
+    struct wire rest = {.rest = report.rest};
+    (void)wire_u16(&rest);
+    meeting->brings_catalog = !is_member && wire_sized(&rest).size > 0;
     /* JOIN also merges the report. That reconnects shards that have lost each other's addresses. */
     bool is_done = is_member && !shard_report_is_news(replica->storages, &report);
     meeting->progress = is_done ? MEET_JOINED : MEET_ANSWERED;

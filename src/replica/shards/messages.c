@@ -185,6 +185,10 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
         return import_receive_take(replica, envelope);
     case MESSAGE_PROGRESS:
         return export_receive_progress(replica, envelope);
+    case MESSAGE_CHANGE:
+    case MESSAGE_FETCH:
+    case MESSAGE_CATALOG:
+        return catalog_receive(replica, envelope);
     case MESSAGE_RELAY:
     case MESSAGE_RELAYED:
         return relay_receive(replica, envelope);

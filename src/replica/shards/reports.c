@@ -64,7 +64,8 @@ static uint64_t losses_of(const struct shard_state *state) {
 }
 
 /* A slot that this shard's map shows as the lost one's may have moved on. So the slots are taken
- * only after every other shard has refused the lost one, and its map has been merged. */
+ * only after every other shard has refused the lost one, and its map has been merged. The heir of
+ * slot 0 also needs the newest catalog that any of them has. */
 static void tend_inheritance(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct shard_links *links = replica->shard_links;
@@ -73,7 +74,8 @@ static void tend_inheritance(struct replica *replica) {
     for (uint32_t i = 1; i < state->record_count; i++)
         if (state->records[i].standing != STANDING_LOST &&
             shard_state_is_listed(state, (uint8_t)i) &&
-            shards_link(replica, (uint8_t)i)->confirmed_losses != losses)
+            (shards_link(replica, (uint8_t)i)->confirmed_losses != losses ||
+             catalog_is_newer_in(replica, (uint8_t)i)))
             return;
     for (uint32_t i = 1; i < state->record_count; i++)
         if (shards_is_heir_of(state, (uint8_t)i) && shard_state_is_listed(state, (uint8_t)i))

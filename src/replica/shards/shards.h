@@ -43,11 +43,16 @@ uint64_t replica_meet_begin(struct replica *replica, const struct shard_address 
  * may queue a message. `answer` is lent until the next replica_meet_begin(). */
 enum meet_progress replica_meet_poll(struct replica *replica, uint64_t ticket,
                                      struct bytes *answer);
-/* After MEET_ANSWERED: appends what differs between the groups, such as "users, settings". */
-void replica_meet_differences(const struct replica *replica, struct buffer *out);
+/* After MEET_ANSWERED: appends what differs between the groups, such as "users, settings".
+ * Returns whether JOIN replaces them with the other group's. */
+bool replica_meet_differences(const struct replica *replica, struct buffer *out);
 
 /* --- for operators ---------------------------------------------------------------------------- */
 
 /* On the leader: what the open job waits for, as a printable phrase. Otherwise, and while the job
  * makes progress, an empty text. */
 const char *replica_migration_obstacle(const struct replica *replica);
+
+/* False at an older feature level, and if the log lacks a password that this node has in its file.
+ * Another group that took the users from this log would then be open. */
+bool replica_may_share_catalog(struct replica *replica);

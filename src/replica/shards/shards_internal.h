@@ -9,16 +9,19 @@
 
 /* The numbers are on the wire. */
 enum shard_message_kind {
-    MESSAGE_MEET = 1,   /* 1 if the group is free to join, else 0; group_summary.h; a nonce (8) */
-    MESSAGE_WELCOME,    /* the answer: a report, and the parts of the summary that differ (1) */
-    MESSAGE_REFUSAL,    /* or a text */
-    MESSAGE_REDIRECT,   /* the address of the sender's leader */
-    MESSAGE_REPORT,     /* 1 if it asks for one in return; shard_report.h; shard_status.h */
-    MESSAGE_PIECE,      /* see import.c */
-    MESSAGE_TAKE,       /* likewise */
-    MESSAGE_PROGRESS,   /* the answer to both */
-    MESSAGE_RELAY = 16, /* messages of PUBLISH */
-    MESSAGE_RELAYED,    /* the answer */
+    MESSAGE_MEET = 1,    /* 1 if the group is free to join, else 0; group_summary.h; a nonce (8) */
+    MESSAGE_WELCOME,     /* the answer: a report, and the parts of the summary that differ (1) */
+    MESSAGE_REFUSAL,     /* or a text */
+    MESSAGE_REDIRECT,    /* the address of the sender's leader */
+    MESSAGE_REPORT,      /* 1 if it asks for one in return; shard_report.h; shard_status.h */
+    MESSAGE_PIECE,       /* see import.c */
+    MESSAGE_TAKE,        /* likewise */
+    MESSAGE_PROGRESS,    /* the answer to both */
+    MESSAGE_RELAY = 16,  /* messages of PUBLISH */
+    MESSAGE_RELAYED,     /* the answer */
+    MESSAGE_CHANGE = 20, /* see catalog.c */
+    MESSAGE_FETCH,
+    MESSAGE_CATALOG,
 
     /* To a MEET with a nonce: that (8), and the kind and body of a WELCOME, REFUSAL or REDIRECT. */
     MESSAGE_MEET_ANSWER = 60,
@@ -140,8 +143,23 @@ struct shard_meeting {
     struct shard_address address, leader; /* the second has an empty host until it is known */
     uint8_t progress;                     /* enum meet_progress */
     uint8_t differences;                  /* from the WELCOME */
+    bool brings_catalog;                  /* likewise */
     struct buffer answer;
     uint64_t found_index; /* leader: of the last FOUND */
+};
+
+/* catalog.c */
+struct catalog_retry {
+    uint64_t due_us, pause_us;
+};
+
+struct catalog_leading {
+    uint64_t hash, hashed_changes; /* of the content */
+    uint64_t share_index;
+    uint64_t oldest_serial, sent_serial; /* of this shard's requests */
+    struct catalog_retry request_retry, fetch_retry;
+    struct catalog_version fetched, logged; /* the last that was asked for, and put into a batch */
+    uint64_t logged_us;
 };
 
 struct shard_links {
@@ -158,6 +176,7 @@ struct shard_links {
     struct shard_export export;
     struct shard_measuring measuring;
     struct shard_settling settling;
+    struct catalog_leading catalog;
     struct shard_meeting meeting;
 };
 
@@ -238,6 +257,21 @@ void measuring_tend(struct replica *replica);
  * NULL until that pass is complete. */
 const uint64_t *measuring_for_round(struct replica *replica, struct catalog_version round);
 struct shard_data measuring_data(struct replica *replica);
+
+/* catalog.c */
+void catalog_tend(struct replica *replica);
+bool catalog_receive(struct replica *replica, const struct shard_envelope *envelope);
+/* The content's hash; 0 if it may not be shared. */
+uint64_t catalog_own_hash(struct replica *replica);
+void catalog_propose_sharing(struct replica *replica, uint64_t hash);
+/* Whether that shard has the catalog that it needs for the slots from this one on. */
+bool catalog_allows_step(struct replica *replica, uint8_t target, uint16_t first_slot);
+bool catalog_is_newer_in(struct replica *replica, uint8_t shard);
+
+/* catalog_wait.c: in the apply, on every node, for a row with `changes_catalog`. False if the
+ * session gets its reply later. */
+bool catalog_run_command(struct replica *replica, struct session *session,
+                         const struct request *request, struct command_call *call);
 
 /* disputes.c */
 void disputes_tend(struct replica *replica);

@@ -34,10 +34,13 @@ static struct shard_figures figures_of(struct replica *replica) {
 
 struct shard_status statuses_own(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
-    return (struct shard_status){.is_known = true,
-                                 .figures = figures_of(replica),
-                                 .level = storages_level(replica->storages),
-                                 .catalog = state->catalog.head.version};
+    return (struct shard_status){
+        .is_known = true,
+        .figures = figures_of(replica),
+        .level = storages_level(replica->storages),
+        .catalog = state->catalog.head.version,
+        .catalog_content = state->catalog.head.content,
+        .catalog_hash = shard_state_shares_catalog(state) ? 0 : catalog_own_hash(replica)};
 }
 
 static void propose_status(struct replica *replica, struct shard_link *link) {

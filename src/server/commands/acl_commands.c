@@ -568,6 +568,7 @@ static const struct command acl_commands[] = {
      .run = users_run_delete,
      .arity = -3,
      .place = COMMAND_LOG,
+     .changes_catalog = command_always_changes_catalog,
      .waits = true,
      .effect = EFFECT_NONE,
      .level = LEVEL_OF_USERS,

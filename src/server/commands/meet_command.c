@@ -87,8 +87,12 @@ static void propose_join(struct command_call *call, struct bytes answer) {
 
 static void warn_of_differences(struct server *server, const struct shard_address *address) {
     struct buffer parts = {0};
-    replica_meet_differences(server->replica, &parts);
-    if (parts.size > 0)
+    bool adopts = replica_meet_differences(server->replica, &parts);
+    if (parts.size > 0 && adopts)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "CLUSTER MEET: this group takes over the cluster's %.*s", (int)parts.size,
+                 parts.data);
+    else if (parts.size > 0)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "CLUSTER MEET: this group and the shard at %s:%u differ in their %.*s",
                  address->host, address->port, (int)parts.size, parts.data);

@@ -221,6 +221,8 @@ static void run_help(struct command_call *call) {
         "    Return each shard with its slots and nodes.",
         "SLOTS",
         "    Return each range of slots with its master and usable replicas.",
+        "UNIFY",
+        "    Replace the users, functions and settings of all shards with this shard's.",
     };
     commands_reply_help(call, lines, COUNT_OF(lines));
 }
@@ -501,6 +503,15 @@ static const struct command subcommands[] = {
      .since = "3.0.0",
      .complexity = "O(N) where N is the number of nodes",
      .summary = "List each range of slots with its nodes"},
+    {.name = "cluster|unify",
+     .run = cluster_run_unify,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the size of the users and functions",
+     .summary = "Give all shards the users, functions and settings of this one"},
 };
 
 static const struct command shard_commands[] = {

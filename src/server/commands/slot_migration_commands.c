@@ -12,6 +12,7 @@
 #include "src/server/shards/shard_replies.h"
 #include "src/server/shards/shard_view.h"
 #include "storages/command/levels.h"
+#include "storages/shards/catalog_content.h"
 #include "storages/shards/shard_commands.h"
 
 static void change_shards(struct command_call *call, const char *name, command_function *proceed) {
@@ -115,4 +116,33 @@ void cluster_run_forget(struct command_call *call) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
     else
         change_shards(call, "FORGET", forget_shard);
+}
+
+static void unify_catalog(struct command_call *call) {
+    if (storages_shards(call->storages) == NULL) {
+        reply_error(call->reply, "ERR this group has not met another shard");
+        return;
+    }
+    if (storages_level(call->storages) < LEVEL_OF_CATALOG) {
+        reply_error_format(
+            call->reply,
+            "ERR CLUSTER UNIFY needs feature level %d: upgrade all nodes of all shards",
+            LEVEL_OF_CATALOG);
+        return;
+    }
+    if (!replica_may_share_catalog(call_server(call)->replica)) {
+        reply_error(call->reply, "ERR the password is only in this node's configuration, so other "
+                                 "shards would get none: set it with CONFIG SET requirepass first");
+        return;
+    }
+    struct buffer content = {0};
+    struct log_arguments *arguments = begin_substitute(call, "UNIFY");
+    catalog_content_write(call->storages, call->registry, &content);
+    log_arguments_add(arguments, buffer_bytes(&content));
+    buffer_clear(&content);
+    substitute(call, arguments);
+}
+
+void cluster_run_unify(struct command_call *call) {
+    change_shards(call, "UNIFY", unify_catalog);
 }

@@ -1,0 +1,102 @@
+/* catalog_repeats.c: see catalog_repeats.h.
+ *
+ * A note's key is a hash of the command (8 bytes) and the id of a shard that has sent it. Its
+ * number is the change's subject, and its text the reply. */
+#include "storages/shards/catalog_repeats.h"
+
+#include "base/hash.h"
+#include "storages/rdb/rdb_dump.h"
+
+enum { REPEATS_BYTES_MAX = 32 << 10 }; /* Changing it needs a feature level. */
+
+/* Any other subject is the hash of a library's name. */
+enum { SUBJECT_USERS_OR_SETTINGS, SUBJECT_ALL_LIBRARIES };
+
+static bool is_named(const struct command_call *call, const char *name) {
+    return strcmp(call->command->name, name) == 0;
+}
+
+static bool changes_libraries(const struct command_call *call) {
+    return strncmp(call->command->name, "function|", strlen("function|")) == 0;
+}
+
+static uint64_t subject_of(const struct command_call *call) {
+    if (!changes_libraries(call)) return SUBJECT_USERS_OR_SETTINGS;
+    if (is_named(call, "function|delete")) return hash_bytes(call->args[2], 0);
+    struct buffer name = {0}, complaint = {0};
+    uint64_t subject = SUBJECT_ALL_LIBRARIES;
+    if (is_named(call, "function|load") &&
+        library_read_name(call->args[call->count - 1], &name, &complaint))
+        subject = hash_bytes(buffer_bytes(&name), 0);
+    buffer_clear(&name);
+    buffer_clear(&complaint);
+    return subject;
+}
+
+static bool is_undone(const struct catalog_note *note, const void *context) {
+    uint64_t subject = *(const uint64_t *)context;
+    if (note->number == SUBJECT_USERS_OR_SETTINGS || subject == SUBJECT_USERS_OR_SETTINGS)
+        return note->number == subject;
+    return note->number == subject || note->number == SUBJECT_ALL_LIBRARIES ||
+           subject == SUBJECT_ALL_LIBRARIES;
+}
+
+struct repeat_key {
+    uint64_t command;
+    struct shard_id sender;
+};
+
+static struct repeat_key key_of(const struct command_call *call, const struct shard_id *sender) {
+    struct repeat_key key = {.command = call->command->id, .sender = *sender};
+    for (uint32_t i = 2; i < call->count; i++)
+        key.command = hash_bytes(call->args[i], key.command);
+    return key;
+}
+
+/* Replaces the reply if only other shards have sent this command. */
+static bool reuse_reply(const struct buffer *repeats, const struct repeat_key *key,
+                        struct buffer *reply) {
+    struct bytes rest = buffer_bytes(repeats), earlier = {0};
+    for (struct catalog_note note; catalog_note_next(&rest, &note);) {
+        if (bytes_equal(note.key, bytes_of(key, sizeof(*key)))) return false;
+        if (note.key.size == sizeof(*key) && load_u64(note.key.data) == key->command)
+            earlier = note.text;
+    }
+    if (earlier.size == 0) return false;
+    reply->size = 0;
+    buffer_append_bytes(reply, earlier);
+    return true;
+}
+
+/* Programs for releases without a catalog copy the libraries to a shard that has no slots yet. */
+static bool copies_to_new_shard(const struct command_call *call, const struct shard_id *sender) {
+    const struct shard_state *state = storages_shards(call->storages);
+    if (!is_named(call, "function|restore") || call->count != 3 ||
+        shard_state_count_slots(state, shard_state_find(state, sender)) > 0)
+        return false;
+    struct buffer dump = {0};
+    dump_write_libraries(storages_libraries(call->storages), &dump);
+    dump_seal(&dump);
+    bool is_copy = bytes_equal(buffer_bytes(&dump), call->args[2]);
+    buffer_clear(&dump);
+    return is_copy;
+}
+
+bool catalog_repeats_note(const struct command_call *call, const struct shard_id *sender,
+                          bool has_changed_content, struct buffer *reply) {
+    struct buffer *repeats = &storages_shards(call->storages)->catalog.head.repeats;
+    uint64_t subject = subject_of(call);
+    if (has_changed_content) catalog_notes_remove(repeats, is_undone, &subject);
+    if (!changes_libraries(call) && !is_named(call, "acl|deluser")) return has_changed_content;
+    struct repeat_key key = key_of(call, sender);
+    if (!has_changed_content && !reuse_reply(repeats, &key, reply)) {
+        if (!copies_to_new_shard(call, sender)) return false;
+        reply->size = 0;
+        buffer_append_bytes(reply, BYTES("+OK\r\n"));
+        return false;
+    }
+    catalog_note_append(
+        repeats, (struct catalog_note){bytes_of(&key, sizeof(key)), subject, buffer_bytes(reply)});
+    catalog_notes_trim(repeats, REPEATS_BYTES_MAX);
+    return true;
+}

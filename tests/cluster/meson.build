@@ -238,6 +238,8 @@ test('shard_pubsub_nodes', find_program('test-shard-pubsub'), suite: ['cluster',
   args: [hamok_server])
 test('shard_imports_nodes', find_program('test-shard-imports'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
+test('shard_catalog_nodes', find_program('test-shard-catalog'), suite: ['cluster', 'libraries', 'once'], timeout: 200,
+  args: [hamok_server])
 test('shard_indexes', find_program('test-shard-indexes'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('shard_keys', find_program('test-shard-keys'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])

@@ -1227,7 +1227,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
                dialogue_certainly_not(value) || value->type == REPLY_BULK ||
                value->type == REPLY_INTEGER || is_refused_for_level(value) ||
                dialogue_is_error(value, "ERR 'raft") ||
-               dialogue_is_error(value, "ERR Function not found");
+               dialogue_is_error(value, "ERR Function not found") ||
+               dialogue_is_error(value, "ERR the change was made, but the shard at");
         break;
     case WAITING_SINGLE:
     case WAITING_EXEC:

@@ -92,6 +92,14 @@ static void add_shards(struct shard_map *map, const struct shard_state *state) {
     }
 }
 
+static bool do_all_share_catalog(const struct shard_state *state) {
+    for (uint32_t i = 1; i < state->record_count; i++)
+        if (catalog_is_apart(&state->catalog.head, &state->records[i].status) &&
+            shard_state_is_listed(state, (uint8_t)i))
+            return false;
+    return shard_state_shares_catalog(state);
+}
+
 void shard_map_init(struct shard_map *map, const struct shard *own,
                     const struct shard_state *state) {
     static const struct slot_range all_slots = {0, SLOT_COUNT - 1};
@@ -107,6 +115,7 @@ void shard_map_init(struct shard_map *map, const struct shard *own,
         return;
     }
     map->is_forgotten = shard_is_forgotten(&state->records[SHARD_SELF]);
+    map->catalog = do_all_share_catalog(state) ? "shared" : "apart";
     add_shards(map, state);
 }
 

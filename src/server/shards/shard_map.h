@@ -42,6 +42,7 @@ struct shard_map {
     uint32_t count;
     struct buffer ranges;     /* those of all shards */
     bool is_forgotten;        /* the others have removed this shard, so the map is not updated */
+    const char *catalog;      /* "shared", or "apart" if any shard is; NULL without shards */
     const char *disk_fault;   /* of this node: "stalled", "full" or NULL */
     bool needs_full_coverage; /* cluster-require-full-coverage */
     enum shard_endpoint endpoint;

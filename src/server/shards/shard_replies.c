@@ -77,6 +77,7 @@ void shards_print_info(const struct shard_map *map, struct buffer *text) {
                          "total_cluster_links_buffer_limit_exceeded:0\r\n",
                          is_ok ? "ok" : "fail", assigned, served, assigned - served, nodes, size,
                          (unsigned long long)epoch, (unsigned long long)map->shards[0].epoch);
+    if (map->catalog != NULL) buffer_append_format(text, "cluster_catalog:%s\r\n", map->catalog);
 }
 
 void shards_reply_info(const struct shard_map *map, struct reply *reply) {

@@ -25,6 +25,7 @@ subdir('search_aggregate')
 subdir('generic')
 subdir('snapshot')
 subdir('source')
+subdir('balancing')
 subdir('shards')
 storages_lib = static_library('storages', storages_sources, include_directories: root,
   dependencies: [stemmer, utf8proc])

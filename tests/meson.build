@@ -141,6 +141,7 @@ if get_option('tests') and not get_option('fuzzing')
     'sentinel': [sentinel],
     'set': [storages],
     'shard_catalog': [replica],
+    'balance_plan': [storages],
     'shard_entries': [storages],
     'shard_imports': [replica],
     'shard_migration': [replica],

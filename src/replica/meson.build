@@ -82,6 +82,7 @@ replica_sources = files(
   'session/watching.c',
   'session/witness_checks.c',
   'shards/admission.c',
+  'shards/balancing.c',
   'shards/catalog.c',
   'shards/catalog_wait.c',
   'shards/disputes.c',

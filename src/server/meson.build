@@ -243,6 +243,7 @@ server_sources = files(
   'search/search_info.c',
   'search/search_log.c',
   'search/search_setup.c',
+  'shards/balance_replies.c',
   'shards/catch_up.c',
   'shards/member_list.c',
   'shards/migration_replies.c',

@@ -24,7 +24,7 @@ enum shard_planted {
     SHARD_PLANTED_CHANGE_TWICE = 1 << 14,         /* the home ignores its receipts */
 
     SHARD_PLANTED_MOVE_AGAIN = 1 << 25,       /* a goal does not remember which slots have moved */
-    SHARD_PLANTED_ORDER_TWICE = 1 << 26,      /* a new leader accepts the present order again */
+    SHARD_PLANTED_ORDER_TWICE = 1 << 26,      /* the source accepts the same order again */
     SHARD_PLANTED_STALE_MEASURES = 1 << 27,   /* the home does not wait for new measurements */
     SHARD_PLANTED_DRAIN_ENDS_EARLY = 1 << 28, /* a shard without keys counts as drained */
 };

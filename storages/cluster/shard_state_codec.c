@@ -270,6 +270,20 @@ static void take_catalog(struct wire *wire, struct shard_state *state) {
     shard_catalog_take(wire, &state->catalog);
 }
 
+static bool has_order(const struct shard_state *state) {
+    return catalog_version_is_set(state->order.round);
+}
+
+static void put_order(const struct shard_state *state, struct buffer *out) {
+    catalog_version_put(state->order.round, out);
+    buffer_append_u64(out, state->order.job);
+}
+
+static void take_order(struct wire *wire, struct shard_state *state) {
+    state->order.round = catalog_version_take(wire);
+    state->order.job = wire_u64(wire);
+}
+
 /* The tags are stored. */
 enum { SECTION_STATUSES = 1, SECTION_CLAIMS, SECTION_CATALOG, SECTION_CUT, SECTION_BALANCING };
 
@@ -281,6 +295,7 @@ static const struct section {
 } sections[] = {
     {SECTION_STATUSES, has_statuses, put_statuses, take_statuses},
     {SECTION_CATALOG, has_catalog, put_catalog, take_catalog},
+    {SECTION_BALANCING, has_order, put_order, take_order},
 };
 
 static void put_sections(const struct shard_state *state, struct buffer *out) {

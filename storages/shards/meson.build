@@ -1,4 +1,5 @@
 storages_sources += files(
+  'balance_entries.c',
   'catalog_changes.c',
   'catalog_content.c',
   'catalog_copies.c',

@@ -1,5 +1,6 @@
 /* shard_commands.c: see shard_commands.h. */
 #include "storages/shards/shard_commands.h"
+#include "storages/shards/balance_entries.h"
 
 #include "base/hash.h"
 #include "storages/command/module_table.h"
@@ -167,7 +168,7 @@ static uint32_t room_for_jobs(const struct shard_state *state) {
 }
 
 /* Requires room_for_jobs(). */
-static struct shard_job *append_job(struct shard_state *state) {
+struct shard_job *shards_append_job(struct shard_state *state) {
     for (uint32_t i = 0; i < state->job_count && state->job_count == SHARD_JOBS_MAX; i++) {
         if (!may_remove(state, &state->jobs[i])) continue;
         buffer_clear(&state->jobs[i].ranges);
@@ -184,7 +185,7 @@ static struct shard_job *append_job(struct shard_state *state) {
 static void start_job(struct command_call *call, uint32_t at, uint8_t mark,
                       const uint8_t plan[static SLOT_COUNT]) {
     struct shard_state *state = call->storages->shards;
-    struct shard_job *job = append_job(state);
+    struct shard_job *job = shards_append_job(state);
     job->target = state->records[read_shard(call, at)].id;
     memcpy(job->target_node, call->args[at].data, SHARD_UUID_SIZE);
     struct slot_range range = {0};
@@ -297,6 +298,7 @@ static bool carry_out(struct command_call *call) {
 
 /* The actions that run in the log of the catalog's home, wherever they are sent. */
 static bool shards_change_catalog(const struct bytes *args, uint32_t count) {
+    if (balance_is_command(args, count)) return true;
     return count == 4 && bytes_equal_ignoring_case(args[2], BYTES("unify"));
 }
 
@@ -317,7 +319,7 @@ static bool run_catalog_action(struct command_call *call) {
 }
 
 static void run_shards(struct command_call *call) {
-    if (run_catalog_action(call)) return;
+    if (run_catalog_action(call) || balance_run_command(call)) return;
     if (call->count == 3 && command_option(call, 2, "leave") &&
         command_has_level(call, LEVEL_OF_LEAVING)) {
         run_leave(call);

@@ -6,6 +6,7 @@
  *   RAFT SHARDS CANCEL
  *   RAFT SHARDS FORGET <node> [FORCE]
  *   RAFT SHARDS LEAVE                            for CLUSTER REPLICATE, so it replies an error
+ *   RAFT SHARDS REBALANCE|DRAIN ...              balance_entries.h
  *   RAFT SHARDS UNIFY <content>                  catalog_copies.h
  *   RAFT SHARDS CHANGE|CATALOG <bytes>           the leader's own, without a reply; likewise
  *
@@ -20,7 +21,13 @@ enum { COMMAND_ID_RAFT_SHARDS = 666 };
 #define REPLY_NO_REPLICATE                                                                         \
     "ERR 'cluster|replicate' is not supported: start the new node with --join, or use RAFT ADD"
 
+#define REPLY_NO_OTHER_SHARD "ERR this group has not met another shard"
+
 extern const struct command_family shards_family;
 
 /* Whether this group could join a cluster of shards. If not, appends the error for a client. */
 bool shards_may_join(const struct storages *storages, struct buffer *error);
+
+/* Adds a job that has only its number. There is room for it if no job is open. */
+struct shard_state;
+struct shard_job *shards_append_job(struct shard_state *state);

@@ -1,5 +1,6 @@
 /* shard_entries.c: see shard_entries.h. The entries that move slots are in shard_steps.c. */
 #include "storages/shards/shard_entries.h"
+#include "storages/shards/balance_entries.h"
 
 #include "base/hash.h"
 #include "storages/keyspace/state.h"
@@ -104,6 +105,9 @@ static void (*const appliers[])(const struct shard_apply *, struct wire *) = {
     [SHARD_ENTRY_DROP] = shard_step_drop,
     [SHARD_ENTRY_STATUS] = apply_status,
     [SHARD_ENTRY_SHARE] = apply_share,
+    [SHARD_ENTRY_GOAL] = balance_apply_goal,
+    [SHARD_ENTRY_ORDER] = balance_apply_order,
+    [SHARD_ENTRY_RECALL] = balance_apply_recall,
     [SHARD_ENTRY_ADOPT] = shard_dispute_adopt,
     [SHARD_ENTRY_YIELD] = shard_dispute_yield,
 };

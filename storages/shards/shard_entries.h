@@ -30,6 +30,11 @@ enum shard_entry_kind {
     SHARD_ENTRY_STATUS,     /* a shard's id, and shard_status.h with a size (4) */
     SHARD_ENTRY_SHARE,      /* the hash for catalog_begin_sharing() (8) */
 
+    /* balance_entries.h */
+    SHARD_ENTRY_GOAL = 40, /* a drained shard's id or zeros, and the next goal with a size (4) */
+    SHARD_ENTRY_ORDER,     /* the order's round, and the ranges of its job */
+    SHARD_ENTRY_RECALL,    /* job (8) */
+
     SHARD_ENTRY_ADOPT = 50, /* nothing; see shard_disputes.h */
     SHARD_ENTRY_YIELD,      /* the rival's report */
 };

@@ -120,6 +120,7 @@ void shards_note_term(struct replica *replica) {
     links->export = (struct shard_export){0};
     links->catalog = (struct catalog_leading){0};
     links->measuring = (struct shard_measuring){0};
+    links->balancing = (struct shard_balancing){0};
 }
 
 void shards_wake_at(struct replica *replica, uint64_t at_us) {
@@ -159,7 +160,7 @@ void shards_tend(struct replica *replica) {
     disputes_tend(replica);
     import_tend(replica);
     export_tend(replica);
-    measuring_tend(replica);
+    balancing_tend(replica);
     statuses_tend(replica);
     reports_tend(replica);
 }

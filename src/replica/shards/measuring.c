@@ -11,10 +11,6 @@ enum {
     FAST_PAUSE_US = 500,
 };
 
-static uint64_t slots_moved(const struct shard_state *state) {
-    return state->counters.slots_exported + state->counters.slots_imported;
-}
-
 static uint64_t changes_of(const struct replica *replica) {
     return replica->statistics.commands_changing + storages_db_size(replica->storages, 0);
 }
@@ -23,7 +19,7 @@ static void begin_pass(struct replica *replica, struct catalog_version round) {
     struct shard_measuring *measuring = &replica->shard_links->measuring;
     slot_census_begin(&measuring->census, replica->storages);
     measuring->round = round;
-    measuring->slots_moved = slots_moved(storages_shards(replica->storages));
+    measuring->slots_moved = measuring_slots_moved(storages_shards(replica->storages));
     measuring->changes = changes_of(replica);
     measuring->began_us = replica->now.now_us;
     measuring->next_us = 0;
@@ -63,7 +59,7 @@ void measuring_tend(struct replica *replica) {
 const uint64_t *measuring_for_round(struct replica *replica, struct catalog_version round) {
     struct shard_measuring *measuring = &replica->shard_links->measuring;
     if (catalog_version_compare(measuring->round, round) != 0 || measuring->census.bytes == NULL ||
-        measuring->slots_moved != slots_moved(storages_shards(replica->storages)))
+        measuring->slots_moved != measuring_slots_moved(storages_shards(replica->storages)))
         begin_pass(replica, round);
     if (measuring->is_running) continue_pass(replica, FAST_PAUSE_US);
     if (!measuring->is_running) return measuring->census.bytes;

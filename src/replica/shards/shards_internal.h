@@ -122,6 +122,13 @@ struct shard_measuring {
     struct shard_data result; /* of the last complete pass */
 };
 
+/* balancing.c */
+struct shard_balancing {
+    uint64_t entry_index;            /* of the last entry that it proposed */
+    struct catalog_version measured; /* the last round for which a pass was completed */
+    uint64_t slots_moved;            /* at that time */
+};
+
 /* settling.c */
 struct shard_settling {
     bool is_open;                   /* this node waits for its batches */
@@ -175,6 +182,7 @@ struct shard_links {
     struct shard_link at[SHARD_RECORDS_MAX];
     struct shard_export export;
     struct shard_measuring measuring;
+    struct shard_balancing balancing;
     struct shard_settling settling;
     struct catalog_leading catalog;
     struct shard_meeting meeting;
@@ -257,6 +265,14 @@ void measuring_tend(struct replica *replica);
  * NULL until that pass is complete. */
 const uint64_t *measuring_for_round(struct replica *replica, struct catalog_version round);
 struct shard_data measuring_data(struct replica *replica);
+static inline uint64_t measuring_slots_moved(const struct shard_state *state) {
+    return state->counters.slots_exported + state->counters.slots_imported;
+}
+
+/* balancing.c */
+void balancing_tend(struct replica *replica);
+struct shard_round balancing_round(const struct replica *replica);
+uint64_t balancing_news(const struct replica *replica); /* a hash of what the home waits for */
 
 /* catalog.c */
 void catalog_tend(struct replica *replica);

@@ -26,6 +26,7 @@ static struct shard_migrations migrations_of(const struct shard_state *state) {
 static struct shard_figures figures_of(struct replica *replica) {
     const struct shard_config *config = &replica->config.shards;
     struct shard_figures figures = {.data = measuring_data(replica),
+                                    .round = balancing_round(replica),
                                     .migrations =
                                         migrations_of(storages_shards(replica->storages))};
     if (config->describe != NULL) config->describe(config->context, &figures.condition);

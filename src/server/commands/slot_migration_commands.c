@@ -6,6 +6,7 @@
 
 #include "src/replica/shards/shards.h"
 #include "src/server/commands/commands.h"
+#include "src/server/shards/balance_replies.h"
 #include "src/server/shards/catch_up.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/migration_request.h"
@@ -91,6 +92,70 @@ void cluster_run_cancelslotmigrations(struct command_call *call) {
     change_shards(call, "CANCELSLOTMIGRATIONS", cancel_migrations);
 }
 
+/* False after an error reply. */
+static bool require_balancing(struct command_call *call) {
+    if (storages_shards(call->storages) == NULL)
+        reply_error(call->reply, REPLY_NO_OTHER_SHARD);
+    else if (storages_level(call->storages) < LEVEL_OF_BALANCING)
+        reply_error_format(call->reply,
+                           "ERR CLUSTER REBALANCE and DRAIN need feature level %d: upgrade all "
+                           "nodes of all shards, or move slots with CLUSTER MIGRATESLOTS",
+                           LEVEL_OF_BALANCING);
+    else
+        return true;
+    return false;
+}
+
+static void show_goal(struct command_call *call) {
+    if (require_balancing(call)) balance_reply_status(storages_shards(call->storages), call->reply);
+}
+
+static void rebalance(struct command_call *call) {
+    if (!require_balancing(call)) return;
+    struct log_arguments *arguments = begin_substitute(call, "REBALANCE");
+    if (call->count == 3) log_arguments_add(arguments, BYTES("CANCEL"));
+    substitute(call, arguments);
+}
+
+void cluster_run_rebalance(struct command_call *call) {
+    if (call->count == 3 && command_option(call, 2, "status"))
+        catch_up_then(call, show_goal);
+    else if (call->count == 2 || (call->count == 3 && command_option(call, 2, "cancel")))
+        change_shards(call, "REBALANCE", rebalance);
+    else
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+}
+
+static void drain(struct command_call *call) {
+    if (!require_balancing(call)) return;
+    const struct shard_state *state = storages_shards(call->storages);
+    bool is_named[SHARD_RECORDS_MAX] = {false};
+    struct shard own;
+    shard_view_read_own(call_client(call), &own);
+    for (uint32_t at = 2; at < call->count; at++) {
+        uint8_t index = shard_find_record(state, &own, call->args[at]);
+        if (index == SHARD_NOBODY) {
+            shards_reply_unknown_node(call->args[at], call->reply);
+            return;
+        }
+        is_named[index] = true;
+    }
+    struct shard_id ids[SHARD_RECORDS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < state->record_count; i++)
+        if (is_named[i]) ids[count++] = state->records[i].id;
+    struct log_arguments *arguments = begin_substitute(call, "DRAIN");
+    log_arguments_add(arguments, bytes_of(ids, count * sizeof(*ids)));
+    substitute(call, arguments);
+}
+
+void cluster_run_drain(struct command_call *call) {
+    if (call->count - 2 > SHARDS_MAX)
+        reply_error_format(call->reply, "ERR CLUSTER DRAIN takes at most %d ids", SHARDS_MAX);
+    else
+        change_shards(call, "DRAIN", drain);
+}
+
 static void forget_shard(struct command_call *call) {
     bool is_forced = call->count == 4;
     if (!require_level(call, "FORGET")) return;
@@ -120,7 +185,7 @@ void cluster_run_forget(struct command_call *call) {
 
 static void unify_catalog(struct command_call *call) {
     if (storages_shards(call->storages) == NULL) {
-        reply_error(call->reply, "ERR this group has not met another shard");
+        reply_error(call->reply, REPLY_NO_OTHER_SHARD);
         return;
     }
     if (storages_level(call->storages) < LEVEL_OF_CATALOG) {

@@ -7,5 +7,7 @@
 void cluster_run_migrateslots(struct command_call *call);
 void cluster_run_getslotmigrations(struct command_call *call);
 void cluster_run_cancelslotmigrations(struct command_call *call);
+void cluster_run_rebalance(struct command_call *call);
+void cluster_run_drain(struct command_call *call);
 void cluster_run_forget(struct command_call *call);
 void cluster_run_unify(struct command_call *call);

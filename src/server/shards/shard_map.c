@@ -34,6 +34,17 @@ bool shard_find_uuid(const struct shard_state *state, struct bytes id,
     return false;
 }
 
+uint8_t shard_find_record(const struct shard_state *state, const struct shard *own,
+                          struct bytes id) {
+    char uuid[SHARD_UUID_SIZE], candidate[SHARD_ID_SIZE];
+    if (shard_find_node(own, id) != NULL) return SHARD_SELF;
+    for (uint32_t index = 0; index < state->record_count; index++) {
+        shard_format_id(state->records[index].id.bytes, candidate);
+        if (bytes_equal(id, bytes_of_text(candidate))) return (uint8_t)index;
+    }
+    return shard_find_uuid(state, id, uuid) ? shard_state_find_node(state, uuid) : SHARD_NOBODY;
+}
+
 static void read_member(const struct shard_member *member, bool is_unreachable,
                         struct shard_node *node) {
     enum shard_health health =
@@ -114,6 +125,7 @@ void shard_map_init(struct shard_map *map, const struct shard *own,
         first->range_count = map->count = 1;
         return;
     }
+    map->state = state;
     map->is_forgotten = shard_is_forgotten(&state->records[SHARD_SELF]);
     map->catalog = do_all_share_catalog(state) ? "shared" : "apart";
     add_shards(map, state);

@@ -40,7 +40,8 @@ struct shard {
 struct shard_map {
     struct shard *shards; /* this node's own comes first */
     uint32_t count;
-    struct buffer ranges;     /* those of all shards */
+    struct buffer ranges;            /* those of all shards */
+    const struct shard_state *state; /* lent; NULL: the group has met no other */
     bool is_forgotten;        /* the others have removed this shard, so the map is not updated */
     const char *catalog;      /* "shared", or "apart" if any shard is; NULL without shards */
     const char *disk_fault;   /* of this node: "stalled", "full" or NULL */
@@ -62,3 +63,6 @@ const struct shard_node *shard_find_node(const struct shard *shard, struct bytes
 /* Searches the other shards, including forgotten ones. `state` may be NULL. */
 bool shard_find_uuid(const struct shard_state *state, struct bytes id,
                      char uuid[static SHARD_UUID_SIZE]) MUST_USE;
+/* `id` is a shard's or one of its nodes'. Returns the index of its record, or SHARD_NOBODY. */
+uint8_t shard_find_record(const struct shard_state *state, const struct shard *own,
+                          struct bytes id);

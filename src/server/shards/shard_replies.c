@@ -1,6 +1,7 @@
 /* shard_replies.c: see shard_replies.h. */
 #include "src/server/shards/shard_replies.h"
 
+#include "src/server/shards/balance_replies.h"
 #include "src/server/shards/reply_fields.h"
 
 static void reply_text(struct reply *reply, struct buffer *text) {
@@ -83,6 +84,7 @@ void shards_print_info(const struct shard_map *map, struct buffer *text) {
 void shards_reply_info(const struct shard_map *map, struct reply *reply) {
     struct buffer text = {0};
     shards_print_info(map, &text);
+    if (map->state != NULL) balance_print_info(map->state, &text);
     reply_text(reply, &text);
 }
 

@@ -1,6 +1,7 @@
 /* shard_changes.c: see shard_changes.h. */
 #include "storages/shards/shard_changes.h"
 
+#include "storages/cluster/shard_planted.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/key_change.h"
 #include "storages/keyspace/state.h"
@@ -20,6 +21,7 @@ static void end_sharded_channels(struct storages *storages) {
     struct emitter *emitter = storages_emitter(storages);
     const uint8_t *owners = storages->shards->owners;
     if (emitter_topics(emitter, TOPIC_SHARDED) == 0) return;
+    if ((storages->planted_shards & SHARD_PLANTED_KEEP_CHANNELS) != 0) return;
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
         if (owners[slot] == SHARD_SELF) continue;
         struct slot_range range = {.first = (uint16_t)slot};

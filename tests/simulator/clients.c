@@ -9,6 +9,7 @@
 #include "resp/parse_reply.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/flavours.h"
+#include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/world.h"
 
@@ -42,6 +43,7 @@ enum waiting_for {
     WAITING_OPERATOR,
     WAITING_SUBSCRIPTION,
     WAITING_RELAY,    /* operation: relay.c's number */
+    WAITING_SHARDED,  /* operation: channels.c's number */
     WAITING_EVICTION, /* operation: a record, in which it is a DEL */
     WAITING_SEARCH,   /* operation: searching.c's number */
     WAITING_DATE,     /* operation: dates.c's number */
@@ -77,7 +79,7 @@ struct client {
     bool caches;          /* only reads what it does not know, and is told when that changes */
     bool is_guest;        /* only does what a user of granting.c may */
     bool operates;        /* stays in its group, and only sends what shards/operator.c wants */
-    bool subscribes;      /* only listens to the channel of shards/relay.c */
+    bool subscribes;      /* only listens to the channel of shards/relay.c or channels.c */
     bool is_subscribed;   /* or has asked for it, on this connection */
     uint64_t patience_us; /* then it goes to another node; 0: it never does */
     uint64_t asked_us;    /* when it last heard something, or began to wait */
@@ -162,7 +164,8 @@ static void create_shard_clients(struct world *world) {
     if (world_chance(world, 600)) clients->script_per_mille = 0; /* Starting Lua is expensive. */
     for (uint32_t i = 0; i < clients->count; i++) {
         struct client *client = &clients->at[i];
-        client->subscribes = coordinator->publishes && i + 2 >= clients->count;
+        client->subscribes =
+            (coordinator->publishes || channels_are_used(coordinator)) && i + 2 >= clients->count;
         bool has_role = i >= groups + 2 && !client->subscribes;
         client->operates = i < groups;
         client->world = &coordinator->groups[client->operates ? i : 0];
@@ -318,6 +321,10 @@ bool clients_caches(const struct world *world, uint32_t client) {
 
 uint32_t clients_node_of(const struct world *world, uint32_t client) {
     return world->clients->at[client].node;
+}
+
+bool clients_has_connection(const struct connection *connection) {
+    return connection->world->clients->at[connection->client].connection == connection;
 }
 
 void clients_node_stopped(struct world *world, uint32_t node) {
@@ -846,6 +853,8 @@ static void ask_shard(struct world *world, struct client *client, struct buffer 
         pause_or_probe(world, client, out);
     } else if (relay_is_wanted(world)) {
         expect(client, WAITING_RELAY, relay_publish(world, client->connection, out));
+    } else if (!counting_is_open(world, index) && channels_are_wanted(world, index)) {
+        expect(client, WAITING_SHARDED, channels_publish(world, out));
     } else if (counting_is_wanted(world, index)) {
         count_on(world, client, out);
     } else if (counting_is_open(world, index) ||
@@ -935,7 +944,8 @@ static void pipeline(struct world *world, uint32_t index) {
         if (counting_is_open(world, index)) count_on(world, client, &out);
         ask_for_all(world, client, &out);
     } else if (client->subscribes) {
-        dialogue_write(&out, "SUBSCRIBE " RELAY_CHANNEL);
+        dialogue_write(&out, world->coordinator->publishes ? "SUBSCRIBE " RELAY_CHANNEL
+                                                           : "SSUBSCRIBE " SHARDED_CHANNEL);
         expect(client, WAITING_SUBSCRIPTION, 0);
         client->is_subscribed = true;
     } else if (client->operates) {
@@ -1133,7 +1143,10 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         return;
     }
     if (client->subscribes && client->waiting_count == 0) {
-        relay_hear(world, index, value);
+        if (world->coordinator->publishes)
+            relay_hear(world, index, value);
+        else
+            client->is_subscribed = channels_hear(world, index, value);
         return;
     }
     if (client->caches && value->type == REPLY_PUSH) {
@@ -1162,7 +1175,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         uint32_t object = clients->records[waiting.operation].operation.object;
         routing_check_final_reply(world, slot_of_object(object), value);
     } else if (world->coordinator != NULL) {
-        routing_take_reply(world, index, value, client->works || clients->stopped);
+        routing_take_reply(world, index, value,
+                           client->works || client->subscribes || clients->stopped);
     } else if (dialogue_is_redirection(value)) {
         world_violation(world, "c%u is redirected although there is only one shard", index);
     }
@@ -1173,6 +1187,11 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     case WAITING_SUBSCRIPTION:
         client->is_subscribed = value->type == REPLY_ARRAY;
         fine = client->is_subscribed || dialogue_certainly_not(value);
+        if (client->is_subscribed && channels_are_used(world->coordinator))
+            channels_note_subscription(world, client->connection);
+        break;
+    case WAITING_SHARDED:
+        fine = channels_take(world, waiting.operation, value);
         break;
     case WAITING_RELAY:
         fine = relay_take(world, waiting.operation, value);

@@ -12,10 +12,11 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/halt/halt_internal.h"
+#include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
-enum { POISONS_MAX = 5, COMMAND_ID_CRASH = 699, ANSWER_US = 300 * 1000 };
+enum { POISONS_MAX = 5, SHARD_POISONS_MAX = 2, COMMAND_ID_CRASH = 699, ANSWER_US = 300 * 1000 };
 
 struct poison {
     uint32_t victims;    /* the nodes that it kills, as bits 1 << id */
@@ -24,6 +25,7 @@ struct poison {
     uint64_t index;      /* of its entry; 0: no node has got to it */
     uint32_t node;       /* that it was sent to */
     uint64_t session;    /* the id of the session that sent it */
+    char key[24];
     bool is_acknowledged, is_refused, is_forced;
 };
 
@@ -35,7 +37,7 @@ struct crashing {
     bool is_impatient; /* the operator forces skips while faults go on */
 };
 
-/* A command's function has no context of its own. */
+/* A command's function has no context of its own. Of several shards, only one has crashes. */
 static struct world *current_world;
 
 static bool by_chance(struct crashing *crashing, uint32_t per_mille) {
@@ -87,10 +89,13 @@ static const struct command_family crash_family = {&crash_row, 1};
 
 void crashing_create(struct world *world) {
     bool is_wanted = random_mix(world->options->seed ^ 0xc4a5) % 4 == 0;
+    if (world->coordinator != NULL)
+        is_wanted = current_world == NULL && random_mix(world->options->seed ^ 0xc4a5) % 24 == 0;
     if (!is_wanted || world->is_calm || world->peer_protocol < LEVEL_OF_SKIPS) return;
     struct crashing *crashing = world->crashing = memory_allocate_zeroed(sizeof(*crashing));
     random_init(&crashing->random, world->options->seed);
-    crashing->next_poison_us = random_next(&crashing->random) % 2000000;
+    if (world->coordinator == NULL)
+        crashing->next_poison_us = random_next(&crashing->random) % 2000000;
     crashing->is_impatient = by_chance(crashing, 400);
     command_registry_add(world->registry, &crash_family);
     current_world = world;
@@ -111,6 +116,19 @@ void crashing_kill(struct world *world, struct node *node) {
 
 /* --- its client ------------------------------------------------------------------------------ */
 
+/* With several shards, the key is in a slot that this one owns and that often moves. */
+static void choose_key(struct world *world, uint32_t number) {
+    struct poison *poison = &world->crashing->poisons[number];
+    snprintf(poison->key, sizeof(poison->key), "crash:%u", number);
+    for (uint32_t i = 0; world->coordinator != NULL && i < 16; i++) {
+        if (i == 0)
+            snprintf(poison->key, sizeof(poison->key), "crash:%u" JOBS_HASH_TAG, number);
+        else
+            snprintf(poison->key, sizeof(poison->key), "crash:%u{%u}", number, i - 1);
+        if (ownership_owner(world, key_slot(bytes_of_text(poison->key))) == world) return;
+    }
+}
+
 static void send_poison(struct world *world, struct node *node) {
     struct crashing *crashing = world->crashing;
     uint32_t number = crashing->count++, one = 1u << world_any_node(world);
@@ -122,9 +140,10 @@ static void send_poison(struct world *world, struct node *node) {
     world_trace(world, number, "n%u gets poison %u for the nodes of mask %x%s", node->id, number,
                 crashing->poisons[number].victims,
                 crashing->poisons[number].only_in_replay ? ", in replay" : "");
+    choose_key(world, number);
     char text[80];
-    int size = snprintf(text, sizeof(text), "MULTI\r\nSET crash:%u 1\r\nCRASH %u\r\nEXEC\r\n",
-                        number, number);
+    int size = snprintf(text, sizeof(text), "MULTI\r\nSET %s 1\r\nCRASH %u\r\nEXEC\r\n",
+                        crashing->poisons[number].key, number);
     struct replica_moment moment = node_moment(world, node);
     struct session *session = replica_client_open(node->replica, NULL, moment);
     size_t room = (size_t)size;
@@ -157,7 +176,8 @@ static struct poison *poison_of(struct crashing *crashing, const struct node *no
 void crashing_hear(struct world *world, struct node *node, struct session *session) {
     struct poison *poison = poison_of(world->crashing, node, session);
     poison->is_acknowledged = has_text(session, "*2\r\n+OK\r\n+OK\r\n");
-    poison->is_refused = has_text(session, "not executed");
+    poison->is_refused = has_text(session, "not executed") || has_text(session, "-MOVED ") ||
+                         has_text(session, "-TRYAGAIN ");
     if (poison->is_acknowledged || poison->is_refused || session_may_end(session))
         replica_client_close(node->replica, session);
 }
@@ -182,8 +202,9 @@ static bool may_be_applied(const struct crashing *crashing, uint64_t index) {
 static void ask(struct world *world, struct node *node, enum replica_operation_kind kind,
                 uint64_t index) {
     /* Without the command, a later batch may be deferred at another record than its node saw, and
-     * then loses or repeats writes. FORCE admits that, but the judges would not. */
-    if (kind == REPLICA_SKIP_FORCE && world_defers(world) &&
+     * then loses or repeats writes. A shard may decide a GIVE otherwise than it has told its
+     * target. FORCE admits that, but the judges would not. */
+    if (kind == REPLICA_SKIP_FORCE && (world_defers(world) || world->coordinator != NULL) &&
         may_be_applied(world->crashing, index)) {
         remove_cause(world->crashing, index);
         kind = REPLICA_RETRY;
@@ -292,13 +313,20 @@ static bool is_only_copy_corrupt(const struct world *world, const struct node *s
     return true;
 }
 
+/* A shard gets its few poisons during handovers. */
+static bool may_poison(const struct world *world) {
+    if (world->coordinator == NULL) return world->crashing->count < POISONS_MAX;
+    return world->crashing->count < SHARD_POISONS_MAX && ownership_has_open_step(world) &&
+           !world->coordinator->split.has_begun;
+}
+
 void crashing_tend(struct world *world, struct node *node) {
     struct crashing *crashing = world->crashing;
     if (replica_state(node->replica) != REPLICA_RUNNING) return;
     count_skips(world, node);
     struct halt_status halt = replica_halt_status(node->replica);
     trace_halt(world, node, &halt);
-    if (!world->healed && crashing->count < POISONS_MAX && replica_serves(node->replica) &&
+    if (!world->healed && may_poison(world) && replica_serves(node->replica) &&
         world->now_us >= crashing->next_poison_us && by_chance(crashing, 20))
         send_poison(world, node);
     if (halt.kind == HALT_NONE || world->now_us < crashing->next_look_us) return;
@@ -331,8 +359,8 @@ bool crashing_excuses_digest(const struct node *node) {
     uint64_t applied = replica_applied_index(node->replica);
     /* A removed node may lead and apply for a moment longer, but it answers no client, and no
      * decision about a later entry waits for it. */
-    for (uint32_t i = 0; current_world != NULL && i <= POISONS_MAX; i++) {
-        const struct poison *poison = &current_world->crashing->poisons[i];
+    for (uint32_t i = 0; node->world->crashing != NULL && i <= POISONS_MAX; i++) {
+        const struct poison *poison = &node->world->crashing->poisons[i];
         if ((poison->applied_by & 1u << node->id) != 0 && replica_is_removed(node->replica))
             return true;
     }
@@ -386,8 +414,8 @@ void crashing_judge(struct world *world) {
     for (uint32_t i = 0; world->crashing != NULL && i < world->crashing->count; i++) {
         const struct poison *poison = &world->crashing->poisons[i];
         struct buffer text = {0};
-        char words[32];
-        snprintf(words, sizeof(words), "EXISTS crash:%u", i);
+        char words[40];
+        snprintf(words, sizeof(words), "EXISTS %s", poison->key);
         reply_value_destroy(world_look(world, words, &text));
         bool exists = bytes_equal(buffer_bytes(&text), BYTES(":1\r\n"));
         buffer_clear(&text);

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/limits.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
@@ -499,6 +500,7 @@ bool world_defers(const struct world *world) {
 }
 
 static void report_memory(struct world *world, struct node *node) {
+    if (world->coordinator != NULL) limits_report_memory(world, node);
     if (!world_defers(world)) return;
     struct replica_memory memory = {.room_bytes = world_chance(world, 100) ? -(1 << 20) : 0,
                                     .overshoot_bytes = 1 << 30,

@@ -89,5 +89,7 @@ const struct planted_bug planted_bugs[] = {
     {"check-at-parse", "handover", IN_SHARDS(CHECK_AT_PARSE), .seeds_max = 20},
     {"evict-frozen", "handover", IN_SHARDS(EVICT_FROZEN), .seeds_max = 1500},
     {"give-unsettled", "handover", IN_SHARDS(GIVE_UNSETTLED), .seeds_max = 800},
+    {"take-without-room", "handover", IN_SHARDS(TAKE_WITHOUT_ROOM), .seeds_max = 300},
+    {"keep-channels", "handover", IN_SHARDS(KEEP_CHANNELS), .seeds_max = 120},
 };
 const size_t planted_bug_count = COUNT_OF(planted_bugs);

@@ -140,14 +140,13 @@ static bool is_counted(const struct options *options, const char *name) {
     static const char *const only_with_search[] = {SEARCH_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
     static const char *const only_without[] = {
-        "slot_refusals",          "rights_changed",      "rights_used",
-        "rights_missed",          "transactions",        "messages_published",
-        "messages_heard",         "subscription_events", "rosters_compared",
-        "leader_events",          "member_events",       "apply_crashes",
-        "skips_automatic",        "skips_forced",        "halts_behind_a_peer",
-        "tolerances_checked",     "witness_promises",    "successions",
-        "successions_priority_0", "successions_halted",  "successions_restarted",
-        "witness_copies_loaded",  "digests_diverged"};
+        "slot_refusals",         "rights_changed",         "rights_used",
+        "rights_missed",         "transactions",           "messages_published",
+        "messages_heard",        "subscription_events",    "rosters_compared",
+        "leader_events",         "member_events",          "skips_forced",
+        "halts_behind_a_peer",   "tolerances_checked",     "witness_promises",
+        "successions",           "successions_priority_0", "successions_halted",
+        "successions_restarted", "witness_copies_loaded",  "digests_diverged"};
     for (size_t i = 0; i < COUNT_OF(only_with_search); i++)
         if (strcmp(name, only_with_search[i]) == 0) return options->world.has_search;
     bool has_shards = options->world.has_shards;

@@ -377,7 +377,7 @@ void world_set_up(struct world *world, const struct world *first) {
     choose_config(world);
     if (world->coordinator != NULL) coordinator_configure(world);
     faults_choose(world);
-    if (world->coordinator == NULL) crashing_create(world);
+    crashing_create(world);
     replicating_create(world);
     searching_create(world);
     network_calm(world);

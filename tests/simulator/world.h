@@ -168,6 +168,8 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(shards_forgotten)                                                                            \
     X(forgets_refuted)                                                                             \
     X(shards_lost)                                                                                 \
+    X(splits)                                                                                      \
+    X(splits_with_two_owners)                                                                      \
     X(migrations_succeeded)                                                                        \
     X(migrations_failed)                                                                           \
     X(migrations_cancelled)                                                                        \
@@ -175,12 +177,19 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(steps_given)                                                                                 \
     X(steps_aborted)                                                                               \
     X(steps_side_by_side)                                                                          \
+    X(oversized_refused)                                                                           \
+    X(oversized_moved)                                                                             \
+    X(refused_by_maxmemory)                                                                        \
+    X(refused_by_process)                                                                          \
+    X(takes_delayed)                                                                               \
     X(keys_moved)                                                                                  \
     X(loads_during_steps)                                                                          \
     X(leaders_during_steps)                                                                        \
     X(object_evictions)                                                                            \
     X(dates_expired)                                                                               \
     X(messages_relayed)                                                                            \
+    X(sharded_messages_heard)                                                                      \
+    X(subscriptions_moved)                                                                         \
     X(moved_replies)                                                                               \
     X(moved_waiters)                                                                               \
     X(tryagain_replies)                                                                            \
@@ -642,6 +651,8 @@ void clients_output(struct world *world, struct session *session);
 bool clients_caches(const struct world *world, uint32_t client);
 bool clients_follows_events(const struct world *world, uint32_t client);
 uint32_t clients_node_of(const struct world *world, uint32_t client);
+/* Its client has not left it. */
+bool clients_has_connection(const struct connection *connection);
 /* The node has closed it. */
 void clients_forget(struct world *world, struct connection *connection);
 void clients_node_stopped(struct world *world, uint32_t node);

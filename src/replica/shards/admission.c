@@ -143,6 +143,7 @@ struct import_finding admission_of_staged(struct replica *replica, uint8_t shard
 struct import_finding admission_of_take(struct replica *replica, uint8_t shard) {
     struct need need = need_of(replica, shard);
     need.copy = need.copy < need.decoded ? need.copy : need.decoded;
+    if (shards_are_planted(replica, SHARD_PLANTED_TAKE_WITHOUT_ROOM)) return go_on;
     if (need.staged > 0 || peak_of(replica, need) <= replica_entry_room(replica)) return go_on;
     return (struct import_finding){
         IMPORT_LATER, "the target has too little memory to take the slots: delete keys there"};

@@ -3,6 +3,9 @@
 
 #include "base/memory.h"
 #include "raft/journal/journal_parts.h"
+#include "tests/simulator/shards/channels.h"
+#include "tests/simulator/shards/limits.h"
+#include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/witnesses.h"
 
 enum { STEPS_MAX = 6000000, LOOK_US = 5000, SNAPSHOT_LOG_MIN = 3000 };
@@ -100,6 +103,8 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         if (coordinator->favors_jobs && spares_nodes) keep_nodes_alive(world);
     }
 
+    coordinator->limits = limits_create(first);
+    coordinator->channels = channels_create();
     coordinator->links = links_create(first);
     coordinator->operators = operators_create(first);
     coordinator->ownership = ownership_create(coordinator);
@@ -111,6 +116,8 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
 static void tear_down(struct coordinator *coordinator) {
     for (uint32_t group = coordinator->group_count; group-- > 0;)
         world_tear_down(&coordinator->groups[group]);
+    memory_release(coordinator->limits);
+    memory_release(coordinator->channels);
     links_destroy(coordinator->links);
     operators_destroy(coordinator->operators);
     ownership_destroy(coordinator->ownership);
@@ -235,6 +242,7 @@ static bool clients_have_replies(struct coordinator *coordinator) {
 /* NULL if the group is at rest. */
 static const char *unfinished(struct world *world) {
     if (world->group == world->coordinator->lost) return NULL;
+    if (world->coordinator->split.has_begun) return splitting_unsettled(world->coordinator);
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (replica == NULL) continue;
@@ -297,18 +305,21 @@ static void judge(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
     for (uint32_t group = 0; group < coordinator->group_count; group++)
         ownership_judge(&coordinator->groups[group]);
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        crashing_judge(&coordinator->groups[group]);
+    limits_judge(first);
+    channels_judge(first);
     static void (*const judges[])(struct world *) = {clients_judge, counting_judge, caching_judge,
                                                      jobs_judge, streams_judge};
     for (size_t i = 0; i < COUNT_OF(judges) && !first->result->violated; i++)
         judges[i](first);
 }
 
-/* After the verdict on the clients, because keys are lost here. While slots move, one group stops
- * permanently. The others forget it with FORCE, and must end with one owner for each slot. */
-static void lose_a_shard(struct coordinator *coordinator) {
+/* Runs until a handover is likely to be open. False if not all groups are in the cluster. */
+static bool resume(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
     for (uint32_t group = 0; group < coordinator->group_count; group++) {
-        if (!ownership_is_listed(&coordinator->groups[group])) return;
+        if (!ownership_is_listed(&coordinator->groups[group])) return false;
     }
     for (uint32_t group = 0; group < coordinator->group_count; group++)
         coordinator->groups[group].healed = false;
@@ -317,6 +328,38 @@ static void lose_a_shard(struct coordinator *coordinator) {
     clients_resume_operators(first);
     (void)run_for(coordinator, world_paced_us(first, 500, 2), NULL);
     (void)run_for(coordinator, 2 * coordinator->election_us, is_handing_over);
+    return true;
+}
+
+/* Runs for this many of the longest interval between reports. */
+static void run_for_reports(struct coordinator *coordinator, uint64_t count) {
+    uint64_t report_us = 0;
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (coordinator->groups[group].replica_config.shards.report_us > report_us)
+            report_us = coordinator->groups[group].replica_config.shards.report_us;
+    (void)run_for(coordinator, count * report_us, NULL);
+}
+
+static void split(struct coordinator *coordinator) {
+    struct world *first = &coordinator->groups[0];
+    if (!resume(coordinator)) return;
+    splitting_begin(coordinator);
+    (void)run_for(coordinator, world_between(first, 1, 10) * coordinator->election_us, NULL);
+    heal(coordinator, false);
+    if (!await(coordinator, splitting_is_complete, "FORGET FORCE does not succeed")) return;
+    run_for_reports(coordinator, world_below(first, 2));
+    splitting_end_cut(coordinator);
+    if (!await(coordinator, splitting_is_settled, "the cluster does not recover from a split"))
+        return;
+    run_for_reports(coordinator, 1);
+    (void)await(coordinator, splitting_is_settled, "the recovery from a split does not last");
+}
+
+/* After the verdict on the clients, because keys are lost here. While slots move, one group stops
+ * permanently. The others forget it with FORCE, and must end with one owner for each slot. */
+static void lose_a_shard(struct coordinator *coordinator) {
+    struct world *first = &coordinator->groups[0];
+    if (!resume(coordinator)) return;
     struct world *lost = &coordinator->groups[world_below(first, coordinator->group_count)];
     world_trace(lost, 0, "is lost");
     coordinator->lost = lost->group;
@@ -355,6 +398,8 @@ static void live(struct coordinator *coordinator) {
     judge(coordinator);
     uint32_t loss_per_mille = coordinator->group_count > 2 ? 120 : 20;
     if (!first->result->violated && world_chance(first, loss_per_mille)) lose_a_shard(coordinator);
+    if (!first->result->violated && coordinator->lost == NO_GROUP && world_chance(first, 35))
+        split(coordinator);
 }
 
 void coordinator_run(const struct world_options *options, struct world_result *result) {

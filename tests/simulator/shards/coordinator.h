@@ -10,6 +10,9 @@
  *   routing.c      where clients connect, and how they follow MOVED
  *   dates.c        a workload of keys with an absolute expiry
  *   relay.c        a workload of PUBLISH across shards
+ *   channels.h     a workload of sharded channels
+ *   limits.h       an oversized slot, and targets without memory
+ *   splitting.h    partitioned groups remove each other with FORCE
  *
  * Functions take the world of the group in which something happens. */
 #pragma once
@@ -32,6 +35,14 @@ struct coordinator {
     bool publishes;     /* clients publish and subscribe */
     uint32_t trouble_per_mille; /* of a fault at each stage of a handover */
 
+    struct {
+        bool has_begun;
+        uint32_t cuts[GROUPS_MAX];   /* the groups that it cannot send to, as bits */
+        uint32_t wishes[GROUPS_MAX]; /* those that its operator removes */
+    } split;                         /* splitting.h */
+
+    struct limits *limits;
+    struct channels *channels;
     struct links *links;
     struct operators *operators;
     struct ownership *ownership;
@@ -71,6 +82,8 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out);
 bool operator_take(struct world *world,
                    const struct reply_value *value);        /* False if it is wrong. */
 void operator_meet(struct world *world, struct node *node); /* within the node's turn */
+/* Writes FORGET FORCE if the group may send that now. */
+bool operator_forget_by_force(struct world *world, const struct world *lost, struct buffer *out);
 /* From now on the operators only join the remaining groups and run one last migration. */
 void operators_finish(struct coordinator *coordinator);
 /* They migrate again, and forget a lost group with FORCE. */

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "src/replica/shards/shards.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/limits.h"
 
 enum { HISTORY_SIZE = 128, DELAY_MIN_US = 50, DELAY_MAX_US = 1500 };
 
@@ -14,6 +15,7 @@ enum link_fault { LINK_CUT, LINK_DROPS, LINK_REPEATS, LINK_DELAYS, LINK_REPLAY, 
 struct direction {
     uint64_t until_us[LINK_REPLAY];  /* by enum link_fault */
     uint32_t per_mille[LINK_REPLAY]; /* of its messages */
+    uint64_t arrival_us;             /* of the last message after the healing */
 };
 
 struct old_message {
@@ -101,14 +103,20 @@ static bool is_hit(struct world *world, const struct direction *direction, enum 
            world_chance(world, direction->per_mille[fault]);
 }
 
-/* Delays are independent, so even a healthy link reorders messages. */
+/* Delays are independent, so any link reorders messages until the healing. After it they keep their
+ * order, because a piece that overtakes another costs a retry, and a large step has many. */
 static void launch(struct world *world, const struct old_message *message) {
     struct coordinator *coordinator = world->coordinator;
-    const struct direction *direction = &coordinator->links->directions[message->from][message->to];
+    struct direction *direction = &coordinator->links->directions[message->from][message->to];
     uint64_t delay_us = world_between(world, DELAY_MIN_US, DELAY_MAX_US);
     if (is_hit(world, direction, LINK_DELAYS)) {
         delay_us += world_paced_us(world, 60, 7);
         world->result->figures.shard_messages_late++;
+    }
+    if (world->healed) {
+        if (world->now_us + delay_us < direction->arrival_us)
+            delay_us = direction->arrival_us - world->now_us;
+        direction->arrival_us = world->now_us + delay_us;
     }
     (void)chunk_hold(message->chunk);
     world_at(&coordinator->groups[message->to], world->now_us + delay_us,
@@ -137,6 +145,7 @@ static void transmit(struct world *world, const struct node *from, const struct 
     const struct direction *direction =
         &world->coordinator->links->directions[message->from][message->to];
     bool is_lost = is_hit(world, direction, LINK_CUT) || is_hit(world, direction, LINK_DROPS);
+    is_lost |= (world->coordinator->split.cuts[message->from] >> message->to & 1) != 0;
     world_trace(world, hash_bytes(body, from->id), "n%u -> g%u n%u %sshard message %u of %zu bytes",
                 from->id, message->to, to->id, is_lost ? "lost: " : "", kind_of(body), body.size);
     figures->shard_messages++;
@@ -156,6 +165,7 @@ bool links_send(struct world *world, struct node *node) {
         links_find_node(world->coordinator, bytes_of_text(message->to.host), message->to.port);
     if (to != NULL) transmit(world, node, to, buffer_bytes(&message->body));
     shard_message_destroy(message);
+    limits_note_message(world, node);
     return true;
 }
 

@@ -8,6 +8,8 @@
 #include "storages/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/limits.h"
+#include "tests/simulator/shards/splitting.h"
 
 struct meeting {
     uint32_t node; /* 0: there is none */
@@ -210,6 +212,7 @@ static void choose_ranges(struct world *world, const struct shard_state *state, 
                           struct buffer *ranges) {
     for (uint32_t i = 0; i < count; i++) {
         uint16_t slot = choose_slot(world);
+        limits_prefer_slot(world, &slot);
         if (!shard_state_owns(state, slot) && !world_chance(world, 20)) continue;
         struct slot_range range = widen(world, state, slot);
         buffer_append(ranges, &range, sizeof(range));
@@ -268,12 +271,11 @@ static bool operate(struct world *world, const struct shard_state *state, struct
 }
 
 /* Both remaining shards may do this at the same time. */
-static bool forget_by_force(struct world *world, const struct shard_state *state,
-                            struct buffer *out) {
-    const struct coordinator *coordinator = world->coordinator;
+bool operator_forget_by_force(struct world *world, const struct world *lost, struct buffer *out) {
+    const struct shard_state *state = ownership_state(world);
     struct shard_id id;
     struct shard_member member;
-    memcpy(&id, coordinator->groups[coordinator->lost].replica_config.cluster, sizeof(id));
+    memcpy(&id, lost->replica_config.cluster, sizeof(id));
     uint8_t index = shard_state_find(state, &id);
     if (index == SHARD_NOBODY) return false;
     const struct shard_record *record = &state->records[index];
@@ -304,6 +306,7 @@ static bool finish(struct world *world, const struct shard_state *state, struct 
     own->knows_old_jobs = true;
     struct world *target = other_group(world);
     uint16_t slot = clients_busy_slot(world);
+    limits_prefer_slot(world, &slot);
     if (shard_state_open_job(state) != NULL || !shard_state_owns(state, slot) ||
         !ownership_is_listed(target))
         return false;
@@ -336,6 +339,7 @@ bool operators_are_done(struct coordinator *coordinator) {
         listed += ownership_is_listed(world);
         has_moved |= has_finished_new_job(world);
     }
+    has_moved &= limits_are_done(coordinator);
     return operators_have_met(coordinator) && (has_moved || listed < 2);
 }
 
@@ -355,7 +359,11 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
     const struct shard_state *state = ownership_state(world);
     if (state == NULL) return false;
     bool has_loss = world->coordinator->lost != NO_GROUP;
-    if (has_loss && forget_by_force(world, state, out)) return true;
+    if (world->coordinator->split.has_begun) return splitting_ask(world, out);
+    if (has_loss &&
+        operator_forget_by_force(world, &world->coordinator->groups[world->coordinator->lost], out))
+        return true;
+    if (limits_ask(world, asked, world->coordinator->operators->is_finishing, out)) return true;
     if (world->coordinator->operators->is_finishing) {
         if (find_stranger(world) != NULL) return meet(world, asked, out);
         return !has_loss && finish(world, state, out);

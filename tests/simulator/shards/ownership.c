@@ -6,7 +6,9 @@
 #include "base/memory.h"
 #include "src/replica/cluster/cluster_internal.h"
 #include "storages/keyspace/state.h"
+#include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/limits.h"
 
 struct staged {
     uint64_t step;
@@ -224,7 +226,7 @@ static void check_unowned(struct world *world) {
 }
 
 void ownership_check(struct world *world, const struct node *node) {
-    if (node->is_witness) return;
+    if (node->is_witness || world->coordinator->split.has_begun) return;
     struct view *view = view_of(world);
     uint64_t applied = replica_applied_index(node->replica), before = view->applied;
     const struct storages *storages = replica_storages(node->replica);
@@ -253,6 +255,8 @@ void ownership_check(struct world *world, const struct node *node) {
     note_step(world, state);
     note_slots(world, state, now);
     check_unowned(world);
+    limits_check(world, storages);
+    channels_check(world, replica_storages(node->replica));
 }
 
 void ownership_note_loss(struct world *world) {

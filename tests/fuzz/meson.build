@@ -58,6 +58,8 @@ fuzz_targets = {
     'src/lua/vm/values.c']],
   'sentinel': [sentinel, ['src/sentinel/session.c', 'src/sentinel/connection_commands.c', 'src/sentinel/discovery.c',
     'src/sentinel/subscriptions.c', 'src/sentinel/client_list.c', 'src/sentinel/client_tracking.c']],
+  'shard_catalog': [replica, ['storages/cluster/shard_catalog.c', 'storages/shards/catalog_content.c',
+    'storages/shards/catalog_copies.c', 'storages/shards/catalog_repeats.c']],
   'shard_entries': [storages, ['storages/shards/shard_entries.c', 'storages/shards/shard_steps.c',
     'storages/shards/shard_commands.c', 'storages/shards/shard_report.c', 'storages/shards/relay_entry.c']],
   'shard_messages': [replica, ['src/replica/shards/messages.c', 'src/replica/shards/import.c',

@@ -272,7 +272,7 @@ bool catalog_allows_step(struct replica *replica, uint8_t target, uint16_t first
 
 bool catalog_is_newer_in(struct replica *replica, uint8_t shard) {
     const struct shard_state *state = storages_shards(replica->storages);
-    return shard_state_shares_catalog(state) &&
+    return is_active(replica) && shard_state_shares_catalog(state) &&
            catalog_version_compare(shards_link(replica, shard)->status.catalog,
                                    state->catalog.head.version) > 0;
 }

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/cluster/cut_state.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
@@ -422,6 +423,32 @@ static const struct state_part shards_part = {.name = RDB_AUX_SHARDS,
                                               .digest = digest_shards,
                                               .clear = clear_shards};
 
+/* --- the cuts of CLUSTER BACKUP --------------------------------------------------------------- */
+
+static void save_cuts(const struct storages *storages, struct part_writer *writer) {
+    if (storages->cuts != NULL) cut_state_save(storages->cuts, &writer->value);
+}
+
+static bool load_cuts(struct storages *storages, struct aux_field field) {
+    cut_state_destroy(storages->cuts);
+    storages->cuts = cut_state_load(field.value);
+    return storages->cuts != NULL;
+}
+
+static uint64_t digest_cuts(const struct storages *storages, uint64_t digest) {
+    return cut_state_digest(storages->cuts, digest);
+}
+
+static void clear_cuts(struct storages *storages) {
+    cut_state_destroy(storages->cuts);
+}
+
+static const struct state_part cuts_part = {.name = RDB_AUX_CUT_STATE,
+                                            .save = save_cuts,
+                                            .load = load_cuts,
+                                            .digest = digest_cuts,
+                                            .clear = clear_cuts};
+
 /* --- scripts, one field each: the second row only loads the evictable ones -------------------- */
 
 static void save_scripts(const struct storages *storages, struct part_writer *writer) {
@@ -519,6 +546,7 @@ static const struct state_part *const file_order[] = {
     &waiters_part,
     &emitter_part,
     &shards_part,
+    &cuts_part,
     &scripts_part,
     &eval_scripts_part,
     &libraries_part,
@@ -542,6 +570,7 @@ static const struct state_part *const digest_order[] = {
     &libraries_part,
     &time_part,
     &indexes_part,
+    &cuts_part,
 };
 /* clang-format on */
 

@@ -158,11 +158,13 @@ static bool write_server_page(const char *path) {
              "only read, and the node may be running. --until (Unix time or ISO 8601), "
              "--until-index and --before stop at an earlier time, log entry or command, for a "
              "point-in-time restore or to save the intact part of a corrupt log. The directive "
-             "raft-history determines how far back they reach. --skip omits commands that crash "
-             "the export.");
+             "raft-history determines how far back they reach. --restore-point stops at a cut "
+             "of CLUSTER BACKUP, which is one moment on all shards. --skip omits commands that "
+             "crash the export.");
     put_item("--list",
              "Print the period that the node in --dir can restore, and each FLUSHALL, FLUSHDB and "
-             "SWAPDB in it, with the --before option that makes an export stop before it.");
+             "SWAPDB in it, with the --before option that makes an export stop before it. It also "
+             "prints the restore points of CLUSTER BACKUP.");
     put_item("--recover",
              "Turn the stopped node in --dir, the survivor of a lost quorum, into a new cluster of "
              "one node. Acknowledged writes may be lost. It changes nothing unless --confirm names "

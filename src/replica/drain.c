@@ -4,6 +4,7 @@
  * Two things wait for the end of the event-loop iteration: sealing, so that its commands share one
  * entry, and, on a follower, applying what a packet committed. */
 #include "src/replica/node_internal.h"
+#include "src/replica/shards/cuts.h"
 
 enum {
     APPLY_BYTES_PER_DRAIN = 8 << 20, /* then the loop looks at its sockets again */
@@ -67,11 +68,15 @@ static bool has_time_to_apply(const struct replica *replica) {
     return replica->snapshots.log_us - replica->turn_log_us < APPLY_US_PER_TURN;
 }
 
+static bool awaits_cut_file(const struct replica *replica) {
+    return UNLIKELY(replica->shard_links != NULL) && replica_cut_file_is_due(replica);
+}
+
 static bool drain_committed(struct replica *replica, size_t *budget) {
     uint64_t commit = raft_commit_index(replica->raft);
     bool has_to_wait = *budget == 0 || replica->digests.verify_phase == VERIFY_DUE ||
                        replica->is_held || replica->is_unloaded || replica->search.holds_apply ||
-                       !has_time_to_apply(replica);
+                       !has_time_to_apply(replica) || awaits_cut_file(replica);
     if (replica->applied_index >= commit || has_to_wait) return false;
     uint64_t applied_before = replica->applied_index;
     replica_look_ahead(replica);
@@ -88,6 +93,7 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
         replica_apply_entry(replica, entry.image);
         if (may_move) size += (moved_bytes(replica) - moved_before) * MOVED_BYTES_WEIGHT;
         *budget = size < *budget ? *budget - size : 0;
+        if (may_move && awaits_cut_file(replica)) break;
     }
     if (replica->applied_index == applied_before) return false;
     /* A node that stops persists nothing any more: its log may hold others at these indexes.

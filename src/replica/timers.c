@@ -151,6 +151,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         replica_tend_clock(replica);
         replica_tend_liveness(replica);
         shards_tend(replica);
+        if (UNLIKELY(replica->shard_links != NULL)) cuts_tend(replica);
         tend_ticks(replica);
         replica_drain(replica);
         if (replica->is_removed || replica_is_halted(replica)) fail_all(replica);
@@ -213,6 +214,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (tracking < deadline) deadline = tracking;
     uint64_t shards = shards_deadline_us(replica);
     if (shards < deadline) deadline = shards;
+    uint64_t cuts = replica->shard_links == NULL ? UINT64_MAX : cuts_deadline_us(replica);
+    if (cuts < deadline) deadline = cuts;
     uint64_t search = replica_search_deadline_us(replica);
     if (search < deadline) deadline = search;
     uint64_t followers = replica_followers_deadline_us(replica);

@@ -1,4 +1,5 @@
 storages_sources += files(
+  'cut_state.c',
   'shard_catalog.c',
   'shard_figures.c',
   'shard_members.c',

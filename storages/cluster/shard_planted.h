@@ -23,6 +23,11 @@ enum shard_planted {
     SHARD_PLANTED_OLD_CATALOG = 1 << 13,          /* so does slot 0 */
     SHARD_PLANTED_CHANGE_TWICE = 1 << 14,         /* the home ignores its receipts */
 
+    SHARD_PLANTED_MARK_AFTER_HOLD = 1 << 19,   /* MARK is valid after the hold has ended */
+    SHARD_PLANTED_MARK_EARLY = 1 << 20,        /* the marks do not wait for all holds */
+    SHARD_PLANTED_HELD_WHILE_GIVING = 1 << 21, /* a shard answers although its step is given */
+    SHARD_PLANTED_TAKE_BEFORE_MARK = 1 << 22,  /* a target ignores the source's mark */
+
     SHARD_PLANTED_MOVE_AGAIN = 1 << 25,       /* a goal does not remember which slots have moved */
     SHARD_PLANTED_ORDER_TWICE = 1 << 26,      /* the source accepts the same order again */
     SHARD_PLANTED_STALE_MEASURES = 1 << 27,   /* the home does not wait for new measurements */

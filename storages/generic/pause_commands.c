@@ -1,5 +1,7 @@
-/* pause_commands.c: CLIENT PAUSE and UNPAUSE: what they do to the state. */
+/* pause_commands.c: CLIENT PAUSE and UNPAUSE: what they do to the state. They are independent of
+ * the pause that a cut imposes (cut_state.h). */
 #include "base/number.h"
+#include "storages/cluster/cut_state.h"
 #include "storages/keyspace/state.h"
 #include "storages/structures/pause.h"
 
@@ -33,14 +35,18 @@ void pause_run(struct command_call *call) {
         return;
     }
     struct storages *storages = call->storages;
+    struct pause pause = cut_client_pause(storages->cuts, &storages->pause);
     /* An end beyond 64 bits is in the past for Redis: nothing is paused. */
-    if (span_ms <= INT64_MAX - storages->now_ms)
-        extend(&storages->pause, storages->now_ms + span_ms, mode);
-    pause_tend(&storages->pause, storages->now_ms);
+    if (span_ms <= INT64_MAX - storages->now_ms) extend(&pause, storages->now_ms + span_ms, mode);
+    pause_tend(&pause, storages->now_ms);
+    cut_set_client_pause(storages->cuts, &storages->pause, pause);
     reply_ok(call->reply);
 }
 
 void pause_run_unpause(struct command_call *call) {
-    call->storages->pause.mode = PAUSE_NONE;
+    struct storages *storages = call->storages;
+    struct pause pause = cut_client_pause(storages->cuts, &storages->pause);
+    pause.mode = PAUSE_NONE;
+    cut_set_client_pause(storages->cuts, &storages->pause, pause);
     reply_ok(call->reply);
 }

@@ -4,6 +4,7 @@
  * that is derived from the keys, such as an index, needs neither: it is a struct key_observer. */
 #include "storages/keyspace/key_change.h"
 
+#include "storages/cluster/cut_state.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/keyspace/changes.h"
@@ -231,8 +232,11 @@ SPECIALIZED void notify_blocked(struct storages *storages, const struct key_chan
     if (change->cause == CHANGE_SWAP) waiters_note_database(storages, change->other_db);
 }
 
-/* A change of a frozen key makes the copy of its slot invalid. */
+/* A change of a frozen key makes the copy of its slot invalid. During the hold of a cut, a change
+ * of any key does the same to the cut. */
 SPECIALIZED void notify_frozen(struct storages *storages, const struct key_change *change) {
+    if (UNLIKELY(storages->pause.mode != PAUSE_NONE) && cut_is_holding(storages->cuts))
+        storages->cuts->hold.is_spoiled = true;
     if (change->cause == CHANGE_FLUSH) {
         shard_state_void_copy(storages->shards);
         if (change->db == 0 && storages->level >= LEVEL_OF_PORTIONS)

@@ -2,7 +2,10 @@
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/storages.h"
 
+#include <stdio.h>
+
 #include "base/memory.h"
+#include "storages/cluster/cut_state.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/effects/effects.h"
@@ -62,6 +65,24 @@ void storages_plant_shard_bugs(struct storages *storages, uint32_t bugs) {
 
 struct shard_state *storages_shards(const struct storages *storages) {
     return storages->shards;
+}
+
+const struct cut_state *storages_cuts(const struct storages *storages) {
+    static const struct cut_state none;
+    return storages->cuts != NULL ? storages->cuts : &none;
+}
+
+bool storages_cut_label(const struct storages *storages, uint64_t index,
+                        char label[static CUT_LABEL_SIZE]) {
+    const struct cut_mark *mark = &storages_cuts(storages)->mark;
+    if (mark->id.number == 0 || mark->index != index) return false;
+    struct shard_id cluster = {0};
+    if (storages->shards != NULL) cluster = storages->shards->cluster;
+    for (size_t i = 0; i < sizeof(cluster.bytes); i++)
+        label += snprintf(label, sizeof("ff"), "%02x", (uint8_t)cluster.bytes[i]);
+    *label++ = ' ';
+    cut_id_format(mark->id, label);
+    return true;
 }
 
 bool storages_build_slot_index(struct storages *storages, uint32_t budget) {

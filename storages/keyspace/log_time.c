@@ -1,4 +1,5 @@
 /* log_time.c: log time, its offset to wall time, and the expiry of keys. See storages.h. */
+#include "storages/cluster/cut_state.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/field_schedule.h"
@@ -97,7 +98,8 @@ int64_t storages_effects_deadline_ms(const struct storages *storages) {
 uint64_t storages_expire(struct storages *storages, uint64_t max) {
     uint64_t expired = 0, began = storages->work.done;
     if (UNLIKELY(storages->is_waited_for)) waiters_time_out(storages->waiters, storages->now_ms);
-    pause_tend(&storages->pause, storages->now_ms);
+    if (UNLIKELY(storages->pause.mode != PAUSE_NONE))
+        cut_tend_pause(storages->cuts, &storages->pause, storages->now_ms);
     if (UNLIKELY(storages->pause.mode != PAUSE_NONE || source_is_followed(&storages->source)))
         max = 0;
     for (; expired < max; expired++) {

@@ -22,6 +22,7 @@
 #include "storages/structures/watch_ring.h"
 #include "storages/structures/work_counter.h"
 
+struct cut_state;
 struct key_observer;
 struct rdb_reader;
 struct schema_set;
@@ -125,6 +126,7 @@ struct storages {
     struct search_indexes *indexes;
     void (*destroy_indexes)(struct search_indexes *indexes);
     struct search_host *search_host; /* node-local; borrowed; may be NULL */
+    struct cut_state *cuts;          /* NULL until the first CLUSTER BACKUP; owned */
     const struct storages_catalog *catalog;
     const struct view_hooks *view_hooks;   /* set while `view` is not NULL */
     struct storages_statistics statistics; /* node-local */

@@ -4,6 +4,7 @@ storages_sources += files(
   'catalog_content.c',
   'catalog_copies.c',
   'catalog_repeats.c',
+  'cut_entry.c',
   'relay_entry.c',
   'shard_changes.c',
   'shard_commands.c',

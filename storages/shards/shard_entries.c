@@ -7,6 +7,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/search_schema/schema_set.h"
 #include "storages/shards/catalog_copies.h"
+#include "storages/shards/cut_entry.h"
 #include "storages/shards/shard_disputes.h"
 #include "storages/shards/shard_recovery.h"
 #include "storages/shards/shard_report.h"
@@ -117,6 +118,7 @@ bool shard_entry_apply(const struct shard_apply *apply, struct bytes body) {
     struct storages *storages = apply->storages;
     struct wire wire = {.rest = body};
     uint8_t kind = wire_u8(&wire);
+    if (kind == SHARD_ENTRY_CUT) return cut_entry_apply(apply, wire.rest);
     if (kind >= COUNT_OF(appliers) || appliers[kind] == NULL) return false;
     /* Cluster mode may have been turned off since the entry was proposed. */
     if (storages->shards == NULL && kind != SHARD_ENTRY_FOUND) return true;

@@ -270,6 +270,7 @@ PARTS = {
     "slot-index": cluster_mode.measure_slot_index,
     "shards": sharding.measure_shards,
     "migration": sharding.measure_migration,
+    "backup": sharding.measure_backup,
     "http": scraping.measure_http,
     "replica": replicated.measure_replica,
     "tls": encrypted.measure_tls,
@@ -401,7 +402,7 @@ def parse_options(arguments):
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
                         help="workloads, witness, peers, etcd, io-threads: the length of one run")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
-                        help="peers, etcd, latency, io-threads, shards, migration: the number of keys")
+                        help="peers, etcd, latency, io-threads, shards, migration, backup: the number of keys")
     parser.add_argument("--delay-us", type=positive(int), default=1000,
                         help="etcd, latency: the delay between nodes, in each direction")
     parser.add_argument("--latency-seconds", type=positive(float), default=20,

@@ -1,4 +1,4 @@
-"""Several shards: the CPU time per command, and what a slot migration costs the clients."""
+"""Several shards: the CPU time per command, and what a slot migration or a backup costs the clients."""
 import collections
 import concurrent.futures
 import contextlib
@@ -23,6 +23,7 @@ CONNECTIONS, PIPELINE = 16, 16
 MOVING_RANGE = (0, 8191)
 IN_FLIGHT_MAX = 400  # select() takes descriptors below 1024
 QUIET_SECONDS = 3
+BACKUPS, GOAL_HOLD_MS = 20, 100
 
 
 class Group(shards.Group):
@@ -246,3 +247,39 @@ def measure_migration(options, report):
                  ["nodes per shard", "command", "without a migration", "during a migration", "ratio"], latency_rows)
     report.table("Moving half of the slots",
                  ["nodes per shard", "keys moved", "longest write to a moving slot, ms", "keys/s", "MB/s"], speed_rows)
+
+
+def take_backups(node, words):
+    """Returns the pause that each one reports, in ms."""
+    pauses_ms = []
+    for _ in range(BACKUPS):
+        reply = shards.do(node, "CLUSTER", "BACKUP", *words)
+        if shards.is_error(reply):
+            raise Void(f"CLUSTER BACKUP: {reply}")
+        pauses_ms.append(shards.fields(reply)["pause_ms"])
+        time.sleep(0.1)
+    return pauses_ms
+
+
+def measure_backup(options, report):
+    """Three shards. A restore point has only the pause, and a backup with files also a snapshot on every node."""
+    names, rows = list(map(key, range(options.keys))), []
+    for size in options.nodes:
+        with (started(options, 3, size, [*MODE, "--raft-history", "1h"]) as groups,
+              concurrent.futures.ThreadPoolExecutor(1) as pool):
+            with groups[0].leader().connect() as connection:
+                connection.load(("SET", name, VALUE) for name in names)
+            shards.spread_slots(groups)
+            with contextlib.closing(SteadyLoad(options, groups[0], {"SET": ("SET", names)})) as load:
+                quiet = load.run(pool.submit(time.sleep, QUIET_SECONDS).done)["SET"]
+                for kind, words in (("restore point", ["NOFILES"]), ("with files", [])):
+                    backups = pool.submit(take_backups, groups[0].leader(), words)
+                    busy, pauses_ms = load.run(backups.done)["SET"], backups.result()
+                    figures = statistics.median(pauses_ms), max(pauses_ms), max(quiet), max(busy)
+                    rows.append([str(size), kind, *(f"{figure:.0f}" for figure in figures)])
+                    print("backup: " + "  ".join(rows[-1]), flush=True)
+                    report.judge(f"CLUSTER BACKUP, {kind}, shards of {size}: longest pause",
+                                 f"below {GOAL_HOLD_MS} ms", f"{max(pauses_ms)} ms", max(pauses_ms) < GOAL_HOLD_MS)
+    report.table(f"{BACKUPS} times CLUSTER BACKUP of three shards under load, in ms",
+                 ["nodes per shard", "kind", "median pause", "longest pause", "longest write before",
+                  "longest write meanwhile"], rows)

@@ -240,6 +240,8 @@ test('shard_imports_nodes', find_program('test-shard-imports'), suite: ['cluster
   args: [hamok_server])
 test('shard_catalog_nodes', find_program('test-shard-catalog'), suite: ['cluster', 'libraries', 'once'], timeout: 200,
   args: [hamok_server])
+test('cluster_backup', find_program('test-cluster-backup'), suite: ['cluster', 'once', 'full'], timeout: 400,
+  args: [hamok_server])
 test('shard_indexes', find_program('test-shard-indexes'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('shard_balancing', find_program('test-shard-balancing'), suite: ['cluster', 'once'], timeout: 300,

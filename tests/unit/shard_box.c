@@ -137,6 +137,7 @@ static bool happens(struct shard_box *box, uint32_t percent) {
 static void send_messages(struct shard_box *box, uint32_t group, uint32_t node) {
     struct replica *replica = box->groups[group].replicas[node];
     struct shard_message *message;
+    if (replica != NULL && box->drive != NULL) box->drive(group, replica);
     while (replica != NULL && (message = replica_next_shard_message(replica)) != NULL) {
         bool leaves = !box->is_cut[group] && !box->groups[group].cut[node] &&
                       group_of(message) < box->count && message->to.port <= BOX_NODES_MAX;

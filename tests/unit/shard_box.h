@@ -21,6 +21,8 @@ struct shard_box {
     uint64_t bytes_to[SHARD_BOX_GROUPS_MAX]; /* including lost messages */
     /* Sees each message that arrives; may be NULL. */
     void (*observe)(uint32_t group, struct bytes message);
+    /* The driver's part of a cut, for each running node in each step; may be NULL. */
+    void (*drive)(uint32_t group, struct replica *replica);
     struct random random;
     struct buffer delayed;
     struct buffer text; /* the last result of shard_box_take() */

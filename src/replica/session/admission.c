@@ -12,6 +12,7 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/request_record.h"
+#include "storages/acl/users.h"
 #include "storages/command/exec_condition.h"
 
 static inline bool passes(struct verdict verdict) {
@@ -101,7 +102,9 @@ struct verdict session_admit_by_name(struct replica *replica, struct session *se
 bool session_wait_is_over(const struct replica *replica, const struct session *session) {
     switch (session->wait.reason) {
     case REASON_CLIENT_PAUSE:
-        return storages_pause(replica->storages)->mode == PAUSE_NONE || replica_is_cut_off(replica);
+        /* The admin socket waits only for the hold of a cut, which is short. */
+        return storages_pause(replica->storages)->mode == PAUSE_NONE ||
+               session->user == USER_OPERATOR || replica_is_cut_off(replica);
     case REASON_SLOT_MIGRATION:
         return !session_slot_is_unchanged(replica, session);
     default:

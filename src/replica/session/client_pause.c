@@ -13,6 +13,7 @@
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
 #include "storages/acl/users.h"
+#include "storages/cluster/cut_state.h"
 
 static const struct pause *pause_of(const struct replica *replica) {
     return storages_pause(replica->storages);
@@ -32,7 +33,10 @@ static struct bytes first_argument(const struct command_record *record) {
 static bool stops_command(const struct replica *replica, uint32_t user,
                           const struct command *command, struct bytes first) {
     uint8_t mode = pause_of(replica)->mode;
-    if (user == USER_OPERATOR || !pause_stops(mode, command)) return false;
+    /* CLIENT PAUSE never stops the admin socket, but the hold of a cut stops every write. */
+    if (user == USER_OPERATOR)
+        mode = cut_is_holding(storages_cuts(replica->storages)) ? PAUSE_WRITE : PAUSE_NONE;
+    if (!pause_stops(mode, command)) return false;
     return mode == PAUSE_ALL || command->only_reads == NULL ||
            !command->only_reads(replica->storages, first);
 }

@@ -104,7 +104,9 @@ static void tend_given(struct replica *replica, const struct shard_step *step) {
         if (step->giver != SHARD_SELF)
             shard_piece_write(&(struct shard_piece){0},
                               shards_send(replica, step->target, MESSAGE_PIECE));
-        shard_take_write(&take, shards_send(replica, step->target, MESSAGE_TAKE));
+        struct buffer *message = shards_send(replica, step->target, MESSAGE_TAKE);
+        shard_take_write(&take, message);
+        cuts_append_mark(replica, step->target, message);
         export->is_taken = shards_are_planted(replica, SHARD_PLANTED_DONE_EARLY);
     }
     if (export->is_taken) propose(replica, SHARD_ENTRY_DONE, step->number, BYTES(""));

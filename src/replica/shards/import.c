@@ -3,7 +3,8 @@
  *
  * MESSAGE_PIECE is a struct shard_piece. One of step 0 is a probe: it asks whether the target would
  * take a step.
- * MESSAGE_TAKE is a struct shard_take. */
+ * MESSAGE_TAKE is a struct shard_take, and for a target at LEVEL_OF_CUTS, the source's last mark.
+ */
 #include "src/replica/shards/shards_internal.h"
 
 static const struct import_finding go_on = {IMPORT_GO_ON, ""};
@@ -128,7 +129,9 @@ bool import_receive_piece(struct replica *replica, const struct shard_envelope *
 bool import_receive_take(struct replica *replica, const struct shard_envelope *envelope) {
     struct wire wire = {.rest = envelope->body};
     struct shard_take take;
-    if (!shard_take_read(&wire, &take) || !wire_is_complete(&wire)) return false;
+    if (!shard_take_read(&wire, &take)) return false;
+    struct cut_id mark = cuts_read_mark(&wire);
+    if (!wire_is_complete(&wire)) return false;
     uint8_t shard = envelope->sender;
     const struct shard_record *source = &storages_shards(replica->storages)->records[shard];
     struct shard_link *link = shards_link(replica, shard);
@@ -141,6 +144,7 @@ bool import_receive_take(struct replica *replica, const struct shard_envelope *e
     /* A recovered shard gets slots only after the others have confirmed its new id. */
     if (shard_state_uses_former_id(storages_shards(replica->storages))) return true;
     link->take = take;
+    link->take_mark = mark;
     link->wants_take = true;
     struct import_finding finding = admission_of_take(replica, shard);
     if (finding.verdict != IMPORT_GO_ON) answer(replica, shard, finding);
@@ -161,6 +165,7 @@ static void tend_take(struct replica *replica, uint8_t shard) {
     if (link->take_index > replica->applied_index) return;
     bool continues = link->take.step == import->step && import->taken_size > link->taken_size;
     if (!(link->wants_take || continues) || !may_take(replica, shard)) return;
+    if (!cuts_allow_take(replica, link->take_mark)) return;
     link->wants_take = false;
     link->taken_size = import->taken_size;
     struct buffer entry = begin_entry(SHARD_ENTRY_TAKE, link);

@@ -38,6 +38,7 @@ void shards_clear(struct replica *replica) {
         shard_message_destroy(message);
     release_keys(links);
     buffer_clear(&links->meeting.answer);
+    cuts_destroy(links->cuts);
     memory_release(links);
     replica->shard_links = NULL;
 }
@@ -98,6 +99,7 @@ void shards_apply_entry(struct replica *replica, const struct entry_header *head
     }
     storages_mix_digest(replica->storages, header->body_hash);
     uint8_t kind = (uint8_t)body.data[0];
+    if (kind == SHARD_ENTRY_CUT) cuts_note_entry(replica);
     if (kind == SHARD_ENTRY_GIVE || kind == SHARD_ENTRY_TAKE)
         replica->statistics.commands_changing++; /* for the save points */
     /* Idle followers would otherwise hold their clients until the next heartbeat. */

@@ -211,6 +211,7 @@ static bool receive(struct replica *replica, struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
     uint8_t kind = envelope->kind;
     if (!is_addressee(replica, envelope)) return true;
+    if (kind == MESSAGE_CUT || kind == MESSAGE_CUT_ANSWER) return cuts_receive(replica, envelope);
     if (kind == MESSAGE_WELCOME || kind == MESSAGE_REFUSAL)
         return meeting_receive_answer(replica, envelope);
     if (kind == MESSAGE_REDIRECT && !meeting_receive_answer(replica, envelope)) return false;

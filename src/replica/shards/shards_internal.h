@@ -3,6 +3,7 @@
 
 #include "src/replica/cluster/cluster_internal.h"
 #include "src/replica/shards/shards.h"
+#include "storages/cluster/cut_state.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/shards/shard_entries.h"
 #include "storages/shards/slot_census.h"
@@ -26,6 +27,8 @@ enum shard_message_kind {
     /* To a MEET with a nonce: that (8), and the kind and body of a WELCOME, REFUSAL or REDIRECT. */
     MESSAGE_MEET_ANSWER = 60,
     MESSAGE_CHALLENGE, /* to a lost shard: 1 if it asks for one in return; shard_report.h */
+    MESSAGE_CUT = 40,  /* cuts_internal.h */
+    MESSAGE_CUT_ANSWER,
 };
 
 /* What the target says of a step in MESSAGE_PROGRESS, whose fields are: the step (8), the closed
@@ -83,9 +86,10 @@ struct shard_link {
     uint64_t validated_step, staged_us;
     const char *validated_data; /* where its bytes were, because a reload moves them */
     struct slot_validation validation;
-    struct shard_take take; /* the last one that the source has sent */
-    bool wants_take;        /* it has to be logged */
-    uint64_t taken_size;    /* of the import, when the last TAKE was proposed */
+    struct shard_take take;  /* the last one that the source has sent */
+    struct cut_id take_mark; /* the source's last mark, which came with it */
+    bool wants_take;         /* it has to be logged */
+    uint64_t taken_size;     /* of the import, when the last TAKE was proposed */
 
     /* admission.c */
     bool was_probed;
@@ -186,6 +190,7 @@ struct shard_links {
     struct shard_settling settling;
     struct catalog_leading catalog;
     struct shard_meeting meeting;
+    struct cuts *cuts; /* cuts_internal.h; NULL until they are needed */
 };
 
 static inline bool shards_are_planted(const struct replica *replica, enum shard_planted bug) {
@@ -315,6 +320,18 @@ bool settling_is_complete(const struct replica *replica);
 enum error settling_receive(struct replica *replica, uint32_t from, struct bytes body) MUST_USE;
 /* Leader: a node that is heard and has not settled at this index, or 0. */
 uint32_t settling_awaited_node(struct replica *replica, uint64_t index);
+
+/* cut_member.c: on every data node, also without a shard state */
+bool cuts_receive(struct replica *replica, const struct shard_envelope *envelope);
+void cuts_note_entry(struct replica *replica); /* after the apply of SHARD_ENTRY_CUT */
+void cuts_tend(struct replica *replica);
+uint64_t cuts_deadline_us(const struct replica *replica);
+void cuts_destroy(struct cuts *cuts);
+/* Leader: the optional end of MESSAGE_TAKE. */
+void cuts_append_mark(struct replica *replica, uint8_t target, struct buffer *message);
+struct cut_id cuts_read_mark(struct wire *wire);
+/* Leader: false if the hold has to end before a TAKE. It then proposes the entry for that. */
+bool cuts_allow_take(struct replica *replica, struct cut_id source_mark);
 
 /* meeting.c: also without a shard state; only a request needs the leader */
 /* Sets the nonce, and unwraps a MESSAGE_MEET_ANSWER. False if the message is malformed. */

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/cluster/cut_state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/rdb_encoder.h"
 
@@ -84,17 +85,21 @@ struct snapshot_writer *snapshot_writer_create(struct storages *storages,
                                                const struct snapshot_options *options) {
     struct snapshot_writer *writer = memory_allocate_zeroed(sizeof(*writer));
     struct buffer fields[FIELD_COUNT] = {0};
-    struct rdb_pair pairs[FIELD_COUNT];
+    struct rdb_pair pairs[FIELD_COUNT + 1];
     put_fields(fields, head);
     for (int i = 0; i < FIELD_COUNT; i++)
         pairs[i] = (struct rdb_pair){bytes_of_text(field_names[i]), buffer_bytes(&fields[i])};
+    uint32_t pair_count = head->skips.count > 0 ? FIELD_COUNT : FIELD_SKIPS;
+    char label[CUT_LABEL_SIZE];
+    if (storages_cut_label(storages, head->position.index, label))
+        pairs[pair_count++] = (struct rdb_pair){BYTES(RDB_AUX_CUT), bytes_of_text(label)};
     struct rdb_write_options rdb = {
         .redis_version = options->redis_version,
         .created_s = options->created_s,
         .used_memory = options->used_memory,
         .compress = options->compress,
         .pairs = pairs,
-        .pair_count = head->skips.count > 0 ? FIELD_COUNT : FIELD_SKIPS,
+        .pair_count = pair_count,
     };
     writer->view = view_begin(storages, &rdb);
     writer->compress = options->compress;

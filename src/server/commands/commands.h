@@ -57,6 +57,8 @@ void commands_transfer_leadership(struct command_call *call, uint32_t node);
 
 /* CLUSTER MEET, with at least two arguments. */
 void commands_cluster_meet(struct command_call *call);
+/* A backup has the users' password hashes, which ACL LIST shows too. */
+bool commands_may_read_users(const struct command_call *call);
 
 /* All users there are, in their order, each a line as redis.conf and ACL files have it. */
 void acl_print_users(const struct command_call *call, struct buffer *text);

@@ -30,8 +30,7 @@ static void run_replconf(struct command_call *call) {
         reply_ok(call->reply);
 }
 
-/* A backup has the users' password hashes, which ACL LIST shows too. */
-static bool may_read_users(const struct command_call *call) {
+bool commands_may_read_users(const struct command_call *call) {
     const struct bytes args[] = {BYTES("acl"), BYTES("list")};
     struct acl_request request = {.command = command_lookup(call->registry, args, COUNT_OF(args)),
                                   .args = args,
@@ -64,7 +63,7 @@ static void attach(struct command_call *call, struct link_request request) {
         reply_error(call->reply, error);
         return;
     }
-    request.may_read_users = may_read_users(call);
+    request.may_read_users = commands_may_read_users(call);
     link_attach(link, &request);
 }
 

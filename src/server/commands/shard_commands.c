@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/cluster/status.h"
+#include "src/server/commands/backup_command.h"
 #include "src/server/commands/cluster_setup.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/slot_migration_commands.h"
@@ -182,6 +183,12 @@ static void run_saveconfig(struct command_call *call) {
 
 static void run_help(struct command_call *call) {
     static const char *const lines[] = {
+        "BACKUP [NOFILES]",
+        "    Save a file of each shard, all from one moment. NOFILES only logs a restore point.",
+        "BACKUP VERIFY <backup-id>",
+        "    Check this node's file of a backup, and return its size.",
+        "BACKUP READ <backup-id> <offset> <count>",
+        "    Return a part of this node's file of a backup.",
         "CANCELSLOTMIGRATIONS",
         "    End this shard's migrations. Slots that have moved stay with their new shard.",
         "COUNTKEYSINSLOT <slot>",
@@ -298,6 +305,17 @@ static void run_routing_hint(struct command_call *call) {
 #define ADMIN_FLAGS (COMMAND_ADMIN | COMMAND_STALE | COMMAND_NO_ASYNC_LOADING)
 
 static const struct command subcommands[] = {
+    {.name = "cluster|backup",
+     .run = cluster_run_backup,
+     .arity = -2,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of keys in all shards",
+     .summary = "Save a file of each shard, all from one moment",
+     .arguments = "o:action?(t:nofiles=NOFILES s:verified-id=VERIFY "
+                  "b:part(s:backup-id=READ i:offset i:count))"},
     {.name = "cluster|cancelslotmigrations",
      .run = cluster_run_cancelslotmigrations,
      .arity = 2,

@@ -3,12 +3,13 @@
 
 #include <stdbool.h>
 
-#define BOOTSTRAP_FILE_NAME "bootstrap"  /* bootstrap_file.h */
-#define MARKER_FILE_NAME "apply-marker"  /* marker_file.h */
-#define PROBE_FILE_NAME "lua-probe"      /* probe_file.h */
-#define HISTORY_DIRECTORY "raft-history" /* archive.h */
-#define RECOVERED_FILE_NAME "recovered"  /* recovery_files.h */
-#define GRAPHS_DIRECTORY "search-graphs" /* graph_io.h */
+#define BOOTSTRAP_FILE_NAME "bootstrap"     /* bootstrap_file.h */
+#define MARKER_FILE_NAME "apply-marker"     /* marker_file.h */
+#define PROBE_FILE_NAME "lua-probe"         /* probe_file.h */
+#define HISTORY_DIRECTORY "raft-history"    /* archive.h */
+#define RECOVERED_FILE_NAME "recovered"     /* recovery_files.h */
+#define GRAPHS_DIRECTORY "search-graphs"    /* graph_io.h */
+#define BACKUPS_DIRECTORY "cluster-backups" /* backup_files.h */
 #define ADMIN_SOCKET_NAME "admin.sock"
 #define UNSYNCED_STREAM_NAME "unsynced-stream" /* fork_guard.h */
 

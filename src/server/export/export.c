@@ -6,6 +6,7 @@
 
 #include "src/server/commands/registry.h"
 #include "src/server/config/time_text.h"
+#include "src/server/export/export_cuts.h"
 #include "src/server/export/export_file.h"
 #include "src/server/export/export_list.h"
 #include "src/server/export/recover.h"
@@ -124,6 +125,29 @@ static bool check_complete(struct exporter *exporter) {
     return false;
 }
 
+static bool replay_to_restore_point(struct exporter *exporter) {
+    struct export_options *options = &exporter->options;
+    char id[CUT_ID_SIZE];
+    cut_id_format(options->restore_point, id);
+    options->until_index = export_find_mark(&exporter->source, options->restore_point);
+    if (options->until_index == 0) {
+        buffer_append_format(&exporter->problem,
+                             "this node's history has no restore point %s: use --list, or another "
+                             "node of this shard",
+                             id);
+        return false;
+    }
+    if (!replay_to_limit(exporter)) return false;
+    if (storages_cuts(replay_storages(exporter->replay.replay))->mark.index == options->until_index)
+        return true;
+    exporter->problem.size = 0;
+    buffer_append_format(&exporter->problem,
+                         "restore point %s failed, because this shard had resumed its writes "
+                         "before the mark: use another one on all shards",
+                         id);
+    return false;
+}
+
 /* --- the whole -------------------------------------------------------------------------------- */
 
 static void print_result(const struct exporter *exporter) {
@@ -150,6 +174,7 @@ static bool read_directory(struct exporter *exporter) {
     exporter->config.raft.base_hash = identity_base_hash(&exporter->source.identity);
     if (options->lists)
         return export_list(&exporter->source, options, &exporter->config, &exporter->problem);
+    if (options->restore_point.number != 0) return replay_to_restore_point(exporter);
     return replay_to_limit(exporter) && check_complete(exporter);
 }
 
@@ -170,7 +195,9 @@ static bool run(struct exporter *exporter, int count, char **arguments) {
         return false;
     }
     if (options->lists) return true;
-    if (!export_file_write(&exporter->file, replay_storages(exporter->replay.replay), error))
+    const struct replay *replay = exporter->replay.replay;
+    if (!export_file_write(&exporter->file, replay_storages(replay), replay_position(replay).index,
+                           error))
         return false;
     print_result(exporter);
     return true;

@@ -13,6 +13,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
+#include "storages/cluster/cut_state.h"
 #include "storages/snapshot/rdb_write.h"
 #include "storages/structures/source_state.h"
 
@@ -58,13 +59,24 @@ bool export_file_prepare(struct export_file *file, const char *name, const char 
     return access(file->directory, W_OK | X_OK) == 0 || refuse(name, strerror(errno), error);
 }
 
-static bool write_rdb(int fd, const void *storages, struct buffer *error) {
+struct exported_state {
+    const struct storages *storages;
+    uint64_t index;
+};
+
+static bool write_rdb(int fd, const void *context, struct buffer *error) {
     (void)error;
+    const struct exported_state *state = context;
+    char label[CUT_LABEL_SIZE] = "";
+    bool is_at_mark = storages_cut_label(state->storages, state->index, label);
+    struct rdb_pair cut = {BYTES(RDB_AUX_CUT), bytes_of_text(label)};
     struct rdb_write_options options = {.redis_version = BYTES(REDIS_VERSION),
                                         .created_s = time(NULL),
                                         .used_memory = memory_used(),
-                                        .compress = true};
-    struct rdb_writer *writer = rdb_writer_create(storages, &options);
+                                        .compress = true,
+                                        .pairs = &cut,
+                                        .pair_count = is_at_mark};
+    struct rdb_writer *writer = rdb_writer_create(state->storages, &options);
     struct buffer piece = {0};
     bool is_last = false, is_written = true;
     while (is_written && !is_last) {
@@ -96,14 +108,15 @@ bool export_file_replace(const struct export_file *file, export_producer *produc
 }
 
 bool export_file_write(const struct export_file *file, const struct storages *storages,
-                       struct buffer *error) {
+                       uint64_t index, struct buffer *error) {
+    struct exported_state state = {storages, index};
     if (storages_source(storages)->phase == SOURCE_LOADING)
         return refuse(file->is_standard_output ? "standard output" : file->path,
                       "at this point the cluster is in the middle of a full sync from its source, "
                       "and has only a part of the data",
                       error);
     if (file->is_standard_output)
-        return write_rdb(STDOUT_FILENO, storages, error) ||
+        return write_rdb(STDOUT_FILENO, &state, error) ||
                refuse("standard output", strerror(errno), error);
-    return export_file_replace(file, write_rdb, storages, error);
+    return export_file_replace(file, write_rdb, &state, error);
 }

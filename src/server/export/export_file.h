@@ -25,6 +25,6 @@ typedef bool export_producer(int fd, const void *context, struct buffer *error);
 /* Replaces an existing file. False, with the reason in `error`, on failure. */
 bool export_file_replace(const struct export_file *file, export_producer *produce,
                          const void *context, struct buffer *error) MUST_USE;
-/* The same with a dump of the storages. */
+/* The same with a dump of the storages, whose last entry has this index. */
 bool export_file_write(const struct export_file *file, const struct storages *storages,
-                       struct buffer *error) MUST_USE;
+                       uint64_t index, struct buffer *error) MUST_USE;

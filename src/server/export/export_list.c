@@ -30,6 +30,7 @@ struct lister {
     /* The SOURCE entry of the last listed command, and the record after that command. */
     uint64_t source_index;
     uint32_t source_next;
+    struct cut_id last_cut; /* the last complete one that was seen */
 };
 
 /* --- commands --------------------------------------------------------------------------------- */
@@ -123,6 +124,20 @@ static struct command_registry *create_registry(struct lister *lister,
     return registry;
 }
 
+/* --- restore points --------------------------------------------------------------------------- */
+
+/* A cut is listed when the log says that all shards have it, with the time of the cut. */
+static void on_shard_entry(struct export_replay *replay) {
+    struct lister *lister = (struct lister *)(void *)replay;
+    const struct complete_cut *cut = &storages_cuts(replay_storages(replay->replay))->restore_point;
+    if (cut_id_equal(cut->id, lister->last_cut)) return;
+    char id[CUT_ID_SIZE];
+    cut_id_format(cut->id, id);
+    printf("%s  --restore-point %s  CLUSTER BACKUP\n", time_text_of(cut->wall_ms).text, id);
+    fflush(stdout);
+    lister->last_cut = cut->id;
+}
+
 /* --- periods ---------------------------------------------------------------------------------- */
 
 static void print_boundary(const struct export_replay *replay, const char *text) {
@@ -147,10 +162,15 @@ bool export_list(const struct export_source *source, const struct export_options
         uint32_t first = catalog_first_segment(&source->catalog, base->index);
         bool restarts = first != CATALOG_NONE && source->catalog.segments.at[first].restarts;
         if (has_period && base->index < listed_index + !restarts) continue;
-        *replay = (struct export_replay){
-            .source = source, .options = options, .config = &own, .base = base, .on_sync = on_sync};
+        *replay = (struct export_replay){.source = source,
+                                         .options = options,
+                                         .config = &own,
+                                         .base = base,
+                                         .on_sync = on_sync,
+                                         .on_shard_entry = on_shard_entry};
         bool is_intact = export_replay_prepare(replay);
         if (is_intact) {
+            lister.last_cut = storages_cuts(replay_storages(replay->replay))->restore_point.id;
             print_boundary(replay,
                            has_period ? "the history continues after a gap" : "the history begins");
             is_intact = export_replay_run(replay);

@@ -10,6 +10,7 @@ enum option {
     OPTION_UNTIL,
     OPTION_UNTIL_INDEX,
     OPTION_BEFORE,
+    OPTION_RESTORE_POINT,
     OPTION_SKIP,
     OPTION_LIST,
     OPTION_RECOVER,
@@ -21,7 +22,7 @@ static const char *const option_names[OPTION_COUNT] = {
     [OPTION_UNTIL] = "--until",     [OPTION_UNTIL_INDEX] = "--until-index",
     [OPTION_BEFORE] = "--before",   [OPTION_SKIP] = "--skip",
     [OPTION_LIST] = "--list",       [OPTION_RECOVER] = "--recover",
-    [OPTION_CONFIRM] = "--confirm",
+    [OPTION_CONFIRM] = "--confirm", [OPTION_RESTORE_POINT] = "--restore-point",
 };
 
 bool export_is_requested(int count, char **arguments) {
@@ -102,6 +103,20 @@ static const char *parse_recovery(const char *values[OPTION_COUNT],
     return NULL;
 }
 
+/* Returns what is wrong with --restore-point, or NULL. */
+static const char *parse_restore_point(const char *values[OPTION_COUNT],
+                                       struct export_options *options) {
+    const char *id = values[OPTION_RESTORE_POINT];
+    if (id == NULL) return NULL;
+    if (options->lists || options->recovers || values[OPTION_UNTIL] != NULL ||
+        values[OPTION_UNTIL_INDEX] != NULL || values[OPTION_BEFORE] != NULL)
+        return "--restore-point cannot be used with --list, --recover, --until, --until-index or "
+               "--before";
+    if (!cut_id_parse(bytes_of_text(id), &options->restore_point))
+        return "--restore-point requires an id of CLUSTER BACKUP, such as 7-1a2b3c4d";
+    return NULL;
+}
+
 bool export_options_parse(int count, char **arguments, struct export_options *options,
                           struct buffer *error) {
     const char *values[OPTION_COUNT] = {0};
@@ -115,6 +130,7 @@ bool export_options_parse(int count, char **arguments, struct export_options *op
                                        .until_ms = INT64_MAX};
     const char *time = values[OPTION_UNTIL], *index = values[OPTION_UNTIL_INDEX];
     const char *before = values[OPTION_BEFORE], *problem = parse_recovery(values, options);
+    if (problem == NULL) problem = parse_restore_point(values, options);
     if (problem != NULL) {
         buffer_append_format(error, "%s", problem);
         return false;

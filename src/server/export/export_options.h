@@ -1,7 +1,7 @@
 /* export_options.h: the command line of hamok-server --export, --list and --recover. */
 #pragma once
 
-#include "base/buffer.h"
+#include "storages/cluster/cut_state.h"
 
 enum { EXPORT_SKIPS_MAX = 16 };
 static const uint32_t EXPORT_ANY_RECORD = UINT32_MAX;
@@ -20,7 +20,8 @@ struct export_options {
     uint32_t before_record;       /* also apply the records before this one of the next entry */
     struct export_skip skips[EXPORT_SKIPS_MAX];
     uint32_t skip_count;
-    int64_t until_ms; /* the latest wall time to apply; INT64_MAX: no limit */
+    int64_t until_ms;            /* the latest wall time to apply; INT64_MAX: no limit */
+    struct cut_id restore_point; /* its mark is the limit; number 0: not given */
 };
 
 /* Whether the arguments, without the program's name, contain --export, --list or --recover. */

@@ -163,6 +163,8 @@ static bool apply_image(struct export_replay *replay, const char *image) {
         if (replay->on_sync != NULL) replay->on_sync(replay, keys);
     }
     if (!loads_source(replay)) replay->sync_index = 0;
+    if (replay->on_shard_entry != NULL && entry_is_of_kind(image, REPLICA_ENTRY_SHARD))
+        replay->on_shard_entry(replay);
     return problem == NULL || fail(replay, "%s", problem);
 }
 

@@ -15,6 +15,8 @@ struct export_replay {
     const struct history_file *base; /* NULL: the node has no snapshot */
     /* A full sync from a Redis has begun, and has removed these keys. May be NULL. */
     void (*on_sync)(struct export_replay *replay, uint64_t keys);
+    /* An entry between shards has been applied. May be NULL. */
+    void (*on_shard_entry)(struct export_replay *replay);
 
     struct buffer problem; /* why a function returned false */
     struct replay *replay; /* the state, after export_replay_prepare() */

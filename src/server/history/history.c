@@ -207,6 +207,10 @@ void history_update(struct history *history) {
     history->has_thread = thread_start(&history->thread, "hamok-history", run, history);
 }
 
+bool history_is_on(const struct history *history) {
+    return history->mode == HISTORY_ON;
+}
+
 struct history_figures history_figures(const struct history *history) {
     return (struct history_figures){.since_s = history->since_s,
                                     .first_index = history->first_index,

@@ -17,6 +17,8 @@ void history_destroy(struct history *history);
  * before a snapshot begins. */
 void history_update(struct history *history);
 
+bool history_is_on(const struct history *history);
+
 /* All zero without a history. */
 struct history_figures {
     uint64_t since_s; /* the earliest Unix time that can be restored, rounded up */

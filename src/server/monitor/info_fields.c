@@ -33,6 +33,7 @@
 #include "src/server/replication/source.h"
 #include "src/server/search/search_info.h"
 #include "src/server/state/process_memory.h"
+#include "storages/cluster/cut_state.h"
 #include "storages/command/module_table.h"
 #include "storages/emitter/emitter.h"
 #include "storages/generic/enabled_modules.h"
@@ -1187,9 +1188,47 @@ static struct info_fields choose_shard_fields(const struct info_facts *facts) {
     return (struct info_fields)FIELDS(shard_fields);
 }
 
+static const struct cut_state *cuts_in(const struct info_facts *facts) {
+    return storages_cuts(replica_storages(facts->server->replica));
+}
+
+static void print_cut_id(struct cut_id id, struct buffer *out) {
+    char text[CUT_ID_SIZE];
+    cut_id_format(id, text);
+    buffer_append_bytes(out, bytes_of_text(text));
+}
+
+static void print_backup_id(const struct info_facts *facts, struct buffer *out) {
+    print_cut_id(cuts_in(facts)->backup.id, out);
+}
+
+static void print_restore_point_id(const struct info_facts *facts, struct buffer *out) {
+    print_cut_id(cuts_in(facts)->restore_point.id, out);
+}
+
+DEFINE_NUMBER(cluster_backup_time, cuts_in(facts)->backup.wall_ms / 1000)
+DEFINE_NUMBER(cluster_restore_point_time, cuts_in(facts)->restore_point.wall_ms / 1000)
+DEFINE_NUMBER(cluster_backup_pause_ms, cuts_in(facts)->held_ms)
+DEFINE_NUMBER(cluster_backup_aborted_cuts, cuts_in(facts)->aborted)
+
+static const struct info_field backup_fields[] = {
+    TEXT("cluster_backup_id", print_backup_id),
+    NUMBER("cluster_backup_time", cluster_backup_time),
+    TEXT("cluster_restore_point_id", print_restore_point_id),
+    NUMBER("cluster_restore_point_time", cluster_restore_point_time),
+    NUMBER("cluster_backup_pause_ms", cluster_backup_pause_ms),
+    NUMBER("cluster_backup_aborted_cuts", cluster_backup_aborted_cuts),
+};
+
+static struct info_fields choose_backup_fields(const struct info_facts *facts) {
+    if (!server_is_cluster_mode(facts->server) || facts->is_witness) return (struct info_fields){0};
+    return (struct info_fields)FIELDS(backup_fields);
+}
+
 DEFINE_NUMBER(cluster_enabled, server_is_cluster_mode(facts->server))
 static const struct info_field cluster_fields[] = {
     NUMBER("cluster_enabled", cluster_enabled),
+    CHOICE(choose_backup_fields),
     CHOICE(choose_shard_fields),
 };
 

@@ -7,10 +7,12 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/replica/shards/cuts.h"
 #include "src/server/history/history.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/thread.h"
 #include "src/server/os/version.h"
+#include "src/server/persistence/backup_files.h"
 #include "src/server/persistence/backup_writer.h"
 #include "src/server/state/process_memory.h"
 
@@ -28,6 +30,7 @@ struct saver {
     uint64_t used_memory; /* then, bytes */
     uint64_t made_told, failed_told;
 
+    struct backup_files *backup_files;
     struct backup_writer *dumper;
     bool is_saving;      /* a save was asked for, and has not ended */
     bool in_background;  /* likewise, by BGSAVE */
@@ -193,6 +196,31 @@ static bool holds_too_much(const struct saver *saver) {
            (double)CONFIG_NUMBER(&saver->server->config, RAFT_SNAPSHOT_MEMORY);
 }
 
+static bool is_idle(const struct saver *saver) {
+    return saver->scribe == NULL && !backup_writer_is_busy(saver->dumper) &&
+           !backup_files_need_snapshot(saver->backup_files);
+}
+
+/* The snapshot of a cut cannot serve as a save, which may need later entries. */
+static void tend_cut(struct saver *saver) {
+    struct server *server = saver->server;
+    struct replica *replica = server->replica;
+    bool is_busy = !is_idle(saver) || saver_is_busy(saver) || !replica_snapshot_may_begin(replica);
+    struct snapshot_thread_progress progress = saver_progress(saver);
+    replica_cut_report(
+        replica, (struct cut_driver_report){.has_history = history_is_on(server->history),
+                                            .is_busy = is_busy,
+                                            .progress = progress.keys_taken + progress.written});
+    if (!replica_cut_file_is_due(replica)) return;
+    if (is_busy) {
+        replica_cut_file_ended(replica, "was writing another snapshot");
+        return;
+    }
+    backup_files_expect(saver->backup_files);
+    begin(saver);
+    saver_hurry(saver);
+}
+
 void saver_tend(struct saver *saver) {
     struct replica *replica = saver->server->replica;
     if (replica_is_witness(replica)) return; /* It fetches its snapshots. */
@@ -204,8 +232,13 @@ void saver_tend(struct saver *saver) {
     struct replica_snapshot_status status = replica_snapshot_status(replica);
     if (status.made > saver->made_told || status.failed > saver->failed_told)
         tell_end(saver, &status);
-    bool may_begin = saver->scribe == NULL && !backup_writer_is_busy(saver->dumper);
-    if (may_begin && replica_snapshot_is_due(replica)) begin(saver);
+    backup_files_tend(saver->backup_files);
+    if (UNLIKELY(replica_cut_wants_report(replica))) tend_cut(saver);
+    if (is_idle(saver) && replica_snapshot_is_due(replica)) begin(saver);
+}
+
+struct backup_files *saver_backup_files(const struct saver *saver) {
+    return saver->backup_files;
 }
 
 bool saver_yields(struct saver *saver) {
@@ -321,6 +354,7 @@ struct saver *saver_create(struct server *server) {
     saver->watcher.data = saver;
     ev_async_start(server->loop, &saver->watcher);
     saver->dumper = backup_writer_create(server, on_dumped, saver);
+    saver->backup_files = backup_files_create(server);
     saver->counted_us = server->started_us;
     uint64_t started_s = server->started_wall_ms / 1000,
              present_s = backup_writer_present_s(server);
@@ -331,6 +365,7 @@ struct saver *saver_create(struct server *server) {
 void saver_destroy(struct saver *saver) {
     if (saver == NULL) return;
     backup_writer_destroy(saver->dumper);
+    backup_files_destroy(saver->backup_files);
     if (saver->scribe != NULL) {
         snapshot_thread_destroy(saver->scribe);
         unlink(saver->name);

@@ -18,6 +18,8 @@ void saver_destroy(struct saver *saver);
 
 /* At the end of a turn: begins what is due, tells what has become of the last one. */
 void saver_tend(struct saver *saver);
+/* The saver also writes the snapshots that become the files of CLUSTER BACKUP. */
+struct backup_files *saver_backup_files(const struct saver *saver);
 /* Once a cron call: the save directive's points. */
 void saver_cron(struct saver *saver);
 /* A snapshot or a save is wanted or under way. */

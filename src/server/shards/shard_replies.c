@@ -21,6 +21,13 @@ static const char *endpoint_of(const struct shard_map *map, const struct shard_n
     return by_name ? node->hostname : node->host;
 }
 
+void shards_append_address(const struct shard_map *map, const struct shard_node *node,
+                           struct buffer *text) {
+    const char *endpoint = endpoint_of(map, node);
+    buffer_append_format(text, "%s:%u", endpoint[0] != '\0' ? endpoint : node->host,
+                         port_of(map, node));
+}
+
 static bool refuse_without_master(const struct shard_map *map, struct reply *reply) {
     if (map->shards[0].master != NULL) return false;
     if (map->disk_fault != NULL)

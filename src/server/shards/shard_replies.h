@@ -18,3 +18,7 @@ void shards_reply_replicas(const struct shard_map *map, struct bytes id, struct 
 void shards_reply_failure_reports(const struct shard_map *map, struct bytes id,
                                   struct reply *reply);
 void shards_reply_unknown_node(struct bytes id, struct reply *reply);
+
+/* "host:port", where the map's client reaches the node. */
+void shards_append_address(const struct shard_map *map, const struct shard_node *node,
+                           struct buffer *text);

@@ -9,6 +9,7 @@
 #include "resp/parse_reply.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/flavours.h"
+#include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/world.h"
@@ -47,6 +48,7 @@ enum waiting_for {
     WAITING_EVICTION, /* operation: a record, in which it is a DEL */
     WAITING_SEARCH,   /* operation: searching.c's number */
     WAITING_DATE,     /* operation: dates.c's number */
+    WAITING_LINK,     /* operation: backups.c's number */
 };
 
 struct waiting {
@@ -851,6 +853,8 @@ static void ask_shard(struct world *world, struct client *client, struct buffer 
         work(world, client, out, false);
     } else if (wants_pause(world)) {
         pause_or_probe(world, client, out);
+    } else if (!counting_is_open(world, index) && backups_want_link(world)) {
+        expect(client, WAITING_LINK, backups_write_link(world, out));
     } else if (relay_is_wanted(world)) {
         expect(client, WAITING_RELAY, relay_publish(world, client->connection, out));
     } else if (!counting_is_open(world, index) && channels_are_wanted(world, index)) {
@@ -1201,6 +1205,9 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         break;
     case WAITING_DATE:
         fine = dates_take(world, waiting.operation, value);
+        break;
+    case WAITING_LINK:
+        fine = backups_take_link(world, waiting.operation, value);
         break;
     case WAITING_SEARCH:
         fine = searching_take(world, waiting.operation, value);

@@ -3,6 +3,7 @@
  * may be held up or die. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/witnesses.h"
@@ -412,7 +413,7 @@ static bool write_output(struct world *world, struct node *node) {
 
 /* The state of one moment is read while the node goes on. */
 static bool begin_snapshot(struct world *world, struct node *node) {
-    if (!replica_snapshot_is_due(node->replica)) return false;
+    if (!backups_tend(world, node) && !replica_snapshot_is_due(node->replica)) return false;
     struct snapshot_options options = {.redis_version = BYTES("7.0.15"),
                                        .compress = world_chance(world, 500)};
     node->snapshot_digest = replica_full_digest(node->replica);

@@ -91,5 +91,9 @@ const struct planted_bug planted_bugs[] = {
     {"give-unsettled", "handover", IN_SHARDS(GIVE_UNSETTLED), .seeds_max = 800},
     {"take-without-room", "handover", IN_SHARDS(TAKE_WITHOUT_ROOM), .seeds_max = 300},
     {"keep-channels", "handover", IN_SHARDS(KEEP_CHANNELS), .seeds_max = 120},
+    {"mark-after-hold", "cuts", IN_SHARDS(MARK_AFTER_HOLD), .seeds_max = 400},
+    {"mark-early", "cuts", IN_SHARDS(MARK_EARLY), .seeds_max = 400},
+    {"held-while-giving", "cuts", IN_SHARDS(HELD_WHILE_GIVING), .seeds_max = 400},
+    {"take-before-mark", "cuts", IN_SHARDS(TAKE_BEFORE_MARK), .seeds_max = 400},
 };
 const size_t planted_bug_count = COUNT_OF(planted_bugs);

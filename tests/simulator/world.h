@@ -186,6 +186,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(loads_during_steps)                                                                          \
     X(leaders_during_steps)                                                                        \
     X(object_evictions)                                                                            \
+    X(backups_completed)                                                                           \
     X(dates_expired)                                                                               \
     X(messages_relayed)                                                                            \
     X(sharded_messages_heard)                                                                      \

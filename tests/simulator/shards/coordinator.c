@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "raft/journal/journal_parts.h"
+#include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/splitting.h"
@@ -111,6 +112,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     coordinator->routing = routing_create();
     coordinator->dates = dates_create(first);
     coordinator->relay = relay_create(first);
+    coordinator->backups = backups_create(first);
 }
 
 static void tear_down(struct coordinator *coordinator) {
@@ -124,6 +126,7 @@ static void tear_down(struct coordinator *coordinator) {
     memory_release(coordinator->routing);
     dates_destroy(coordinator->dates);
     memory_release(coordinator->relay);
+    backups_destroy(coordinator->backups);
 }
 
 /* --- faults --------------------------------------------------------------------------------- */
@@ -391,6 +394,7 @@ static void live(struct coordinator *coordinator) {
     operators_finish(coordinator);
     if (!await(coordinator, operators_are_done, "a MEET or the last migration does not succeed"))
         return;
+    if (!await(coordinator, backups_are_done, "the last backup does not succeed")) return;
     clients_stop(first);
     if (!await(coordinator, is_at_rest, "the cluster does not come to rest")) return;
     clients_ask_all(first);

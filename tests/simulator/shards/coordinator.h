@@ -9,6 +9,7 @@
  *   ownership.c    follows the committed state of each group, and checks who owns each slot
  *   routing.c      where clients connect, and how they follow MOVED
  *   dates.c        a workload of keys with an absolute expiry
+ *   backups.c      takes cuts, and checks them with a chain of keys
  *   relay.c        a workload of PUBLISH across shards
  *   channels.h     a workload of sharded channels
  *   limits.h       an oversized slot, and targets without memory
@@ -49,6 +50,7 @@ struct coordinator {
     struct routing *routing;
     struct dates *dates;
     struct relay *relay;
+    struct backups *backups;
 };
 
 /* coordinator.c */

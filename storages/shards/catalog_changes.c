@@ -240,8 +240,9 @@ static bool concerns_other_shards(const struct command_call *call) {
     const struct shard_record *home = find_home(state);
     bool is_listed = shard_state_is_listed(state, SHARD_SELF);
     if (catalog_unifies(call)) return is_listed;
-    if (is_listed && (home == NULL || !catalog_is_apart(&state->catalog.head, &home->status)))
-        return shard_state_shares_catalog(state);
+    bool is_home_apart = home != NULL && !shard_state_is_home(state) &&
+                         catalog_is_apart(&state->catalog.head, &home->status);
+    if (is_listed && !is_home_apart) return shard_state_shares_catalog(state);
     /* It has left its cluster, or slot 0 has moved to a shard that is apart. */
     catalog_head_clear(&state->catalog.head);
     return false;

@@ -338,3 +338,17 @@ Test(catalog, an_older_group_joins_and_keeps_its_own) {
     cr_expect(user_of(C, "ann") != NULL && user_of(B, "bob") == NULL);
     cr_expect(are_all_equal());
 }
+
+/* Its own status is logged too, and is still the one from before the sharing. */
+Test(catalog, stays_shared_if_the_home_changes_it_right_after_its_first_version) {
+    shard_box_begin(&box, 2, 1);
+    struct buffer entry = {0};
+    struct shard_id ids[] = {{"cluster"}, shards_own_id(shard_box_replica(&box, A))};
+    wire_put_u8(&entry, SHARD_ENTRY_FOUND);
+    buffer_append(&entry, ids, sizeof(ids));
+    cr_assert_neq(shards_propose_buffer(shard_box_replica(&box, A), &entry), 0);
+    AWAIT(shard_box_state(&box, A) != NULL && record_of(A, A)->status.is_known);
+    catalog_propose_sharing(shard_box_replica(&box, A), 0);
+    EXPECT(ask(A, USER "ann allchannels on"), "+OK");
+    cr_expect_eq(head_of(A)->version.counter, 2);
+}

@@ -24,6 +24,7 @@
 #include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
+#include "src/server/control/initial_claim.h"
 #include "src/server/control/more_databases.h"
 #include "src/server/control/startup_gate.h"
 #include "src/server/control/stop.h"
@@ -219,6 +220,7 @@ static void begin_proposals(struct server *server) {
     auth_cache_open(server);
     initial_users_begin(server);
     initial_source_begin(server);
+    initial_claim_begin(server);
     startup_gate_begin(server);
 }
 

@@ -208,9 +208,8 @@ static const struct foreign_command of_modules[] = {
 /* Hamok's own subcommands of CLUSTER, from LEVEL_OF_CATALOG on. They have no row in the registry.
  */
 static const struct foreign_command of_shards[] = {
-    {"cluster|backup", FOR_ADMINS},
-    {"cluster|drain", FOR_ADMINS},
-    {"cluster|rebalance", FOR_ADMINS},
+    {"cluster|backup", FOR_ADMINS}, {"cluster|claimslots", FOR_ADMINS},
+    {"cluster|drain", FOR_ADMINS},  {"cluster|rebalance", FOR_ADMINS},
     {"cluster|unify", FOR_ADMINS},
 };
 _Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) + COUNT_OF(of_sentinel) +

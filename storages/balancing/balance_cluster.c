@@ -17,7 +17,7 @@ void balance_cluster_read(const struct shard_state *state, struct balance_cluste
     uint32_t slots[SHARD_NOBODY + 1] = {0};
     *cluster = (struct balance_cluster){.unserved_slots = SLOT_COUNT};
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-        slots[state->owners[slot]]++;
+        slots[state->claims.vacant[slot] ? SHARD_NOBODY : state->owners[slot]]++;
         if (state->epochs[slot] > cluster->highest_epoch)
             cluster->highest_epoch = state->epochs[slot];
     }

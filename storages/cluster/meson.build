@@ -2,6 +2,7 @@ storages_sources += files(
   'cut_state.c',
   'shard_catalog.c',
   'shard_figures.c',
+  'shard_claims.c',
   'shard_members.c',
   'shard_state.c',
   'shard_state_codec.c',

@@ -22,6 +22,8 @@ enum shard_planted {
     SHARD_PLANTED_STEP_WITHOUT_CATALOG = 1 << 12, /* keys go to a target with an older catalog */
     SHARD_PLANTED_OLD_CATALOG = 1 << 13,          /* so does slot 0 */
     SHARD_PLANTED_CHANGE_TWICE = 1 << 14,         /* the home ignores its receipts */
+    SHARD_PLANTED_CLAIM_SERVED = 1 << 15,         /* a slot that is not vacant can be claimed */
+    SHARD_PLANTED_CLAIM_DELETES = 1 << 16,        /* a claim's TAKE deletes the local keys */
 
     SHARD_PLANTED_MARK_AFTER_HOLD = 1 << 19,   /* MARK is valid after the hold has ended */
     SHARD_PLANTED_MARK_EARLY = 1 << 20,        /* the marks do not wait for all holds */

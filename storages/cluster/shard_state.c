@@ -36,6 +36,10 @@ void shard_state_update_statuses(struct shard_state *state) {
     state->revision++;
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
         state->statuses[slot] = state->owners[slot] == SHARD_SELF ? SLOT_OWNED : SLOT_ELSEWHERE;
+    shard_claims_update(&state->claims);
+    struct slot_range vacant;
+    for (uint32_t from = 0; slot_mask_next(state->claims.vacant, &from, &vacant);)
+        change_statuses(state, vacant, SLOT_OWNED, SLOT_ELSEWHERE);
     if (state->step.phase == STEP_FROZEN)
         change_statuses(state, state->step.range, SLOT_OWNED, SLOT_FROZEN);
     state->has_arrivals = false;
@@ -63,7 +67,7 @@ void shard_state_raise_catalog(struct shard_state *state) {
     struct catalog_version *version = &state->catalog.head.version;
     if (state->epochs[0] > version->epoch) version->epoch = state->epochs[0];
     version->counter++;
-    if (state->statuses[0] == SLOT_FROZEN) shard_state_void_copy(state);
+    if (state->step.range.first == 0) shard_state_void_copy(state);
     state->revision++;
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "storages/cluster/shard_catalog.h"
+#include "storages/cluster/shard_claims.h"
 #include "storages/cluster/shard_members.h"
 #include "storages/cluster/shard_status.h"
 #include "storages/slots/key_slot.h"
@@ -34,9 +35,9 @@ static inline bool shard_id_equal(const struct shard_id *a, const struct shard_i
 
 enum slot_status {
     SLOT_OWNED,
-    SLOT_FROZEN,   /* owned, but being copied: nodes hold writes back */
-    SLOT_ARRIVING, /* its keys are staged here, and the source decides whether it moves */
-    SLOT_ELSEWHERE,
+    SLOT_FROZEN,    /* owned, but being copied: nodes hold writes back */
+    SLOT_ARRIVING,  /* its keys are staged here, and the source decides whether it moves */
+    SLOT_ELSEWHERE, /* or vacant */
 };
 
 /* A shard's standing only rises, and the highest value that anybody knows wins. An odd one means
@@ -132,6 +133,7 @@ struct shard_state {
     struct shard_counters counters;
     uint64_t flushes;   /* of database 0, from LEVEL_OF_PORTIONS on */
     int64_t flushed_ms; /* the log time of the last one */
+    struct shard_claims claims;
     struct shard_catalog catalog;
     bool has_arrivals; /* derived: some slot is SLOT_ARRIVING */
     uint64_t revision; /* node-local: rises with each change */
@@ -184,6 +186,18 @@ static inline bool shard_state_is_frozen(const struct shard_state *state, struct
 static inline bool shard_state_is_leftover(const struct shard_state *state, struct bytes key) {
     return UNLIKELY(state != NULL) && state->step.has_leftovers &&
            slot_range_has(state->step.range, key_slot(key));
+}
+
+/* Whether the group is waiting to join a cluster. NULL is allowed. */
+static inline bool shard_state_is_joining(const struct shard_state *state) {
+    return state != NULL && state->claims.is_joining;
+}
+
+/* Whether the group has brought the key, and has not got its slot yet. NULL is allowed. */
+static inline bool shard_state_is_unclaimed(const struct shard_state *state, struct bytes key) {
+    return UNLIKELY(state != NULL) &&
+           (state->claims.is_joining ||
+            (state->claims.claimed_count > 0 && state->claims.claimed[key_slot(key)]));
 }
 
 /* Call before or after any change of a key of database 0, except its expiry. */
@@ -245,6 +259,9 @@ struct slot_run {
 /* The slots of `hidden`, which may be NULL, are written as unknown. */
 void slot_runs_put(const struct shard_state *state, const struct slot_range *hidden,
                    struct buffer *out);
+/* The same, but the owner of a vacant slot is written as aliases[owner]. */
+void slot_runs_put_aliased(const struct shard_state *state, const struct slot_range *hidden,
+                           const uint8_t *aliases, struct buffer *out);
 /* False after the last run, or if the input is malformed. Start with *from = 0. */
 bool slot_run_take(struct wire *wire, uint32_t record_count, uint32_t *from, struct slot_run *run);
 

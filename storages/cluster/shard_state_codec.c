@@ -49,8 +49,21 @@ static uint32_t end_of_run(const struct shard_state *state, uint32_t slot, uint3
     return slot;
 }
 
+static void apply_alias(const struct shard_state *state, const uint8_t *aliases, uint32_t slot,
+                        struct slot_run *run) {
+    const bool *vacant = state->claims.vacant;
+    const bool *other = memchr(&vacant[slot], !vacant[slot], run->range.last + 1u - slot);
+    if (other != NULL) run->range.last = (uint16_t)(other - vacant - 1);
+    if (vacant[slot] && run->owner != SHARD_NOBODY) run->owner = aliases[run->owner];
+}
+
 void slot_runs_put(const struct shard_state *state, const struct slot_range *hidden,
                    struct buffer *out) {
+    slot_runs_put_aliased(state, hidden, NULL, out);
+}
+
+void slot_runs_put_aliased(const struct shard_state *state, const struct slot_range *hidden,
+                           const uint8_t *aliases, struct buffer *out) {
     for (uint32_t slot = 0; slot < SLOT_COUNT;) {
         struct slot_run run = {.owner = SHARD_NOBODY};
         if (hidden != NULL && slot == hidden->first) {
@@ -61,6 +74,7 @@ void slot_runs_put(const struct shard_state *state, const struct slot_range *hid
                 (uint16_t)end_of_run(state, slot, is_before ? hidden->first - 1u : SLOT_COUNT - 1);
             run.owner = state->owners[slot];
             run.epoch = state->epochs[slot];
+            if (aliases != NULL) apply_alias(state, aliases, slot, &run);
         }
         put_run(&run, out);
         slot = run.range.last + 1u;
@@ -284,6 +298,21 @@ static void take_order(struct wire *wire, struct shard_state *state) {
     state->order.job = wire_u64(wire);
 }
 
+_Static_assert((int)CLAIM_PROBLEM_SIZE == SHARD_REASON_SIZE, "it is copied like a reason");
+_Static_assert(UINT8_MAX == SHARD_RECORDS_MAX, "each record has a place in leaves_vacant");
+
+static bool has_claims(const struct shard_state *state) {
+    return shard_claims_are_used(&state->claims, state->record_count);
+}
+
+static void put_claims(const struct shard_state *state, struct buffer *out) {
+    shard_claims_put(&state->claims, state->record_count, out);
+}
+
+static void take_claims(struct wire *wire, struct shard_state *state) {
+    shard_claims_take(wire, state->record_count, &state->claims);
+}
+
 /* The tags are stored. */
 enum { SECTION_STATUSES = 1, SECTION_CLAIMS, SECTION_CATALOG, SECTION_CUT, SECTION_BALANCING };
 
@@ -294,6 +323,7 @@ static const struct section {
     void (*take)(struct wire *wire, struct shard_state *state);
 } sections[] = {
     {SECTION_STATUSES, has_statuses, put_statuses, take_statuses},
+    {SECTION_CLAIMS, has_claims, put_claims, take_claims},
     {SECTION_CATALOG, has_catalog, put_catalog, take_catalog},
     {SECTION_BALANCING, has_order, put_order, take_order},
 };

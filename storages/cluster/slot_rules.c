@@ -111,7 +111,8 @@ const char *slot_redirection(const struct shard_state *shards, uint16_t slot,
                              char room[static SLOT_REDIRECTION_SIZE]) {
     uint8_t owner = shards->owners[slot];
     struct shard_member node;
-    if (owner == SHARD_NOBODY || shards->records[owner].standing == STANDING_LOST ||
+    if (owner == SHARD_NOBODY || owner == SHARD_SELF /* vacant */ ||
+        shards->records[owner].standing == STANDING_LOST ||
         !shard_members_first(buffer_bytes(&shards->records[owner].members), &node))
         return not_served;
     return slot_redirection_to(node, slot, addressing, room);

@@ -30,7 +30,8 @@ const char *cluster_mode_obstacle(const struct storages *storages,
 
 bool cluster_mode_may_end(const struct storages *storages) {
     const struct shard_state *shards = storages->shards;
-    if (shards == NULL || !shard_state_is_listed(shards, SHARD_SELF)) return true;
+    if (shards == NULL || shards->claims.is_joining || !shard_state_is_listed(shards, SHARD_SELF))
+        return true;
     return shard_state_count_listed(shards) == 1 &&
            shard_state_count_slots(shards, SHARD_SELF) == SLOT_COUNT &&
            shard_state_open_job(shards) == NULL;

@@ -57,6 +57,7 @@ static bool may_go(const struct storages *storages, uint8_t db, const struct ite
     if (item == NULL || feeds_find(&storages->feeds, db, item_key_span(item)) >= 0) return false;
     /* The target already has a copy, so the key would come back. The next GIVEs delete it. */
     if (shard_state_is_leftover(storages->shards, item_key_span(item))) return false;
+    if (shard_state_is_unclaimed(storages->shards, item_key_span(item))) return false;
     if (is_frozen(storages, item) && !(storages->planted_shards & SHARD_PLANTED_EVICT_FROZEN))
         return false;
     return !eviction_is_volatile(storages->settings.maxmemory_policy) ||

@@ -154,7 +154,7 @@ static void run_set(struct command_call *call) {
         storages_mix_digest(call->storages, hash_bytes(bytes_of_text(setting->name), 0));
         storages_mix_digest(call->storages, (uint64_t)value);
     }
-    if (settings->cluster_enabled == 0) cluster_mode_end(call->storages);
+    if (settings->cluster_enabled < was_cluster_enabled) cluster_mode_end(call->storages);
     storages_follow_settings(call->storages);
     if (settings->cluster_enabled > was_cluster_enabled)
         waiters_judge(call->storages, call->registry);

@@ -129,7 +129,7 @@ static bool examine_ranges(const struct shard_state *state, struct wire *wire, u
         wire_require(wire, range.first >= from);
         from = range.last + 1u;
         for (uint32_t slot = range.first; slot <= range.last; slot++) {
-            owns_all &= state->owners[slot] == SHARD_SELF;
+            owns_all &= shard_state_owns(state, (uint16_t)slot);
             if (state->epochs[slot] > *epoch) *epoch = state->epochs[slot];
         }
     }

@@ -5,6 +5,8 @@ storages_sources += files(
   'catalog_copies.c',
   'catalog_repeats.c',
   'cut_entry.c',
+  'claim_commands.c',
+  'claim_steps.c',
   'relay_entry.c',
   'shard_changes.c',
   'shard_commands.c',

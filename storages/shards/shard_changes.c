@@ -14,18 +14,20 @@ void shards_assign(struct shard_state *state, struct slot_range range, uint8_t o
     for (uint32_t slot = range.first; slot <= range.last; slot++) {
         state->owners[slot] = owner;
         state->epochs[slot] = epoch;
+        state->claims.vacant[slot] = false;
+        if (owner == SHARD_SELF) state->claims.claimed[slot] = false;
     }
 }
 
 static void end_sharded_channels(struct storages *storages) {
     struct emitter *emitter = storages_emitter(storages);
-    const uint8_t *owners = storages->shards->owners;
+    const struct shard_state *state = storages->shards;
     if (emitter_topics(emitter, TOPIC_SHARDED) == 0) return;
     if ((storages->planted_shards & SHARD_PLANTED_KEEP_CHANNELS) != 0) return;
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-        if (owners[slot] == SHARD_SELF) continue;
+        if (shard_state_owns(state, (uint16_t)slot)) continue;
         struct slot_range range = {.first = (uint16_t)slot};
-        while (slot + 1 < SLOT_COUNT && owners[slot + 1] != SHARD_SELF)
+        while (slot + 1 < SLOT_COUNT && !shard_state_owns(state, (uint16_t)(slot + 1)))
             slot++;
         range.last = (uint16_t)slot;
         emitter_remove_slots(emitter, range, &storages->outbox);
@@ -45,6 +47,33 @@ void release_any_slots(const struct shard_apply *apply) {
 }
 
 /* --- jobs ------------------------------------------------------------------------------------- */
+
+/* The job of an open step stays, also if it was cancelled. */
+static bool may_remove(const struct shard_state *state, const struct shard_job *job) {
+    return !shard_job_is_open(job) &&
+           (state->step.phase == STEP_NONE || state->step.job != job->number);
+}
+
+uint32_t shards_room_for_jobs(const struct shard_state *state) {
+    uint32_t room = SHARD_JOBS_MAX - state->job_count;
+    for (uint32_t i = 0; i < state->job_count; i++)
+        room += may_remove(state, &state->jobs[i]);
+    return room;
+}
+
+struct shard_job *shards_append_job(struct shard_state *state) {
+    for (uint32_t i = 0; i < state->job_count && state->job_count == SHARD_JOBS_MAX; i++) {
+        if (!may_remove(state, &state->jobs[i])) continue;
+        buffer_clear(&state->jobs[i].ranges);
+        state->job_count--;
+        memmove(&state->jobs[i], &state->jobs[i + 1],
+                (state->job_count - i) * sizeof(struct shard_job));
+    }
+    CHECK(state->job_count < SHARD_JOBS_MAX);
+    struct shard_job *job = &state->jobs[state->job_count++];
+    *job = (struct shard_job){.number = ++state->last_job};
+    return job;
+}
 
 struct shard_job *shards_find_job(struct shard_state *state, uint64_t number) {
     for (uint32_t i = 0; i < state->job_count; i++)
@@ -112,8 +141,11 @@ static void give_up_all_slots(const struct shard_apply *apply) {
     struct shard_state *state = storages_shards(apply->storages);
     for (uint32_t i = 0; i < state->record_count; i++)
         shards_drop_import(apply->storages, &state->records[i]);
-    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-        if (state->owners[slot] == SHARD_SELF) state->owners[slot] = SHARD_NOBODY;
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+        if (state->owners[slot] != SHARD_SELF) continue;
+        state->owners[slot] = SHARD_NOBODY;
+        state->claims.vacant[slot] = false;
+    }
     release_any_slots(apply);
 }
 

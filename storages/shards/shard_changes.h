@@ -25,6 +25,9 @@ void release_any_slots(const struct shard_apply *apply);
 
 /* Makes it printable, because it may come from another shard. */
 void shard_reason_copy(char to[static SHARD_REASON_SIZE], struct bytes reason);
+uint32_t shards_room_for_jobs(const struct shard_state *state);
+/* Requires room. The job has only its number. */
+struct shard_job *shards_append_job(struct shard_state *state);
 /* NULL if the job has been removed from the list. */
 struct shard_job *shards_find_job(struct shard_state *state, uint64_t number);
 void shards_touch_job(struct storages *storages, struct shard_job *job, struct bytes reason);

@@ -9,6 +9,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/shards/catalog_changes.h"
 #include "storages/shards/catalog_copies.h"
+#include "storages/shards/claim_commands.h"
 #include "storages/shards/shard_entries.h"
 #include "storages/shards/shard_report.h"
 
@@ -27,6 +28,7 @@ static bool refuse(struct command_call *call, const char *text) {
 /* --- JOIN ------------------------------------------------------------------------------------- */
 
 bool shards_may_join(const struct storages *storages, struct buffer *error) {
+    if (shard_state_is_joining(storages->shards)) return claims_may_join(storages, error);
     const char *obstacle = shards_obstacle(storages);
     if (obstacle == NULL && storages->shards != NULL)
         obstacle =
@@ -38,12 +40,13 @@ bool shards_may_join(const struct storages *storages, struct buffer *error) {
     return obstacle == NULL;
 }
 
-static bool begin_as_shard(struct command_call *call, const struct shard_id *cluster,
+static bool begin_as_shard(struct command_call *call, const struct shard_report *report,
                            const struct shard_id *self) {
     struct buffer error = {0};
-    bool may_join = shards_may_join(call->storages, &error);
+    bool may_join = shards_may_join(call->storages, &error) &&
+                    claims_fit_report(call->storages, report, &error);
     if (may_join)
-        call->storages->shards = shard_state_create(cluster, self);
+        claims_enter_cluster(call->storages, report, self);
     else
         reply_error_format(call->reply, "%.*s", (int)error.size, error.data);
     buffer_clear(&error);
@@ -74,14 +77,14 @@ static bool join(struct command_call *call) {
     wire_copy(&wire, &self, sizeof(self));
     if (wire.is_malformed || !shard_report_read(wire.rest, &report))
         return refuse(call, REPLY_SYNTAX_ERROR);
-    bool is_member =
-        storages->shards != NULL && shard_id_equal(&storages->shards->cluster, &report.cluster);
+    bool is_member = storages->shards != NULL && !storages->shards->claims.is_joining &&
+                     shard_id_equal(&storages->shards->cluster, &report.cluster);
     uint32_t standing = is_member ? storages->shards->records[SHARD_SELF].standing : 0;
     if (is_member) self = storages->shards->records[SHARD_SELF].id;
     if (standing == STANDING_LOST || shard_report_standing(&report, &self) == STANDING_LOST)
         return refuse(call, "ERR this group was forgotten with FORCE: to join again, start its "
                             "nodes with empty directories");
-    if (!is_member && !begin_as_shard(call, &report.cluster, &self)) return false;
+    if (!is_member && !begin_as_shard(call, &report, &self)) return false;
     struct shard_apply apply = apply_of(call);
     shard_report_merge(&apply, &report);
     struct shard_record *own = &storages->shards->records[SHARD_SELF];
@@ -124,7 +127,7 @@ static bool is_moving(const struct shard_job *job, uint32_t slot) {
 
 static bool may_move(struct command_call *call, uint32_t slot) {
     const struct shard_state *state = call->storages->shards;
-    if (state->owners[slot] != SHARD_SELF)
+    if (state->owners[slot] != SHARD_SELF || state->claims.vacant[slot])
         return refuse(call, "ERR Slots are not served by this node.");
     for (uint32_t i = 0; i < state->job_count; i++) {
         if (!is_moving(&state->jobs[i], slot)) continue;
@@ -154,34 +157,6 @@ static bool plan_job(struct command_call *call, uint32_t at, uint8_t mark,
     return true;
 }
 
-/* The job of an open step stays, also if it was cancelled. */
-static bool may_remove(const struct shard_state *state, const struct shard_job *job) {
-    return !shard_job_is_open(job) &&
-           (state->step.phase == STEP_NONE || state->step.job != job->number);
-}
-
-static uint32_t room_for_jobs(const struct shard_state *state) {
-    uint32_t room = SHARD_JOBS_MAX - state->job_count;
-    for (uint32_t i = 0; i < state->job_count; i++)
-        room += may_remove(state, &state->jobs[i]);
-    return room;
-}
-
-/* Requires room_for_jobs(). */
-struct shard_job *shards_append_job(struct shard_state *state) {
-    for (uint32_t i = 0; i < state->job_count && state->job_count == SHARD_JOBS_MAX; i++) {
-        if (!may_remove(state, &state->jobs[i])) continue;
-        buffer_clear(&state->jobs[i].ranges);
-        state->job_count--;
-        memmove(&state->jobs[i], &state->jobs[i + 1],
-                (state->job_count - i) * sizeof(struct shard_job));
-    }
-    CHECK(state->job_count < SHARD_JOBS_MAX);
-    struct shard_job *job = &state->jobs[state->job_count++];
-    *job = (struct shard_job){.number = ++state->last_job};
-    return job;
-}
-
 static void start_job(struct command_call *call, uint32_t at, uint8_t mark,
                       const uint8_t plan[static SLOT_COUNT]) {
     struct shard_state *state = call->storages->shards;
@@ -204,7 +179,7 @@ static void start_job(struct command_call *call, uint32_t at, uint8_t mark,
 static bool migrate(struct command_call *call) {
     const struct shard_state *state = call->storages->shards;
     uint32_t count = (call->count - 3) / 2;
-    if (state != NULL && count > room_for_jobs(state)) {
+    if (state != NULL && count > shards_room_for_jobs(state)) {
         reply_error_format(call->reply, "ERR a shard can have at most %d open migrations",
                            SHARD_JOBS_MAX);
         return false;
@@ -262,6 +237,17 @@ static bool forget(struct command_call *call, bool is_forced) {
     return true;
 }
 
+static bool forget_leaving_vacant(struct command_call *call) {
+    uint8_t index = read_shard(call, 3);
+    if (index == SHARD_NOBODY) return false;
+    struct shard_state *state = call->storages->shards;
+    if (state->records[index].standing == STANDING_LOST && !state->claims.leaves_vacant[index])
+        return refuse(call, "ERR that shard has been forgotten with FORCE already");
+    if (!forget(call, true)) return false;
+    state->claims.leaves_vacant[index] = true;
+    return true;
+}
+
 /* --- LEAVE ------------------------------------------------------------------------------------ */
 
 /* The shard forgets itself, and its reports inform the others. */
@@ -293,6 +279,11 @@ static bool carry_out(struct command_call *call) {
     if (command_option(call, 2, "forget") && count == 4) return forget(call, false);
     if (command_option(call, 2, "forget") && count == 5 && command_option(call, 4, "force"))
         return forget(call, true);
+    if (command_has_level(call, LEVEL_OF_CLAIMS) && count == 4) {
+        if (command_option(call, 2, "vacate")) return forget_leaving_vacant(call);
+        if (command_option(call, 2, "claim")) return claims_run_claim(call);
+        if (command_option(call, 2, "open")) return claims_run_open(call);
+    }
     return refuse(call, REPLY_SYNTAX_ERROR);
 }
 

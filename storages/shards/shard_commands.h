@@ -5,6 +5,8 @@
  *   RAFT SHARDS MIGRATE <node> <ranges> [<node> <ranges> ...]
  *   RAFT SHARDS CANCEL
  *   RAFT SHARDS FORGET <node> [FORCE]
+ *   RAFT SHARDS VACATE <node>                    for CLUSTER FORGET FORCE VACANT
+ *   RAFT SHARDS CLAIM <request>, OPEN <ranges>   see claim_commands.h
  *   RAFT SHARDS LEAVE                            for CLUSTER REPLICATE, so it replies an error
  *   RAFT SHARDS REBALANCE|DRAIN ...              balance_entries.h
  *   RAFT SHARDS UNIFY <content>                  catalog_copies.h
@@ -27,7 +29,3 @@ extern const struct command_family shards_family;
 
 /* Whether this group could join a cluster of shards. If not, appends the error for a client. */
 bool shards_may_join(const struct storages *storages, struct buffer *error);
-
-/* Adds a job that has only its number. There is room for it if no job is open. */
-struct shard_state;
-struct shard_job *shards_append_job(struct shard_state *state);

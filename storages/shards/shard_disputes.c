@@ -96,8 +96,10 @@ static bool read_side(const struct shard_state *state, const struct shard_report
     struct wire wire = {.rest = rival->records};
     for (uint32_t i = 0; i < rival->record_count; i++) {
         struct reported_record record = shard_report_take_record(&wire);
+        bool is_alias = i >= rival->first_alias;
+        if (is_alias) record.standing = shard_report_standing(rival, &record.id);
         is_lost[i] = record.standing == STANDING_LOST;
-        if (!is_remaining(record.standing)) continue;
+        if (is_alias || !is_remaining(record.standing)) continue;
         uint8_t index = shard_state_find(state, &record.id);
         if (index != SHARD_NOBODY && is_remaining(state->records[index].standing)) return false;
         add_shard(side, &record.id);

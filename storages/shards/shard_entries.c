@@ -7,6 +7,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/search_schema/schema_set.h"
 #include "storages/shards/catalog_copies.h"
+#include "storages/shards/claim_steps.h"
 #include "storages/shards/cut_entry.h"
 #include "storages/shards/shard_disputes.h"
 #include "storages/shards/shard_recovery.h"
@@ -79,6 +80,7 @@ static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
     /* The leader repeats this entry as long as the lost shard has slots. */
     if (apply->storages->level >= LEVEL_OF_RECOVERY && !shards_delete_foreign_keys(apply->storages))
         return;
+    claims_inherit(state, index);
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
         if (state->owners[slot] != index) continue;
         state->owners[slot] = SHARD_SELF;
@@ -109,6 +111,8 @@ static void (*const appliers[])(const struct shard_apply *, struct wire *) = {
     [SHARD_ENTRY_GOAL] = balance_apply_goal,
     [SHARD_ENTRY_ORDER] = balance_apply_order,
     [SHARD_ENTRY_RECALL] = balance_apply_recall,
+    [SHARD_ENTRY_CLAIM] = claims_apply_claim,
+    [SHARD_ENTRY_CLAIM_PROBLEM] = claims_apply_problem,
     [SHARD_ENTRY_ADOPT] = shard_dispute_adopt,
     [SHARD_ENTRY_YIELD] = shard_dispute_yield,
 };

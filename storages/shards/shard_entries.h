@@ -29,7 +29,12 @@ enum shard_entry_kind {
     SHARD_ENTRY_RELAY = 16, /* relay_entry.h; not for shard_entry_apply() */
     SHARD_ENTRY_STATUS,     /* a shard's id, and shard_status.h with a size (4) */
     SHARD_ENTRY_SHARE,      /* the hash for catalog_begin_sharing() (8) */
-    SHARD_ENTRY_CUT = 30,   /* cut_entry.h */
+
+    /* claim_steps.h */
+    SHARD_ENTRY_CLAIM = 20,    /* in the holder's log: the claimer's id, and ranges */
+    SHARD_ENTRY_CLAIM_PROBLEM, /* in the claimer's log: a text with a size (4) */
+
+    SHARD_ENTRY_CUT = 30, /* cut_entry.h */
 
     /* balance_entries.h */
     SHARD_ENTRY_GOAL = 40, /* a drained shard's id or zeros, and the next goal with a size (4) */

@@ -2,6 +2,7 @@
 #include "storages/shards/shard_recovery.h"
 
 #include "storages/keyspace/storages.h"
+#include "storages/shards/claim_steps.h"
 #include "storages/shards/slot_transfer.h"
 
 enum { FOREIGN_PORTION_BYTES = 512 << 10 }; /* Changing it needs a feature level. */
@@ -14,7 +15,8 @@ static void keep_staged_keys(struct storages *storages, struct shard_record *sou
     struct slot_range range = import->range;
     const uint8_t *owners = &storages_shards(storages)->owners[range.first];
     bool is_outdated = memchr(owners, SHARD_SELF, range.last + 1u - range.first) != NULL;
-    if (shard_import_is_complete(import) && !import->is_flushed && !is_outdated) {
+    if (shard_import_is_complete(import) && !import->is_flushed && !is_outdated &&
+        !claims_keep_keys(storages_shards(storages), range)) {
         struct deadline now = {.at_ms = storages_now_ms(storages)};
         int64_t wall_ms = storages_wall_ms(storages, now);
         if (import->taken_size == 0) (void)slot_transfer_delete(storages, range, SLOT_ALL_KEYS);
@@ -44,6 +46,10 @@ bool shards_recover(const struct shard_apply *apply, const struct shard_id *new_
     struct storages *storages = apply->storages;
     struct shard_state *state = storages_shards(storages);
     if (state->records[SHARD_SELF].standing == STANDING_LOST) return true;
+    if (state->claims.is_joining) {
+        state->records[SHARD_SELF].id = *new_id; /* No other shard knows the old one. */
+        return true;
+    }
     if (state->record_count == SHARD_RECORDS_MAX) return false;
     for (uint32_t i = 0; i < state->job_count; i++)
         if (shard_job_is_open(&state->jobs[i]))
@@ -61,9 +67,10 @@ bool shards_recover(const struct shard_apply *apply, const struct shard_id *new_
     return true;
 }
 
-/* Also true for slots that are yet to be inherited, or are being taken in portions. */
+/* Also true for slots that are yet to be inherited, are being taken in portions, or are claimed. */
 static bool may_have_keys(const struct shard_state *state, uint32_t slot, const bool *is_heir_of) {
-    return state->statuses[slot] != SLOT_ELSEWHERE || is_heir_of[state->owners[slot]];
+    return state->statuses[slot] != SLOT_ELSEWHERE || is_heir_of[state->owners[slot]] ||
+           state->claims.claimed[slot];
 }
 
 bool shards_delete_foreign_keys(struct storages *storages) {

@@ -1,6 +1,12 @@
 /* shard_report.c: see shard_report.h. */
 #include "storages/shards/shard_report.h"
 
+#include "storages/command/levels.h"
+#include "storages/keyspace/storages.h"
+
+/* The first half of an alias's heir. The second is shard_claims.backup. */
+static const char alias_tag[8] = "vacant";
+
 /* --- the format ------------------------------------------------------------------------------- */
 
 static void put_record(const struct shard_record *record, const struct shard_self *version,
@@ -24,6 +30,38 @@ struct reported_record shard_report_take_record(struct wire *wire) {
     return record;
 }
 
+/* Gives each holder of vacant slots a further position, if there is room, and returns the number of
+ * all positions. Any other shard is its own alias. */
+static uint32_t choose_aliases(const struct shard_state *state,
+                               uint8_t aliases[static SHARD_RECORDS_MAX]) {
+    uint32_t count = state->record_count;
+    for (uint32_t i = 0; i < SHARD_RECORDS_MAX; i++)
+        aliases[i] = (uint8_t)i;
+    for (uint32_t slot = 0; state->claims.vacant_count > 0 && slot < SLOT_COUNT; slot++) {
+        uint8_t owner = state->owners[slot];
+        if (state->claims.vacant[slot] && owner != SHARD_NOBODY && aliases[owner] == owner &&
+            count < SHARD_RECORDS_MAX)
+            aliases[owner] = (uint8_t)count++;
+    }
+    return count;
+}
+
+static void put_alias(const struct shard_state *state, const struct shard_id *id,
+                      struct buffer *out) {
+    struct shard_record alias = {.id = *id};
+    memcpy(alias.heir.bytes, alias_tag, sizeof(alias_tag));
+    memcpy(alias.heir.bytes + sizeof(alias_tag), &state->claims.backup, sizeof(uint64_t));
+    put_record(&alias, &(struct shard_self){.members = BYTES("")}, out);
+}
+
+static void note_alias(struct shard_report *report, uint32_t position,
+                       const struct reported_record *record) {
+    if (record->standing != 0 || memcmp(record->heir.bytes, alias_tag, sizeof(alias_tag)) != 0)
+        return;
+    if (position < report->first_alias) report->first_alias = position;
+    memcpy(&report->backup, record->heir.bytes + sizeof(alias_tag), sizeof(uint64_t));
+}
+
 /* Slots that are given but not confirmed are reported as unknown. If this shard were lost, others
  * would otherwise keep an owner that never took them. */
 void shard_report_write(const struct shard_state *state, const struct shard_self *self,
@@ -32,14 +70,20 @@ void shard_report_write(const struct shard_state *state, const struct shard_self
     buffer_append(out, &state->cluster, sizeof(state->cluster));
     buffer_append_u64(out, step->phase == STEP_NONE ? step->number : step->number - 1);
     wire_put_u8(out, step->phase == STEP_GIVEN);
-    wire_put_u8(out, (uint8_t)state->record_count);
+    uint8_t aliases[SHARD_RECORDS_MAX];
+    uint32_t count = choose_aliases(state, aliases);
+    wire_put_u8(out, (uint8_t)count);
     put_record(&state->records[SHARD_SELF], self, out);
     for (uint32_t i = 1; i < state->record_count; i++) {
         const struct shard_record *record = &state->records[i];
         struct shard_self version = {record->term, record->serial, buffer_bytes(&record->members)};
         put_record(record, &version, out);
     }
-    slot_runs_put(state, step->phase == STEP_GIVEN ? &step->range : NULL, out);
+    for (uint32_t position = state->record_count; position < count; position++) {
+        const uint8_t *holder = memchr(aliases, (int)position, state->record_count);
+        put_alias(state, &state->records[holder - aliases].id, out);
+    }
+    slot_runs_put_aliased(state, step->phase == STEP_GIVEN ? &step->range : NULL, aliases, out);
 }
 
 bool shard_report_read(struct bytes bytes, struct shard_report *report) {
@@ -50,10 +94,13 @@ bool shard_report_read(struct bytes bytes, struct shard_report *report) {
     report->record_count = wire_u8(&wire);
     wire_require(&wire, report->record_count > 0);
     report->records = wire.rest;
+    report->first_alias = report->record_count;
+    report->backup = 0;
     for (uint32_t i = 0; i < report->record_count; i++) {
         struct reported_record record = shard_report_take_record(&wire);
         struct shard_members members;
         wire_require(&wire, shard_members_decode(record.members, &members));
+        note_alias(report, i, &record);
         if (i > 0) continue;
         report->sender = record.id;
         report->term = record.term;
@@ -82,6 +129,24 @@ uint32_t shard_report_standing(const struct shard_report *report, const struct s
     return find_record(report, id, &record) ? record.standing : 0;
 }
 
+bool shard_report_has_address(const struct shard_report *report,
+                              const struct shard_address *address) {
+    bool has_slots[SHARD_NOBODY + 1] = {false};
+    struct wire wire = {.rest = report->runs};
+    struct slot_run run;
+    for (uint32_t from = 0; slot_run_take(&wire, report->record_count, &from, &run);)
+        has_slots[run.owner] = true;
+    wire.rest = report->records;
+    for (uint32_t i = 0; i < report->record_count; i++) {
+        struct reported_record record = shard_report_take_record(&wire);
+        struct shard_members members;
+        if (!has_slots[i] || !shard_members_decode(record.members, &members)) continue;
+        for (uint32_t k = 0; k < members.count; k++)
+            if (shard_address_equal(&members.at[k].address, address)) return true;
+    }
+    return false;
+}
+
 bool shard_report_confirms_losses(const struct shard_state *state,
                                   const struct shard_report *report) {
     for (uint32_t i = 0; i < state->record_count; i++) {
@@ -102,6 +167,7 @@ struct merge {
     struct shard_state *state;
     const struct shard_apply *apply; /* NULL: nothing is changed */
     bool has_news;
+    bool knows_vacancy;                 /* by its feature level */
     uint8_t indexes[SHARD_RECORDS_MAX]; /* by position in the report: the own record's index */
 };
 
@@ -198,12 +264,17 @@ static void merge_slots(struct merge *merge, const struct shard_report *report) 
     for (uint32_t from = 0; slot_run_take(&wire, report->record_count, &from, &run);) {
         uint8_t owner = run.owner == SHARD_NOBODY ? SHARD_NOBODY : merge->indexes[run.owner];
         if (owner == SHARD_NOBODY || owner == SHARD_SELF) continue;
+        bool is_vacant = merge->knows_vacancy && shard_report_is_vacant(report, &run);
         for (uint32_t slot = run.range.first; slot <= run.range.last; slot++) {
-            if (run.epoch <= state->epochs[slot]) continue;
+            /* The epoch may have come through a shard that does not know vacant slots. */
+            bool adds_vacancy = is_vacant && run.epoch == state->epochs[slot] &&
+                                owner == state->owners[slot] && !state->claims.vacant[slot];
+            if (run.epoch <= state->epochs[slot] && !adds_vacancy) continue;
             if (!may_change(merge)) return;
             yields |= state->owners[slot] == SHARD_SELF;
             state->owners[slot] = owner;
             state->epochs[slot] = run.epoch;
+            state->claims.vacant[slot] = is_vacant;
         }
     }
     if (yields) yield_slots(merge->apply);
@@ -227,12 +298,14 @@ static void merge_report(struct merge *merge, const struct shard_report *report)
 }
 
 bool shard_report_is_news(struct storages *storages, const struct shard_report *report) {
-    struct merge merge = {.state = storages_shards(storages)};
+    struct merge merge = {.state = storages_shards(storages),
+                          .knows_vacancy = storages_level(storages) >= LEVEL_OF_CLAIMS};
     merge_report(&merge, report);
     return merge.has_news;
 }
 
 void shard_report_merge(const struct shard_apply *apply, const struct shard_report *report) {
     struct merge merge = {.state = storages_shards(apply->storages), .apply = apply};
+    merge.knows_vacancy = storages_level(apply->storages) >= LEVEL_OF_CLAIMS;
     merge_report(&merge, report);
 }

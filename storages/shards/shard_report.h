@@ -8,6 +8,10 @@
  *           id (16), standing (4), heir (16), term (8), serial (8), and the members with a size (4)
  *         the slot map, as runs (shard_state.h) whose owners are positions in this report
  *
+ * A shard that holds vacant slots has a second record at the end, its *alias*, which owns those
+ * slots. It has the same id, no members, and a tag in place of the heir. A release before
+ * LEVEL_OF_CLAIMS merges it like a duplicate, and so takes the slots for the holder's.
+ *
  * Bytes that follow are for later versions, and are ignored. Merging is idempotent, and the order
  * of reports does not matter. */
 #pragma once
@@ -30,6 +34,8 @@ struct shard_report {
     uint64_t finished_step;
     bool is_giving;
     uint32_t record_count;
+    uint32_t first_alias; /* its position, or record_count */
+    uint64_t backup;      /* shard_claims.backup, if there is an alias */
     struct bytes records, runs;
     struct bytes rest; /* the bytes that follow the report */
 };
@@ -47,6 +53,15 @@ struct reported_record {
 
 /* The next one of shard_report.records. */
 struct reported_record shard_report_take_record(struct wire *wire);
+
+/* Whether a shard that serves slots has a node at this address. */
+bool shard_report_has_address(const struct shard_report *report,
+                              const struct shard_address *address);
+
+static inline bool shard_report_is_vacant(const struct shard_report *report,
+                                          const struct slot_run *run) {
+    return run->owner != SHARD_NOBODY && run->owner >= report->first_alias;
+}
 
 /* Whether merging would change the state. */
 bool shard_report_is_news(struct storages *storages, const struct shard_report *report);

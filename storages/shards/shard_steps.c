@@ -5,6 +5,7 @@
 #include "storages/cluster/shard_planted.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/shards/claim_steps.h"
 
 static bool is_planted(const struct shard_apply *apply, enum shard_planted bug) {
     return (apply->storages->planted_shards & bug) != 0;
@@ -79,6 +80,8 @@ void shard_step_freeze(const struct shard_apply *apply, struct wire *wire) {
     uint8_t target = shard_state_find(state, &job->target);
     if (range.first != next.first || range.last > next.last || !owns_all(state, range)) return;
     if (target == SHARD_NOBODY || target == SHARD_SELF) return;
+    const bool *vacant = state->claims.vacant;
+    if (slot_mask_has_any(vacant, range) && !slot_mask_has_all(vacant, range)) return;
     job->state = JOB_RUNNING;
     state->step = (struct shard_step){.phase = STEP_FROZEN,
                                       .number = apply->index,
@@ -227,6 +230,9 @@ static bool is_newer(const struct shard_state *state, const struct shard_take *t
 static bool take_keys(struct storages *storages, struct shard_import *import,
                       const struct shard_take *take, uint64_t portion_bytes) {
     struct shard_counters *counters = &storages->shards->counters;
+    if (claims_keep_keys(storages->shards, take->range) &&
+        !(storages->planted_shards & SHARD_PLANTED_CLAIM_DELETES))
+        return true;
     /* Keys can be here, and the staged ones missing, only after this shard has been recovered
      * without its newest entries. The slots need an owner all the same. */
     if (import->taken_size == 0) (void)slot_transfer_delete(storages, take->range, SLOT_ALL_KEYS);

@@ -22,7 +22,7 @@ struct range_walk {
     uint32_t left, from;
 };
 
-static const struct slot_index *complete_index(struct storages *storages) {
+static const struct slot_index *complete_index(const struct storages *storages) {
     CHECK(storages->slot_index != NULL);
     slot_index_build(storages->slot_index, UINT32_MAX);
     return storages->slot_index;
@@ -82,6 +82,15 @@ struct slot_selection slot_transfer_select(struct storages *storages, struct slo
     }
     memory_release(loads);
     return selection;
+}
+
+uint32_t slot_transfer_find_outside(const struct storages *storages,
+                                    const bool set[static SLOT_COUNT]) {
+    const struct slot_index *index = complete_index(storages);
+    uint32_t slot = 0;
+    while (slot < SLOT_COUNT && (set[slot] || slot_index_count(index, (uint16_t)slot) == 0))
+        slot++;
+    return slot;
 }
 
 static void list_names(struct storages *storages, struct slot_range range, struct buffer *names) {

@@ -27,6 +27,10 @@ struct slot_selection {
 struct slot_selection slot_transfer_select(struct storages *storages, struct slot_range offered,
                                            struct slot_load limit, uint64_t slot_bytes_max);
 
+/* The lowest slot that has a key and is not in the set, or SLOT_COUNT. Allowed in a command. */
+uint32_t slot_transfer_find_outside(const struct storages *storages,
+                                    const bool set[static SLOT_COUNT]);
+
 struct slot_copy {      /* zeroed: not begun */
     struct buffer keys; /* with all of their replicated state; at least one byte */
     struct slot_load load;

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
@@ -604,6 +605,7 @@ static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
         return store_pair(reader, name, value);
     bool is_imported = reader->loader.source.level >= LEVEL_OF_SEARCH &&
                        part_has_flag(reader, name, PART_HAS_INDEXES);
+    is_imported |= reader->options.keeps_shards && bytes_equal(name, BYTES(RDB_AUX_SHARDS));
     if (reader->options.mode == RDB_LITERAL || is_imported)
         return take_our_field(reader, name, value);
     reader->is_ours |= bytes_equal(name, BYTES(RDB_AUX_FORMAT));

@@ -37,6 +37,7 @@ struct rdb_read_options {
     bool goes_on;         /* something else stands behind the end: rdb_reader_rest() */
     /* RDB_IMPORT: our AUX fields for the level, users, feeds and settings are kept as pairs. */
     bool keeps_configuration;
+    bool keeps_shards; /* RDB_IMPORT: the storages get the shard state, if the file has one */
     /* RDB_IMPORT into a running cluster: the feature level whose formats are accepted (0: the
      * newest), and whether expiry times stay absolute. */
     uint32_t level;

@@ -247,6 +247,8 @@ test('shard_indexes', find_program('test-shard-indexes'), suite: ['cluster', 'on
 test('shard_balancing', find_program('test-shard-balancing'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server])
 test('shard_keys', find_program('test-shard-keys'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+test('shard_claims_nodes', find_program('test-shard-claims'), suite: ['cluster', 'once'], timeout: 300,
+  args: [hamok_server])
 test('cluster_replies', find_program('test-cluster-replies'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('cluster_replies_redis_8', find_program('test-cluster-replies'), suite: ['cluster', 'once', 'long'],

@@ -90,6 +90,7 @@ static const char *shortage_of(const struct replica *replica, struct need need) 
 /* The steps of other sources have been promised their memory already. */
 static struct import_finding examine_memory(struct replica *replica, uint8_t shard,
                                             struct need own) {
+    if (own.copy == CLAIM_STEP_SIZE) return go_on; /* The keys are here already. */
     struct need all = own;
     for (uint32_t i = 1; i < storages_shards(replica->storages)->record_count; i++) {
         if (i == shard) continue;
@@ -124,6 +125,8 @@ struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
         return (struct import_finding){IMPORT_LATER, "the target's disk is full"};
     struct import_finding finding = examine_flushes(replica, shard);
     if (piece->step == 0 || finding.verdict != IMPORT_GO_ON) return finding;
+    const char *conflict = claiming_check_step(replica, piece->range, piece->size);
+    if (conflict != NULL) return (struct import_finding){IMPORT_REFUSED, conflict};
     finding = examine_memory(replica, shard, need_of_offer(piece->size, piece->memory));
     /* The source's next report frees an earlier step that is still staged. */
     if (finding.verdict == IMPORT_REFUSED && state->records[shard].import.step != 0)
@@ -142,6 +145,7 @@ struct import_finding admission_of_staged(struct replica *replica, uint8_t shard
  * because a TAKE that does not fit would end every node, also at each restart. */
 struct import_finding admission_of_take(struct replica *replica, uint8_t shard) {
     struct need need = need_of(replica, shard);
+    if (need.copy == CLAIM_STEP_SIZE) return go_on;
     need.copy = need.copy < need.decoded ? need.copy : need.decoded;
     if (shards_are_planted(replica, SHARD_PLANTED_TAKE_WITHOUT_ROOM)) return go_on;
     if (need.staged > 0 || peak_of(replica, need) <= replica_entry_room(replica)) return go_on;

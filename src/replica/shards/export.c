@@ -133,8 +133,9 @@ static void note_oversized(struct replica *replica, uint16_t slot) {
 /* Copies one portion. False if more follow, or if the step has been ended. */
 static bool make_copy(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
-    slot_transfer_encode(replica->storages, step->range, &export->copy,
-                         replica->config.shards.portion_bytes);
+    if (!claiming_make_copy(replica, step, &export->copy))
+        slot_transfer_encode(replica->storages, step->range, &export->copy,
+                             replica->config.shards.portion_bytes);
     export->changes = step->changes;
     export->progress_us = 0; /* The clock has not moved during the copy. */
     export->obstacle[0] = '\0';

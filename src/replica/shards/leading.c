@@ -121,6 +121,7 @@ void shards_note_term(struct replica *replica) {
     memset(links->settling.nodes, 0, sizeof(links->settling.nodes));
     links->export = (struct shard_export){0};
     links->catalog = (struct catalog_leading){0};
+    links->claiming = (struct shard_claiming){.seen_ticket = links->meeting.ticket};
     links->measuring = (struct shard_measuring){0};
     links->balancing = (struct shard_balancing){0};
 }
@@ -157,8 +158,9 @@ void shards_tend(struct replica *replica) {
     if (state->revision == links->revision && replica->now.now_us < links->due_us) return;
     links->revision = state->revision;
     links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;
-    if (!shards_are_led(replica)) return;
+    if (!shards_are_led(replica) || state->claims.is_joining) return;
     catalog_tend(replica);
+    claiming_tend(replica);
     disputes_tend(replica);
     import_tend(replica);
     export_tend(replica);

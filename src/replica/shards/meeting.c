@@ -68,6 +68,7 @@ static const char *why_refused(struct replica *replica, const struct shard_envel
     struct shard_id own = shards_own_id(replica);
     if (shard_id_equal(&envelope->from, &own))
         return "is this node's own: to add a node, start it with --join or use RAFT ADD";
+    if (shard_state_is_joining(state)) return joining_refusal(replica, &envelope->from);
     const char *obstacle = shards_obstacle(replica->storages);
     if (obstacle != NULL) return obstacle;
     if (state == NULL) return may_join ? why_too_open(replica, summary) : "is not a shard";
@@ -144,6 +145,7 @@ uint64_t replica_meet_begin(struct replica *replica, const struct shard_address 
         meeting->ambiguous_until_us = meeting->sent_us + MEET_ANSWER_LIFE_US;
     meeting->nonce = random_next(&replica->random) | 1;
     meeting->address = *address;
+    meeting->is_own_group = false;
     meeting->is_redirected = false;
     meeting->leader = (struct shard_address){0};
     meeting->sent_us = 0;
@@ -156,7 +158,8 @@ uint64_t replica_meet_begin(struct replica *replica, const struct shard_address 
 static void ask(struct replica *replica, struct shard_meeting *meeting) {
     meeting->answer.size = 0;
     bool may_join = shards_may_join(replica->storages, &meeting->answer);
-    if (!may_join && storages_shards(replica->storages) == NULL) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    if (!may_join && (state == NULL || state->claims.is_joining)) {
         meeting->progress = MEET_REFUSED;
         return;
     }
@@ -197,7 +200,8 @@ static void refuse(struct replica *replica, const struct shard_envelope *envelop
     struct shard_id own = shards_own_id(replica);
     meeting->progress = MEET_REFUSED;
     meeting->answer.size = 0;
-    bool is_own_cluster = shard_id_equal(&envelope->from, &own) ||
+    meeting->is_own_group = shard_id_equal(&envelope->from, &own);
+    bool is_own_cluster = meeting->is_own_group ||
                           (state != NULL && shard_id_equal(&envelope->cluster, &state->cluster));
     if (is_own_cluster || shards_may_join(replica->storages, &meeting->answer))
         buffer_append_format(&meeting->answer, "ERR that node's group %s", reason);

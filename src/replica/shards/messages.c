@@ -19,7 +19,7 @@ static const struct shard_id no_id;
 
 struct shard_id shards_own_id(const struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
-    if (state != NULL)
+    if (state != NULL && !state->claims.is_joining)
         return state->records[shard_state_uses_former_id(state) ? state->step.giver : SHARD_SELF]
             .id;
     struct shard_id id;
@@ -189,6 +189,8 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
     case MESSAGE_FETCH:
     case MESSAGE_CATALOG:
         return catalog_receive(replica, envelope);
+    case MESSAGE_CLAIM:
+        return claiming_receive(replica, envelope);
     case MESSAGE_RELAY:
     case MESSAGE_RELAYED:
         return relay_receive(replica, envelope);
@@ -217,6 +219,7 @@ static bool receive(struct replica *replica, struct shard_envelope *envelope) {
     if (kind == MESSAGE_REDIRECT && !meeting_receive_answer(replica, envelope)) return false;
     if (kind != MESSAGE_MEET) {
         if (state == NULL || !shard_id_equal(&envelope->cluster, &state->cluster)) return true;
+        if (state->claims.is_joining) return true;
         envelope->sender = shard_state_find(state, &envelope->from);
         if (envelope->sender == SHARD_SELF) return true;
     }

@@ -142,6 +142,7 @@ static uint64_t news_of(const struct replica *replica) {
     for (uint32_t i = 0; i < state->record_count; i++)
         news = hash_chain(news, state->records[i].standing);
     news = hash_chain(news, storages_level(replica->storages));
+    news = hash_chain(news, job == NULL ? state->claims.vacant_count : 0);
     news = hash_chain(news, state->catalog.head.version.counter);
     news = hash_chain(news, balancing_news(replica));
     return hash_chain(news, replica->shard_links->inherit_index <= replica->applied_index);

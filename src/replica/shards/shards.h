@@ -47,6 +47,16 @@ enum meet_progress replica_meet_poll(struct replica *replica, uint64_t ticket,
  * Returns whether JOIN replaces them with the other group's. */
 bool replica_meet_differences(const struct replica *replica, struct buffer *out);
 
+/* --- `cluster-meet`, on the leader of a group that is joining --------------------------------- */
+
+/* Call regularly, while no command that it has returned is in flight. It asks the addresses in
+ * turn. Without any, the group forms a cluster at once. Returns NULL, or the action of a command to
+ * run: RAFT SHARDS <action> <argument>. The argument is appended. */
+const char *replica_join_poll(struct replica *replica, const struct shard_address *addresses,
+                              uint32_t count, struct buffer *argument);
+/* That command has replied this error, which begins with "ERR ". */
+void replica_join_failed(struct replica *replica, struct bytes error);
+
 /* --- for operators ---------------------------------------------------------------------------- */
 
 /* On the leader: what the open job waits for, as a printable phrase. Otherwise, and while the job

@@ -24,6 +24,8 @@ enum shard_message_kind {
     MESSAGE_FETCH,
     MESSAGE_CATALOG,
 
+    MESSAGE_CLAIM = 30, /* ranges of vacant slots that the receiver holds */
+
     /* To a MEET with a nonce: that (8), and the kind and body of a WELCOME, REFUSAL or REDIRECT. */
     MESSAGE_MEET_ANSWER = 60,
     MESSAGE_CHALLENGE, /* to a lost shard: 1 if it asks for one in return; shard_report.h */
@@ -91,6 +93,9 @@ struct shard_link {
     bool wants_take;         /* it has to be logged */
     uint64_t taken_size;     /* of the import, when the last TAKE was proposed */
 
+    /* claiming.c */
+    uint64_t grant_index; /* of the last entry with its claim */
+
     /* admission.c */
     bool was_probed;
     uint64_t probed_flushes; /* shard_state.flushes, when a probe was last accepted */
@@ -155,6 +160,7 @@ struct shard_meeting {
     uint8_t progress;                     /* enum meet_progress */
     uint8_t differences;                  /* from the WELCOME */
     bool brings_catalog;                  /* likewise */
+    bool is_own_group;                    /* that has refused */
     struct buffer answer;
     uint64_t found_index; /* leader: of the last FOUND */
 };
@@ -171,6 +177,19 @@ struct catalog_leading {
     struct catalog_retry request_retry, fetch_retry;
     struct catalog_version fetched, logged; /* the last that was asked for, and put into a batch */
     uint64_t logged_us;
+};
+
+/* claiming.c and joining.c. It is reset when the term begins. */
+struct shard_claiming {
+    uint64_t asked_us;      /* when the holders were asked last */
+    uint64_t problem_index; /* of the last such entry */
+    /* A round asks each address of `cluster-meet` once. */
+    uint32_t next_address;
+    uint64_t ticket, began_us; /* of the meeting with that address; 0: none */
+    uint64_t seen_ticket;      /* the meeting's newest, at the last look */
+    uint64_t rest_until_us;
+    uint8_t finding;                 /* the most important one of this round */
+    char problem[SHARD_REASON_SIZE]; /* its text */
 };
 
 struct shard_links {
@@ -191,6 +210,7 @@ struct shard_links {
     struct catalog_leading catalog;
     struct shard_meeting meeting;
     struct cuts *cuts; /* cuts_internal.h; NULL until they are needed */
+    struct shard_claiming claiming;
 };
 
 static inline bool shards_are_planted(const struct replica *replica, enum shard_planted bug) {
@@ -297,6 +317,20 @@ bool catalog_run_command(struct replica *replica, struct session *session,
 /* disputes.c */
 void disputes_tend(struct replica *replica);
 bool disputes_receive(struct replica *replica, const struct shard_envelope *envelope);
+
+/* claiming.c */
+void claiming_tend(struct replica *replica);
+bool claiming_receive(struct replica *replica, const struct shard_envelope *envelope);
+/* Logs it, unless the state has it already. An empty text means that there is none. */
+void claiming_report_problem(struct replica *replica, const char *text);
+/* Makes the copy of a step of vacant slots. False if it is an ordinary step. */
+bool claiming_make_copy(struct replica *replica, const struct shard_step *step,
+                        struct slot_copy *copy);
+/* NULL, or why this shard refuses a step of this range and size. */
+const char *claiming_check_step(struct replica *replica, struct slot_range range, uint64_t size);
+
+/* joining.c: the answer of a group that is joining to a MEET */
+const char *joining_refusal(struct replica *replica, const struct shard_id *asker);
 
 /* export.c */
 extern const char export_disk_full_text[];

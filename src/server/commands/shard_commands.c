@@ -7,6 +7,7 @@
 #include "src/replica/state/task.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/backup_command.h"
+#include "src/server/commands/claim_commands.h"
 #include "src/server/commands/cluster_setup.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/slot_migration_commands.h"
@@ -183,6 +184,10 @@ static void run_saveconfig(struct command_call *call) {
 
 static void run_help(struct command_call *call) {
     static const char *const lines[] = {
+        "ADDSLOTS <slot> [<slot> ...]",
+        "    Serve vacant slots that this shard holds, empty.",
+        "ADDSLOTSRANGE <first> <last> [<first> <last> ...]",
+        "    The same for ranges of slots.",
         "BACKUP [NOFILES]",
         "    Save a file of each shard, all from one moment. NOFILES only logs a restore point.",
         "BACKUP VERIFY <backup-id>",
@@ -191,6 +196,8 @@ static void run_help(struct command_call *call) {
         "    Return a part of this node's file of a backup.",
         "CANCELSLOTMIGRATIONS",
         "    End this shard's migrations. Slots that have moved stay with their new shard.",
+        "CLAIMSLOTS [FIRST] [FORCE] [NONE | <first> <last> ...]",
+        "    Claim slots for this group's keys, before MEET. With FIRST, form a cluster instead.",
         "COUNTKEYSINSLOT <slot>",
         "    Return the number of keys in a slot.",
         "COUNT-FAILURE-REPORTS <node-id>",
@@ -199,8 +206,9 @@ static void run_help(struct command_call *call) {
         "    Move all slots away from these shards, or the shards of these nodes, and remove them.",
         "FAILOVER [FORCE|TAKEOVER]",
         "    Transfer leadership to this node.",
-        "FORGET <node-id> [FORCE]",
+        "FORGET <node-id> [FORCE [VACANT]]",
         "    Remove that node's shard. With FORCE, take over the slots of a lost shard, empty.",
+        "    With VACANT, keep them for a group that is restored from its backup.",
         "GETKEYSINSLOT <slot> <count>",
         "    Return up to <count> keys of a slot.",
         "GETSLOTMIGRATIONS",
@@ -240,21 +248,16 @@ static void run_help(struct command_call *call) {
 
 /* --- dispatch --------------------------------------------------------------------------------- */
 
-static const char slots[] =
-    "the first shard starts with all slots: move them with CLUSTER MIGRATESLOTS (valkey-cli "
-    "--cluster-use-atomic-slot-migration)";
+static const char slots[] = ADVICE_ON_SLOTS;
 static const char epochs[] = "the epoch is the Raft term, which rises with each election";
 
 static const struct {
     const char *name, *advice;
-    void (*note)(const struct command_call *call); /* may be NULL */
 } unsupported[] = {
     {"reset", "remove the node with RAFT REMOVE, or its whole shard with CLUSTER FORGET, and start "
               "it with an empty directory"},
     {"bumpepoch", epochs},
     {"set-config-epoch", epochs},
-    {"addslots", slots, cluster_setup_note_slots},
-    {"addslotsrange", slots, cluster_setup_note_slot_ranges},
     {"delslots", slots},
     {"delslotsrange", slots},
     {"flushslots", slots},
@@ -268,7 +271,6 @@ static const struct {
 static void refuse_subcommand(struct command_call *call) {
     for (size_t i = 0; i < COUNT_OF(unsupported); i++) {
         if (!command_option(call, 1, unsupported[i].name)) continue;
-        if (unsupported[i].note != NULL) unsupported[i].note(call);
         reply_error_format(call->reply, "ERR 'cluster|%s' is not supported: %s",
                            unsupported[i].name, unsupported[i].advice);
         return;
@@ -305,6 +307,26 @@ static void run_routing_hint(struct command_call *call) {
 #define ADMIN_FLAGS (COMMAND_ADMIN | COMMAND_STALE | COMMAND_NO_ASYNC_LOADING)
 
 static const struct command subcommands[] = {
+    {.name = "cluster|addslots",
+     .run = cluster_run_addslots,
+     .arity = -3,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N) where N is the number of slots",
+     .summary = "Serve vacant slots, empty",
+     .arguments = "i:slot*"},
+    {.name = "cluster|addslotsrange",
+     .run = cluster_run_addslotsrange,
+     .arity = -4,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of slots",
+     .summary = "Serve ranges of vacant slots, empty",
+     .arguments = "b:range*(i:start-slot i:end-slot)"},
     {.name = "cluster|backup",
      .run = cluster_run_backup,
      .arity = -2,
@@ -325,6 +347,16 @@ static const struct command subcommands[] = {
      .since = "9.0.0",
      .complexity = "O(N) where N is the number of migrations",
      .summary = "End this shard's slot migrations"},
+    {.name = "cluster|claimslots",
+     .run = cluster_run_claimslots,
+     .arity = -3,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of slots",
+     .summary = "Limit this group to some slots, before it joins or forms a cluster",
+     .arguments = "t:first=FIRST? t:force=FORCE? o:slots?(t:none=NONE b:range*(i:first i:last))"},
     {.name = "cluster|count-failure-reports",
      .run = run_count_failure_reports,
      .arity = 3,
@@ -375,7 +407,7 @@ static const struct command subcommands[] = {
      .since = "3.0.0",
      .complexity = "O(1)",
      .summary = "Remove a node's shard from the cluster",
-     .arguments = "s:node-id t:force=FORCE?"},
+     .arguments = "s:node-id t:force=FORCE? t:vacant=VACANT?"},
     {.name = "cluster|getkeysinslot",
      .run = run_slot_keys,
      .arity = 4,

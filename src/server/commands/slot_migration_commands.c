@@ -157,8 +157,14 @@ void cluster_run_drain(struct command_call *call) {
 }
 
 static void forget_shard(struct command_call *call) {
-    bool is_forced = call->count == 4;
+    bool is_forced = call->count == 4, vacates = call->count == 5;
     if (!require_level(call, "FORGET")) return;
+    if (vacates && storages_level(call->storages) < LEVEL_OF_CLAIMS) {
+        reply_error_format(call->reply,
+                           "ERR VACANT needs feature level %d: upgrade all nodes of this shard",
+                           LEVEL_OF_CLAIMS);
+        return;
+    }
     struct bytes id = call->args[2];
     struct shard own;
     char uuid[SHARD_UUID_SIZE];
@@ -169,7 +175,7 @@ static void forget_shard(struct command_call *call) {
     } else if (!shard_find_uuid(storages_shards(call->storages), id, uuid)) {
         shards_reply_unknown_node(id, call->reply);
     } else {
-        struct log_arguments *arguments = begin_substitute(call, "FORGET");
+        struct log_arguments *arguments = begin_substitute(call, vacates ? "VACATE" : "FORGET");
         log_arguments_add(arguments, bytes_of(uuid, sizeof(uuid)));
         if (is_forced) log_arguments_add(arguments, BYTES("FORCE"));
         substitute(call, arguments);
@@ -177,7 +183,8 @@ static void forget_shard(struct command_call *call) {
 }
 
 void cluster_run_forget(struct command_call *call) {
-    if (call->count > 4 || (call->count == 4 && !command_option(call, 3, "force")))
+    if (call->count > 5 || (call->count >= 4 && !command_option(call, 3, "force")) ||
+        (call->count == 5 && !command_option(call, 4, "vacant")))
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
     else
         change_shards(call, "FORGET", forget_shard);

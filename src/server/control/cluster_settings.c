@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/config/bootstrap_plan.h"
+#include "src/server/control/initial_claim.h"
 #include "storages/command/module_table.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/settings_commands.h"
@@ -287,6 +288,7 @@ static bool founding_waits(const struct server *server) {
 }
 
 static enum proposal_need tend_founding(struct server *server) {
+    if (initial_claim_is_pending(server)) return PROPOSAL_NOT_NOW;
     bool leads =
         replica_serves(server->replica) && raft_role(replica_raft(server->replica)) == RAFT_LEADER;
     /* All at once, if that is possible soon: then a part is never lost. */

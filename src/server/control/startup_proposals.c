@@ -5,6 +5,7 @@
 #include "src/server/acl/initial_users.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/control/cluster_settings.h"
+#include "src/server/control/initial_claim.h"
 #include "src/server/control/more_databases.h"
 #include "src/server/replication/initial_source.h"
 #include "src/server/state/submission.h"
@@ -12,9 +13,9 @@
 /* Proposals that become due in the same iteration enter the log in this order. */
 static const struct startup_proposal *const rows[] = {
     &cluster_settings_proposal, &initial_users_proposal,  &initial_source_proposal,
-    &requirepass_proposal,      &more_databases_proposal,
+    &requirepass_proposal,      &more_databases_proposal, &initial_claim_proposal,
 };
-_Static_assert(COUNT_OF(rows) <= STARTUP_PROPOSALS, "each row has an attempt in struct server");
+_Static_assert(COUNT_OF(rows) == STARTUP_PROPOSALS, "each row has an attempt in struct server");
 
 static void end_attempt(void *context, struct bytes reply) {
     struct proposal_attempt *attempt = context;

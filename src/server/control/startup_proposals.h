@@ -1,5 +1,6 @@
 /* startup_proposals.h: the retry loop that proposes this node's configuration to the cluster: its
- * settings, users, `replicaof`, `requirepass` and `databases`. See state/startup_proposal.h. */
+ * settings, users, `replicaof`, `requirepass`, `databases` and its claim of slots. See
+ * state/startup_proposal.h. */
 #pragma once
 
 #include "src/server/state/server_state.h"

@@ -18,6 +18,8 @@ struct shard_log {
     uint64_t open_jobs[SHARD_JOBS_MAX]; /* their numbers */
     char obstacle[SHARD_REASON_SIZE];
     uint64_t obstacle_us; /* since when the open job waits for it; 0: it has been logged */
+    char claim_problem[CLAIM_PROBLEM_SIZE];
+    bool is_joining, has_vacant_slots, has_claim;
 };
 
 static enum condition condition_of(const struct shard_record *record) {
@@ -156,6 +158,28 @@ static void log_shards(struct server *server, const struct shard_state *state,
     }
 }
 
+static void log_claims(struct server *server, const struct shard_claims *claims,
+                       struct shard_log *seen) {
+    if (claims->is_joining && !seen->is_joining)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "This group claims %u slots, and serves none until it is in a cluster",
+                 claims->claimed_count);
+    if (claims->problem[0] != '\0' && strcmp(claims->problem, seen->claim_problem) != 0)
+        log_line(&server->log, LOG_LEVEL_WARNING, "This group is waiting for slots: %s",
+                 claims->problem);
+    if (claims->claimed_count == 0 && seen->has_claim && !claims->is_joining)
+        log_line(&server->log, LOG_LEVEL_NOTICE, "This shard has all slots that it claims");
+    if (claims->vacant_count > 0 && !seen->has_vacant_slots)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "The cluster has %u vacant slots: start the groups that claim them, or open them "
+                 "with CLUSTER ADDSLOTSRANGE",
+                 claims->vacant_count);
+    memcpy(seen->claim_problem, claims->problem, sizeof(seen->claim_problem));
+    seen->is_joining = claims->is_joining;
+    seen->has_claim = claims->claimed_count > 0;
+    seen->has_vacant_slots = claims->vacant_count > 0;
+}
+
 void shard_log_cron(struct server *server) {
     if (!server->has_served || replica_is_unloaded(server->replica)) return;
     const struct shard_state *state = storages_shards(replica_storages(server->replica));
@@ -168,7 +192,8 @@ void shard_log_cron(struct server *server) {
         *server->shard_log = (struct shard_log){0};
         return;
     }
-    log_shards(server, state, server->shard_log);
+    if (!state->claims.is_joining) log_shards(server, state, server->shard_log);
+    log_claims(server, &state->claims, server->shard_log);
     log_jobs(server, state, server->shard_log);
     log_obstacle(server, state, server->shard_log);
     remember_jobs(state, server->shard_log);

@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "src/replica/state/snapshot.h"
+#include "src/server/config/claim_directives.h"
 #include "src/server/disk/known_dumps.h"
 #include "src/server/os/directory.h"
 #include "src/server/os/file_access.h"
@@ -19,12 +20,14 @@
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/former_role.h"
 #include "src/server/persistence/restore.h"
+#include "storages/cluster/cut_state.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/search_schema/schema_set.h"
+#include "storages/shards/claim_commands.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/structures/settings.h"
@@ -239,6 +242,17 @@ static bool fail_in_dump(struct import *import) {
     return true;
 }
 
+/* The claim is a part of the first snapshot, because the leader may not have the file. */
+static void take_slots(struct import *import) {
+    if (storages_shards(import->storages) == NULL) return;
+    struct bytes cut;
+    if (!rdb_reader_find_pair(import->reader, BYTES(RDB_AUX_CUT), &cut)) cut = BYTES("");
+    claims_adopt_backup(import->storages, cut);
+    log_line(&import->server->log, LOG_LEVEL_NOTICE,
+             "%s is the backup of a shard: this group claims its %u slots", import->name,
+             storages_shards(import->storages)->claims.claimed_count);
+}
+
 static bool finish_reading(struct import *import) {
     if (rdb_reader_end(import->reader) != ERROR_NONE) return fail_in_dump(import);
     if (!bootstrap_take_backup(import->server, import->reader, import->storages))
@@ -250,6 +264,7 @@ static bool finish_reading(struct import *import) {
     if (take_modules(import) || conflicts_with_cluster_mode(import)) return true;
     if (!rdb_reader_is_ours(import->reader) && continue_as_replica(import)) return true;
     if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
+    take_slots(import);
     take_digest(import);
     struct rdb_read_statistics statistics = rdb_reader_statistics(import->reader);
     log_line(&import->server->log, LOG_LEVEL_NOTICE, "Imported %s: %llu keys, %llu MiB",
@@ -417,6 +432,7 @@ bool import_read(struct server *server, struct buffer *error) {
         &(struct rdb_read_options){.storages = import->storages,
                                    .mode = RDB_IMPORT,
                                    .keeps_configuration = true,
+                                   .keeps_shards = claim_directives_are_given(&server->config),
                                    .is_relaxed = CONFIG_IS_ON(&server->config, RDB_VERSION_CHECK),
                                    .bytes_total = import->size});
     log_line(&server->log, LOG_LEVEL_NOTICE,

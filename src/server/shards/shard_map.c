@@ -78,7 +78,10 @@ static uint32_t append_ranges(const struct shard_state *state, uint8_t owner,
                               struct buffer *ranges) {
     struct slot_range range;
     uint32_t count = 0;
-    for (uint32_t from = 0; shard_state_next_range(state, owner, &from, &range); count++)
+    bool served[SLOT_COUNT];
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+        served[slot] = (state->owners[slot] == owner) & !state->claims.vacant[slot];
+    for (uint32_t from = 0; slot_mask_next(served, &from, &range); count++)
         buffer_append(ranges, &range, sizeof(range));
     return count;
 }
@@ -127,7 +130,8 @@ void shard_map_init(struct shard_map *map, const struct shard *own,
     }
     map->state = state;
     map->is_forgotten = shard_is_forgotten(&state->records[SHARD_SELF]);
-    map->catalog = do_all_share_catalog(state) ? "shared" : "apart";
+    if (!state->claims.is_joining) map->catalog = do_all_share_catalog(state) ? "shared" : "apart";
+    map->claims = &state->claims;
     add_shards(map, state);
 }
 

@@ -47,7 +47,8 @@ struct shard_map {
     const char *disk_fault;   /* of this node: "stalled", "full" or NULL */
     bool needs_full_coverage; /* cluster-require-full-coverage */
     enum shard_endpoint endpoint;
-    bool is_tls; /* the client's connection */
+    bool is_tls;                       /* the client's connection */
+    const struct shard_claims *claims; /* lent from the state; NULL if there is none */
 };
 
 /* Makes a map of a copy of `own`, and of the listed shards whose nodes are known. `state` gives all

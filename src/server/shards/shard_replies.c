@@ -62,6 +62,21 @@ static uint32_t count_slots(const struct shard *shard) {
     return count;
 }
 
+static bool awaits_slots(const struct shard_claims *claims) {
+    return claims != NULL && (claims->is_joining || claims->claimed_count > 0);
+}
+
+/* Redis has none of these fields, and they are left out while they do not apply. */
+static void print_claims(const struct shard_claims *claims, struct buffer *text) {
+    if (claims->vacant_count > 0)
+        buffer_append_format(text, "cluster_slots_vacant:%u\r\n", claims->vacant_count);
+    if (claims->is_joining) buffer_append_format(text, "cluster_joining:1\r\n");
+    if (claims->claimed_count > 0)
+        buffer_append_format(text, "cluster_slots_claimed:%u\r\n", claims->claimed_count);
+    if (claims->problem[0] != '\0')
+        buffer_append_format(text, "cluster_claim_problem:%s\r\n", claims->problem);
+}
+
 void shards_print_info(const struct shard_map *map, struct buffer *text) {
     uint32_t assigned = 0, served = 0, nodes = 0, size = 0;
     uint64_t epoch = 0;
@@ -74,7 +89,7 @@ void shards_print_info(const struct shard_map *map, struct buffer *text) {
         if (shard->epoch > epoch) epoch = shard->epoch;
     }
     bool is_ok = map->shards[0].master != NULL && !map->is_forgotten &&
-                 (served == SLOT_COUNT || !map->needs_full_coverage);
+                 !awaits_slots(map->claims) && (served == SLOT_COUNT || !map->needs_full_coverage);
     /* There is no cluster bus, so its counters are 0. */
     buffer_append_format(text,
                          "cluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\n"
@@ -86,6 +101,7 @@ void shards_print_info(const struct shard_map *map, struct buffer *text) {
                          is_ok ? "ok" : "fail", assigned, served, assigned - served, nodes, size,
                          (unsigned long long)epoch, (unsigned long long)map->shards[0].epoch);
     if (map->catalog != NULL) buffer_append_format(text, "cluster_catalog:%s\r\n", map->catalog);
+    if (map->claims != NULL) print_claims(map->claims, text);
 }
 
 void shards_reply_info(const struct shard_map *map, struct reply *reply) {

@@ -3,7 +3,7 @@
 
 static void add_slots(const struct shard_state *state, struct shard_summary *summary) {
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-        summary->slots[state->owners[slot]]++;
+        summary->slots[state->claims.vacant[slot] ? SHARD_NOBODY : state->owners[slot]]++;
         summary->frozen_slots += state->statuses[slot] == SLOT_FROZEN;
         summary->arriving_slots += state->statuses[slot] == SLOT_ARRIVING;
     }

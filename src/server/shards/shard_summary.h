@@ -8,7 +8,7 @@ struct shard_summary {
     char id[SHARD_ID_SIZE];
     bool is_forgotten;
     uint32_t shards, unreachable_shards; /* that are listed; `shards` always includes this one */
-    uint32_t slots[SHARD_NOBODY + 1];    /* by their owner */
+    uint32_t slots[SHARD_NOBODY + 1];    /* by their owner; SHARD_NOBODY if vacant */
     uint32_t unavailable_slots;          /* whose owner is unreachable or unknown */
     uint32_t frozen_slots, arriving_slots;
     /* Given away, and the target has not confirmed that it serves them; and for how long. */

@@ -169,6 +169,9 @@ static void create_shard_clients(struct world *world) {
         client->subscribes =
             (coordinator->publishes || channels_are_used(coordinator)) && i + 2 >= clients->count;
         bool has_role = i >= groups + 2 && !client->subscribes;
+        client->is_guest =
+            has_role && granting_has_guests(world) && (i == groups + 2 || world_chance(world, 400));
+        has_role &= !client->is_guest;
         client->operates = i < groups;
         client->world = &coordinator->groups[client->operates ? i : 0];
         client->node = 1;
@@ -844,7 +847,9 @@ static void ask_shard_for_object(struct world *world, struct client *client, str
 /* ask_something() with several shards. */
 static void ask_shard(struct world *world, struct client *client, struct buffer *out) {
     uint32_t index = (uint32_t)(client - world->clients->at);
-    if (client->works) {
+    if (client->is_guest) {
+        work_as_guest(world, client, out);
+    } else if (client->works) {
         wait_for_work(world, client, out);
     } else if (client->watches) {
         ask_shard_for_object(world, client, out);
@@ -872,6 +877,8 @@ static void ask_shard(struct world *world, struct client *client, struct buffer 
         expect(client, WAITING_STREAM, streams_ask(world, index, false, out));
     } else if (caching_is_wanted(world)) {
         expect(client, WAITING_RAISED, caching_raise(world, out));
+    } else if (granting_is_wanted(world)) {
+        expect(client, WAITING_RIGHT, granting_ask(world, index, out));
     } else if (dates_are_wanted(world, index)) {
         expect(client, WAITING_DATE, dates_ask(world, out));
     } else {
@@ -1180,7 +1187,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         routing_check_final_reply(world, slot_of_object(object), value);
     } else if (world->coordinator != NULL) {
         routing_take_reply(world, index, value,
-                           client->works || client->subscribes || clients->stopped);
+                           client->works || client->subscribes || client->is_guest ||
+                               clients->stopped);
     } else if (dialogue_is_redirection(value)) {
         world_violation(world, "c%u is redirected although there is only one shard", index);
     }
@@ -1252,7 +1260,7 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         fine = dialogue_is_null(value) || dialogue_is_status(value, "OK") ||
                dialogue_certainly_not(value) || value->type == REPLY_BULK ||
                value->type == REPLY_INTEGER || is_refused_for_level(value) ||
-               dialogue_is_error(value, "ERR 'raft") ||
+               dialogue_is_error(value, "ERR 'raft") || dialogue_is_unconfirmed(value) ||
                dialogue_is_error(value, "ERR Function not found") ||
                dialogue_is_error(value, "ERR the change was made, but the shard at");
         break;

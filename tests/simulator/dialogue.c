@@ -129,6 +129,10 @@ bool dialogue_is_redirection(const struct reply_value *value) {
            dialogue_is_error(value, "ERR Script attempted to ");
 }
 
+bool dialogue_is_unconfirmed(const struct reply_value *value) {
+    return dialogue_is_error(value, "ERR the change was made, but ");
+}
+
 bool dialogue_certainly_not(const struct reply_value *value) {
     return dialogue_is_redirection(value) || dialogue_is_error(value, "CLUSTERDOWN") ||
            dialogue_is_error(value, "LOADING") || is_above_level(value) ||

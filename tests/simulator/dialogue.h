@@ -30,5 +30,7 @@ bool dialogue_is_status(const struct reply_value *value, const char *text);
 bool dialogue_is_null(const struct reply_value *value);
 /* MOVED or TRYAGAIN, or the error of a script that uses a slot without declaring it. */
 bool dialogue_is_redirection(const struct reply_value *value);
+/* The catalog has changed, but a shard has not confirmed it in time. */
+bool dialogue_is_unconfirmed(const struct reply_value *value);
 /* An error that says: what was asked was certainly not executed. */
 bool dialogue_certainly_not(const struct reply_value *value);

@@ -1,6 +1,8 @@
 /* granting.c: users with keys of their own. Operators, on any node, grant a user his keys and take
  * them again; he works on all nodes meanwhile. What he is refused has not been done. What he sends
- * after the OK of a loss is refused, and nothing that he sends after that of a grant. */
+ * after the OK of a loss is refused, and nothing that he sends after that of a grant.
+ *
+ * With several shards, changes go to any of them, and the keys are in slots that move. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,6 +11,7 @@
 #include "storages/generic/user_commands.h"
 #include "storages/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/world.h"
 
 enum { USERS_AT_ONCE = 3, CHANGES_PER_USER = 40, NOBODY = UINT32_MAX };
@@ -75,20 +78,16 @@ static void run_auth(struct command_call *call) {
 }
 
 /* The numbers are those of the server, which is not here. */
-static const struct command commands[] = {
-    {.id = 828,
-     .name = "auth",
-     .run = run_auth,
-     .arity = 2,
-     .place = COMMAND_SESSION,
-     .flags = COMMAND_NO_AUTH | COMMAND_LOGS_IN},
-    {.id = 829,
-     .name = "deluser",
-     .run = users_run_delete,
-     .arity = -3,
-     .place = COMMAND_LOG,
-     .effect = EFFECT_NONE,
-     .level = LEVEL_OF_USERS},
+#define AUTH_FIELDS                                                                                \
+    .id = 828, .name = "auth", .run = run_auth, .arity = 2, .place = COMMAND_SESSION,              \
+    .flags = COMMAND_NO_AUTH | COMMAND_LOGS_IN
+#define DELUSER_FIELDS                                                                             \
+    .id = 829, .name = "deluser", .run = users_run_delete, .arity = -3, .place = COMMAND_LOG,      \
+    .effect = EFFECT_NONE, .level = LEVEL_OF_USERS
+static const struct command commands[] = {{AUTH_FIELDS}, {DELUSER_FIELDS}};
+static const struct command shard_commands[] = {
+    {AUTH_FIELDS},
+    {DELUSER_FIELDS, .changes_catalog = command_always_changes_catalog, .waits = true},
 };
 
 /* --- life ---------------------------------------------------------------------------------------
@@ -96,18 +95,26 @@ static const struct command commands[] = {
 
 /* Decided beside the world's own chance: other seeds keep their story. */
 static bool is_on(const struct world *world) {
+    if (world->coordinator != NULL) return catalogs_are_busy(world->coordinator);
     return random_mix(world->options->seed ^ 0x5573) % 3 == 0;
+}
+
+/* The end of the names of a user's keys. */
+static const char *tag_of(const struct world *world, uint32_t right) {
+    static const char *const tags[] = {JOBS_HASH_TAG, SLOT_0_HASH_TAG, JOBS_HASH_TAG, ""};
+    return world->coordinator == NULL ? "" : tags[right % COUNT_OF(tags)];
 }
 
 void granting_create(struct world *world) {
     static const struct command_family family = {commands, COUNT_OF(commands)};
+    static const struct command_family for_shards = {shard_commands, COUNT_OF(shard_commands)};
     struct granting *granting = world->granting = memory_allocate_zeroed(sizeof(*granting));
     for (uint32_t i = 0; i < USERS_AT_ONCE; i++)
         granting->current[i] = NOBODY;
     for (uint32_t i = 0; i < CLIENTS_MAX; i++)
         granting->at[i].right = NOBODY;
     if (!is_on(world)) return;
-    command_registry_add(world->registry, &family);
+    command_registry_add(world->registry, world->coordinator == NULL ? &family : &for_shards);
     if (world->peer_protocol < LEVEL_OF_USERS) world->peer_protocol = LEVEL_OF_USERS;
 }
 
@@ -122,6 +129,7 @@ bool granting_has_guests(const struct world *world) {
 }
 
 bool granting_is_wanted(struct world *world) {
+    if (world->coordinator != NULL) return catalogs_take_changes(world) && world_chance(world, 200);
     return is_on(world) && world_chance(world, 100);
 }
 
@@ -158,8 +166,8 @@ static void write_change(struct world *world, uint32_t number, bool grants, stru
     char words[128];
     if (grants)
         snprintf(words, sizeof(words),
-                 "RAFT USER u%u resetchannels on resetkeys ~own%u ~due%u +@all", number, number,
-                 number);
+                 "RAFT USER u%u resetchannels on resetkeys ~own%u%s ~due%u%s +@all", number, number,
+                 tag_of(world, number), number, tag_of(world, number));
     else
         snprintf(words, sizeof(words), "RAFT USER u%u resetchannels %s", number,
                  losses[world_below(world, COUNT_OF(losses))]);
@@ -196,7 +204,7 @@ uint64_t granting_ask(struct world *world, uint32_t client, struct buffer *out) 
         return change(world, client, *current, out);
     uint64_t due = note(world, ASKED_PUSH, *current, client);
     char words[64];
-    snprintf(words, sizeof(words), "RPUSH due%u %llu", *current,
+    snprintf(words, sizeof(words), "RPUSH due%u%s %llu", *current, tag_of(world, *current),
              (unsigned long long)granting->dues[due].invoked);
     dialogue_write(out, words);
     return due;
@@ -222,7 +230,7 @@ static uint64_t log_in(struct world *world, uint32_t client, struct buffer *out)
 static uint64_t raise_twice(struct world *world, uint32_t client, uint32_t number,
                             struct buffer *out) {
     char words[32];
-    snprintf(words, sizeof(words), "INCR own%u", number);
+    snprintf(words, sizeof(words), "INCR own%u%s", number, tag_of(world, number));
     uint64_t due = note(world, ASKED_MULTI, number, client);
     dialogue_write(out, "MULTI");
     for (int i = 0; i < 2; i++) {
@@ -239,10 +247,10 @@ uint64_t granting_work(struct world *world, uint32_t client, struct buffer *out)
         enum asked asked;
         const char *words;
     } ways[] = {
-        {ASKED_RAISE, "INCR own%u"},
-        {ASKED_RAISE, "EVAL return(redis.call('incr','own%u')) 0"},
-        {ASKED_READ, "GET own%u"},
-        {ASKED_TAKE, "BLPOP due%u 0.2"},
+        {ASKED_RAISE, "INCR own%u%s"},
+        {ASKED_RAISE, "EVAL return(redis.call('incr','own%u%s')) 0"},
+        {ASKED_READ, "GET own%u%s"},
+        {ASKED_TAKE, "BLPOP due%u%s %s"},
     };
     struct granting *granting = world->granting;
     uint32_t number = granting->at[client].right;
@@ -252,7 +260,8 @@ uint64_t granting_work(struct world *world, uint32_t client, struct buffer *out)
     uint64_t way = world_below(world, COUNT_OF(ways) + 1);
     if (way == COUNT_OF(ways)) return raise_twice(world, client, number, out);
     char words[64];
-    snprintf(words, sizeof(words), ways[way].words, number);
+    snprintf(words, sizeof(words), ways[way].words, number, tag_of(world, number),
+             world->coordinator == NULL ? "0.2" : "0.02");
     dialogue_write(out, words);
     return note(world, ways[way].asked, number, client);
 }
@@ -280,6 +289,15 @@ static bool is_refused(const struct reply_value *value) {
            dialogue_is_error(value, "ERR The user executing the script");
 }
 
+/* A shard that has just joined, or has been forgotten, may lack a grant. It has no slots then. */
+static bool may_lack_grant(const struct world *world, const struct right *right, uint64_t from) {
+    uint32_t last = 0;
+    while (last + 1 < right->change_count && right->changes[last + 1].returned < from)
+        last++;
+    return world->coordinator != NULL &&
+           !catalogs_have_awaited(world, right->changes[last].invoked);
+}
+
 /* It took place between `from` and now. */
 static bool judge(struct world *world, const struct due *due, uint64_t from, bool is_allowed) {
     const struct right *right = &world->granting->rights[due->right];
@@ -287,6 +305,7 @@ static bool judge(struct world *world, const struct due *due, uint64_t from, boo
         is_allowed ? &world->result->figures.rights_used : &world->result->figures.rights_missed;
     ++*figure;
     if (was_so(right, is_allowed, from, clients_moment(world))) return true;
+    if (!is_allowed && may_lack_grant(world, right, from)) return true;
     world_violation(world, "c%u is %s u%u's keys, which %s", due->client,
                     is_allowed ? "given" : "refused", due->right,
                     is_allowed ? "he had lost before he asked" : "he had got before he asked");
@@ -302,6 +321,10 @@ static bool take_change(struct world *world, const struct due *due,
         dialogue_is_error(value, "ERR 'deluser")) {
         right->change_count--;
         right->is_closed = false;
+        return true;
+    }
+    if (world->coordinator != NULL && catalogs_leave_in_doubt(world, value)) {
+        right->is_closed = true;
         return true;
     }
     right->changes[right->change_count - 1].returned = clients_moment(world);
@@ -384,8 +407,8 @@ void granting_judge(struct world *world) {
     for (uint32_t i = 0; i < granting->right_count && !world->result->violated; i++) {
         const struct right *right = &granting->rights[i];
         struct buffer text = {0};
-        char words[16];
-        snprintf(words, sizeof(words), "get own%u", i);
+        char words[32];
+        snprintf(words, sizeof(words), "get own%u%s", i, tag_of(world, i));
         struct reply_value *value = world_look(world, words, &text);
         uint64_t found = dialogue_is_null(value) ? 0 : strtoull(value->text.data, NULL, 10);
         if (found < right->raised || found > right->raised + right->unknown)

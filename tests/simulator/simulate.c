@@ -140,8 +140,7 @@ static bool is_counted(const struct options *options, const char *name) {
     static const char *const only_with_search[] = {SEARCH_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
     static const char *const only_without[] = {
-        "slot_refusals",         "rights_changed",         "rights_used",
-        "rights_missed",         "transactions",           "messages_published",
+        "slot_refusals",         "transactions",           "messages_published",
         "messages_heard",        "subscription_events",    "rosters_compared",
         "leader_events",         "member_events",          "skips_forced",
         "halts_behind_a_peer",   "tolerances_checked",     "witness_promises",
@@ -201,6 +200,7 @@ static uint64_t report(const struct options *options, const struct totals *total
                          strcmp(rows[i].name, "snapshots_kept") == 0 ||
                          strcmp(rows[i].name, "member_events") == 0 ||
                          strcmp(rows[i].name, "forgets_refuted") == 0 ||
+                         strcmp(rows[i].name, "homes_inherited") == 0 ||
                          strcmp(rows[i].name, "votes_lost_together") == 0;
         bool is_rare = lacks_witness_seeds(totals, rows[i].name) ||
                        (is_seldom && totals->seeds < FEW_SEEDS) ||

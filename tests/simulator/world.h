@@ -182,6 +182,13 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(refused_by_maxmemory)                                                                        \
     X(refused_by_process)                                                                          \
     X(takes_delayed)                                                                               \
+    X(changes_confirmed)                                                                           \
+    X(changes_passed_on)                                                                           \
+    X(changes_unconfirmed)                                                                         \
+    X(homes_moved)                                                                                 \
+    X(homes_inherited)                                                                             \
+    X(catalogs_found_equal)                                                                        \
+    X(catalogs_unified)                                                                            \
     X(keys_moved)                                                                                  \
     X(loads_during_steps)                                                                          \
     X(leaders_during_steps)                                                                        \

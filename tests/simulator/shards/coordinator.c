@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "raft/journal/journal_parts.h"
 #include "tests/simulator/shards/backups.h"
+#include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/splitting.h"
@@ -104,6 +105,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         if (coordinator->favors_jobs && spares_nodes) keep_nodes_alive(world);
     }
 
+    coordinator->catalogs = catalogs_create(first);
     coordinator->limits = limits_create(first);
     coordinator->channels = channels_create();
     coordinator->links = links_create(first);
@@ -118,6 +120,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
 static void tear_down(struct coordinator *coordinator) {
     for (uint32_t group = coordinator->group_count; group-- > 0;)
         world_tear_down(&coordinator->groups[group]);
+    catalogs_destroy(coordinator->catalogs);
     memory_release(coordinator->limits);
     memory_release(coordinator->channels);
     links_destroy(coordinator->links);
@@ -258,6 +261,7 @@ static const char *unfinished(struct world *world) {
             return "a node has writes in flight";
     }
     const char *reason = ownership_unfinished(world);
+    if (reason == NULL) reason = catalogs_unfinished(world);
     if (reason == NULL) reason = witness_checks_unfinished(world);
     if (reason != NULL || checks_converged(world)) return reason;
     return "its nodes do not all serve, or do not agree";
@@ -310,6 +314,7 @@ static void judge(struct coordinator *coordinator) {
         ownership_judge(&coordinator->groups[group]);
     for (uint32_t group = 0; group < coordinator->group_count; group++)
         crashing_judge(&coordinator->groups[group]);
+    granting_judge(first);
     limits_judge(first);
     channels_judge(first);
     static void (*const judges[])(struct world *) = {clients_judge, counting_judge, caching_judge,

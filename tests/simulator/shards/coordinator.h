@@ -11,6 +11,7 @@
  *   dates.c        a workload of keys with an absolute expiry
  *   backups.c      takes cuts, and checks them with a chain of keys
  *   relay.c        a workload of PUBLISH across shards
+ *   catalogs.h     the users, functions and settings of all groups; upgrades
  *   channels.h     a workload of sharded channels
  *   limits.h       an oversized slot, and targets without memory
  *   splitting.h    partitioned groups remove each other with FORCE
@@ -42,6 +43,7 @@ struct coordinator {
         uint32_t wishes[GROUPS_MAX]; /* those that its operator removes */
     } split;                         /* splitting.h */
 
+    struct catalogs *catalogs;
     struct limits *limits;
     struct channels *channels;
     struct links *links;
@@ -99,6 +101,7 @@ struct ownership *ownership_create(const struct coordinator *coordinator);
 void ownership_destroy(struct ownership *ownership);
 /* Call when a node may have applied entries, before anybody can see their effects. */
 void ownership_check(struct world *world, const struct node *node);
+uint32_t ownership_group_of(const struct world *world, const struct shard_id *id); /* or NO_GROUP */
 /* Its slots have no owner until another shard takes them over. */
 void ownership_note_loss(struct world *world);
 /* Whether the group belongs to the cluster, which the first shard does from the start. */

@@ -208,10 +208,7 @@ void limits_note_message(struct world *world, struct node *node) {
 }
 
 static struct world *group_of(const struct world *world, const struct shard_record *record) {
-    struct world *group = world->coordinator->groups;
-    while (memcmp(group->replica_config.cluster, &record->id, sizeof(record->id)) != 0)
-        group++;
-    return group;
+    return &world->coordinator->groups[ownership_group_of(world, &record->id)];
 }
 
 /* The target hears of a step only after FREEZE, and of its TAKE only after GIVE. */

@@ -7,6 +7,7 @@
 #include "src/replica/shards/shards.h"
 #include "storages/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/splitting.h"
@@ -212,6 +213,7 @@ static void choose_ranges(struct world *world, const struct shard_state *state, 
                           struct buffer *ranges) {
     for (uint32_t i = 0; i < count; i++) {
         uint16_t slot = choose_slot(world);
+        catalogs_prefer_slot(world, &slot);
         limits_prefer_slot(world, &slot);
         if (!shard_state_owns(state, slot) && !world_chance(world, 20)) continue;
         struct slot_range range = widen(world, state, slot);
@@ -339,6 +341,7 @@ bool operators_are_done(struct coordinator *coordinator) {
         listed += ownership_is_listed(world);
         has_moved |= has_finished_new_job(world);
     }
+    if (!catalogs_are_shared(coordinator)) return false;
     has_moved &= limits_are_done(coordinator);
     return operators_have_met(coordinator) && (has_moved || listed < 2);
 }
@@ -348,6 +351,7 @@ bool operators_are_done(struct coordinator *coordinator) {
 bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
     struct node *asked = &world->nodes[node];
     struct operator_state *own = operator_of(world);
+    catalogs_forget_request(world);
     if (asked->replica == NULL || world->now_us < own->next_us) return false;
     if (!replica_serves(asked->replica) || replica_is_unloaded(asked->replica)) {
         /* The wait for a reply makes the client try another node. */
@@ -363,6 +367,7 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
     if (has_loss &&
         operator_forget_by_force(world, &world->coordinator->groups[world->coordinator->lost], out))
         return true;
+    if (catalogs_ask(world, asked, world->coordinator->operators->is_finishing, out)) return true;
     if (limits_ask(world, asked, world->coordinator->operators->is_finishing, out)) return true;
     if (world->coordinator->operators->is_finishing) {
         if (find_stranger(world) != NULL) return meet(world, asked, out);
@@ -373,6 +378,7 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
 }
 
 bool operator_take(struct world *world, const struct reply_value *value) {
+    catalogs_take(world, value);
     if (value->type == REPLY_ERROR) {
         world_trace(world, value->text.size, "the operator gets %.*s", (int)value->text.size,
                     value->text.data);

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "src/replica/cluster/cluster_internal.h"
 #include "storages/keyspace/state.h"
+#include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
@@ -67,7 +68,7 @@ static struct view *view_of(const struct world *world) {
     return &world->coordinator->ownership->views[world->group];
 }
 
-static uint32_t group_of(const struct world *world, const struct shard_id *id) {
+uint32_t ownership_group_of(const struct world *world, const struct shard_id *id) {
     const struct coordinator *coordinator = world->coordinator;
     for (uint32_t group = 0; group < coordinator->group_count; group++)
         if (memcmp(coordinator->groups[group].replica_config.cluster, id, sizeof(*id)) == 0)
@@ -113,7 +114,7 @@ static void note_records(struct world *world, const struct shard_state *state) {
     uint32_t forgotten = 0;
     for (uint32_t i = 0; i < state->record_count; i++) {
         const struct shard_record *record = &state->records[i];
-        uint32_t group = group_of(world, &record->id);
+        uint32_t group = ownership_group_of(world, &record->id);
         CHECK(group != NO_GROUP);
         forgotten |= (uint32_t)shard_is_forgotten(record) << group;
         const struct shard_import *import = &record->import;
@@ -152,7 +153,8 @@ static void note_step(struct world *world, const struct shard_state *state) {
     figures->keys_moved += state->counters.keys_imported - view->counters.keys_imported;
     view->counters = state->counters;
     if (is_same) return;
-    if (step->phase != STEP_NONE) view->target = group_of(world, &state->records[step->target].id);
+    if (step->phase != STEP_NONE)
+        view->target = ownership_group_of(world, &state->records[step->target].id);
     world_trace(world, step->number, "step %llu with slots %u-%u for g%u is %s",
                 (unsigned long long)step->number, step->range.first, step->range.last, view->target,
                 phases[step->phase]);
@@ -239,7 +241,10 @@ void ownership_check(struct world *world, const struct node *node) {
     if (applied <= before) return;
     view->applied = applied;
     view->has_state = state != NULL;
-    if (state == NULL || !note_membership(world, state)) return;
+    if (state == NULL) return;
+    bool is_member = note_membership(world, state);
+    catalogs_check(world, replica_storages(node->replica));
+    if (!is_member) return;
     /* One effect may have applied several entries. */
     struct slot_time now = {view->log_ms, (uint64_t)storages_now_ms(storages)};
     struct entry entry;
@@ -323,7 +328,7 @@ static bool has_true_map(const struct world *world, const struct shard_state *st
     uint8_t groups[SHARD_NOBODY + 1];
     memset(groups, NO_GROUP, sizeof(groups));
     for (uint32_t i = 0; i < state->record_count; i++)
-        groups[i] = (uint8_t)group_of(world, &state->records[i].id);
+        groups[i] = (uint8_t)ownership_group_of(world, &state->records[i].id);
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
         if (groups[state->owners[slot]] != owners[slot]) return false;
     return true;
@@ -334,7 +339,7 @@ static bool lists_true_shards(const struct world *world, const struct shard_stat
     uint32_t listed = 0, expected = 0;
     for (uint32_t i = 0; i < state->record_count; i++)
         if (!shard_is_forgotten(&state->records[i]))
-            listed |= 1u << group_of(world, &state->records[i].id);
+            listed |= 1u << ownership_group_of(world, &state->records[i].id);
     for (uint32_t group = 0; group < coordinator->group_count; group++)
         expected |= (uint32_t)ownership_is_listed(&coordinator->groups[group]) << group;
     return listed == expected;
@@ -364,6 +369,7 @@ static void count_jobs(struct figures *figures, const struct shard_state *state)
 void ownership_judge(struct world *world) {
     const struct storages *storages = replica_storages(world_newest(world));
     const struct table *table = storages->databases[0].table;
+    catalogs_judge(world);
     if (world->coordinator->lost == NO_GROUP)
         count_jobs(&world->result->figures, storages_shards(storages));
     for (uint32_t i = 0; table != NULL && i < table_size(table); i++) {

@@ -1,6 +1,8 @@
 /* splitting.c: see splitting.h. */
 #include "tests/simulator/shards/splitting.h"
 
+#include "tests/simulator/shards/catalogs.h"
+
 /* NULL if no node runs, or it does not know that group. */
 static const struct shard_record *record_of(const struct world *other, const struct world *world) {
     const struct shard_state *state = ownership_state(world);
@@ -96,6 +98,8 @@ static const char *disagreement(const struct world *survivor) {
         if (is_lost(other, survivor) == splitting_has_survived(other))
             return "the groups disagree on which of them remain";
         if (!knows_slots_of(survivor, other)) return "a slot map is wrong";
+        if (splitting_has_survived(other) && !catalogs_are_equal(survivor, other))
+            return "the remaining shards have different catalogs";
     }
     return ownership_state(survivor)->step.phase == STEP_NONE ? NULL : "a step is open";
 }

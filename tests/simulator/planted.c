@@ -95,9 +95,9 @@ const struct planted_bug planted_bugs[] = {
     {"change-twice", "catalog", IN_SHARDS(CHANGE_TWICE), .seeds_max = 200},
     {"take-without-room", "handover", IN_SHARDS(TAKE_WITHOUT_ROOM), .seeds_max = 300},
     {"keep-channels", "handover", IN_SHARDS(KEEP_CHANNELS), .seeds_max = 120},
-    {"mark-after-hold", "cuts", IN_SHARDS(MARK_AFTER_HOLD), .seeds_max = 400},
-    {"mark-early", "cuts", IN_SHARDS(MARK_EARLY), .seeds_max = 400},
-    {"held-while-giving", "cuts", IN_SHARDS(HELD_WHILE_GIVING), .seeds_max = 400},
+    {"mark-after-hold", "cuts", IN_SHARDS(MARK_AFTER_HOLD), .seeds_max = 300},
+    {"mark-early", "cuts", IN_SHARDS(MARK_EARLY), .seeds_max = 100},
+    {"held-while-giving", "cuts", IN_SHARDS(HELD_WHILE_GIVING), .seeds_max = 30},
     {"take-before-mark", "cuts", IN_SHARDS(TAKE_BEFORE_MARK), .seeds_max = 400},
 };
 const size_t planted_bug_count = COUNT_OF(planted_bugs);

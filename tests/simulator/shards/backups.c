@@ -4,9 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "base/table.h"
-#include "src/replica/shards/cuts.h"
-#include "storages/cluster/shard_planted.h"
+#include "src/replica/shards/cuts_internal.h"
 #include "storages/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
 
@@ -39,7 +37,7 @@ struct backups {
     struct chain_link links[LINKS_MAX];
     struct seen_cut *cuts[CUTS_MAX]; /* a ring */
     struct backup_node nodes[GROUPS_MAX][NODES_MAX + 1];
-    uint64_t next_us;
+    uint64_t next_us, began_us; /* of the next backup, and of the last */
     bool is_finishing, is_done;
 };
 
@@ -164,6 +162,31 @@ static void note_mark(struct world *world, const struct storages *storages) {
     if (cut->marked == (1u << world->coordinator->group_count) - 1) check_slots(world, cut);
 }
 
+/* --- faults ----------------------------------------------------------------------------------- */
+
+/* False unless the message is a coordinator's request. */
+static bool read_request(struct bytes message, struct cut_entry *request) {
+    struct wire wire = {.rest = message};
+    struct shard_address sender;
+    (void)wire_take(&wire, 2 + 3 * sizeof(struct shard_id));
+    shard_address_take(&wire, &sender);
+    return message.data[1] == MESSAGE_CUT && cut_entry_read(wire.rest, request);
+}
+
+/* READY comes after the source's mark, and one group's mark comes after TAKE or after its hold. */
+uint64_t backups_delay_us(struct world *world, uint32_t to, struct bytes message) {
+    const struct backups *backups = world->coordinator->backups;
+    if (backups->per_mille == 0 || world->healed || backups->began_us == 0) return 0;
+    uint64_t hold_us = world->replica_config.shards.step_timeout_us / 2;
+    if (message.data[1] == MESSAGE_PROGRESS && world->now_us - backups->began_us < hold_us / 2)
+        return world_below(world, hold_us);
+    struct cut_entry request;
+    if (!read_request(message, &request) || request.action < CUT_MARK) return 0;
+    uint32_t dice = request.id.token;
+    if (dice % 2 == 0 || dice / 4 % world->coordinator->group_count != to) return 0;
+    return request.action == CUT_MARK && dice / 2 % 2 == 0 ? hold_us * 3 / 4 : hold_us * 3 / 2;
+}
+
 /* --- the driver ------------------------------------------------------------------------------- */
 
 static void note_result(struct world *world, struct backup_node *own,
@@ -195,11 +218,13 @@ static void coordinate(struct world *world, struct node *node, struct backup_nod
     }
     if (backups->is_done || world->now_us < backups->next_us || !ownership_is_listed(world) ||
         storages_shards(replica_storages(node->replica)) == NULL ||
-        !replica_serves(node->replica) || !world_chance(world, 100))
+        !replica_serves(node->replica) ||
+        !world_chance(world, ownership_has_open_step(world) ? 300 : 20))
         return;
     world_trace(world, node->id, "n%u begins a backup", node->id);
     CHECK(replica_cut_begin(node->replica, true));
     own->coordinates = true;
+    backups->began_us = world->now_us;
     own->is_last = backups->is_finishing;
     own->began_at = clients_moment(world);
     backups->next_us =

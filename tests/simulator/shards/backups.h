@@ -15,6 +15,9 @@ bool backups_want_link(struct world *world); /* now, at random */
 uint64_t backups_write_link(struct world *world, struct buffer *out);
 bool backups_take_link(struct world *world, uint64_t number, const struct reply_value *value);
 
+/* An additional delay for a message to that group, which provokes the races of a cut. */
+uint64_t backups_delay_us(struct world *world, uint32_t to, struct bytes message);
+
 /* The driver's part, within the node's turn. True: it must begin a snapshot now. */
 bool backups_tend(struct world *world, struct node *node);
 /* From the first call on, true once another backup is complete. Then no more are taken. */

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/shards/shards.h"
+#include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
 
@@ -113,6 +114,8 @@ static void launch(struct world *world, const struct old_message *message) {
         delay_us += world_paced_us(world, 60, 7);
         world->result->figures.shard_messages_late++;
     }
+    delay_us +=
+        backups_delay_us(world, message->to, bytes_of(message->chunk->data, message->chunk->used));
     if (world->healed) {
         if (world->now_us + delay_us < direction->arrival_us)
             delay_us = direction->arrival_us - world->now_us;

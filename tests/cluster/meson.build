@@ -65,6 +65,10 @@ if get_option('b_sanitize') == 'none'
     if name == 'disk'
       test('witness_long', find_program('test-witness'), suite: ['cluster', 'once', 'long'], timeout: 400,
         args: [hamok_server, '--long', library, other_strtod])
+      test('cluster_backup', find_program('test-cluster-backup'), suite: ['cluster', 'once'], timeout: 300,
+        args: [hamok_server, library])
+      test('cluster_backup_long', find_program('test-cluster-backup'), suite: ['cluster', 'once', 'long'], timeout: 400,
+        args: [hamok_server, library, '--long'])
     endif
     if name == 'disk' and microhttpd.found()
       test('status_page', find_program('test-status-page'), suite: ['cluster', 'once', 'long'], timeout: 400,
@@ -239,8 +243,6 @@ test('shard_pubsub_nodes', find_program('test-shard-pubsub'), suite: ['cluster',
 test('shard_imports_nodes', find_program('test-shard-imports'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('shard_catalog_nodes', find_program('test-shard-catalog'), suite: ['cluster', 'libraries', 'once'], timeout: 200,
-  args: [hamok_server])
-test('cluster_backup', find_program('test-cluster-backup'), suite: ['cluster', 'once', 'full'], timeout: 400,
   args: [hamok_server])
 test('shard_indexes', find_program('test-shard-indexes'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])

@@ -3,6 +3,7 @@
  *
  * The input is a sequence of actions: a type, a size (2 bytes) and a body. The body of a command is
  * its arguments, each with such a size. */
+#include "storages/cluster/cut_state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/shards/relay_entry.h"
 #include "storages/shards/shard_report.h"
@@ -57,6 +58,16 @@ static void check_state(const struct shard_state *state) {
     buffer_clear(&sent);
 }
 
+static void check_cuts(const struct storages *storages) {
+    struct buffer saved = {0};
+    cut_state_save(storages_cuts(storages), &saved);
+    struct cut_state *loaded = cut_state_load(buffer_bytes(&saved));
+    CHECK(loaded != NULL);
+    CHECK(cut_is_holding(loaded) == (storages_pause(storages)->mode != PAUSE_NONE));
+    cut_state_destroy(loaded);
+    buffer_clear(&saved);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static struct command_registry *registry;
     if (registry == NULL) {
@@ -77,6 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         if (action == ACTION_SET) run_command(&apply, set, COUNT_OF(set));
     }
     check_state(storages_shards(apply.storages));
+    check_cuts(apply.storages);
     storages_check(apply.storages);
     storages_destroy(apply.storages);
     return 0;

@@ -1,9 +1,10 @@
 /* fuzz_shard_messages.c: messages between shards, through the leader and its log into the apply.
  *
- * Group 0 has keys and a job towards group 1, both have a subscriber, and group 2 waits for the
- * answer to its MEET. The network between them is cut, so they get only the input: a sequence of a
- * byte that selects the group and the time that passes, a size (2 bytes) and a message. No node may
- * fail, and each must start again from its log. */
+ * Group 0 has keys and a job towards group 1, which coordinates a cut. Both have a subscriber, and
+ * group 2 waits for the answer to its MEET. The network between them is cut, so they get only the
+ * input: a sequence of a byte that selects the group and the time that passes, a size (2 bytes) and
+ * a message. No node may fail, and each must start again from its log. */
+#include "src/replica/shards/cuts.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/shard_box.h"
 
@@ -16,6 +17,13 @@ struct scene {
     struct box_client *subscribers[2];
     uint64_t ticket;
 };
+
+static void drive_cut(uint32_t group, struct replica *replica) {
+    (void)group;
+    if (replica_cut_wants_report(replica))
+        replica_cut_report(replica, (struct cut_driver_report){.has_history = true});
+    if (replica_cut_file_is_due(replica)) replica_cut_file_ended(replica, NULL);
+}
 
 static void begin(struct scene *scene) {
     struct shard_box *box = &scene->box;
@@ -31,6 +39,8 @@ static void begin(struct scene *scene) {
     memset(box->is_cut, true, sizeof(box->is_cut));
     CHECK(strcmp(shard_box_start_job(box, 0, 1, (struct slot_range){0, 9999}), "+OK") == 0);
     (void)SHARD_BOX_CALL(box, 0, BYTES("PUBLISH"), BYTES("c"), BYTES("text"));
+    box->drive = drive_cut;
+    CHECK(replica_cut_begin(shard_box_replica(box, 1), true));
     struct shard_address known = {.port = 1, .host = "a"};
     scene->ticket = replica_meet_begin(shard_box_replica(box, 2), &known);
 }

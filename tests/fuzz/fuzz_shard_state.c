@@ -1,5 +1,7 @@
 /* fuzz_shard_state.c: the stored form of the shard state. What loads must save and load again to
- * the same bytes, and be good for a report. */
+ * the same bytes, and be good for a report. The input is also read as the state of the cuts, and as
+ * the id of one. */
+#include "storages/cluster/cut_state.h"
 #include "storages/shards/shard_report.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -24,7 +26,23 @@ static void check_queries(const struct shard_state *state) {
     }
 }
 
+static void check_cuts(struct bytes input) {
+    struct cut_id id;
+    CHECK(!cut_id_parse(input, &id) || id.number != 0);
+    struct cut_state *cuts = cut_state_load(input);
+    if (cuts == NULL) return;
+    struct buffer saved = {0};
+    cut_state_save(cuts, &saved);
+    CHECK(bytes_equal(buffer_bytes(&saved), input));
+    struct pause pause = {0};
+    cut_tend_pause(cuts, &pause, INT64_MAX);
+    CHECK(!cut_is_holding(cuts) && pause.mode == PAUSE_NONE);
+    buffer_clear(&saved);
+    cut_state_destroy(cuts);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    check_cuts(bytes_of(data, size));
     struct shard_state *state = shard_state_load(bytes_of(data, size));
     if (state == NULL) return 0;
     check_queries(state);

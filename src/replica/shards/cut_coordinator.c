@@ -177,6 +177,9 @@ static const char *list_parts(struct replica *replica) {
     struct cut_result *result = &coordinator_of(replica)->result;
     result->parts[result->count++].shard = shards_own_id(replica);
     if (state == NULL) return NULL;
+    if (state->claims.is_joining) return "has not joined its cluster yet";
+    /* Their keys may be with a group that is being restored. */
+    if (state->claims.vacant_count > 0) return "knows of vacant slots, which no file would have";
     if (!shard_state_is_listed(state, SHARD_SELF)) return "was removed from its cluster";
     for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++) {
         if (!shard_state_is_listed(state, (uint8_t)i)) continue;

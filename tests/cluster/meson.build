@@ -190,6 +190,14 @@ foreach name, options : {'': [], '_thorough': ['--thorough'], '_valkey': ['--tho
     args: [hamok_server, meson.project_build_root() / 'npm'] + options)
 endforeach
 
+# scripts/move-in.
+test('move_in_cluster', find_program('test-move-in-cluster'), timeout: 400, suite: ['cluster', 'once', 'full'],
+  args: [hamok_server])
+foreach name, variable : {'_slow': [], '_redis_8': ['HAMOK_REDIS_8'], '_valkey': ['HAMOK_VALKEY']}
+  test('move_in_cluster' + name, find_program('test-move-in-cluster'), timeout: 900,
+    suite: ['cluster', 'once', 'long'], args: [hamok_server, '--slow'] + variable)
+endforeach
+
 # Following a Redis with REPLICAOF.
 test('source_link', find_program('test-source'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('source_data', find_program('test-source-data'), suite: ['corpus', 'once', 'full'], timeout: 300,

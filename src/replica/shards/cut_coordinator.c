@@ -494,8 +494,8 @@ void cut_coordinator_tend(struct replica *replica) {
     };
     struct cut_coordinator *coordinator = coordinator_of(replica);
     uint64_t now_us = replica->now.now_us;
-    if (now_us < cut_coordinator_deadline_us(coordinator)) return;
     enum stage before = coordinator->stage;
+    if (before == STAGE_ENDED || now_us < coordinator->due_us) return;
     stages[before](replica);
     enum stage stage = coordinator->stage;
     if (stage == STAGE_ENDED) return;

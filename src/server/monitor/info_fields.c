@@ -1220,8 +1220,9 @@ static const struct info_field backup_fields[] = {
     NUMBER("cluster_backup_aborted_cuts", cluster_backup_aborted_cuts),
 };
 
+/* Until its first cut, a single group has the same section as Redis. */
 static struct info_fields choose_backup_fields(const struct info_facts *facts) {
-    if (!server_is_cluster_mode(facts->server) || facts->is_witness) return (struct info_fields){0};
+    if (facts->shard_state == NULL && cuts_in(facts)->number == 0) return (struct info_fields){0};
     return (struct info_fields)FIELDS(backup_fields);
 }
 

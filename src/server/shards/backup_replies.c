@@ -64,7 +64,7 @@ void backup_reply_result(const struct cut_result *result, bool has_files,
     reply_number_field(reply, "pause_ms", result->held_ms);
     reply_bulk_text(reply, "shards");
     reply_array(reply, result->count);
-    uint32_t order[SHARDS_MAX];
+    uint32_t order[SHARDS_MAX] = {0};
     for (uint32_t i = 0; i < result->count; i++) {
         uint32_t position = 0;
         for (uint32_t other = 0; other < result->count; other++)

@@ -99,5 +99,9 @@ const struct planted_bug planted_bugs[] = {
     {"mark-early", "cuts", IN_SHARDS(MARK_EARLY), .seeds_max = 100},
     {"held-while-giving", "cuts", IN_SHARDS(HELD_WHILE_GIVING), .seeds_max = 30},
     {"take-before-mark", "cuts", IN_SHARDS(TAKE_BEFORE_MARK), .seeds_max = 400},
+    {"move-again", "balancing", IN_SHARDS(MOVE_AGAIN), .seeds_max = 60},
+    {"order-twice", "balancing", IN_SHARDS(ORDER_TWICE), .seeds_max = 20},
+    {"stale-measures", "balancing", IN_SHARDS(STALE_MEASURES), .seeds_max = 60},
+    {"drain-ends-early", "balancing", IN_SHARDS(DRAIN_ENDS_EARLY), .seeds_max = 200},
 };
 const size_t planted_bug_count = COUNT_OF(planted_bugs);

@@ -170,6 +170,10 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(shards_lost)                                                                                 \
     X(splits)                                                                                      \
     X(splits_with_two_owners)                                                                      \
+    X(orders_accepted)                                                                             \
+    X(goals_done)                                                                                  \
+    X(goals_uneven)                                                                                \
+    X(shards_drained)                                                                              \
     X(migrations_succeeded)                                                                        \
     X(migrations_failed)                                                                           \
     X(migrations_cancelled)                                                                        \

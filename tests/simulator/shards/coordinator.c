@@ -6,6 +6,7 @@
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/channels.h"
+#include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/witnesses.h"
@@ -28,6 +29,7 @@ static void configure_shards(struct world *world, struct shard_config *config) {
     config->step_timeout_us = world_paced_us(world, 1000, 3);
     config->job_timeout_us = config->step_timeout_us * world_between(world, 2, 12);
     config->hold_us = world_paced_us(world, 100, 6);
+    config->sparse_bytes = goals_sparse_bytes(world->options->seed);
 }
 
 void coordinator_configure(struct world *world) {
@@ -108,6 +110,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     coordinator->catalogs = catalogs_create(first);
     coordinator->limits = limits_create(first);
     coordinator->channels = channels_create();
+    coordinator->goals = goals_create(options);
     coordinator->links = links_create(first);
     coordinator->operators = operators_create(first);
     coordinator->ownership = ownership_create(coordinator);
@@ -123,6 +126,7 @@ static void tear_down(struct coordinator *coordinator) {
     catalogs_destroy(coordinator->catalogs);
     memory_release(coordinator->limits);
     memory_release(coordinator->channels);
+    memory_release(coordinator->goals);
     links_destroy(coordinator->links);
     operators_destroy(coordinator->operators);
     ownership_destroy(coordinator->ownership);
@@ -262,6 +266,7 @@ static const char *unfinished(struct world *world) {
     }
     const char *reason = ownership_unfinished(world);
     if (reason == NULL) reason = catalogs_unfinished(world);
+    if (reason == NULL) reason = goals_unfinished(world);
     if (reason == NULL) reason = witness_checks_unfinished(world);
     if (reason != NULL || checks_converged(world)) return reason;
     return "its nodes do not all serve, or do not agree";
@@ -382,6 +387,35 @@ static void lose_a_shard(struct coordinator *coordinator) {
         if (group != lost->group) ownership_judge(&coordinator->groups[group]);
 }
 
+static bool has_reached_goal(struct coordinator *coordinator) {
+    return goals_are_reached(coordinator) && have_finished(coordinator);
+}
+
+/* After the verdict on the clients, because the data has to stand still for that on the goal. */
+static void pursue_goal(struct coordinator *coordinator) {
+    static const char complaint[] = "a rebalance or drain does not end";
+    struct world *first = &coordinator->groups[0];
+    goals_begin(coordinator);
+    clients_resume_operators(first);
+    if (!await(coordinator, goals_have_data, "the operators cannot write")) return;
+    (void)run_for(coordinator, coordinator->election_us, NULL);
+    if (!await(coordinator, have_finished, "the operators' writes do not end")) return;
+    goals_pursue(coordinator);
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        coordinator->groups[group].healed = false;
+    start_faults(coordinator);
+    (void)run_for(coordinator, world_between(first, 5, 40) * coordinator->election_us,
+                  goals_are_reached);
+    heal(coordinator, false);
+    bool has_grown = goals_stop_writing(coordinator);
+    if (!await(coordinator, has_reached_goal, complaint)) return;
+    if (has_grown || limits_are_used(coordinator)) goals_ask_anew(coordinator);
+    if (!await(coordinator, has_reached_goal, complaint)) return;
+    goals_judge(coordinator);
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        ownership_judge(&coordinator->groups[group]);
+}
+
 static void live(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
     uint64_t election_us = coordinator->election_us;
@@ -405,6 +439,10 @@ static void live(struct coordinator *coordinator) {
     clients_ask_all(first);
     if (!await(coordinator, is_at_rest, "the last commands are not answered")) return;
     judge(coordinator);
+    if (!first->result->violated && goals_are_wanted(coordinator) && world_chance(first, 750)) {
+        pursue_goal(coordinator);
+        return;
+    }
     uint32_t loss_per_mille = coordinator->group_count > 2 ? 120 : 20;
     if (!first->result->violated && world_chance(first, loss_per_mille)) lose_a_shard(coordinator);
     if (!first->result->violated && coordinator->lost == NO_GROUP && world_chance(first, 35))

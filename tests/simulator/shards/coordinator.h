@@ -13,6 +13,7 @@
  *   relay.c        a workload of PUBLISH across shards
  *   catalogs.h     the users, functions and settings of all groups; upgrades
  *   channels.h     a workload of sharded channels
+ *   goals.h        rebalancing and draining
  *   limits.h       an oversized slot, and targets without memory
  *   splitting.h    partitioned groups remove each other with FORCE
  *
@@ -46,6 +47,7 @@ struct coordinator {
     struct catalogs *catalogs;
     struct limits *limits;
     struct channels *channels;
+    struct goals *goals;
     struct links *links;
     struct operators *operators;
     struct ownership *ownership;

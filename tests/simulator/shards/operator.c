@@ -9,6 +9,7 @@
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/splitting.h"
 
@@ -369,9 +370,10 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
         return true;
     if (catalogs_ask(world, asked, world->coordinator->operators->is_finishing, out)) return true;
     if (limits_ask(world, asked, world->coordinator->operators->is_finishing, out)) return true;
+    if (goals_ask(world, world->coordinator->operators->is_finishing, out)) return true;
     if (world->coordinator->operators->is_finishing) {
         if (find_stranger(world) != NULL) return meet(world, asked, out);
-        return !has_loss && finish(world, state, out);
+        return !has_loss && !goals_have_begun(world->coordinator) && finish(world, state, out);
     }
     own->next_us = world->now_us + world_paced_us(world, 100, 3);
     return operate(world, state, out);

@@ -9,6 +9,7 @@
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
 
 struct staged {
@@ -258,6 +259,7 @@ void ownership_check(struct world *world, const struct node *node) {
         if (state->records[i].import.taken_size > 0) view->taking_ms = now.low_ms;
     note_records(world, state);
     note_step(world, state);
+    goals_check(world, state);
     note_slots(world, state, now);
     check_unowned(world);
     limits_check(world, storages);

@@ -82,9 +82,8 @@ bool balance_is_obstructed(const struct balance_goal *goal, const struct balance
             return blame(reason, shard,
                          "is unreachable: start its nodes, or remove it with CLUSTER FORGET");
     if (balance_is_unsupported(cluster, reason)) return true;
-    if (goal->state != GOAL_MEASURING) return false;
     for (const struct balance_shard *shard = cluster->shards; shard < end; shard++)
-        if (runs_other_job(&shard->status->figures))
+        if (goal->state == GOAL_MEASURING && runs_other_job(&shard->status->figures))
             return blame(reason, shard, "has an open job of CLUSTER MIGRATESLOTS");
     if (cluster->unserved_slots == 0) return false;
     (void)snprintf(reason, SHARD_REASON_SIZE,

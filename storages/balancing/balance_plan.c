@@ -273,7 +273,8 @@ static bool remove_drained(struct balance_goal *goal, const struct balance_clust
     for (uint32_t i = 0; i < goal->member_count; i++) {
         if (!goal->members[i].is_draining) continue;
         const struct shard_data *data = &figures_of(goal, cluster, i)->data;
-        if (data->keys == 0 && (cluster->planted & SHARD_PLANTED_DRAIN_ENDS_EARLY)) {
+        if (goal->jobs > 0 && data->slots > 0 &&
+            (cluster->planted & SHARD_PLANTED_DRAIN_ENDS_EARLY)) {
             goal->members[i].is_draining = false;
             return true;
         }

@@ -33,7 +33,7 @@ enum shard_planted {
     SHARD_PLANTED_MOVE_AGAIN = 1 << 25,       /* a goal does not remember which slots have moved */
     SHARD_PLANTED_ORDER_TWICE = 1 << 26,      /* the source accepts the same order again */
     SHARD_PLANTED_STALE_MEASURES = 1 << 27,   /* the home does not wait for new measurements */
-    SHARD_PLANTED_DRAIN_ENDS_EARLY = 1 << 28, /* a shard without keys counts as drained */
+    SHARD_PLANTED_DRAIN_ENDS_EARLY = 1 << 28, /* a drain ends with its first job */
 
     SHARD_PLANTED_TAKE_WITHOUT_ROOM = 1 << 29, /* memory is not checked again after READY */
     SHARD_PLANTED_KEEP_CHANNELS = 1 << 30,     /* GIVE does not end sharded subscriptions */

@@ -73,8 +73,8 @@ static bool accept_order(struct replica *replica, const struct balance_goal *goa
     bool is_accepted = catalog_version_compare(state->order.round, goal->round) >= 0 &&
                        !shards_are_planted(replica, SHARD_PLANTED_ORDER_TWICE);
     if (shard_state_find(state, &goal->members[goal->order.source].id) != SHARD_SELF ||
-        is_accepted || is_moving_slots(state) || target == SHARD_NOBODY ||
-        shard_is_forgotten(&state->records[target]))
+        is_accepted || is_moving_slots(state) || state->claims.vacant_count > 0 ||
+        target == SHARD_NOBODY || shard_is_forgotten(&state->records[target]))
         return false;
     const uint64_t *bytes = measuring_for_round(replica, goal->round);
     if (bytes == NULL || is_in_flight(replica) || journal_is_full(replica->journal)) return true;
@@ -152,7 +152,8 @@ void balancing_tend(struct replica *replica) {
                         (goal.state == GOAL_MOVING && accept_order(replica, &goal));
     if (!is_measuring) measuring_tend(replica);
     /* A change of the catalog would void the copy of a frozen slot 0. */
-    if (state->statuses[0] == SLOT_OWNED && shard_state_shares_catalog(state) &&
-        (goal_is_open(&goal) || rebalances_on_join(replica)) && !is_in_flight(replica))
+    if (shard_state_is_home(state) && state->statuses[0] != SLOT_FROZEN &&
+        shard_state_shares_catalog(state) && (goal_is_open(&goal) || rebalances_on_join(replica)) &&
+        !is_in_flight(replica))
         plan(replica, &goal);
 }

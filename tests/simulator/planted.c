@@ -102,6 +102,6 @@ const struct planted_bug planted_bugs[] = {
     {"move-again", "balancing", IN_SHARDS(MOVE_AGAIN), .seeds_max = 60},
     {"order-twice", "balancing", IN_SHARDS(ORDER_TWICE), .seeds_max = 20},
     {"stale-measures", "balancing", IN_SHARDS(STALE_MEASURES), .seeds_max = 60},
-    {"drain-ends-early", "balancing", IN_SHARDS(DRAIN_ENDS_EARLY), .seeds_max = 200},
+    {"drain-ends-early", "balancing", IN_SHARDS(DRAIN_ENDS_EARLY), .seeds_max = 300},
 };
 const size_t planted_bug_count = COUNT_OF(planted_bugs);

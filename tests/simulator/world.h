@@ -171,8 +171,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(splits)                                                                                      \
     X(splits_with_two_owners)                                                                      \
     X(orders_accepted)                                                                             \
-    X(goals_done)                                                                                  \
-    X(goals_uneven)                                                                                \
+    X(goals_reached)                                                                               \
     X(shards_drained)                                                                              \
     X(migrations_succeeded)                                                                        \
     X(migrations_failed)                                                                           \

@@ -5,6 +5,7 @@
 #include "src/replica/shards/shards.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_summary.h"
+#include "storages/balancing/balance_view.h"
 #include "storages/shards/shard_changes.h"
 
 enum { RANGES_TEXT_MAX = 200, OBSTACLE_LOGGED_AFTER_US = 1000 * 1000 };
@@ -20,6 +21,9 @@ struct shard_log {
     uint64_t obstacle_us; /* since when the open job waits for it; 0: it has been logged */
     char claim_problem[CLAIM_PROBLEM_SIZE];
     bool is_joining, has_vacant_slots, has_claim;
+    uint64_t revision;      /* of the state when the goal was last read */
+    uint64_t goal;          /* the number of the last one that was logged */
+    const char *goal_state; /* and its state; NULL: none */
 };
 
 static enum condition condition_of(const struct shard_record *record) {
@@ -137,6 +141,23 @@ static void log_obstacle(struct server *server, const struct shard_state *state,
     seen->obstacle_us = 0;
 }
 
+static void log_goal(struct server *server, const struct shard_state *state,
+                     struct shard_log *seen) {
+    if (state->catalog.head.goal.size == 0 || state->revision == seen->revision) return;
+    struct balance_view view;
+    balance_view_read(state, &view);
+    bool is_known = view.goal.number == seen->goal && seen->goal_state != NULL &&
+                    strcmp(view.state, seen->goal_state) == 0;
+    seen->revision = state->revision;
+    seen->goal = view.goal.number;
+    seen->goal_state = view.state;
+    if (is_known || view.goal.state == GOAL_NONE) return;
+    bool has_reason = view.reason[0] != '\0';
+    log_line(&server->log, has_reason ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
+             "Rebalance or drain %llu is now in the state %s%s%s",
+             (unsigned long long)view.goal.number, view.state, has_reason ? ": " : "", view.reason);
+}
+
 static void remember_jobs(const struct shard_state *state, struct shard_log *seen) {
     seen->last_job = state->last_job;
     seen->open_count = 0;
@@ -194,6 +215,8 @@ void shard_log_cron(struct server *server) {
     }
     if (!state->claims.is_joining) log_shards(server, state, server->shard_log);
     log_claims(server, &state->claims, server->shard_log);
+    log_shards(server, state, server->shard_log);
+    log_goal(server, state, server->shard_log);
     log_jobs(server, state, server->shard_log);
     log_obstacle(server, state, server->shard_log);
     remember_jobs(state, server->shard_log);

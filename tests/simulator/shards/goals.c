@@ -190,13 +190,14 @@ static bool ask_at_random(struct world *world, struct buffer *out) {
            write_drain(world, (uint32_t)world_below(world, coordinator->group_count), out);
 }
 
-/* Most values are small. A few are as large as a tenth of all the others together. */
+/* Most values are small. A few can be as large as all the others together. */
 static bool write_key(struct world *world, struct buffer *out) {
     struct goals *goals = world->coordinator->goals;
     char key[32];
     (void)snprintf(key, sizeof(key), "skew%u", goals->next_key++);
     if (ownership_owner(world, key_slot(bytes_of_text(key))) != world) return false;
-    size_t size = world_below(world, world_chance(world, 40) ? 2000 : 150);
+    size_t size =
+        world_below(world, world_chance(world, 30) ? 1000u << world_below(world, 4) : 150);
     buffer_append_format(out, "*3\r\n$3\r\nSET\r\n$%zu\r\n%s\r\n$%zu\r\n%*s\r\n", strlen(key), key,
                          size, (int)size, "");
     goals->writes_left--;
@@ -306,7 +307,6 @@ void goals_judge(struct coordinator *coordinator) {
     if (most - least > allowed)
         world_violation(first, "the goal has ended, but the shards have between %llu and %llu: %s",
                         (unsigned long long)least, (unsigned long long)most, goal.reason);
-    first->result->figures.goals_done += goal.state == GOAL_DONE;
-    first->result->figures.goals_uneven += goal.state == GOAL_UNEVEN;
+    first->result->figures.goals_reached++;
     first->result->figures.shards_drained += coordinator->goals->drained != NO_GROUP;
 }

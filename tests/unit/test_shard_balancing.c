@@ -1,0 +1,107 @@
+/* test_shard_balancing.c: the figures in the shards' statuses, and goals in whole groups. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "storages/balancing/balance_view.h"
+#include "tests/unit/shard_box.h"
+
+enum { A, B, C };
+enum { MS = 1000, SECOND = 1000 * MS, KEY_BYTES = 24 + 8 + 100 };
+
+static struct shard_box box;
+static struct balance_view view;
+
+static void write_keys(uint32_t group, uint32_t first, uint32_t count) {
+    char key[16], value[100];
+    memset(value, 'x', sizeof(value));
+    for (uint32_t i = first; i < first + count; i++) {
+        (void)snprintf(key, sizeof(key), "key:%04u", i);
+        cr_assert_str_eq(SHARD_BOX_CALL(&box, group, BYTES("SET"), bytes_of_text(key),
+                                        bytes_of(value, sizeof(value))),
+                         "+OK ");
+    }
+}
+
+static const char *rebalance(uint32_t group) {
+    return SHARD_BOX_CALL(&box, group, BYTES("RAFT"), BYTES("SHARDS"), BYTES("REBALANCE"));
+}
+
+static const char *state_on(uint32_t group) {
+    balance_view_read(shard_box_state(&box, group), &view);
+    return view.state;
+}
+
+static const char *await_end(uint32_t group) {
+    for (uint32_t i = 0; i < 1000 && (state_on(group), goal_is_open(&view.goal)); i++)
+        shard_box_run(&box, 20 * MS);
+    return view.state;
+}
+
+static uint64_t entries_of(uint32_t group) {
+    return replica_applied_index(shard_box_replica(&box, group));
+}
+
+Test(shard_balancing, figures_are_logged_only_when_they_change_noticeably) {
+    shard_box_begin(&box, 2, 1);
+    shard_box_meet_all(&box);
+    shard_box_run(&box, (uint64_t)4 * SECOND);
+    write_keys(A, 0, 200);
+    shard_box_run(&box, (uint64_t)6 * SECOND);
+    const struct shard_record *records[] = {&shard_box_state(&box, A)->records[SHARD_SELF],
+                                            &shard_box_state(&box, B)->records[1]};
+    for (size_t i = 0; i < COUNT_OF(records); i++) {
+        const struct shard_data *data = &records[i]->status.figures.data;
+        cr_expect(data->keys > 193 && data->keys <= 200 && data->slots == SLOT_COUNT);
+        cr_expect_eq(data->bytes, data->keys * KEY_BYTES);
+    }
+    uint64_t keys = records[1]->status.figures.data.keys, before = entries_of(B);
+    if (keys == 200) write_keys(A, 200, 3);
+    shard_box_run(&box, (uint64_t)20 * SECOND);
+    cr_expect_eq(entries_of(B), before);
+    for (uint32_t i = 0; i < 20; i++) {
+        write_keys(A, 300 + 20 * i, 20);
+        shard_box_run(&box, 200 * MS);
+    }
+    cr_expect_gt(records[1]->status.figures.data.keys, keys);
+    cr_expect_leq(entries_of(B) - before, 5);
+    shard_box_end(&box);
+}
+
+Test(shard_balancing, an_older_shard_is_a_reason_to_refuse) {
+    shard_box_begin_older(&box, 2, 1, B);
+    shard_box_meet_all(&box);
+    const char *reply = rebalance(A);
+    cr_expect(reply[0] == '-' && strstr(reply, "0.19") != NULL, "%s", reply);
+    cr_expect_str_eq(state_on(A), "none");
+    shard_box_end(&box);
+}
+
+Test(shard_balancing, a_goal_waits_for_an_operators_job) {
+    shard_box_begin(&box, 3, 1);
+    shard_box_meet_all(&box);
+    cr_assert_str_eq(
+        SHARD_BOX_CALL(&box, A, BYTES("CLIENT"), BYTES("PAUSE"), BYTES("3000"), BYTES("WRITE")),
+        "+OK ");
+    cr_assert_str_eq(shard_box_start_job(&box, A, B, (struct slot_range){0, 999}), "+OK ");
+    cr_assert_str_eq(rebalance(A), "+OK ");
+    shard_box_run(&box, SECOND);
+    cr_expect_str_eq(state_on(C), "waiting");
+    cr_expect(strstr(view.reason, "CLUSTER MIGRATESLOTS") != NULL, "%s", view.reason);
+    cr_expect_str_eq(await_end(C), "done");
+    cr_expect_eq(view.goal.moved_slots, SLOT_COUNT - 1000 - view.cluster.shards[1].slots);
+    cr_expect(shard_state_is_home(shard_box_state(&box, B)));
+    shard_box_end(&box);
+}
+
+Test(shard_balancing, lost_and_repeated_messages_start_each_job_once) {
+    shard_box_begin(&box, 3, 1);
+    shard_box_meet_all(&box);
+    write_keys(A, 0, 100);
+    cr_assert_str_eq(rebalance(A), "+OK ");
+    box.lost_percent = box.repeated_percent = 20;
+    cr_expect_str_eq(await_end(B), "done");
+    cr_expect_eq(shard_box_state(&box, A)->last_job, 2);
+    cr_expect_eq(shard_box_state(&box, B)->last_job + shard_box_state(&box, C)->last_job, 0);
+    box.lost_percent = box.repeated_percent = 0;
+    shard_box_end(&box);
+}

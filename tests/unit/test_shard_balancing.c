@@ -18,7 +18,7 @@ static void write_keys(uint32_t group, uint32_t first, uint32_t count) {
         (void)snprintf(key, sizeof(key), "key:%04u", i);
         cr_assert_str_eq(SHARD_BOX_CALL(&box, group, BYTES("SET"), bytes_of_text(key),
                                         bytes_of(value, sizeof(value))),
-                         "+OK ");
+                         "+OK");
     }
 }
 
@@ -51,11 +51,11 @@ Test(shard_balancing, figures_are_logged_only_when_they_change_noticeably) {
                                             &shard_box_state(&box, B)->records[1]};
     for (size_t i = 0; i < COUNT_OF(records); i++) {
         const struct shard_data *data = &records[i]->status.figures.data;
-        cr_expect(data->keys > 193 && data->keys <= 200 && data->slots == SLOT_COUNT);
+        cr_expect(data->keys == 200 && data->slots == SLOT_COUNT);
         cr_expect_eq(data->bytes, data->keys * KEY_BYTES);
     }
     uint64_t keys = records[1]->status.figures.data.keys, before = entries_of(B);
-    if (keys == 200) write_keys(A, 200, 3);
+    write_keys(A, 200, 3);
     shard_box_run(&box, (uint64_t)20 * SECOND);
     cr_expect_eq(entries_of(B), before);
     for (uint32_t i = 0; i < 20; i++) {
@@ -79,16 +79,17 @@ Test(shard_balancing, an_older_shard_is_a_reason_to_refuse) {
 Test(shard_balancing, a_goal_waits_for_an_operators_job) {
     shard_box_begin(&box, 3, 1);
     shard_box_meet_all(&box);
-    cr_assert_str_eq(
-        SHARD_BOX_CALL(&box, A, BYTES("CLIENT"), BYTES("PAUSE"), BYTES("3000"), BYTES("WRITE")),
-        "+OK ");
-    cr_assert_str_eq(shard_box_start_job(&box, A, B, (struct slot_range){0, 999}), "+OK ");
-    cr_assert_str_eq(rebalance(A), "+OK ");
+    box.is_cut[B] = true;
+    cr_assert_str_eq(shard_box_start_job(&box, A, B, (struct slot_range){0, 999}), "+OK");
+    cr_assert_str_eq(rebalance(A), "+OK");
     shard_box_run(&box, SECOND);
     cr_expect_str_eq(state_on(C), "waiting");
     cr_expect(strstr(view.reason, "CLUSTER MIGRATESLOTS") != NULL, "%s", view.reason);
+    box.is_cut[B] = false;
     cr_expect_str_eq(await_end(C), "done");
-    cr_expect_eq(view.goal.moved_slots, SLOT_COUNT - 1000 - view.cluster.shards[1].slots);
+    cr_expect_eq(view.goal.moved_slots + 1000 +
+                     shard_state_count_slots(shard_box_state(&box, A), SHARD_SELF),
+                 SLOT_COUNT);
     cr_expect(shard_state_is_home(shard_box_state(&box, B)));
     shard_box_end(&box);
 }
@@ -97,9 +98,9 @@ Test(shard_balancing, lost_and_repeated_messages_start_each_job_once) {
     shard_box_begin(&box, 3, 1);
     shard_box_meet_all(&box);
     write_keys(A, 0, 100);
-    cr_assert_str_eq(rebalance(A), "+OK ");
+    cr_assert_str_eq(rebalance(A), "+OK");
     box.lost_percent = box.repeated_percent = 20;
-    cr_expect_str_eq(await_end(B), "done");
+    cr_expect_str_eq(await_end(A), "done");
     cr_expect_eq(shard_box_state(&box, A)->last_job, 2);
     cr_expect_eq(shard_box_state(&box, B)->last_job + shard_box_state(&box, C)->last_job, 0);
     box.lost_percent = box.repeated_percent = 0;

@@ -7,10 +7,12 @@ static const char *const state_names[] = {
     [GOAL_CANCELLED] = "cancelled",
 };
 
-/* A forgotten shard gets no further catalogs. If it was drained, its own part is done. */
+/* A forgotten shard gets no further catalogs. If it was drained, its own part is done. Its last
+ * catalog may be the one that removed it from the members. */
 static void leave(struct balance_goal *goal, const struct shard_id *own) {
     const struct goal_member *member = goal_find_member(goal, own);
-    if (goal_is_open(goal) && member != NULL && member->is_draining)
+    if (!goal_is_open(goal)) return;
+    if (member == NULL || member->is_draining)
         *goal = (struct balance_goal){.number = goal->number, .state = GOAL_DONE};
     else
         *goal = (struct balance_goal){0};

@@ -1,9 +1,10 @@
 /* shard_figures.c: see shard_figures.h. The fields are written in the order of the structs. */
 #include "storages/cluster/shard_figures.h"
 
-#include "storages/cluster/shard_state.h"
+#include "storages/slots/key_slot.h"
 
 enum { NOTICEABLE_SHARE = 32, MEMORY_NOISE_BYTES = 1 << 20 };
+enum { JOB_STATES = 5 }; /* of enum shard_job_state, whose header includes this module */
 
 void shard_figures_put(const struct shard_figures *figures, struct buffer *out) {
     const struct shard_data *data = &figures->data;
@@ -75,7 +76,7 @@ static void take_migrations(struct wire *wire, struct shard_migrations *migratio
     migrations->last_number = wire_u64(wire);
     migrations->last_state = wire_u8(wire);
     wire_take_printable(wire, migrations->failure, sizeof(migrations->failure));
-    wire_require(wire, migrations->last_state <= JOB_CANCELLED &&
+    wire_require(wire, migrations->last_state < JOB_STATES &&
                            migrations->moved_slots <= migrations->slots &&
                            migrations->slots <= SLOT_COUNT);
 }

@@ -6,7 +6,6 @@
 #include "storages/cluster/shard_planted.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
-#include "storages/shards/shard_commands.h"
 
 static void read_goal(const struct shard_state *state, struct balance_goal *goal) {
     (void)goal_read(buffer_bytes(&state->catalog.head.goal), goal);

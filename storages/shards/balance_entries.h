@@ -9,6 +9,8 @@
 
 #include "storages/shards/shard_changes.h"
 
+#define REPLY_NO_OTHER_SHARD "ERR this group has not met another shard"
+
 void balance_apply_goal(const struct shard_apply *apply, struct wire *wire);
 void balance_apply_order(const struct shard_apply *apply, struct wire *wire);
 void balance_apply_recall(const struct shard_apply *apply, struct wire *wire);

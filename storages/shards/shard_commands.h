@@ -23,8 +23,6 @@ enum { COMMAND_ID_RAFT_SHARDS = 666 };
 #define REPLY_NO_REPLICATE                                                                         \
     "ERR 'cluster|replicate' is not supported: start the new node with --join, or use RAFT ADD"
 
-#define REPLY_NO_OTHER_SHARD "ERR this group has not met another shard"
-
 extern const struct command_family shards_family;
 
 /* Whether this group could join a cluster of shards. If not, appends the error for a client. */

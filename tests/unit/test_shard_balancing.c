@@ -94,6 +94,21 @@ Test(shard_balancing, a_goal_waits_for_an_operators_job) {
     shard_box_end(&box);
 }
 
+Test(shard_balancing, a_drained_shard_shows_done_whichever_catalog_was_its_last) {
+    const struct shard_id own = {{'a'}};
+    struct shard_state *state = shard_state_create(&own, &own);
+    state->records[SHARD_SELF].standing = 1;
+    for (uint32_t members = 0; members <= 1; members++) {
+        struct balance_goal goal = {
+            .state = GOAL_MEASURING, .member_count = members, .members = {{own, true}}};
+        state->catalog.head.goal.size = 0;
+        goal_write(&goal, &state->catalog.head.goal);
+        balance_view_read(state, &view);
+        cr_expect_str_eq(view.state, "done");
+    }
+    shard_state_destroy(state);
+}
+
 Test(shard_balancing, lost_and_repeated_messages_start_each_job_once) {
     shard_box_begin(&box, 3, 1);
     shard_box_meet_all(&box);

@@ -59,7 +59,7 @@ fuzz_targets = {
   'sentinel': [sentinel, ['src/sentinel/session.c', 'src/sentinel/connection_commands.c', 'src/sentinel/discovery.c',
     'src/sentinel/subscriptions.c', 'src/sentinel/client_list.c', 'src/sentinel/client_tracking.c']],
   'shard_balancing': [storages, ['storages/balancing/balance_goal.c', 'storages/cluster/shard_figures.c',
-    'storages/balancing/balance_plan.c', 'storages/shards/balance_entries.c']],
+    'storages/shards/balance_entries.c']],
   'shard_catalog': [replica, ['storages/cluster/shard_catalog.c', 'storages/shards/catalog_content.c',
     'storages/shards/catalog_copies.c', 'storages/shards/catalog_repeats.c']],
   'shard_entries': [storages, ['storages/shards/shard_entries.c', 'storages/shards/shard_steps.c',

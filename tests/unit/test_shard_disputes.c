@@ -64,10 +64,10 @@ static void force(uint32_t group, uint32_t lost) {
 static bool have_survived(uint32_t survivors) {
     for (uint32_t group = 0; group < box.count; group++)
         if (is_lost(group, group) == ((survivors & ONLY(group)) != 0)) return false;
-    for (uint16_t slot = 0; slot < SLOT_COUNT; slot += 64) {
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot += 64) {
         uint32_t owners = 0;
         for (uint32_t group = 0; group < box.count; group++)
-            owners += shard_state_owns(shard_box_state(&box, group), slot);
+            owners += shard_state_owns(shard_box_state(&box, group), (uint16_t)slot);
         if (owners != 1) return false;
     }
     return true;

@@ -147,6 +147,7 @@ if get_option('tests') and not get_option('fuzzing')
     'shard_entries': [storages],
     'shard_imports': [replica],
     'shard_migration': [replica],
+    'shard_overview': [server],
     'shard_protocol': [replica],
     'shard_disputes': [replica],
     'shard_pubsub': [replica],

@@ -463,6 +463,65 @@ tests:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations: {summary: "A migration from a has failed. Run CLUSTER GETSLOTMIGRATIONS."}
 
+  - name: "HamokSlotsVacant and HamokShardNotJoined: the restore of b takes two minutes"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_slots_vacant{instance="a"}', values: '100x15'}
+      - {series: 'hamok_shard_joining{instance="a"}', values: '1x15'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x15'}
+      - {series: 'hamok_slots_vacant{instance="b"}', values: '100 100 0x13'}
+      - {series: 'hamok_shard_joining{instance="b"}', values: '1 1 0x13'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '1x15'}
+    alert_rule_test:
+      - {alertname: HamokSlotsVacant, eval_time: 4m}
+      - alertname: HamokSlotsVacant
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "a knows of slots that no shard serves."}
+      - {alertname: HamokShardNotJoined, eval_time: 9m}
+      - alertname: HamokShardNotJoined
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "The group of a has not joined its cluster. Run CLUSTER INFO."}
+
+  - name: "HamokRebalanceStopped: that of b is running"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_shard_rebalance_state{instance="a",state="waiting"}', values: '1x20'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x20'}
+      - {series: 'hamok_shard_rebalance_state{instance="b",state="running"}', values: '1x20'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: HamokRebalanceStopped, eval_time: 14m}
+      - alertname: HamokRebalanceStopped
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", state: "waiting"}
+            exp_annotations: {summary: "A rebalance or drain has stopped. Run CLUSTER REBALANCE STATUS on a."}
+
+  - name: "HamokCatalogDiffers: each shard reports itself, and the cluster of b has an older shard"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_shard_status{instance="a",shard_id="1",catalog="apart",figures="current"}', values: '1x9'}
+      - {series: 'hamok_shard_status{instance="a",shard_id="2",catalog="apart",figures="current"}', values: '1x9'}
+      - {series: 'hamok_shard_info{instance="a",shard_id="1",state="member"}', values: '1x9'}
+      - {series: 'hamok_shards{instance="a"}', values: '2x9'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x9'}
+      - {series: 'hamok_shard_status{instance="b",shard_id="3",catalog="apart",figures="current"}', values: '1x9'}
+      - {series: 'hamok_shard_status{instance="b",shard_id="4",catalog="apart",figures="none"}', values: '1x9'}
+      - {series: 'hamok_shard_info{instance="b",shard_id="3",state="member"}', values: '1x9'}
+      - {series: 'hamok_shards{instance="b"}', values: '2x9'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '1x9'}
+    alert_rule_test:
+      - {alertname: HamokCatalogDiffers, eval_time: 4m}
+      - alertname: HamokCatalogDiffers
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", shard_id: "1", catalog: "apart", figures: "current"}
+            exp_annotations: {summary: "The shard of a lacks the cluster's users, functions or settings."}
+
   - name: "HamokSingleDataNode: b has a second data node, and c is a single node"
     interval: 1m
     input_series:

@@ -146,6 +146,34 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A migration from {{ $labels.instance }} has failed. Run CLUSTER GETSLOTMIGRATIONS."
+      - alert: HamokSlotsVacant
+        expr: hamok_slots_vacant > 0 and hamok_is_leader == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows of slots that no shard serves."
+      - alert: HamokShardNotJoined
+        expr: hamok_shard_joining == 1 and hamok_is_leader == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The group of {{ $labels.instance }} has not joined its cluster. Run CLUSTER INFO."
+      - alert: HamokRebalanceStopped
+        expr: hamok_shard_rebalance_state{state=~"waiting|failed"} and ignoring (state) hamok_is_leader == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A rebalance or drain has stopped. Run CLUSTER REBALANCE STATUS on {{ $labels.instance }}."
+      - alert: HamokCatalogDiffers
+        expr: >-
+          hamok_shard_status{catalog=~"apart|behind",figures="current"}
+          and ignoring (condition, catalog, figures, state) hamok_shard_info
+          and on (job, instance) (hamok_is_leader == 1 and hamok_shards > 1)
+          unless on (job, instance) hamok_shard_status{figures="none"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The shard of {{ $labels.instance }} lacks the cluster's users, functions or settings."
 
   - name: hamok-latency
     rules:

@@ -256,6 +256,7 @@ server_sources = files(
   'shards/migration_replies.c',
   'shards/migration_request.c',
   'shards/shard_map.c',
+  'shards/shard_overview.c',
   'shards/shard_replies.c',
   'shards/shard_summary.c',
   'shards/shard_view.c',

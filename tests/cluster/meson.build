@@ -293,6 +293,8 @@ else
   test('http_timeouts', find_program('test-http'), suite: ['cluster', 'once', 'full'], timeout: 200,
     args: [hamok_server, '--timeouts'])
   test('metrics', find_program('test-metrics'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+  test('shard_overview_processes', find_program('test-shard-overview'), suite: ['cluster', 'once'], timeout: 200,
+    args: [hamok_server])
   test('search_node_processes', find_program('test-search-node'), suite: 'cluster', timeout: 300,
     args: [hamok_server, get_option('b_sanitize') == 'none' ? [] : ['--sanitized']])
   test('search_cursors', find_program('test-search-cursors'), suite: 'cluster', timeout: 200, args: [hamok_server])

@@ -229,6 +229,43 @@ static struct health describe_unreachable_shards(const struct health_facts *fact
     return health;
 }
 
+/* "1 other shard has PROBLEM", "2 other shards have PROBLEM" */
+static struct health describe_shards(uint32_t count, const char *kind, const char *problem,
+                                     const char *advice) {
+    struct health health = {"warning", "", advice, "operate/shards.md"};
+    snprintf(health.summary, sizeof(health.summary), "%u %s%s %s.", count, kind,
+             count == 1 ? " has" : "s have", problem);
+    return health;
+}
+
+/* Every slot is served. The summary is empty if there is nothing to warn of. */
+static struct health assess_other_shards(const struct health_facts *facts) {
+    if (facts->unreachable_shards > 0) return describe_unreachable_shards(facts);
+    if (facts->full_shards > 0)
+        return describe_shards(facts->full_shards, "other shard", "run out of memory or disk space",
+                               "Add memory or disk space there, or run CLUSTER REBALANCE.");
+    if (facts->degraded_shards > 0)
+        return describe_shards(facts->degraded_shards, "other shard", "a node that is down",
+                               "Open the status page of one of its nodes.");
+    if (facts->has_failed_migration)
+        return (struct health){"warning", "The last slot migration from this shard failed.",
+                               "Run CLUSTER GETSLOTMIGRATIONS for the reason. No data was lost.",
+                               "reference/slot-migration.md"};
+    if (facts->has_failed_rebalance)
+        return (struct health){"warning", "The last rebalance or drain failed.",
+                               "Run CLUSTER REBALANCE STATUS for the reason. No data was lost.",
+                               "operate/shards.md"};
+    if (facts->apart_shards > 0)
+        return describe_shards(facts->apart_shards, "shard",
+                               "separate users, functions and settings",
+                               "Compare them, and run CLUSTER UNIFY to share them.");
+    if (facts->behind_shards > 0)
+        return describe_shards(facts->behind_shards, "shard",
+                               "not received the last change of users, functions or settings",
+                               "If this lasts, check the disks and the links between the shards.");
+    return (struct health){0};
+}
+
 /* The cluster has a leader, and all members are in order. */
 static struct health assess_resources(const struct health_facts *facts) {
     if (facts->has_disabled_index)
@@ -240,6 +277,13 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){"warning", "A search index does not fit in this node's memory.",
                                "Delete keys, raise the memory limit, or drop the index.",
                                "operate/search-indexes.md"};
+    if (facts->has_crashed_graphs)
+        return (struct health){
+            "warning",
+            "Vector graphs are disabled on this node after two crashes, so vector queries are "
+            "slow.",
+            "Read the server log for the cause, then restart the node to try again.",
+            "operate/search-indexes.md"};
     if (facts->is_disk_low)
         return (struct health){"warning", "This node's disk is almost full.",
                                "Free disk space or enlarge the volume.", "operate/disks.md"};
@@ -256,16 +300,28 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){
             "warning", "This node's TLS certificate has expired or expires within 14 days.",
             "Replace the certificate file. The node reloads it automatically.", "operate/tls.md"};
-    if (facts->unreachable_shards > 0) return describe_unreachable_shards(facts);
-    if (facts->has_failed_migration)
-        return (struct health){"warning", "The last slot migration from this shard failed.",
-                               "Run CLUSTER GETSLOTMIGRATIONS for the reason. No data was lost.",
-                               "reference/slot-migration.md"};
+    struct health shards = assess_other_shards(facts);
+    if (shards.summary[0] != '\0') return shards;
     if (facts->source != HEALTH_SOURCE_NONE) return source_cases[facts->source];
     return describe_healthy(facts);
 }
 
+static struct health describe_vacant_slots(const struct health_facts *facts) {
+    struct health health = {"critical", "",
+                            "Start or restore the group that claims them. To serve them without "
+                            "their keys, run CLUSTER ADDSLOTSRANGE.",
+                            "operate/shards.md"};
+    snprintf(health.summary, sizeof(health.summary), "%u slot%s vacant, and cannot be used.",
+             facts->vacant_slots, facts->vacant_slots == 1 ? " is" : "s are");
+    return health;
+}
+
 static struct health assess_shards(const struct health_facts *facts) {
+    if (facts->is_joining)
+        return (struct health){
+            facts->has_claim_problem ? "warning" : "starting",
+            "This group has not joined its cluster of shards, and serves no keys.",
+            "If this lasts, read cluster_claim_problem in CLUSTER INFO.", "operate/shards.md"};
     if (facts->is_forgotten)
         return (struct health){"warning", "This shard has been removed from the cluster.",
                                "Point its clients at the remaining shards, then stop its nodes.",
@@ -275,7 +331,9 @@ static struct health assess_shards(const struct health_facts *facts) {
             "critical", "Slots were handed to another shard, which has not confirmed them.",
             "Restart the target's nodes or repair the network. The keys are in the target's log.",
             "reference/slot-migration.md"};
-    return describe_unreachable_shards(facts);
+    if (facts->unreachable_shards > 0 && facts->unavailable_slots > 0)
+        return describe_unreachable_shards(facts);
+    return describe_vacant_slots(facts);
 }
 
 static struct health advise_on_catch_up(const struct catch_up_status *status, const char *level) {
@@ -422,8 +480,8 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){"starting", "This node is catching up with the leader.",
                                "If this lasts, check its disk and its connection to the leader.",
                                "operate/monitoring.md"};
-    if (facts->is_forgotten || facts->has_unconfirmed_slots ||
-        (facts->unreachable_shards > 0 && facts->unavailable_slots > 0))
+    if (facts->is_joining || facts->is_forgotten || facts->has_unconfirmed_slots ||
+        facts->vacant_slots > 0 || (facts->unreachable_shards > 0 && facts->unavailable_slots > 0))
         return assess_shards(facts);
     return assess_members(facts);
 }

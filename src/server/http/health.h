@@ -37,9 +37,14 @@ struct health_facts {
     /* Search indexes on this node. */
     bool awaits_indexes; /* it is not ready before they are built */
     bool has_disabled_index, has_oversized_index;
+    bool has_crashed_graphs; /* vector graphs are disabled, and not by the configuration */
     /* With several shards. */
     uint32_t unreachable_shards, unavailable_slots;
     bool is_forgotten, has_unconfirmed_slots, has_failed_migration;
+    bool is_joining, has_claim_problem, has_failed_rebalance;
+    uint32_t vacant_slots;
+    uint32_t degraded_shards, full_shards; /* other than this one */
+    uint32_t apart_shards, behind_shards;  /* by their catalog; this one counts too */
     /* With witnesses. */
     uint32_t witnesses;       /* the members in that role */
     uint32_t data_available;  /* the data nodes among the available voters */

@@ -23,6 +23,7 @@ struct metric {
     bool omits_zero;    /* INFO's 0 stands for "none" */
     bool needs_data;    /* a witness has no sample, because a 0 would set off alerts */
     bool omits_unknown; /* INFO's -1 stands for "unknown" */
+    bool needs_report;  /* a shard has a sample only while its reports arrive */
 };
 
 /* --- samples --------------------------------------------------------------------------------- */
@@ -324,6 +325,53 @@ static void write_shards(const struct metric *metric, const struct observation *
     }
 }
 
+/* The lines `own_shard` and `shardN` of INFO. */
+static bool describes_shard(const struct info_value *line) {
+    return bytes_equal(line->name, BYTES("own_shard")) ||
+           bytes_equal(bytes_slice(line->name, 0, 5), BYTES("shard"));
+}
+
+/* For every shard, a part of its line. A stale figure has no sample. */
+static void write_all_shards(const struct metric *metric, const struct observation *now,
+                             struct buffer *out) {
+    for (const struct info_value *line = now->info.at; line < now->info.at + now->info.count;
+         line++) {
+        if (!describes_shard(line)) continue;
+        struct bytes value = info_value_part(line->value, metric->part);
+        bool is_current = bytes_equal(info_value_part(line->value, "figures"), BYTES("current"));
+        if (!info_value_is_number(value) || (metric->needs_report && !is_current)) continue;
+        struct sample sample = begin_sample(metric, "", out);
+        add_label(&sample, "shard_id", info_value_part(line->value, "id"));
+        end_with_info(&sample, metric, value);
+    }
+}
+
+static void write_shard_conditions(const struct metric *metric, const struct observation *now,
+                                   struct buffer *out) {
+    static const char *const parts[] = {"condition", "catalog", "figures"};
+    for (const struct info_value *line = now->info.at; line < now->info.at + now->info.count;
+         line++) {
+        if (!describes_shard(line)) continue;
+        struct sample sample = begin_sample(metric, "", out);
+        add_label(&sample, "shard_id", info_value_part(line->value, "id"));
+        for (size_t i = 0; i < COUNT_OF(parts); i++)
+            add_label(&sample, parts[i], info_value_part(line->value, parts[i]));
+        end_with_integer(&sample, 1);
+    }
+}
+
+/* For a field that CLUSTER INFO omits while it is 0. */
+static void write_shard_field(const struct metric *metric, const struct observation *now,
+                              struct buffer *out) {
+    if (info_values_text(&now->info, "cluster_shard_id").size > 0)
+        write_integer(metric, info_values_number(&now->info, metric->field), out);
+}
+
+static void write_rebalance_state(const struct metric *metric, const struct observation *now,
+                                  struct buffer *out) {
+    if (info_values_text(&now->info, metric->field).size > 0) write_state(metric, now, out);
+}
+
 static void write_own_shard(const struct metric *metric, const struct observation *now,
                             struct buffer *out) {
     struct bytes id = info_values_text(&now->info, "cluster_shard_id");
@@ -391,6 +439,7 @@ static void write_round_trips(const struct metric *metric, const struct observat
     { (metric), "histogram", (description), __VA_ARGS__ }
 #define FIELD(info_name) write_field, .field = (info_name)
 #define FAMILY(writer, prefix, key) (writer), .field = (prefix), .part = (key)
+#define REPORTED(key) write_all_shards, .part = (key), .needs_report = true
 
 /* clang-format off */
 static const struct metric metrics[] = {
@@ -615,6 +664,28 @@ static const struct metric metrics[] = {
     GAUGE("hamok_shards", "Shards of the cluster, including this one.", FIELD("cluster_shards")),
     GAUGE("hamok_shard_up", "1 for each other shard (peer_shard) that this shard's leader can reach.",
           FAMILY(write_shards, "shard", "reachable")),
+    GAUGE("hamok_shard_joining", "1 while this group waits to join a cluster of shards.", write_shard_field,
+          .field = "cluster_joining"),
+    GAUGE("hamok_shard_status", "Always 1 for every shard (shard_id), with its condition, catalog and figures.",
+          write_shard_conditions),
+    GAUGE("hamok_shard_slots", "Slots of every shard (shard_id).", write_all_shards, .part = "slots"),
+    GAUGE("hamok_shard_keys", "Keys of every shard (shard_id) whose figures are current.", REPORTED("keys")),
+    GAUGE("hamok_shard_data_bytes", "The size of its keys, by which shards are balanced.", REPORTED("data_bytes")),
+    GAUGE("hamok_shard_memory_used_bytes", "Memory that its leader has allocated.", REPORTED("used_memory")),
+    GAUGE("hamok_shard_memory_limit_bytes", "Its leader's maxmemory, or else the memory that it may use.",
+          REPORTED("memory_limit")),
+    GAUGE("hamok_shard_voters", "Its members that vote.", REPORTED("voters")),
+    GAUGE("hamok_shard_voters_up", "Those of them that are available.", REPORTED("voters_up")),
+    GAUGE("hamok_shard_tolerated_failures", "Node failures after which it still serves.",
+          REPORTED("tolerated_failures")),
+    GAUGE("hamok_shard_migrations_open", "Running and waiting migrations from it.", REPORTED("migrations_open")),
+    GAUGE("hamok_shard_migration_pending_slots", "Slots that the first of them has yet to move.",
+          REPORTED("migration_pending_slots")),
+    GAUGE("hamok_shard_rebalance_state", "Always 1, with cluster_rebalance_state in the label state.",
+          write_rebalance_state, .field = "cluster_rebalance_state"),
+    GAUGE("hamok_shards_draining", "Shards that CLUSTER DRAIN has yet to remove.", FIELD("cluster_rebalance_draining")),
+    GAUGE("hamok_slots_vacant", "Slots that no shard serves, because none has claimed them.", write_shard_field,
+          .field = "cluster_slots_vacant"),
     GAUGE("hamok_slots_owned", "Slots that this shard owns.", FIELD("cluster_slots_owned")),
     GAUGE("hamok_slots_unavailable", "Slots whose owner is unreachable or unknown.",
           FIELD("cluster_slots_unavailable")),
@@ -636,6 +707,15 @@ static const struct metric metrics[] = {
     COUNTER("hamok_slot_keys_imported_total", "Keys moved to this shard.", FIELD("cluster_keys_imported")),
     COUNTER("hamok_slot_exported_bytes_total", "Data moved to other shards.", FIELD("cluster_bytes_exported")),
     COUNTER("hamok_slot_imported_bytes_total", "Data moved to this shard.", FIELD("cluster_bytes_imported")),
+
+    GAUGE("hamok_cluster_backup_timestamp_seconds", "Unix time of the last complete CLUSTER BACKUP with files.",
+          FIELD("cluster_backup_time"), .omits_zero = true),
+    GAUGE("hamok_cluster_restore_point_timestamp_seconds", "The same, with or without files.",
+          FIELD("cluster_restore_point_time"), .omits_zero = true),
+    GAUGE("hamok_cluster_backup_pause_seconds", "How long the last one held this shard's writes.",
+          FIELD("cluster_backup_pause_ms"), .divisor = 1e3),
+    COUNTER("hamok_cluster_backup_aborted_cuts_total", "Attempts that held this shard's writes and were aborted.",
+            FIELD("cluster_backup_aborted_cuts")),
 };
 
 static const struct metric stall_metric =

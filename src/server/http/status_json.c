@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "src/replica/search/search.h"
 #include "src/replica/source/source_link.h"
 #include "src/server/cluster/status.h"
 #include "src/server/http/health.h"
@@ -13,7 +14,7 @@
 #include "src/server/monitor/outage.h"
 #include "src/server/psync/psync.h"
 #include "src/server/shards/migration_replies.h"
-#include "src/server/shards/shard_summary.h"
+#include "src/server/shards/shard_overview.h"
 #include "storages/structures/source_state.h"
 
 enum {
@@ -155,7 +156,30 @@ static void add_witness_facts(const struct server *server, struct health_facts *
     facts->is_out_of_memory = false; /* maxmemory limits data */
 }
 
-static void add_shard_facts(const struct server *server, struct health_facts *facts) {
+static bool is_shown(const struct shard_state *state, uint32_t index) {
+    return index == SHARD_SELF || shard_state_is_listed(state, (uint8_t)index);
+}
+
+static void count_troubled_shards(const struct shard_state *state, bool is_serving,
+                                  struct health_facts *facts) {
+    bool has_older = false;
+    uint32_t count = 0;
+    for (uint32_t index = SHARD_SELF; index < state->record_count; index++) {
+        if (!is_shown(state, index)) continue;
+        struct shard_overview shard = shard_overview_read(state, (uint8_t)index, is_serving);
+        facts->degraded_shards += index != SHARD_SELF && shard.verdict == SHARD_DEGRADED;
+        facts->full_shards += index != SHARD_SELF && shard.verdict == SHARD_FULL;
+        facts->apart_shards += shard.sharing == SHARING_APART;
+        facts->behind_shards += shard.sharing == SHARING_BEHIND;
+        has_older |= shard.freshness == FIGURES_NONE;
+        count++;
+    }
+    /* CLUSTER UNIFY is no remedy before the upgrade is complete. */
+    if (has_older || count == 1) facts->apart_shards = 0;
+}
+
+static void add_shard_facts(const struct observation *now, struct health_facts *facts) {
+    const struct server *server = now->server;
     const struct shard_state *state = storages_shards(replica_storages(server->replica));
     if (state == NULL) return;
     struct shard_summary summary;
@@ -167,6 +191,12 @@ static void add_shard_facts(const struct server *server, struct health_facts *fa
     facts->has_failed_migration =
         summary.has_last_job_failed &&
         server->wall_ms < summary.last_failure_ms + FAILED_MIGRATION_WARNING_MS;
+    facts->vacant_slots = (uint32_t)info_values_number(&now->info, "cluster_slots_vacant");
+    facts->is_joining = info_values_number(&now->info, "cluster_joining") != 0;
+    facts->has_claim_problem = info_values_text(&now->info, "cluster_claim_problem").size > 0;
+    facts->has_failed_rebalance =
+        bytes_equal(info_values_text(&now->info, "cluster_rebalance_state"), BYTES("failed"));
+    count_troubled_shards(state, status_is_serving(server), facts);
 }
 
 static void put_health(const struct observation *now, const struct charts *charts,
@@ -189,13 +219,14 @@ static void put_health(const struct observation *now, const struct charts *chart
         .awaits_indexes = readiness_awaits_indexes(server),
         .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled") != 0,
         .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") != 0,
+        .has_crashed_graphs = replica_search_graphs_crashed(server->replica),
         .has_failed_save =
             bytes_equal(info_values_text(&now->info, "rdb_last_bgsave_status"), BYTES("err")),
         .has_expiring_certificate =
             expiry_s != 0 && expiry_s < server->wall_ms / 1000 + CERTIFICATE_WARNING_SECONDS,
     };
     add_member_facts(now, charts, &facts);
-    add_shard_facts(server, &facts);
+    add_shard_facts(now, &facts);
     add_catch_up_facts(now, &facts);
     add_witness_facts(server, &facts);
     struct health health = health_assess(&facts);
@@ -265,7 +296,7 @@ static void put_witness(const struct server *server, struct buffer *out) {
 }
 
 /* Sums only: the page needs no login, so it shows no index's name. */
-static void put_search(const struct info_values *info, struct buffer *out) {
+static void put_search(const struct observation *now, struct buffer *out) {
     static const char *const numbers[][2] = {
         {"indexes", "search_number_of_indexes"},
         {"scanning", "search_indexes_scanning"},
@@ -277,8 +308,10 @@ static void put_search(const struct info_values *info, struct buffer *out) {
         {"waiting_clients", "search_waiting_clients"},
         {"memory_bytes", "search_used_memory_indexes"},
     };
+    const struct info_values *info = &now->info;
     if (info_values_number(info, "search_number_of_indexes") == 0) return;
     put_raw(out, "search", "{");
+    put_flag(out, "graphs_crashed", replica_search_graphs_crashed(now->server->replica));
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
         put_number(out, numbers[i][0], info_values_number(info, numbers[i][1]));
     buffer_append_byte(out, '}');
@@ -422,16 +455,45 @@ static uint32_t count_data_nodes(const struct member_statuses *members) {
     return count;
 }
 
+static void put_shard_job(const struct shard_migrations *migrations, struct buffer *out) {
+    put_number(out, "open_jobs", migrations->open_count);
+    put_flag(out, "last_job_failed",
+             migrations->last_number != 0 && migrations->last_state == JOB_FAILED);
+    if (migrations->open_count == 0) return;
+    char target[SHARD_ID_SIZE];
+    shard_format_id(migrations->target, target);
+    put_raw(out, "job", "{");
+    put_text(out, "target", target);
+    put_number(out, "slots", migrations->slots);
+    put_number(out, "moved_slots", migrations->moved_slots);
+    buffer_append_byte(out, '}');
+}
+
+static void put_shard_figures(const struct shard_figures *figures, struct buffer *out) {
+    put_number(out, "keys", figures->data.keys);
+    put_number(out, "data_bytes", figures->data.bytes);
+    put_number(out, "memory_bytes", figures->condition.used_memory);
+    put_number(out, "memory_limit_bytes", figures->condition.memory_limit);
+    put_number(out, "voters", figures->condition.voters);
+    put_number(out, "voters_up", figures->condition.available_voters);
+    put_shard_job(&figures->migrations, out);
+}
+
 static void put_shard(const struct observation *now, const struct shard_state *state, uint8_t index,
                       struct buffer *out) {
     const struct shard_record *record = &state->records[index];
-    const char *condition = record->is_unreachable ? "unreachable" : "up";
+    struct shard_overview overview =
+        shard_overview_read(state, index, status_is_serving(now->server));
     struct shard_outline shard;
     shard_outline_read(record, &shard);
     separate(out);
     buffer_append_byte(out, '{');
     put_text(out, "id", shard.id);
-    put_text(out, "condition", shard_is_forgotten(record) ? "forgotten" : condition);
+    put_text(out, "condition", shard_verdict_name(overview.verdict));
+    put_text(out, "catalog", shard_sharing_name(overview.sharing));
+    put_text(out, "figures", shard_freshness_name(overview.freshness));
+    put_flag(out, "is_older", overview.is_older);
+    if (overview.figures != NULL) put_shard_figures(overview.figures, out);
     put_number(out, "nodes", index == SHARD_SELF ? count_data_nodes(&now->members) : shard.nodes);
     put_number(out, "slots", shard_state_count_slots(state, index));
     if (shard.port != 0) {
@@ -465,13 +527,36 @@ static void put_migration(const struct shard_state *state, const struct shard_jo
     buffer_append_byte(out, '}');
 }
 
+/* Without the reasons for waiting and failing, which may quote a key. */
+static void put_cluster(const struct info_values *info, struct buffer *out) {
+    static const char *const numbers[][2] = {
+        {"vacant_slots", "cluster_slots_vacant"},
+        {"claimed_slots", "cluster_slots_claimed"},
+        {"draining_shards", "cluster_rebalance_draining"},
+        {"backup_time", "cluster_backup_time"},
+        {"restore_point_time", "cluster_restore_point_time"},
+    };
+    static const char *const texts[][2] = {{"rebalance", "cluster_rebalance_state"},
+                                           {"backup_id", "cluster_backup_id"},
+                                           {"restore_point_id", "cluster_restore_point_id"}};
+    put_raw(out, "cluster", "{");
+    put_flag(out, "is_joining", info_values_number(info, "cluster_joining") != 0);
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
+        put_number(out, numbers[i][0], info_values_number(info, numbers[i][1]));
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
+        put_raw(out, texts[i][0], "");
+        quoted_append(out, info_values_text(info, texts[i][1]));
+    }
+    buffer_append_byte(out, '}');
+}
+
 static void put_shards(const struct observation *now, struct buffer *out) {
     const struct shard_state *state = storages_shards(replica_storages(now->server->replica));
     if (state == NULL) return;
+    put_cluster(&now->info, out);
     put_raw(out, "shards", "[");
     for (uint32_t index = SHARD_SELF; index < state->record_count; index++)
-        if (index == SHARD_SELF || shard_state_is_listed(state, (uint8_t)index))
-            put_shard(now, state, (uint8_t)index, out);
+        if (is_shown(state, index)) put_shard(now, state, (uint8_t)index, out);
     buffer_append_byte(out, ']');
     put_raw(out, "migrations", "[");
     for (uint32_t i = state->job_count, finished = 0; i > 0; i--) {
@@ -488,7 +573,7 @@ void status_json_write(const struct observation *now, const struct charts *chart
     put_node(now, out);
     put_witness(now->server, out);
     put_source(now->server->replica, out);
-    put_search(&now->info, out);
+    put_search(now, out);
     put_shards(now, out);
     put_catch_ups(now->server, out);
     put_raw(out, "members", "[");

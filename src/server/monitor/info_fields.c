@@ -32,6 +32,7 @@
 #include "src/server/psync/psync.h"
 #include "src/server/replication/source.h"
 #include "src/server/search/search_info.h"
+#include "src/server/shards/shard_overview.h"
 #include "src/server/state/process_memory.h"
 #include "storages/cluster/cut_state.h"
 #include "storages/command/module_table.h"
@@ -1126,15 +1127,26 @@ static void print_shard_state(const struct info_facts *facts, struct buffer *out
     buffer_append_format(out, "%s", facts->shards.is_forgotten ? "forgotten" : "member");
 }
 
-static void print_other_shards(const struct info_facts *facts, struct buffer *out) {
+static void end_shard_line(const struct info_facts *facts, uint8_t index, struct buffer *out) {
+    struct shard_overview overview =
+        shard_overview_read(facts->shard_state, index, status_is_serving(facts->server));
+    shard_overview_print(&overview, out);
+    buffer_append_bytes(out, BYTES("\r\n"));
+}
+
+static void print_shards(const struct info_facts *facts, struct buffer *out) {
     const struct shard_state *state = facts->shard_state;
+    buffer_append_format(out, "own_shard:id=%s,slots=%u", facts->shards.id,
+                         facts->shards.slots[SHARD_SELF]);
+    end_shard_line(facts, SHARD_SELF, out);
     for (uint32_t index = SHARD_SELF + 1, count = 0; index < state->record_count; index++) {
         if (!shard_state_is_listed(state, (uint8_t)index)) continue;
         struct shard_outline shard;
         shard_outline_read(&state->records[index], &shard);
-        buffer_append_format(out, "shard%u:id=%s,ip=%s,port=%u,nodes=%u,slots=%u,reachable=%d\r\n",
+        buffer_append_format(out, "shard%u:id=%s,ip=%s,port=%u,nodes=%u,slots=%u,reachable=%d",
                              count++, shard.id, shard.host, shard.port, shard.nodes,
                              facts->shards.slots[index], !state->records[index].is_unreachable);
+        end_shard_line(facts, (uint8_t)index, out);
     }
 }
 
@@ -1180,7 +1192,7 @@ static const struct info_field shard_fields[] = {
     NUMBER("cluster_slots_imported", cluster_slots_imported),
     NUMBER("cluster_keys_imported", cluster_keys_imported),
     NUMBER("cluster_bytes_imported", cluster_bytes_imported),
-    LINES(print_other_shards),
+    LINES(print_shards),
 };
 
 static struct info_fields choose_shard_fields(const struct info_facts *facts) {

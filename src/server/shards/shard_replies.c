@@ -102,12 +102,12 @@ void shards_print_info(const struct shard_map *map, struct buffer *text) {
                          (unsigned long long)epoch, (unsigned long long)map->shards[0].epoch);
     if (map->catalog != NULL) buffer_append_format(text, "cluster_catalog:%s\r\n", map->catalog);
     if (map->claims != NULL) print_claims(map->claims, text);
+    if (map->state != NULL) balance_print_info(map->state, text);
 }
 
 void shards_reply_info(const struct shard_map *map, struct reply *reply) {
     struct buffer text = {0};
     shards_print_info(map, &text);
-    if (map->state != NULL) balance_print_info(map->state, &text);
     reply_text(reply, &text);
 }
 

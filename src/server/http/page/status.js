@@ -60,6 +60,9 @@ const CONDITIONS = {
   failed: ["critical", "Failed"],
   unreachable: ["critical", "Unreachable"],
   forgotten: ["warning", "Forgotten"],
+  degraded: ["warning", "Degraded"],
+  full: ["critical", "Full"],
+  unknown: ["", "Unknown"],
 };
 
 function renderHealth({ level, summary, advice, manual }, label = LEVELS[level]) {
@@ -248,17 +251,65 @@ const SLOTS = 16384;
 const MIGRATION_TONES = { waiting: "starting", running: "starting", success: "ok", failed: "critical" };
 const shardName = (id) => id.slice(0, 8);
 
+const CATALOG_NOTES = { apart: "separate users and settings", behind: "users or settings are behind" };
+const REBALANCE_STATES = {
+  running: ["starting", "Running"], waiting: ["warning", "Waiting"], done: ["ok", "Done"],
+  uneven: ["warning", "Done, but uneven"], failed: ["critical", "Failed"], cancelled: ["warning", "Cancelled"],
+};
+const percentOf = (part, whole) => `${whole ? Math.round((100 * part) / whole) : 0} %`;
+
+function shardNotes({ figures, is_older, catalog }) {
+  const notes = [CATALOG_NOTES[catalog]];
+  if (figures === "stale") notes.push("last known figures");
+  if (figures === "none") notes.push(is_older ? "older version, no figures" : "no figures yet");
+  return notes.filter(Boolean).map((note) => html("small", { class: "note" }, note));
+}
+
+function describeJob({ job, open_jobs, last_job_failed }) {
+  if (!job) return last_job_failed ? "Last one failed" : "";
+  const waiting = open_jobs > 1 ? ` · ${open_jobs - 1} more` : "";
+  return `To ${shardName(job.target)} · ${percentOf(job.moved_slots, job.slots)}${waiting}`;
+}
+
 // The first shard is this node's.
-function shardRow(shard, index) {
-  const [tone, condition] = CONDITIONS[shard.condition];
+function shardRow(shard, index, cluster) {
+  const [tone, condition] = cluster.is_joining ? ["starting", "Joining"] : CONDITIONS[shard.condition];
+  const cell = (label, text, more = "") => html("td",
+    { class: `number ${text ? more : "muted unknown"}`, "data-label": label }, text || NONE);
+  const reported = (label, format) =>
+    cell(label, shard.figures === "none" ? "" : format(), shard.figures === "stale" ? "outdated" : "");
   return html("tr", {},
     html("td", {}, html("b", { title: shard.id }, shardName(shard.id)),
-      shard.host ? html("code", {}, withPort(shard.host, shard.port)) : null,
-      index === 0 ? html("small", { class: "tag" }, "this shard") : null),
-    html("td", {}, html("span", { class: `pill ${tone}` }, condition)),
-    html("td", { class: "number", "data-label": "Nodes" }, integer(shard.nodes)),
-    html("td", { class: "number", "data-label": "Slots" },
-      `${integer(shard.slots)} · ${Math.round((100 * shard.slots) / SLOTS)} %`));
+      index === 0 ? html("small", { class: "tag" }, "this shard") : null,
+      shard.host ? html("code", { class: "note" }, withPort(shard.host, shard.port)) : null),
+    html("td", {}, html("span", { class: `pill ${tone}` }, condition),
+      ...(cluster.is_joining ? [] : shardNotes(shard))),
+    cell("Nodes", shard.figures === "current" ? `${shard.voters_up} of ${shard.voters} up` : integer(shard.nodes)),
+    cell("Slots", `${integer(shard.slots)} · ${percentOf(shard.slots, SLOTS)}`),
+    reported("Keys", () => count(shard.keys)),
+    reported("Data", () => bytes(shard.data_bytes)),
+    reported("Memory", () => `${bytes(shard.memory_bytes)} of ${bytes(shard.memory_limit_bytes)}`),
+    reported("Migration", () => describeJob(shard)));
+}
+
+function clusterRows(cluster, node) {
+  const row = (name, ...parts) => html("li", {}, html("span", {}, name), ...parts);
+  const pill = (tone, text) => html("span", { class: `pill ${tone}` }, text);
+  const muted = (text) => html("span", { class: "muted" }, text);
+  const cut = (name, id, time) => row(name, html("code", {}, id), muted(`${duration(node.time_ms - 1000 * time)} ago`));
+  const rows = [], rebalance = REBALANCE_STATES[cluster.rebalance];
+  if (cluster.vacant_slots) rows.push(row("Vacant slots", pill("critical", integer(cluster.vacant_slots))));
+  if (cluster.claimed_slots)
+    rows.push(row("Claimed slots", pill("starting", integer(cluster.claimed_slots)), muted("not received yet")));
+  if (rebalance)
+    rows.push(row("Rebalance", pill(...rebalance),
+      cluster.draining_shards ? muted(`shards to drain: ${cluster.draining_shards}`) : null,
+      ["waiting", "uneven", "failed"].includes(cluster.rebalance) ? muted("see CLUSTER REBALANCE STATUS") : null));
+  rows.push(cluster.backup_time ? cut("Last backup", cluster.backup_id, cluster.backup_time)
+    : row("Last backup", muted("none with CLUSTER BACKUP")));
+  if (cluster.restore_point_id !== cluster.backup_id)
+    rows.push(cut("Last restore point", cluster.restore_point_id, cluster.restore_point_time));
+  return rows;
 }
 
 function migrationRow(job, node) {
@@ -271,18 +322,20 @@ function migrationRow(job, node) {
     html("time", { class: "muted" }, `${duration(node.time_ms - job.time_ms)} ago`));
 }
 
-function renderShards({ node, shards = [], migrations = [] }) {
+function renderShards({ node, cluster, shards = [], migrations = [] }) {
   byId("sharding").hidden = shards.length === 0;
   byId("moving").hidden = migrations.length === 0;
-  patch(byId("shards"), shards.map(shardRow));
+  patch(byId("shards"), shards.map((shard, index) => shardRow(shard, index, cluster)));
+  patch(byId("cluster"), cluster ? clusterRows(cluster, node) : []);
   patch(byId("migrations"), migrations.map((job) => migrationRow(job, node)));
 }
 
 // --- search indexes ---
 
-function searchCondition({ disabled, out_of_memory, scanning }) {
+function searchCondition({ disabled, out_of_memory, graphs_crashed, scanning }) {
   if (disabled) return ["critical", `${integer(disabled)} disabled`];
   if (out_of_memory) return ["critical", `${integer(out_of_memory)} out of memory`];
+  if (graphs_crashed) return ["warning", "Vector graphs disabled"];
   return scanning ? ["starting", `Building ${integer(scanning)}`] : ["ok", "Ready"];
 }
 

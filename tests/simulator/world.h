@@ -173,6 +173,9 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(orders_accepted)                                                                             \
     X(goals_reached)                                                                               \
     X(shards_drained)                                                                              \
+    X(clusters_formed_by_claims)                                                                   \
+    X(claims_beaten_after_join)                                                                    \
+    X(shards_restored)                                                                             \
     X(migrations_succeeded)                                                                        \
     X(migrations_failed)                                                                           \
     X(migrations_cancelled)                                                                        \

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "storages/keyspace/storages.h"
+#include "storages/shards/claim_commands.h"
 #include "storages/shards/relay_entry.h"
 #include "storages/shards/shard_report.h"
 #include "storages/snapshot/rdb_read.h"
@@ -27,7 +28,7 @@ struct script {
     struct command_registry *registry;
     const char *line;
     char *words[WORDS_MAX];
-    uint32_t count;
+    uint32_t count, restores;
 };
 
 /* --- words ------------------------------------------------------------------------------------ */
@@ -72,7 +73,7 @@ static void put_report(struct group *group, struct buffer *out) {
 /* --- entries ---------------------------------------------------------------------------------- */
 
 /* The letters are the fields: the first group's id, the own id, a group, a number of 8 bytes or of
- * one, a range, and a reason. */
+ * one, a range, and a reason without and with its size. */
 static const struct {
     const char *verb, *fields;
     enum shard_entry_kind kind;
@@ -83,6 +84,7 @@ static const struct {
     {"done", "8", SHARD_ENTRY_DONE},       {"fail", "8T", SHARD_ENTRY_FAIL},
     {"piece", "G", SHARD_ENTRY_PIECE},     {"take", "G", SHARD_ENTRY_TAKE},
     {"report", "", SHARD_ENTRY_REPORT},    {"stale", "", SHARD_ENTRY_REPORT},
+    {"claim", "GR", SHARD_ENTRY_CLAIM},    {"problem", "P", SHARD_ENTRY_CLAIM_PROBLEM},
     {"relay", "G88", SHARD_ENTRY_RELAY},
 };
 
@@ -94,6 +96,7 @@ static void put_fields(struct script *script, const char *fields, struct buffer 
         if (*fields == '1') wire_put_u8(out, (uint8_t)number_at(script, at++));
         if (*fields == 'R') slot_range_put(parse_range(word_at(script, at++)), out);
         if (*fields == 'T') buffer_append_bytes(out, BYTES("a\r\nreason"));
+        if (*fields == 'P') wire_put_sized(out, BYTES("a\r\nreason"));
     }
 }
 
@@ -188,6 +191,21 @@ static void put_shards_word(struct script *script, uint32_t at, bool is_join, st
     }
 }
 
+static void put_claim(struct script *script, struct buffer *out) {
+    static const char *const flags[] = {"initial", "first", "force", "same"}; /* enum claim_flag */
+    struct claim_request request = {.self = group_at(script, 0)->id};
+    memset(&request.cluster, (int)(script->words[0][0] + script->restores),
+           sizeof(request.cluster));
+    for (uint32_t at = 2; at < script->count; at++) {
+        for (uint32_t bit = 0; bit < COUNT_OF(flags); bit++)
+            if (strcmp(word_at(script, at), flags[bit]) == 0) request.flags |= (uint8_t)(1u << bit);
+        if (strchr(word_at(script, at), '-') == NULL) continue;
+        struct slot_range range = parse_range(word_at(script, at));
+        memset(&request.slots[range.first], true, range.last + 1u - range.first);
+    }
+    claim_request_write(&request, out);
+}
+
 static void put_arguments(struct script *script, struct arguments *out) {
     out->in_group = has_verb(script, "multi");
     uint32_t first = out->in_group ? 2 : 1;
@@ -196,6 +214,11 @@ static void put_arguments(struct script *script, struct arguments *out) {
     if (is_shards) {
         buffer_append_bytes(&out->texts[out->count++], BYTES("raft"));
         buffer_append_bytes(&out->texts[out->count++], BYTES("shards"));
+    }
+    if (has_verb(script, "CLAIM")) {
+        buffer_append_bytes(&out->texts[out->count++], BYTES("claim"));
+        put_claim(script, &out->texts[out->count++]);
+        return;
     }
     for (uint32_t at = first; at < script->count; at++) {
         struct buffer *text = &out->texts[out->count++];
@@ -269,6 +292,9 @@ static void describe(const struct storages *storages, struct buffer *out) {
                              ends[state->jobs[i].state]);
         cr_expect_null(strchr(state->jobs[i].reason, '\n'));
     }
+    buffer_append_format(
+        out, "%s vacant=%u claimed=%u problem=%s ", state->claims.is_joining ? "joining" : "joined",
+        state->claims.vacant_count, state->claims.claimed_count, state->claims.problem);
     buffer_append_format(out, "step=%u:%s aborted=%u ", (unsigned)state->step.number,
                          phases[state->step.phase], (unsigned)state->counters.steps_aborted);
 }
@@ -290,7 +316,7 @@ static void expect_words(const struct script *script, const struct storages *sto
 
 /* --- one line --------------------------------------------------------------------------------- */
 
-static struct storages *reload(const struct storages *storages) {
+static struct storages *reload(const struct storages *storages, enum rdb_mode mode) {
     struct rdb_write_options options = {.redis_version = BYTES("7.0.15")};
     struct rdb_writer *writer = rdb_writer_create(storages, &options);
     struct buffer file = {0};
@@ -298,8 +324,8 @@ static struct storages *reload(const struct storages *storages) {
         continue;
     rdb_writer_destroy(writer);
     struct storages *twin = storages_create(77);
-    struct rdb_reader *reader =
-        rdb_reader_create(&(struct rdb_read_options){.storages = twin, .mode = RDB_LITERAL});
+    struct rdb_reader *reader = rdb_reader_create(
+        &(struct rdb_read_options){.storages = twin, .mode = mode, .keeps_shards = true});
     cr_assert_eq(rdb_reader_feed(reader, buffer_bytes(&file)), ERROR_NONE, "%s",
                  rdb_reader_error(reader));
     cr_assert_eq(rdb_reader_end(reader), ERROR_NONE);
@@ -322,7 +348,7 @@ static void check_twin(const struct script *script, struct storages *storages,
 
 /* Appends a command's reply to `out`. */
 static void run_on_both(struct script *script, struct storages *storages, struct buffer *out) {
-    struct storages *twin = reload(storages);
+    struct storages *twin = reload(storages, RDB_LITERAL);
     struct view_box *view = view_box_begin(storages, false, 0);
     struct buffer entry = {0};
     struct arguments arguments = {0};
@@ -344,11 +370,25 @@ static void run_on_both(struct script *script, struct storages *storages, struct
         buffer_clear(&arguments.texts[i]);
 }
 
+static void restore(struct script *script, struct group *group) {
+    struct storages *imported = reload(group->storages, RDB_IMPORT);
+    storages_destroy(group->storages);
+    group->storages = imported;
+    claims_adopt_backup(imported, bytes_of_text(script->count > 2 ? script->words[2] : ""));
+    storages_raise_level(imported, LEVEL_NEWEST);
+    script->restores++;
+}
+
 static void run_line(struct script *script, const char *expected) {
     struct group *group = group_at(script, 0);
     if (has_verb(script, "keep")) {
         group->kept_report.size = 0;
         put_report(group, &group->kept_report);
+        return;
+    }
+    if (has_verb(script, "restore")) {
+        restore(script, group);
+        expect_words(script, group->storages, expected);
         return;
     }
     if (has_verb(script, "upgrade")) {
@@ -371,6 +411,8 @@ static void run_line(struct script *script, const char *expected) {
         expect_words(script, group->storages, expected);
     if (has_verb(script, "freeze") && storages_digest(group->storages) != digest) {
         (void)encode_slots(group->storages, parse_range(word_at(script, 3)), &group->copied);
+        const struct shard_state *state = storages_shards(group->storages);
+        if (state->claims.vacant[state->step.range.first]) group->copied.size = CLAIM_STEP_SIZE;
     }
     buffer_clear(&reply);
 }

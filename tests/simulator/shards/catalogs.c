@@ -70,7 +70,7 @@ bool catalogs_begin_apart(const struct coordinator *coordinator) {
 struct catalogs *catalogs_create(struct world *world) {
     struct coordinator *coordinator = world->coordinator;
     struct catalogs *catalogs = memory_allocate_zeroed(sizeof(*catalogs));
-    catalogs->is_one = !catalogs_begin_apart(coordinator);
+    catalogs->is_one = coordinator->claims != NULL || !catalogs_begin_apart(coordinator);
     bool differ = !catalogs->is_one && world_chance(world, 500);
     for (uint32_t i = 0; i < coordinator->group_count && !catalogs->is_one; i++) {
         struct world *older = &coordinator->groups[i];

@@ -7,6 +7,7 @@
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/goals.h"
+#include "tests/simulator/shards/claims.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/witnesses.h"
@@ -75,6 +76,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     struct random random;
     random_init(&random, random_mix(options->seed ^ 0x5368617264));
     coordinator->group_count = random_below(&random, 100) < 65 ? 2 : 3;
+    if (claims_are_wanted(options)) coordinator->group_count = GROUPS_MAX;
     coordinator->lost = NO_GROUP;
     coordinator->election_us = 25000 + random_below(&random, 25000);
     coordinator->meets_mutually = random_below(&random, 100) < 15;
@@ -107,6 +109,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         if (coordinator->favors_jobs && spares_nodes) keep_nodes_alive(world);
     }
 
+    if (claims_are_wanted(options)) coordinator->claims = claims_create(first);
     coordinator->catalogs = catalogs_create(first);
     coordinator->limits = limits_create(first);
     coordinator->channels = channels_create();
@@ -127,6 +130,7 @@ static void tear_down(struct coordinator *coordinator) {
     memory_release(coordinator->limits);
     memory_release(coordinator->channels);
     memory_release(coordinator->goals);
+    claims_destroy(coordinator->claims);
     links_destroy(coordinator->links);
     operators_destroy(coordinator->operators);
     ownership_destroy(coordinator->ownership);
@@ -264,9 +268,10 @@ static const char *unfinished(struct world *world) {
         if (replica_inflight_batches(replica) > 0 || replica_inflight_bytes(replica) > 0)
             return "a node has writes in flight";
     }
-    const char *reason = ownership_unfinished(world);
-    if (reason == NULL) reason = catalogs_unfinished(world);
-    if (reason == NULL) reason = goals_unfinished(world);
+    bool has_claims = world->coordinator->claims != NULL;
+    const char *reason = has_claims ? claims_unfinished(world) : ownership_unfinished(world);
+    if (reason == NULL && !has_claims) reason = catalogs_unfinished(world);
+    if (reason == NULL && !has_claims) reason = goals_unfinished(world);
     if (reason == NULL) reason = witness_checks_unfinished(world);
     if (reason != NULL || checks_converged(world)) return reason;
     return "its nodes do not all serve, or do not agree";
@@ -449,10 +454,43 @@ static void live(struct coordinator *coordinator) {
         split(coordinator);
 }
 
+static bool restore_a_shard(struct coordinator *coordinator, struct world *lost) {
+    struct world *first = &coordinator->groups[0];
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        coordinator->groups[group].healed = false;
+    start_faults(coordinator);
+    world_trace(lost, 0, "is lost");
+    coordinator->lost = lost->group;
+    (void)run_for(coordinator, world_between(first, 5, 30) * coordinator->election_us, NULL);
+    heal(coordinator, false);
+    first->result->figures.shards_restored++;
+    return await(coordinator, have_finished, "the lost shard is not restored");
+}
+
+/* Members stay, because only an ordinary run reconnects shards that have replaced all of theirs. */
+static void live_by_claims(struct coordinator *coordinator) {
+    struct world *first = &coordinator->groups[0];
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        coordinator->groups[group].fault_on[FAULT_members] = false;
+    clients_stop(first);
+    clients_resume_operators(first);
+    (void)run_for(coordinator, world_below(first, 8) * coordinator->election_us, NULL);
+    start_faults(coordinator);
+    (void)run_for(coordinator, world_between(first, 8, 24) * coordinator->election_us, NULL);
+    heal(coordinator, false);
+    claims_calm_down(coordinator);
+    if (!await(coordinator, have_finished, "the claims are not settled")) return;
+    first->result->figures.clusters_formed_by_claims++;
+    struct world *winner = claims_winner(coordinator);
+    if (world_chance(first, 750) && !restore_a_shard(coordinator, winner)) return;
+    claims_finish(coordinator);
+    (void)await(coordinator, have_finished, "the vacant slots are not opened");
+}
+
 void coordinator_run(const struct world_options *options, struct world_result *result) {
     struct coordinator *coordinator = memory_allocate_zeroed(sizeof(*coordinator));
     set_up(coordinator, options, result);
-    live(coordinator);
+    (coordinator->claims != NULL ? live_by_claims : live)(coordinator);
     result->figures.virtual_us = coordinator->groups[0].now_us;
     tear_down(coordinator);
     memory_release(coordinator);

@@ -15,6 +15,7 @@
  *   channels.h     a workload of sharded channels
  *   goals.h        rebalancing and draining
  *   limits.h       an oversized slot, and targets without memory
+ *   claims.h       a run of another kind: groups form their cluster by claims
  *   splitting.h    partitioned groups remove each other with FORCE
  *
  * Functions take the world of the group in which something happens. */
@@ -45,6 +46,7 @@ struct coordinator {
     } split;                         /* splitting.h */
 
     struct catalogs *catalogs;
+    struct claims *claims; /* NULL in an ordinary run */
     struct limits *limits;
     struct channels *channels;
     struct goals *goals;
@@ -88,6 +90,9 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out);
 bool operator_take(struct world *world,
                    const struct reply_value *value);        /* False if it is wrong. */
 void operator_meet(struct world *world, struct node *node); /* within the node's turn */
+/* RAFT SHARDS with these arguments, which may be binary. */
+void operator_write_request(struct world *world, struct buffer *out, const struct bytes *arguments,
+                            uint32_t count);
 /* Writes FORGET FORCE if the group may send that now. */
 bool operator_forget_by_force(struct world *world, const struct world *lost, struct buffer *out);
 /* From now on the operators only join the remaining groups and run one last migration. */

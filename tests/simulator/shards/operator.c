@@ -8,6 +8,7 @@
 #include "storages/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/catalogs.h"
+#include "tests/simulator/shards/claims.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
@@ -68,6 +69,11 @@ static void write_request(struct world *world, struct buffer *out, const struct 
     }
 }
 
+void operator_write_request(struct world *world, struct buffer *out, const struct bytes *arguments,
+                            uint32_t count) {
+    write_request(world, out, arguments, count);
+}
+
 static struct world *other_group(struct world *world) {
     uint32_t count = world->coordinator->group_count;
     return &world->coordinator->groups[(world->group + world_between(world, 1, count - 1)) % count];
@@ -125,6 +131,10 @@ static struct world *choose_host(struct world *world) {
 }
 
 void operator_meet(struct world *world, struct node *node) {
+    if (world->coordinator->claims != NULL) {
+        claims_poll(world, node);
+        return;
+    }
     struct meeting *meeting = &operator_of(world)->meeting;
     if (meeting->node != node->id || meeting->boot != node->boots || meeting->answer.size > 0)
         return;
@@ -360,6 +370,7 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
         return true;
     }
     if (write_setting(world, asked, out)) return true;
+    if (world->coordinator->claims != NULL) return claims_ask(world, asked, out);
     if (!ownership_is_member(world)) return meet(world, asked, out);
     const struct shard_state *state = ownership_state(world);
     if (state == NULL) return false;

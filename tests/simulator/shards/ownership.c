@@ -8,6 +8,7 @@
 #include "storages/keyspace/state.h"
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/channels.h"
+#include "tests/simulator/shards/claims.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
@@ -230,6 +231,10 @@ static void check_unowned(struct world *world) {
 
 void ownership_check(struct world *world, const struct node *node) {
     if (node->is_witness || world->coordinator->split.has_begun) return;
+    if (world->coordinator->claims != NULL) {
+        claims_check(world, node);
+        return;
+    }
     struct view *view = view_of(world);
     uint64_t applied = replica_applied_index(node->replica), before = view->applied;
     const struct storages *storages = replica_storages(node->replica);

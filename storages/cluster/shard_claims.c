@@ -69,6 +69,7 @@ void shard_claims_put(const struct shard_claims *claims, uint32_t record_count,
     put_sized_set(claims->claimed, out);
     wire_put_u8(out, claims->is_joining);
     wire_put_u8(out, claims->accepts_any_backup);
+    wire_put_u8(out, claims->is_discarding);
     buffer_append_u64(out, claims->backup);
     for (uint32_t i = 0; i < record_count; i++)
         wire_put_u8(out, claims->leaves_vacant[i]);
@@ -80,6 +81,7 @@ void shard_claims_take(struct wire *wire, uint32_t record_count, struct shard_cl
     take_sized_set(wire, claims->claimed);
     claims->is_joining = wire_u8(wire) != 0;
     claims->accepts_any_backup = wire_u8(wire) != 0;
+    claims->is_discarding = wire_u8(wire) != 0;
     claims->backup = wire_u64(wire);
     for (uint32_t i = 0; i < record_count; i++)
         claims->leaves_vacant[i] = wire_u8(wire) != 0;

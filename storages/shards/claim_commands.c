@@ -37,23 +37,30 @@ void claims_adopt_backup(struct storages *storages, struct bytes cut) {
 
 /* --- JOIN ------------------------------------------------------------------------------------- */
 
+static bool may_be_shard(const struct storages *storages, struct buffer *error) {
+    const char *obstacle = shards_obstacle(storages);
+    if (obstacle != NULL) buffer_append_format(error, "ERR this group %s", obstacle);
+    return obstacle == NULL;
+}
+
 static bool may_claim(const struct storages *storages, const bool slots[static SLOT_COUNT],
                       struct buffer *error) {
-    const char *obstacle = shards_obstacle(storages);
-    if (obstacle != NULL) {
-        buffer_append_format(error, "ERR this group %s", obstacle);
-        return false;
-    }
+    if (!may_be_shard(storages, error)) return false;
     uint32_t slot = slot_transfer_find_outside(storages, slots);
     if (slot < SLOT_COUNT)
         buffer_append_format(error,
-                             "ERR this group has keys in slot %u, outside of its claim: claim all "
-                             "slots that have keys with CLUSTER CLAIMSLOTS",
+                             "ERR this group has keys in slot %u, outside of its claim: widen the "
+                             "claim with CLUSTER CLAIMSLOTS, or add DISCARD to delete them",
                              slot);
     return slot == SLOT_COUNT;
 }
 
 bool claims_may_join(const struct storages *storages, struct buffer *error) {
+    if (storages->shards->claims.is_discarding) {
+        buffer_append_format(error,
+                             "ERR this group is still deleting the keys outside of its claim");
+        return false;
+    }
     return may_claim(storages, storages->shards->claims.claimed, error);
 }
 
@@ -176,6 +183,7 @@ static void await_cluster(struct storages *storages, const struct claim_request 
     struct shard_claims *claims = &storages->shards->claims;
     memcpy(claims->claimed, request->slots, SLOT_COUNT);
     claims->accepts_any_backup |= (request->flags & CLAIM_ANY_BACKUP) != 0;
+    claims->is_discarding = (request->flags & CLAIM_DISCARD) != 0;
     claims->problem[0] = '\0';
 }
 
@@ -190,7 +198,9 @@ static bool claim(struct storages *storages, struct claim_request *request, stru
         }
         memcpy(request->slots, state->claims.claimed, SLOT_COUNT);
     }
-    if (!may_claim(storages, request->slots, error)) return false;
+    bool discards = (request->flags & (CLAIM_DISCARD | CLAIM_FIRST)) == CLAIM_DISCARD;
+    if (discards ? !may_be_shard(storages, error) : !may_claim(storages, request->slots, error))
+        return false;
     if (request->flags & CLAIM_FIRST)
         form_cluster(storages, request);
     else

@@ -11,6 +11,7 @@ enum claim_flag {
     CLAIM_FIRST = 1 << 1,      /* the group forms a cluster, whose other slots are vacant */
     CLAIM_ANY_BACKUP = 1 << 2, /* FORCE */
     CLAIM_SAME_SLOTS = 1 << 3, /* the request has no slots, and the present claim stays */
+    CLAIM_DISCARD = 1 << 4,    /* keys outside of the claim are deleted, by later entries */
 };
 
 struct claim_request {

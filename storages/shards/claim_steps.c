@@ -4,6 +4,7 @@
 #include "storages/cluster/shard_planted.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/shards/shard_recovery.h"
 
 /* --- the holder ------------------------------------------------------------------------------- */
 
@@ -85,6 +86,13 @@ void claims_apply_problem(const struct shard_apply *apply, struct wire *wire) {
     wire_require(wire, apply->storages->level >= LEVEL_OF_CLAIMS);
     struct bytes text = wire_sized(wire);
     if (wire_is_complete(wire)) shard_reason_copy(apply->storages->shards->claims.problem, text);
+}
+
+void claims_apply_discard(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_claims *claims = &apply->storages->shards->claims;
+    wire_require(wire, apply->storages->level >= LEVEL_OF_CLAIMS);
+    if (wire_is_complete(wire) && claims->is_discarding)
+        claims->is_discarding = !shards_delete_foreign_keys(apply->storages);
 }
 
 /* The leader admits only a claim's step for claimed slots. A claim may shrink while its step is

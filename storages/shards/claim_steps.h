@@ -12,6 +12,8 @@
 /* SHARD_ENTRY_CLAIM starts a job. It is ignored unless claims_can_grant(). */
 void claims_apply_claim(const struct shard_apply *apply, struct wire *wire);
 void claims_apply_problem(const struct shard_apply *apply, struct wire *wire);
+/* Deletes a portion of the keys outside of the claim, if the group is discarding them. */
+void claims_apply_discard(const struct shard_apply *apply, struct wire *wire);
 
 /* Whether this shard holds all of these slots vacant, and none of them is in an open job. */
 bool claims_can_grant(const struct storages *storages, uint8_t claimer,

@@ -113,6 +113,7 @@ static void (*const appliers[])(const struct shard_apply *, struct wire *) = {
     [SHARD_ENTRY_RECALL] = balance_apply_recall,
     [SHARD_ENTRY_CLAIM] = claims_apply_claim,
     [SHARD_ENTRY_CLAIM_PROBLEM] = claims_apply_problem,
+    [SHARD_ENTRY_DISCARD] = claims_apply_discard,
     [SHARD_ENTRY_ADOPT] = shard_dispute_adopt,
     [SHARD_ENTRY_YIELD] = shard_dispute_yield,
 };

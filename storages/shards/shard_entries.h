@@ -33,6 +33,7 @@ enum shard_entry_kind {
     /* claim_steps.h */
     SHARD_ENTRY_CLAIM = 20,    /* in the holder's log: the claimer's id, and ranges */
     SHARD_ENTRY_CLAIM_PROBLEM, /* in the claimer's log: a text with a size (4) */
+    SHARD_ENTRY_DISCARD,       /* in a joining group's log: nothing */
 
     SHARD_ENTRY_CUT = 30, /* cut_entry.h */
 

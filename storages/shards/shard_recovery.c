@@ -2,7 +2,6 @@
 #include "storages/shards/shard_recovery.h"
 
 #include "storages/keyspace/storages.h"
-#include "storages/shards/claim_steps.h"
 #include "storages/shards/slot_transfer.h"
 
 enum { FOREIGN_PORTION_BYTES = 512 << 10 }; /* Changing it needs a feature level. */
@@ -16,7 +15,7 @@ static void keep_staged_keys(struct storages *storages, struct shard_record *sou
     const uint8_t *owners = &storages_shards(storages)->owners[range.first];
     bool is_outdated = memchr(owners, SHARD_SELF, range.last + 1u - range.first) != NULL;
     if (shard_import_is_complete(import) && !import->is_flushed && !is_outdated &&
-        !claims_keep_keys(storages_shards(storages), range)) {
+        !slot_mask_has_any(storages_shards(storages)->claims.claimed, range)) {
         struct deadline now = {.at_ms = storages_now_ms(storages)};
         int64_t wall_ms = storages_wall_ms(storages, now);
         if (import->taken_size == 0) (void)slot_transfer_delete(storages, range, SLOT_ALL_KEYS);

@@ -78,13 +78,21 @@ static const struct {
     const char *verb, *fields;
     enum shard_entry_kind kind;
 } plain_entries[] = {
-    {"found", "AS", SHARD_ENTRY_FOUND},    {"health", "G1", SHARD_ENTRY_HEALTH},
-    {"inherit", "G", SHARD_ENTRY_INHERIT}, {"freeze", "8R", SHARD_ENTRY_FREEZE},
-    {"give", "88", SHARD_ENTRY_GIVE},      {"abort", "8T", SHARD_ENTRY_ABORT},
-    {"done", "8", SHARD_ENTRY_DONE},       {"fail", "8T", SHARD_ENTRY_FAIL},
-    {"piece", "G", SHARD_ENTRY_PIECE},     {"take", "G", SHARD_ENTRY_TAKE},
-    {"report", "", SHARD_ENTRY_REPORT},    {"stale", "", SHARD_ENTRY_REPORT},
-    {"claim", "GR", SHARD_ENTRY_CLAIM},    {"problem", "P", SHARD_ENTRY_CLAIM_PROBLEM},
+    {"found", "AS", SHARD_ENTRY_FOUND},
+    {"health", "G1", SHARD_ENTRY_HEALTH},
+    {"inherit", "G", SHARD_ENTRY_INHERIT},
+    {"freeze", "8R", SHARD_ENTRY_FREEZE},
+    {"give", "88", SHARD_ENTRY_GIVE},
+    {"abort", "8T", SHARD_ENTRY_ABORT},
+    {"done", "8", SHARD_ENTRY_DONE},
+    {"fail", "8T", SHARD_ENTRY_FAIL},
+    {"piece", "G", SHARD_ENTRY_PIECE},
+    {"take", "G", SHARD_ENTRY_TAKE},
+    {"report", "", SHARD_ENTRY_REPORT},
+    {"stale", "", SHARD_ENTRY_REPORT},
+    {"claim", "GR", SHARD_ENTRY_CLAIM},
+    {"discard", "", SHARD_ENTRY_DISCARD},
+    {"problem", "P", SHARD_ENTRY_CLAIM_PROBLEM},
     {"relay", "G88", SHARD_ENTRY_RELAY},
 };
 
@@ -152,6 +160,13 @@ static void check_truncated(struct script *script, struct storages *storages, st
     cr_expect_eq(storages_digest(storages), digest, "truncated: %s", script->line);
 }
 
+/* From LEVEL_OF_RECOVERY on, each INHERIT touches the other shards' slots for WATCH. */
+static uint64_t lasting_digest(const struct script *script, const struct storages *storages) {
+    if (!has_verb(script, "inherit") || storages_level(storages) < LEVEL_OF_RECOVERY)
+        return storages_digest(storages);
+    return shard_state_digest(storages_shards(storages), storages_db_size(storages, 0));
+}
+
 static void run_entry(struct script *script, struct storages *storages, struct bytes entry) {
     check_truncated(script, storages, entry);
     struct shard_report report;
@@ -163,9 +178,9 @@ static void run_entry(struct script *script, struct storages *storages, struct b
               script->line);
     if (is_report)
         cr_expect_eq(is_news, storages_digest(storages) != digest, "news: %s", script->line);
-    digest = storages_digest(storages);
+    digest = lasting_digest(script, storages);
     (void)apply_entry(script, storages, entry);
-    cr_expect_eq(storages_digest(storages), digest, "repeated: %s", script->line);
+    cr_expect_eq(lasting_digest(script, storages), digest, "repeated: %s", script->line);
 }
 
 /* --- commands --------------------------------------------------------------------------------- */
@@ -192,7 +207,8 @@ static void put_shards_word(struct script *script, uint32_t at, bool is_join, st
 }
 
 static void put_claim(struct script *script, struct buffer *out) {
-    static const char *const flags[] = {"initial", "first", "force", "same"}; /* enum claim_flag */
+    static const char *const flags[] = {"initial", "first", "force", "same",
+                                        "discard"}; /* enum claim_flag */
     struct claim_request request = {.self = group_at(script, 0)->id};
     memset(&request.cluster, (int)(script->words[0][0] + script->restores),
            sizeof(request.cluster));
@@ -257,7 +273,7 @@ static char letter_of(const struct shard_state *state, uint8_t index) {
 }
 
 static void describe_record(const struct shard_record *record, struct buffer *out) {
-    char name = record->id.bytes[0];
+    int name = record->id.bytes[0] != 0 ? record->id.bytes[0] : '?';
     if (record->standing == STANDING_LOST)
         buffer_append_format(out, "%c:lost>%c ", name, record->heir.bytes[0]);
     else

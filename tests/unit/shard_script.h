@@ -5,7 +5,7 @@
  *   A freeze JOB RANGE           A give STEP CHANGES        A abort STEP      A done STEP
  *   A fail JOB                   B piece A STEP RANGE 1|2   B take A STEP RANGE EPOCH
  *   A report B                   A stale B                  A relay B TERM SERIAL COUNT
- *   A claim B RANGE              A problem
+ *   A claim B RANGE              A problem                  A discard
  *
  * Steps count from 1. A piece is one half of the keys that A had at its last FREEZE. `report`
  * merges B's present report, and `stale` the one from the last line "B keep". Other lines are
@@ -13,7 +13,7 @@
  *
  *   B JOIN A     A MIGRATE B RANGE[,RANGE] ...     A CANCEL     A FORGET B [FORCE]
  *   B LEAVE, which always replies an error, and needs the line "B upgrade" before it
- *   A CLAIM [initial] [first] [force] [same] [RANGE ...]     A OPEN RANGE     A VACATE B
+ *   A CLAIM [initial] [first] [force] [same] [discard] [RANGE ...]   A OPEN RANGE   A VACATE B
  *
  * "A restore [CUT]" replaces the group's state by an import of its backup.
  *

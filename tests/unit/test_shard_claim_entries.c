@@ -36,6 +36,15 @@ Test(claim_entries, a_claim_must_cover_all_keys) {
         {"A raft set cluster-enabled 0", "alone keys=2"});
 }
 
+Test(claim_entries, only_discard_deletes_keys_outside_of_the_claim) {
+    RUN(formed, {"B set a 1", ""}, {"B CLAIM 5000-16383", ""}, {"B discard", "unchanged"},
+        {"B CLAIM first discard 5000-9999", "-ERR this group has keys in slot 15495"},
+        {"B CLAIM discard 5000-9999", "keys=2"}, {"B JOIN A", "-ERR this group is still deleting"},
+        {"B CLAIM 5000-16383", ""}, {"B discard", "unchanged"},
+        {"B CLAIM discard 5000-9999", ""}, {"B discard", "keys=1"}, {"B JOIN A", "claimed=5000"},
+        {"B CLAIM discard", "-ERR this group is a shard already"});
+}
+
 Test(claim_entries, turning_cluster_mode_off_ends_the_wait) {
     RUN(formed, {"B CLAIM 5000-9999", "joining"}, {"B found", "unchanged"},
         {"B raft set cluster-enabled 0", "alone keys=1"},

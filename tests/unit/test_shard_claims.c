@@ -90,18 +90,45 @@ Test(claims, groups_with_one_list_form_a_cluster_despite_lost_messages) {
     shard_box_end(&box);
 }
 
-Test(claims, no_cluster_is_formed_without_slot_0_or_an_answer) {
+Test(claims, no_cluster_is_formed_without_all_answers) {
     shard_box_begin(&box, 3, 1);
     claim(A, "b", low, 0);
     claim(B, "c", middle, 0);
     claim(C, "a", high, 0);
     box.unreachable[A] = 1u << C;
     AWAIT(reports(A, "can't meet c:1: it does not answer"));
-    AWAIT(reports(B, "start the one that claims slot 0"));
+    AWAIT(reports(B, "claims slot 0, but has not formed the cluster yet"));
     cr_expect(claims_of(A)->is_joining);
     box.unreachable[A] = 0;
     AWAIT(is_served(A) && is_served(B));
     EXPECT(claims_of(B)->problem, "");
+    shard_box_end(&box);
+}
+
+Test(claims, no_cluster_is_formed_without_slot_0) {
+    shard_box_begin(&box, 2, 1);
+    claim(A, "c", middle, 0);
+    claim(B, "a", high, 0);
+    AWAIT(reports(A, "start the one that claims slot 0") && reports(B, "start the one"));
+    cr_expect(claims_of(A)->is_joining && claims_of(B)->is_joining);
+    shard_box_end(&box);
+}
+
+Test(claims, discard_deletes_in_portions_before_the_join) {
+    enum { KEYS = 4, VALUE_BYTES = 400 << 10 };
+    static char value[VALUE_BYTES];
+    shard_box_begin(&box, 2, 3);
+    claim(A, "b", low, CLAIM_FIRST);
+    for (int i = 0; i < KEYS; i++) {
+        const char key[] = {'{', 'b', '}', (char)('0' + i)};
+        EXPECT(SHARD_BOX_CALL(&box, B, BYTES("SET"), bytes_of(key, sizeof(key)),
+                              bytes_of(value, sizeof(value))),
+               "+OK");
+    }
+    claim(B, "c", middle, CLAIM_DISCARD);
+    AWAIT(is_served(B));
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("DBSIZE")), ":1");
+    EXPECT(get(B, "c"), "$1 B");
     shard_box_end(&box);
 }
 
@@ -163,11 +190,9 @@ Test(claims, a_claim_outlives_its_holder) {
     shard_box_begin(&box, 3, 1);
     claim(A, "b", low, CLAIM_FIRST);
     claim(B, "c", middle, 0);
-    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("CLIENT"), BYTES("PAUSE"), BYTES("60000"), BYTES("WRITE")),
-           "+OK");
-    join(B);
     join(C);
-    AWAIT(shard_box_state(&box, B)->record_count == 3);
+    AWAIT(shard_box_state(&box, A)->record_count == 2);
+    join(B);
     box.is_cut[A] = true;
     AWAIT(strstr(claims_of(B)->problem, "holds the vacant slot 5000 is unreachable") != NULL);
     vacate(C, A);

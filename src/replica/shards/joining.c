@@ -21,6 +21,16 @@ static bool claims_slot_0(const struct replica *replica) {
     return storages_shards(replica->storages)->claims.claimed[0];
 }
 
+void joining_tend(struct replica *replica) {
+    struct shard_claiming *claiming = claiming_of(replica);
+    if (!storages_shards(replica->storages)->claims.is_discarding ||
+        claiming->discard_index > replica->applied_index)
+        return;
+    struct buffer entry = {0};
+    wire_put_u8(&entry, SHARD_ENTRY_DISCARD);
+    claiming->discard_index = shards_propose_buffer(replica, &entry);
+}
+
 /* Of two groups that claim slot 0, only the one with the lower id forms the cluster. */
 const char *joining_refusal(struct replica *replica, const struct shard_id *asker) {
     struct shard_id own = shards_own_id(replica);
@@ -149,7 +159,9 @@ static void end_round(struct replica *replica, uint64_t rest_us) {
 
 /* The slot index is built in the background, and the check of the keys needs it. */
 static bool may_begin_round(struct replica *replica) {
-    if (storages_build_slot_index(replica->storages, 0)) return false;
+    if (storages_build_slot_index(replica->storages, 0) ||
+        storages_shards(replica->storages)->claims.is_discarding)
+        return false;
     struct buffer error = {0};
     bool may_join = claims_may_join(replica->storages, &error);
     if (!may_join) {

@@ -158,7 +158,11 @@ void shards_tend(struct replica *replica) {
     if (state->revision == links->revision && replica->now.now_us < links->due_us) return;
     links->revision = state->revision;
     links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;
-    if (!shards_are_led(replica) || state->claims.is_joining) return;
+    if (!shards_are_led(replica)) return;
+    if (state->claims.is_joining) {
+        joining_tend(replica);
+        return;
+    }
     catalog_tend(replica);
     claiming_tend(replica);
     disputes_tend(replica);

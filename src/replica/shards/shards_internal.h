@@ -181,8 +181,8 @@ struct catalog_leading {
 
 /* claiming.c and joining.c. It is reset when the term begins. */
 struct shard_claiming {
-    uint64_t asked_us;      /* when the holders were asked last */
-    uint64_t problem_index; /* of the last such entry */
+    uint64_t asked_us;                     /* when the holders were asked last */
+    uint64_t problem_index, discard_index; /* of the last such entries */
     /* A round asks each address of `cluster-meet` once. */
     uint32_t next_address;
     uint64_t ticket, began_us; /* of the meeting with that address; 0: none */
@@ -329,7 +329,9 @@ bool claiming_make_copy(struct replica *replica, const struct shard_step *step,
 /* NULL, or why this shard refuses a step of this range and size. */
 const char *claiming_check_step(struct replica *replica, struct slot_range range, uint64_t size);
 
-/* joining.c: the answer of a group that is joining to a MEET */
+/* joining.c: in place of all other parts, while the group is joining */
+void joining_tend(struct replica *replica);
+/* Its answer to a MEET. */
 const char *joining_refusal(struct replica *replica, const struct shard_id *asker);
 
 /* export.c */

@@ -70,12 +70,16 @@ static bool read_claim(struct command_call *call, struct claim_request *request)
             request->flags |= CLAIM_FIRST;
         else if (command_option(call, at, "force"))
             request->flags |= CLAIM_ANY_BACKUP;
+        else if (command_option(call, at, "discard"))
+            request->flags |= CLAIM_DISCARD;
         else
             break;
     }
     if (at == call->count) request->flags |= CLAIM_SAME_SLOTS;
-    if (at + 1 == call->count && command_option(call, at, "none")) return true;
-    if ((call->count - at) % 2 == 0) return read_ranges(call, at, 2, request->slots);
+    bool is_compatible = !(request->flags & CLAIM_FIRST) || !(request->flags & CLAIM_DISCARD);
+    if (is_compatible && at + 1 == call->count && command_option(call, at, "none")) return true;
+    if (is_compatible && (call->count - at) % 2 == 0)
+        return read_ranges(call, at, 2, request->slots);
     reply_error(call->reply, REPLY_SYNTAX_ERROR);
     return false;
 }

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "src/server/config/claim_directives.h"
 #include "src/server/config/config_text.h"
 #include "src/server/os/text_file.h"
 #include "storages/keyspace/storages.h"
@@ -54,7 +53,6 @@ bool former_role_check_cluster(const struct server *server, const char *data,
                                struct buffer *error) {
     const char *name = CONFIG_STRING(&server->config, CLUSTER_CONFIG_FILE);
     if (!CONFIG_IS_ON(&server->config, CLUSTER_ENABLED)) return true;
-    if (claim_directives_are_given(&server->config)) return true;
     if (data != NULL && data != server->redis_log && may_be_backup(data)) return true;
     struct buffer text = {0};
     bool is_read = text_file_read(name, &text);

@@ -66,13 +66,22 @@ static bool awaits_slots(const struct shard_claims *claims) {
     return claims != NULL && (claims->is_joining || claims->claimed_count > 0);
 }
 
+static void print_slots(const char *name, uint32_t count, const bool slots[static SLOT_COUNT],
+                        struct buffer *text) {
+    if (count == 0) return;
+    buffer_append_format(text, "cluster_slots_%s:%u\r\ncluster_%s_ranges", name, count, name);
+    struct slot_range range;
+    char separator = ':';
+    for (uint32_t from = 0; slot_mask_next(slots, &from, &range); separator = ' ')
+        buffer_append_format(text, "%c%u-%u", separator, range.first, range.last);
+    buffer_append_format(text, "\r\n");
+}
+
 /* Redis has none of these fields, and they are left out while they do not apply. */
 static void print_claims(const struct shard_claims *claims, struct buffer *text) {
-    if (claims->vacant_count > 0)
-        buffer_append_format(text, "cluster_slots_vacant:%u\r\n", claims->vacant_count);
+    print_slots("vacant", claims->vacant_count, claims->vacant, text);
     if (claims->is_joining) buffer_append_format(text, "cluster_joining:1\r\n");
-    if (claims->claimed_count > 0)
-        buffer_append_format(text, "cluster_slots_claimed:%u\r\n", claims->claimed_count);
+    print_slots("claimed", claims->claimed_count, claims->claimed, text);
     if (claims->problem[0] != '\0')
         buffer_append_format(text, "cluster_claim_problem:%s\r\n", claims->problem);
 }

@@ -28,7 +28,8 @@ struct claimer {
 struct probe {
     char key[8];
     uint16_t slot;
-    uint32_t origin; /* the group whose key is served, ABSENT or NEVER_SERVED */
+    uint32_t origin;   /* the group whose key is served, ABSENT or NEVER_SERVED */
+    uint32_t claimers; /* the groups that wait for its slot, as bits */
 };
 
 struct claims {
@@ -113,17 +114,19 @@ static void check_owners(struct world *world, const struct shard_state *state) {
 /* A slot is first served with the key of its claimer, and keeps that key until a shard is lost. */
 static void check_probe(struct world *world, const struct storages *storages, struct probe *probe) {
     const struct shard_state *state = storages_shards(storages);
-    bool has_brought = slot_range_has(claimer_of(world)->claim, probe->slot);
     bool has_loss = world->coordinator->lost != NO_GROUP;
     uint32_t found = origin_of(storages, probe), expected = probe->origin;
+    uint32_t own_bit = 1u << world->group;
     if (state->claims.claimed[probe->slot]) {
+        probe->claimers |= own_bit;
         expected = world->group;
     } else if (!shard_state_owns(state, probe->slot)) {
         return;
-    } else if (expected == NEVER_SERVED || (has_loss && has_brought && expected != world->group)) {
-        expected = probe->origin = has_brought ? world->group : ABSENT;
-    } else if (has_loss && found == ABSENT) {
-        expected = probe->origin = ABSENT; /* It may have been at the lost shard. */
+    } else if ((probe->claimers & own_bit) != 0 && (expected == NEVER_SERVED || has_loss)) {
+        probe->claimers &= ~own_bit;
+        expected = probe->origin = world->group;
+    } else if (expected == NEVER_SERVED || (has_loss && found == ABSENT)) {
+        expected = probe->origin = ABSENT; /* It was opened, perhaps after its shard was lost. */
     }
     if (found != expected)
         world_violation(world, "%s in slot %u is that of group %u, not %u (%u: absent)", probe->key,

@@ -215,7 +215,6 @@ void shard_log_cron(struct server *server) {
     }
     if (!state->claims.is_joining) log_shards(server, state, server->shard_log);
     log_claims(server, &state->claims, server->shard_log);
-    log_shards(server, state, server->shard_log);
     log_goal(server, state, server->shard_log);
     log_jobs(server, state, server->shard_log);
     log_obstacle(server, state, server->shard_log);

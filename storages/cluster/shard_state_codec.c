@@ -314,7 +314,7 @@ static void take_claims(struct wire *wire, struct shard_state *state) {
 }
 
 /* The tags are stored. */
-enum { SECTION_STATUSES = 1, SECTION_CLAIMS, SECTION_CATALOG, SECTION_CUT, SECTION_BALANCING };
+enum { SECTION_STATUSES = 1, SECTION_CLAIMS, SECTION_CATALOG, SECTION_BALANCING };
 
 static const struct section {
     uint8_t tag;

@@ -1262,7 +1262,7 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
                value->type == REPLY_INTEGER || is_refused_for_level(value) ||
                dialogue_is_error(value, "ERR 'raft") || dialogue_is_unconfirmed(value) ||
                dialogue_is_error(value, "ERR Function not found") ||
-               dialogue_is_error(value, "ERR the change was made, but the shard at");
+               dialogue_is_error(value, "INCOMPLETE the change was made, but the shard at");
         break;
     case WAITING_SINGLE:
     case WAITING_EXEC:

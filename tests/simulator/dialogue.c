@@ -130,7 +130,7 @@ bool dialogue_is_redirection(const struct reply_value *value) {
 }
 
 bool dialogue_is_unconfirmed(const struct reply_value *value) {
-    return dialogue_is_error(value, "ERR the change was made, but ");
+    return dialogue_is_error(value, "INCOMPLETE the change was made, but ");
 }
 
 bool dialogue_certainly_not(const struct reply_value *value) {

@@ -16,7 +16,7 @@ enum { MS = 1000, SECOND = 1000 * MS, WORDS_MAX = 12 };
 #define OTHER_ONE "#!lua\tname=one\nredis.register_function('f',function()return(2)end)"
 #define TWO "#!lua\tname=two\nredis.register_function('g',function()return(1)end)"
 #define USER "RAFT USER "
-#define LAGS "-ERR the change was made, but the shard at c:"
+#define LAGS "-INCOMPLETE the change was made, but the shard at c:"
 
 static struct shard_box box;
 

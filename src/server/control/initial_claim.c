@@ -117,8 +117,11 @@ static bool closes_gate(struct server *server) {
             state->claims.problem[0] == '\0');
 }
 
+/* A node that is loading has no settings either, but refuses these commands anyway. */
 static bool holds(const struct server *server, const struct command *command) {
-    if (!initial_claim_is_pending(server)) return false;
+    if (!initial_claim_is_pending(server) || replica_state(server->replica) != REPLICA_RUNNING ||
+        replica_is_unloaded(server->replica))
+        return false;
     if (strcmp(command->name, "cluster") == 0 || command->id == COMMAND_ID_RAFT_SET ||
         strcmp(command->name, "config|set") == 0)
         return true;

@@ -46,8 +46,13 @@ static uint64_t memory_percent(struct slot_load total) {
     return smaller(percent_min + 100 * table_bytes_per_key / larger(bytes_per_key, 1), percent_max);
 }
 
-static uint64_t room_in_bytes(const struct shard_data *data, uint64_t percent) {
-    return data->room * 100 / percent;
+/* Only a drain may rely on eviction. A rebalance would fill a small cache again and again. */
+static uint64_t room_in_bytes(const struct balance_goal *goal, const struct shard_figures *figures,
+                              uint64_t percent) {
+    uint64_t room = figures->data.room;
+    if (goal_count_draining(goal) == 0)
+        room = smaller(room, shard_free_memory(&figures->condition));
+    return room * 100 / percent;
 }
 
 bool balance_lacks_room(const struct balance_goal *goal, const struct balance_cluster *cluster,
@@ -88,14 +93,16 @@ static bool stays(const struct survey *survey, uint32_t member) {
 
 /* No shard can be lighter than the largest slot, wherever that is. */
 static struct standing standing_of(const struct balance_goal *goal, uint32_t index,
-                                   const struct shard_data *data, uint64_t percent) {
+                                   const struct shard_figures *figures, uint64_t percent) {
+    const struct shard_data *data = &figures->data;
     const struct goal_member *member = &goal->members[index];
     bool is_by_bytes = goal->measure == MEASURE_BYTES;
     struct standing standing = {.load = is_by_bytes ? data->bytes : data->slots};
     standing.least = standing.most = standing.load;
     if (goal->rebalances && !member->is_exhausted)
         standing.least = is_by_bytes ? smaller(data->largest_slot_bytes, data->bytes) : 0;
-    if (!member->is_full) standing.most += is_by_bytes ? room_in_bytes(data, percent) : SLOT_COUNT;
+    if (!member->is_full)
+        standing.most += is_by_bytes ? room_in_bytes(goal, figures, percent) : SLOT_COUNT;
     return standing;
 }
 
@@ -135,7 +142,7 @@ static void make_survey(const struct balance_goal *goal, const struct balance_cl
     *survey = (struct survey){.goal = goal};
     uint64_t percent = memory_percent(total_of(cluster));
     for (uint32_t i = 0; i < goal->member_count; i++) {
-        survey->at[i] = standing_of(goal, i, &figures_of(goal, cluster, i)->data, percent);
+        survey->at[i] = standing_of(goal, i, figures_of(goal, cluster, i), percent);
         if (stays(survey, i) || !goal->members[i].is_exhausted) survey->total += survey->at[i].load;
     }
     divide(survey);
@@ -328,8 +335,8 @@ static bool end_measuring(struct balance_goal *goal, const struct balance_cluste
 static void note_empty_order(struct balance_goal *goal, const struct balance_cluster *cluster) {
     const struct goal_order *order = &goal->order;
     const struct shard_data *from = &figures_of(goal, cluster, order->source)->data;
-    const struct shard_data *to = &figures_of(goal, cluster, order->target)->data;
-    uint64_t room = room_in_bytes(to, memory_percent(total_of(cluster)));
+    const struct shard_figures *to = figures_of(goal, cluster, order->target);
+    uint64_t room = room_in_bytes(goal, to, memory_percent(total_of(cluster)));
     struct goal_member *target = &goal->members[order->target];
     if (goal->measure == MEASURE_BYTES && !target->is_full &&
         room < smaller(from->largest_slot_bytes, cluster->slot_bytes_max))

@@ -18,6 +18,7 @@ void shard_figures_put(const struct shard_figures *figures, struct buffer *out) 
     const struct shard_condition *condition = &figures->condition;
     buffer_append_u64(out, condition->used_memory);
     buffer_append_u64(out, condition->memory_limit);
+    buffer_append_u64(out, condition->counted_memory);
     wire_put_u8(out, condition->voters);
     wire_put_u8(out, condition->available_voters);
     wire_put_u8(out, condition->tolerated_failures);
@@ -60,6 +61,7 @@ static void take_data(struct wire *wire, struct shard_data *data) {
 static void take_condition(struct wire *wire, struct shard_condition *condition) {
     condition->used_memory = take_figure(wire);
     condition->memory_limit = take_figure(wire);
+    condition->counted_memory = take_figure(wire);
     condition->voters = wire_u8(wire);
     condition->available_voters = wire_u8(wire);
     condition->tolerated_failures = wire_u8(wire);

@@ -23,11 +23,19 @@ struct shard_data {
 /* From the leader's driver. Zeroed if it has no shard_config.describe. */
 struct shard_condition {
     uint64_t used_memory;
-    uint64_t memory_limit; /* maxmemory, or without it the memory that the process may use */
+    uint64_t memory_limit;   /* maxmemory, or without it the memory that the process may use */
+    uint64_t counted_memory; /* what counts towards maxmemory; 0 without one */
     uint8_t voters, available_voters; /* including witnesses */
     uint8_t tolerated_failures;       /* of any nodes, after which it still serves */
     bool is_disk_full, is_out_of_memory;
 };
+
+/* What the shard can add before it has to evict keys or refuse writes. */
+static inline uint64_t shard_free_memory(const struct shard_condition *condition) {
+    if (condition->counted_memory == 0) return SHARD_FIGURE_MAX;
+    uint64_t limit = condition->memory_limit;
+    return limit > condition->counted_memory ? limit - condition->counted_memory : 0;
+}
 
 /* The jobs of which the shard is the source. */
 struct shard_migrations {

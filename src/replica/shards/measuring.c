@@ -4,6 +4,7 @@
  * a fast one. Between passes, the bytes are scaled by the number of keys. */
 #include "src/replica/shards/shards_internal.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/key_usage.h"
 
 enum {
     PORTION_BYTES_PER_KEY = 512, /* so that a portion has about 1,000 keys by default */
@@ -79,13 +80,32 @@ static uint64_t room_of(const struct replica *replica) {
     return (uint64_t)left < room ? (uint64_t)left : room;
 }
 
-struct shard_data measuring_data(struct replica *replica) {
+/* A volatile policy evicts only keys with an expiry. Slots are a random sample, so the keys that
+ * arrive should have the same share of those as the present ones, and the others must fit. */
+static void limit_room_to_evictable(const struct replica *replica, uint64_t free_memory,
+                                    struct shard_data *data) {
+    const struct deferral *memory = &replica->deferral;
+    if (!memory->is_limited || !memory->evicts ||
+        !eviction_is_volatile(storages_settings(replica->storages)->maxmemory_policy))
+        return;
+    uint64_t expiring = storages_db_expires(replica->storages, 0);
+    if (expiring > 0 && expiring >= data->keys) return;
+    uint64_t reserve = (uint64_t)memory->import_reserve;
+    unsigned __int128 room = free_memory > reserve ? free_memory - reserve : 0;
+    if (expiring > 0)
+        room = (room * data->keys + (unsigned __int128)data->bytes * expiring) /
+               (data->keys - expiring);
+    if (room < data->room) data->room = (uint64_t)room;
+}
+
+struct shard_data measuring_data(struct replica *replica, const struct shard_condition *condition) {
     struct shard_data data = shards_links(replica)->measuring.result;
     uint64_t keys = storages_db_size(replica->storages, 0);
     if (data.keys != 0 && data.keys != keys)
         data.bytes = data.bytes / data.keys * keys + data.bytes % data.keys * keys / data.keys;
     data.keys = keys;
     data.room = room_of(replica);
+    limit_room_to_evictable(replica, shard_free_memory(condition), &data);
     data.slots = (uint16_t)shard_state_count_slots(storages_shards(replica->storages), SHARD_SELF);
     return data;
 }

@@ -289,7 +289,7 @@ void measuring_tend(struct replica *replica);
 /* The bytes of each slot, from a pass that began in this round and after the last move of a slot.
  * NULL until that pass is complete. */
 const uint64_t *measuring_for_round(struct replica *replica, struct catalog_version round);
-struct shard_data measuring_data(struct replica *replica);
+struct shard_data measuring_data(struct replica *replica, const struct shard_condition *condition);
 static inline uint64_t measuring_slots_moved(const struct shard_state *state) {
     return state->counters.slots_exported + state->counters.slots_imported;
 }

@@ -25,11 +25,11 @@ static struct shard_migrations migrations_of(const struct shard_state *state) {
 
 static struct shard_figures figures_of(struct replica *replica) {
     const struct shard_config *config = &replica->config.shards;
-    struct shard_figures figures = {.data = measuring_data(replica),
-                                    .round = balancing_round(replica),
+    struct shard_figures figures = {.round = balancing_round(replica),
                                     .migrations =
                                         migrations_of(storages_shards(replica->storages))};
     if (config->describe != NULL) config->describe(config->context, &figures.condition);
+    figures.data = measuring_data(replica, &figures.condition);
     return figures;
 }
 

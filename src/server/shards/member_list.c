@@ -4,6 +4,7 @@
 
 #include "src/server/cluster/shard_contact.h"
 #include "src/server/shards/shard_view.h"
+#include "src/server/state/process_memory.h"
 
 _Static_assert((int)RAFT_NODES_MAX <= (int)SHARD_MEMBERS_MAX, "every member is listed");
 _Static_assert((int)SHARD_HOST_SIZE == (int)PROFILE_HOST_SIZE, "hosts are copied whole");
@@ -54,6 +55,7 @@ void member_list_describe(void *context, struct shard_condition *condition) {
     uint64_t maxmemory = (uint64_t)config_maxmemory(&server->config);
     condition->used_memory = server->used_memory;
     condition->memory_limit = maxmemory != 0 ? maxmemory : server->process_memory;
+    condition->counted_memory = maxmemory != 0 ? server_counted_memory(server) : 0;
     condition->is_disk_full = replica_disk_is_full(server->replica);
     condition->is_out_of_memory = server->over_memory;
 }

@@ -67,9 +67,15 @@ bool claims_may_join(const struct storages *storages, struct buffer *error) {
 /* Only the slots that have been vacant from the beginning wait for the files of one backup. */
 static bool fits_backup(const struct shard_claims *claims, const struct shard_report *report,
                         const struct slot_run *run, struct buffer *error) {
-    if (run->epoch != EPOCH_FIRST || report->backup == 0 || report->backup == claims->backup ||
-        claims->accepts_any_backup)
+    if (run->epoch != EPOCH_FIRST || report->backup == claims->backup || claims->accepts_any_backup)
         return true;
+    /* Its slots would be empty, and its users would replace those of the backup. */
+    if (report->backup == 0) {
+        buffer_append_format(error, "ERR this group was restored from a backup, but the first "
+                                    "shard was not: wipe that shard and start it with its file, or "
+                                    "send this group CLUSTER CLAIMSLOTS FORCE");
+        return false;
+    }
     buffer_append_format(error,
                          "ERR the first shard was restored from a backup, but this group %s: start "
                          "it with the right file, or accept its data with CLUSTER CLAIMSLOTS FORCE",

@@ -151,6 +151,12 @@ Test(claim_entries, all_files_must_be_of_one_cut) {
         {"B JOIN A", "joined claimed=5000"});
 }
 
+Test(claim_entries, the_first_shard_needs_its_file_too) {
+    RUN(claimed, {"B restore 7", ""}, {"B CLAIM initial", ""}, {"C CLAIM first 0-4999", ""},
+        {"B JOIN C", "-ERR this group was restored from a backup, but the first shard was not"},
+        {"B CLAIM force same", "keys=1"}, {"B JOIN C", "joined claimed=5000"});
+}
+
 Test(claim_entries, slots_that_were_vacated_later_accept_any_file) {
     RUN(claimed, RESTORED("7", "8"), {"C CLAIM force 5000-9999", ""}, {"C JOIN A", ""},
         {"A report C", ""}, {"A claim C 5000-9999", ""}, {"A freeze 1 5000-9999", ""},

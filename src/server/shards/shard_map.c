@@ -111,7 +111,7 @@ static bool do_all_share_catalog(const struct shard_state *state) {
         if (catalog_is_apart(&state->catalog.head, &state->records[i].status) &&
             shard_state_is_listed(state, (uint8_t)i))
             return false;
-    return shard_state_shares_catalog(state);
+    return shard_state_shares_catalog(state) && shard_state_is_listed(state, SHARD_SELF);
 }
 
 void shard_map_init(struct shard_map *map, const struct shard *own,

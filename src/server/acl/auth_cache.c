@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/os/text_file.h"
+#include "src/server/state/submission.h"
 #include "storages/keyspace/storages.h"
 
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
@@ -325,7 +326,7 @@ static void add_password_arguments(const struct auth_cache *cache,
 
 static void end_password(struct server *server, struct bytes reply) {
     struct auth_cache *cache = server->access;
-    bool failed = reply.data[0] == '-';
+    bool failed = submission_has_failed(reply);
     log_line(
         &server->log, failed ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
         failed

@@ -30,7 +30,7 @@ static void note_reply(void *context, struct bytes reply) {
     buffer_append_bytes(&transaction->reply, reply);
     buffer_append_byte(&transaction->reply, '\0');
     transaction->ending = submission_ending(transaction->submission);
-    if (reply.data[0] == '-')
+    if (submission_has_failed(reply))
         transaction->undo(transaction->server, &transaction->before, &transaction->after);
     transaction->submission = NULL;
     if (transaction->is_released) destroy(transaction);

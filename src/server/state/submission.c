@@ -65,6 +65,11 @@ void submission_send(struct submission *dialog, struct bytes requests) {
                             server_moment(dialog->server));
 }
 
+bool submission_has_failed(struct bytes reply) {
+    const struct bytes incomplete = BYTES("-INCOMPLETE ");
+    return reply.data[0] == '-' && !bytes_equal(bytes_slice(reply, 0, incomplete.size), incomplete);
+}
+
 enum session_ending submission_ending(const struct submission *submission) {
     return (enum session_ending)submission->session->ending;
 }

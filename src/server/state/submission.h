@@ -25,6 +25,8 @@ struct submission *server_open_dialog(struct server *server, uint8_t db,
                                       void *context);
 void submission_send(struct submission *dialog, struct bytes requests);
 
+/* Whether this reply is an error, except -INCOMPLETE, whose command has been executed. */
+bool submission_has_failed(struct bytes reply);
 /* Whether the node would close a client's connection now, as it does after -UNKNOWN. */
 enum session_ending submission_ending(const struct submission *submission);
 /* `release` is called with the context, instead of `done`, if the server closes first. */

@@ -34,6 +34,7 @@ static void take_local(struct replica *replica, struct session *session,
 static struct request_limits limits_of(const struct replica *replica,
                                        const struct session *session) {
     int64_t bulk_max = storages_settings(replica->storages)->proto_max_bulk_len;
+    if (session->owner == NULL) bulk_max = QUERY_BYTES_MAX; /* The node's own JOIN may be larger. */
     return (struct request_limits){
         .bulk_max = bulk_max < QUERY_BYTES_MAX ? bulk_max : QUERY_BYTES_MAX,
         .args_max = REQUEST_ARGS_MAX,

@@ -20,6 +20,14 @@ static bool changes_libraries(const struct command_call *call) {
     return strncmp(call->command->name, "function|", strlen("function|")) == 0;
 }
 
+/* In the log, ACL SETUSER names a password by its hash. Its rules begin at the fifth argument. */
+static bool removes_password(const struct command_call *call) {
+    if (!is_named(call, "raft|user")) return false;
+    for (uint32_t i = 4; i < call->count; i++)
+        if (call->args[i].size > 0 && call->args[i].data[0] == '!') return true;
+    return false;
+}
+
 static uint64_t subject_of(const struct command_call *call) {
     if (!changes_libraries(call)) return SUBJECT_USERS_OR_SETTINGS;
     if (is_named(call, "function|delete")) return hash_bytes(call->args[2], 0);
@@ -87,7 +95,8 @@ bool catalog_repeats_note(const struct command_call *call, const struct shard_id
     struct buffer *repeats = &storages_shards(call->storages)->catalog.head.repeats;
     uint64_t subject = subject_of(call);
     if (has_changed_content) catalog_notes_remove(repeats, is_undone, &subject);
-    if (!changes_libraries(call) && !is_named(call, "acl|deluser")) return has_changed_content;
+    if (!changes_libraries(call) && !is_named(call, "acl|deluser") && !removes_password(call))
+        return has_changed_content;
     struct repeat_key key = key_of(call, sender);
     if (!has_changed_content && !reuse_reply(repeats, &key, reply)) {
         if (!copies_to_new_shard(call, sender)) return false;

@@ -15,6 +15,7 @@ enum { MS = 1000, SECOND = 1000 * MS, WORDS_MAX = 12 };
 #define ONE "#!lua\tname=one\nredis.register_function('f',function()return(1)end)"
 #define OTHER_ONE "#!lua\tname=one\nredis.register_function('f',function()return(2)end)"
 #define TWO "#!lua\tname=two\nredis.register_function('g',function()return(1)end)"
+#define HASH "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define USER "RAFT USER "
 #define LAGS "-INCOMPLETE the change was made, but the shard at c:"
 
@@ -104,7 +105,12 @@ Test(catalog, a_change_holds_everywhere_when_it_replies) {
         {B, USER "ann allchannels on nopass +get", "+OK"},
         {A, USER "ann allchannels +set", "+OK"},
         {C, USER "ann allchannels +nonsense", "-ERR Error in ACL SETUSER modifier '+nonsense'"},
+        {A, USER "ann allchannels #" HASH, "+OK"},
+        {B, USER "ann allchannels !" HASH, "+OK"},
+        {A, USER "ann allchannels !" HASH, "+OK"},
+        {A, USER "ann allchannels !" HASH, "-ERR Error in ACL SETUSER modifier"},
         {C, "RAFT USERS all allchannels bob", "+OK"},
+        {C, USER "ann allchannels !" HASH, "-ERR Error in ACL SETUSER modifier"},
         {B, "RAFT SET lfu-log-factor 3 hash-max-listpack-value 9", "+OK"},
         {B, "RAFT SET lfu-log-factor -3", "-ERR lfu-log-factor must be between"},
         {B, "FUNCTION LOAD " ONE, "$3 one"},

@@ -260,6 +260,20 @@ Test(catalog, the_heir_of_the_home_takes_the_newest_version) {
     cr_expect(user_of(C, "bob") != NULL && user_of(B, "ann") != NULL);
 }
 
+Test(catalog, the_holder_of_a_vacant_slot_0_is_the_home) {
+    begin(1);
+    box.is_cut[A] = box.is_lost[A] = true;
+    AWAIT(record_of(A, C)->is_unreachable);
+    EXPECT(SHARD_BOX_CALL(&box, C, BYTES("RAFT"), BYTES("SHARDS"), BYTES("VACATE"),
+                          shard_box_node(&box, A)),
+           "+OK");
+    AWAIT(record_of(C, B) ==
+          &shard_box_state(&box, B)->records[shard_box_state(&box, B)->owners[0]]);
+    cr_expect(shard_box_state(&box, C)->claims.vacant[0]);
+    EXPECT(ask(B, USER "ann allchannels on"), "+OK");
+    cr_expect_not_null(user_of(C, "ann"));
+}
+
 Test(catalog, a_full_queue_refuses_and_the_rest_runs) {
     enum { CLIENTS = CATALOG_REQUESTS_MAX + 1 };
     begin(1);

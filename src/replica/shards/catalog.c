@@ -99,7 +99,9 @@ static void share_if_all_are_equal(struct replica *replica) {
 
 /* Each change voids a copy of slot 0, so the home accepts none while that is frozen. */
 static void log_request(struct replica *replica, const struct shard_id *sender, struct bytes body) {
-    if (storages_shards(replica->storages)->statuses[0] == SLOT_OWNED)
+    const struct shard_state *state = storages_shards(replica->storages);
+    bool is_frozen = state->step.phase == STEP_FROZEN && state->step.range.first == 0;
+    if (shard_state_is_home(state) && !is_frozen) /* also if slot 0 is vacant */
         (void)log_action(replica, BYTES("change"), sender, body);
 }
 

@@ -73,6 +73,7 @@ struct side {
     uint32_t shards;
     uint64_t epochs; /* the sum over all slots; each inherited slot has added to it */
     struct shard_id lowest;
+    bool is_awaited; /* of a rival: this side has yet to inherit the slots of one of its shards */
 };
 
 static void add_shard(struct side *side, const struct shard_id *id) {
@@ -102,6 +103,7 @@ static bool read_side(const struct shard_state *state, const struct shard_report
         if (is_alias || !is_remaining(record.standing)) continue;
         uint8_t index = shard_state_find(state, &record.id);
         if (index != SHARD_NOBODY && is_remaining(state->records[index].standing)) return false;
+        side->is_awaited |= index != SHARD_NOBODY && has_lost_slots(state, index);
         add_shard(side, &record.id);
     }
     wire = (struct wire){.rest = rival->runs};
@@ -136,8 +138,10 @@ enum dispute_verdict shard_dispute_judge(const struct shard_state *state,
         shard_report_standing(rival, &self->id) != STANDING_LOST ||
         !read_side(state, rival, &other))
         return DISPUTE_NONE;
-    /* A side that cannot inherit has challenged nobody, so it may yield whatever its size. */
-    if (!shards_have_taken_over(state)) return misses_a_shard(state) ? DISPUTE_LOST : DISPUTE_NONE;
+    /* A side that cannot inherit from the rival has not challenged it, so it may yield whatever its
+     * size. If it only waits for the slots of another shard, the verdict waits too. */
+    if (!shards_have_taken_over(state))
+        return other.is_awaited && misses_a_shard(state) ? DISPUTE_LOST : DISPUTE_NONE;
     struct side own = own_side(state);
     return is_stronger(&own, &other) ? DISPUTE_WON : DISPUTE_LOST;
 }

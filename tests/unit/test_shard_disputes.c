@@ -162,6 +162,24 @@ Test(shard_disputes, are_lost_by_a_side_that_waits_for_a_shard_that_is_down, .fi
     expect_survivors(ONLY(B));
 }
 
+Test(shard_disputes, are_not_lost_because_of_a_later_loss_of_another_shard, .fini = end) {
+    begin(4, 1024, SHARD_BOX_GROUPS_MAX);
+    partition(ONLY(B));
+    force(A, B);
+    force(B, A);
+    force(B, C);
+    force(B, D);
+    AWAIT(slots_of(B) == SLOT_COUNT && slots_of(A) == SLOT_COUNT - 2 * 1024);
+    box.is_cut[C] = box.is_cut[D] = true;
+    force(A, C);
+    AWAIT(record_of(D, A)->is_unreachable);
+    heal();
+    shard_box_run(&box, 6 * SECOND);
+    cr_assert_not(is_lost(A, A), "A has long served B's slots, and only waits for those of C");
+    box.is_cut[D] = false;
+    AWAIT(is_lost(B, B) && slots_of(A) + slots_of(D) == SLOT_COUNT);
+}
+
 /* C believes A, and D believes B. Then they exchange their reports. */
 static void make_a_cycle(uint32_t groups, uint32_t older) {
     begin(groups, 1024, older);

@@ -83,6 +83,9 @@ bool balance_is_obstructed(const struct balance_goal *goal, const struct balance
                          "is unreachable: start its nodes, or remove it with CLUSTER FORGET");
     if (balance_is_unsupported(cluster, reason)) return true;
     for (const struct balance_shard *shard = cluster->shards; shard < end; shard++)
+        if (shard->status->figures.condition.is_disk_full)
+            return blame(reason, shard, "has a full disk: free space there");
+    for (const struct balance_shard *shard = cluster->shards; shard < end; shard++)
         if (goal->state == GOAL_MEASURING && runs_other_job(&shard->status->figures))
             return blame(reason, shard, "has an open job of CLUSTER MIGRATESLOTS");
     if (cluster->unserved_slots == 0) return false;

@@ -344,6 +344,16 @@ Test(balance_plan, rests_while_a_shard_is_unreachable) {
     cr_expect_eq(run(), GOAL_DONE);
 }
 
+Test(balance_plan, names_a_full_disk_as_the_reason_to_wait) {
+    begin(2, 2, KB);
+    model.statuses[1].figures.condition.is_disk_full = true;
+    cr_assert(drain(2));
+    cr_assert(balance_is_obstructed(&model.goal, &model.cluster, model.reason));
+    cr_expect(strstr(model.reason, "has a full disk") != NULL, "%s", model.reason);
+    model.statuses[1].figures.condition.is_disk_full = false;
+    cr_expect_eq(run(), GOAL_DONE);
+}
+
 Test(balance_plan, ends_after_failed_or_cancelled_jobs) {
     begin(2, 1, KB);
     model.forced_result = ORDER_FAILED;

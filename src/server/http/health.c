@@ -242,8 +242,9 @@ static struct health describe_shards(uint32_t count, const char *kind, const cha
 static struct health assess_other_shards(const struct health_facts *facts) {
     if (facts->unreachable_shards > 0) return describe_unreachable_shards(facts);
     if (facts->full_shards > 0)
-        return describe_shards(facts->full_shards, "other shard", "run out of memory or disk space",
-                               "Add memory or disk space there, or run CLUSTER REBALANCE.");
+        return describe_shards(
+            facts->full_shards, "other shard", "run out of memory or disk space",
+            "Add memory or disk space there. For memory, CLUSTER REBALANCE may help.");
     if (facts->degraded_shards > 0)
         return describe_shards(facts->degraded_shards, "other shard", "a node that is down",
                                "Open the status page of one of its nodes.");

@@ -55,10 +55,11 @@ static const struct shard_record *find_lagging(const struct catalog_wait *wait,
 static void reply_lagging(const struct shard_record *record, struct reply *reply) {
     struct shard_member node = {0};
     if (!shard_members_first(buffer_bytes(&record->members), &node)) node.host[0] = '\0';
-    reply_error_format(reply,
-                       "INCOMPLETE the change was made, but the shard at %s:%u has not confirmed it. That "
-                       "shard gets it as soon as it is reachable",
-                       node.host, node.port != 0 ? node.port : node.tls_port);
+    reply_error_format(
+        reply,
+        "INCOMPLETE the change was made, but the shard at %s:%u has not confirmed it. That "
+        "shard gets it as soon as it is reachable",
+        node.host, node.port != 0 ? node.port : node.tls_port);
 }
 
 static bool poll_change(struct task *task, struct command_call *call) {

@@ -91,11 +91,10 @@ static void limit_room_to_evictable(const struct replica *replica, uint64_t free
     uint64_t expiring = storages_db_expires(replica->storages, 0);
     if (expiring > 0 && expiring >= data->keys) return;
     uint64_t reserve = (uint64_t)memory->import_reserve;
-    unsigned __int128 room = free_memory > reserve ? free_memory - reserve : 0;
-    if (expiring > 0)
-        room = (room * data->keys + (unsigned __int128)data->bytes * expiring) /
-               (data->keys - expiring);
-    if (room < data->room) data->room = (uint64_t)room;
+    uint64_t room = free_memory > reserve ? free_memory - reserve : 0;
+    uint64_t per_mille = expiring == 0 ? 0 : expiring * 1000 / data->keys;
+    room = (room * 1000 + data->bytes * per_mille) / (1000 - per_mille);
+    if (room < data->room) data->room = room;
 }
 
 struct shard_data measuring_data(struct replica *replica, const struct shard_condition *condition) {

@@ -295,15 +295,15 @@ static bool remove_drained(struct balance_goal *goal, const struct balance_clust
     return false;
 }
 
-/* A goal that has begun by slots stays with them, because slots that have moved cannot return. */
+/* Slots that have moved cannot return, so a goal keeps its measure. If the data has gone, a new
+ * goal spreads the slots. That one stays with them, whatever is written meanwhile. */
 static void choose_measure(struct balance_goal *goal, const struct balance_cluster *cluster) {
     uint32_t staying = goal->member_count - goal_count_draining(goal);
-    if (goal->measure == MEASURE_UNDECIDED) {
-        goal->measure = MEASURE_BYTES;
-        goal->epoch = cluster->highest_epoch + 1;
-    }
-    if (total_of(cluster).bytes / staying < larger(cluster->sparse_bytes, 1))
-        goal->measure = MEASURE_SLOTS;
+    bool is_sparse = total_of(cluster).bytes / staying < larger(cluster->sparse_bytes, 1);
+    if (goal->measure == MEASURE_BYTES && is_sparse) goal_renew(goal);
+    if (goal->measure != MEASURE_UNDECIDED) return;
+    goal->measure = is_sparse ? MEASURE_SLOTS : MEASURE_BYTES;
+    goal->epoch = cluster->highest_epoch + 1;
 }
 
 static bool end_measuring(struct balance_goal *goal, const struct balance_cluster *cluster,

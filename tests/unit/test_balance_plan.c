@@ -225,6 +225,18 @@ static const struct {
     {"drain one, and add two", 5, 3, 10 * KB, 2, true, 4, 7},
 };
 
+Test(balance_plan, slots_end_even_if_the_data_goes_during_the_goal) {
+    begin(3, 1, 0);
+    for (uint32_t slot = 0; slot < SLOT_COUNT / 8; slot++)
+        model.bytes[slot] = 100 * KB;
+    model.owners[SLOT_COUNT / 8] = 1;
+    cr_assert(rebalance() && step());
+    cr_assert_eq(model.goal.state, GOAL_MOVING);
+    memset(model.bytes, 0, sizeof(model.bytes));
+    cr_expect_eq(run(), GOAL_DONE);
+    cr_expect_leq(outcome_of_model().slot_gap, 1);
+}
+
 Test(balance_plan, even_slots_end_even_with_few_jobs_and_ranges) {
     for (size_t i = 0; i < COUNT_OF(even_cases); i++) {
         const char *name = even_cases[i].name;

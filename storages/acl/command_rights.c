@@ -199,6 +199,8 @@ static void note_indirect_access(struct rights *rights) {
         {"cluster|cancelslotmigrations", DATABASES_ZERO, false},
         {"cluster|rebalance", DATABASES_ZERO, false},
         {"cluster|drain", DATABASES_ZERO, false},
+        {"cluster|backup", DATABASES_ZERO, false},
+        {"cluster|claimslots", DATABASES_ZERO, false},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         uint16_t number = rights_find(rights, bytes_of_text(rows[i].name));

@@ -99,6 +99,10 @@ bool storages_set_users(struct storages *storages, const struct user_rules *by,
 bool storages_add_users(struct storages *storages, const struct user_rules *by,
                         const struct bytes *lines, uint32_t count, struct buffer *complaint);
 
+/* All users are these pairs of a name and a user_save() text. "default" must be among them. Users
+ * that exist already keep their numbers. */
+void storages_replace_users(struct storages *storages, const struct bytes *pairs, uint32_t count);
+
 /* Loads the users of a backup (users_save()) into the initial data of a new cluster. Their history
  * counts as USERS_RESTORED_CHANGES. Returns false if the text is corrupt. */
 enum { USERS_RESTORED_CHANGES = 1 };

@@ -85,8 +85,3 @@ void shard_catalog_collect_replies(struct shard_catalog *catalog, struct bytes s
 const struct catalog_request *shard_catalog_find(const struct shard_catalog *catalog,
                                                  uint64_t serial);
 void shard_catalog_forget_requests(struct shard_catalog *catalog);
-
-/* All users are these pairs of a name and a user_save() text. "default" must be among them. Users
- * that exist already keep their numbers. */
-struct storages;
-void storages_replace_users(struct storages *storages, const struct bytes *pairs, uint32_t count);

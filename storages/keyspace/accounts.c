@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "storages/acl/users.h"
-#include "storages/cluster/shard_catalog.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"

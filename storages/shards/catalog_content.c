@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/acl/users.h"
-#include "storages/cluster/shard_catalog.h"
 #include "storages/command/module_table.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/state.h"

@@ -9,8 +9,8 @@
 
 enum { REPEATS_BYTES_MAX = 32 << 10 }; /* Changing it needs a feature level. */
 
-/* Any other subject is the hash of a library's name. */
-enum { SUBJECT_USERS_OR_SETTINGS, SUBJECT_ALL_LIBRARIES };
+/* A subject is a kind, which stands for all of that kind, plus KINDS times the hash of a name. */
+enum subject_kind { KIND_SETTINGS, KIND_USERS, KIND_LIBRARIES, KINDS = 4 };
 
 static bool is_named(const struct command_call *call, const char *name) {
     return strcmp(call->command->name, name) == 0;
@@ -28,25 +28,34 @@ static bool removes_password(const struct command_call *call) {
     return false;
 }
 
-static uint64_t subject_of(const struct command_call *call) {
-    if (!changes_libraries(call)) return SUBJECT_USERS_OR_SETTINGS;
-    if (is_named(call, "function|delete")) return hash_bytes(call->args[2], 0);
+static uint64_t named_subject(enum subject_kind kind, struct bytes name) {
+    return kind + KINDS * hash_bytes(name, 0);
+}
+
+static uint64_t subject_of_load(struct bytes text) {
     struct buffer name = {0}, complaint = {0};
-    uint64_t subject = SUBJECT_ALL_LIBRARIES;
-    if (is_named(call, "function|load") &&
-        library_read_name(call->args[call->count - 1], &name, &complaint))
-        subject = hash_bytes(buffer_bytes(&name), 0);
+    uint64_t subject = library_read_name(text, &name, &complaint)
+                           ? named_subject(KIND_LIBRARIES, buffer_bytes(&name))
+                           : KIND_LIBRARIES;
     buffer_clear(&name);
     buffer_clear(&complaint);
     return subject;
 }
 
+static uint64_t subject_of(const struct command_call *call) {
+    if (is_named(call, "function|load")) return subject_of_load(call->args[call->count - 1]);
+    if (is_named(call, "function|delete")) return named_subject(KIND_LIBRARIES, call->args[2]);
+    if (changes_libraries(call)) return KIND_LIBRARIES;
+    if (is_named(call, "raft|user") || is_named(call, "raft|password") ||
+        (is_named(call, "acl|deluser") && call->count == 3))
+        return named_subject(KIND_USERS, call->args[2]);
+    return is_named(call, "raft|set") ? KIND_SETTINGS : KIND_USERS;
+}
+
 static bool is_undone(const struct catalog_note *note, const void *context) {
     uint64_t subject = *(const uint64_t *)context;
-    if (note->number == SUBJECT_USERS_OR_SETTINGS || subject == SUBJECT_USERS_OR_SETTINGS)
-        return note->number == subject;
-    return note->number == subject || note->number == SUBJECT_ALL_LIBRARIES ||
-           subject == SUBJECT_ALL_LIBRARIES;
+    return note->number % KINDS == subject % KINDS &&
+           (note->number == subject || note->number < KINDS || subject < KINDS);
 }
 
 struct repeat_key {

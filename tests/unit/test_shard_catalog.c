@@ -16,6 +16,7 @@ enum { MS = 1000, SECOND = 1000 * MS, WORDS_MAX = 12 };
 #define OTHER_ONE "#!lua\tname=one\nredis.register_function('f',function()return(2)end)"
 #define TWO "#!lua\tname=two\nredis.register_function('g',function()return(1)end)"
 #define HASH "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define HASH "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define USER "RAFT USER "
 #define LAGS "-INCOMPLETE the change was made, but the shard at c:"
 
@@ -123,6 +124,14 @@ Test(catalog, a_change_holds_everywhere_when_it_replies) {
         {B, "FUNCTION DELETE two", "+OK"},
         {B, "FUNCTION DELETE two", "-ERR Library not found"},
         {A, "FUNCTION DELETE three", "-ERR Library not found"},
+        /* Changes of other users or of settings undo nothing. */
+        {A, USER "bob allchannels #" HASH, "+OK"},
+        {A, USER "cid allchannels #" HASH, "+OK"},
+        {A, USER "bob allchannels !" HASH, "+OK"},
+        {A, USER "cid allchannels !" HASH, "+OK"},
+        {A, "RAFT SET lfu-decay-time 3", "+OK"},
+        {B, USER "bob allchannels !" HASH, "+OK"},
+        {B, USER "bob allchannels !" HASH, "-ERR Error in ACL SETUSER"},
         /* A change that was undone is no repeat. */
         {B, "FUNCTION FLUSH", "+OK"},
         {B, "FUNCTION LOAD " ONE, "$3 one"},

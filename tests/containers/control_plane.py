@@ -9,11 +9,22 @@ import time
 
 from runtime import ROOT
 
+import released
+
 PROGRAMS = ["etcd", "helm", "kube-apiserver", "kubectl"]
 CHART = ROOT / "scripts/helm/hamok"
 PORT = 6443
 START_SECONDS = 180
 CONTROLLERS = "statefulset,endpointslice,job,disruption,garbagecollector,pvc-protection"
+OLD_RELEASE = "21d60b5"  # 0.18, the last one whose chart does not protect shards
+
+
+def old_chart(work):
+    """Unpacks the chart of OLD_RELEASE, and returns its path."""
+    sources = work / OLD_RELEASE
+    if not sources.exists():
+        released.unpack_sources(OLD_RELEASE, sources)
+    return sources / CHART.relative_to(ROOT)
 
 
 class ControlPlane:

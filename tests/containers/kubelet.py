@@ -109,17 +109,23 @@ class Pod(threading.Thread):
         arguments = [re.sub(r"\$\((\w+)\)", lambda match: environment[match[1]], argument)
                      for argument in self.container_spec["args"]]
         security = self.spec["securityContext"]
+        server = self.kubelet.servers.get(self.container_spec["image"])
+        if server:
+            options["files"]["/usr/local/bin/hamok-server"] = server
         return dict(options, arguments=arguments, entrypoint=self.container_spec.get("command"),
                     environment=environment, user=(security["runAsUser"], security["runAsGroup"]),
                     options=NO_PRIVILEGES)
 
-    def report(self, phase, is_ready=False):
+    def report(self, phase, is_ready=False, exit_status=None):
         self.is_ready = is_ready
         now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
         conditions = [{"type": "Ready", "status": str(is_ready), "lastTransitionTime": now}]
+        containers = [] if exit_status is None else [{
+            "name": self.container_spec["name"], "image": self.container_spec["image"], "imageID": "", "ready": False,
+            "restartCount": 0, "state": {"terminated": {"exitCode": exit_status}}}]
         self.api.patch(f"{CORE}/pods/{self.name}/status", {"status": {
             "phase": phase, "podIP": self.host.address, "podIPs": [{"ip": self.host.address}],
-            "conditions": conditions}})
+            "conditions": conditions, "containerStatuses": containers}})
 
     def supervise(self):
         """Returns when the container has ended or the pod is deleted."""
@@ -145,12 +151,10 @@ class Pod(threading.Thread):
         if hook and self.container.execute(*hook["exec"]["command"]).returncode != 0:
             self.kubelet.problems.append(f"the preStop hook of {self.name} fails")
         status = self.container.stop(max(0, math.ceil(deadline - time.monotonic())))
-        if status != 0:
+        if status != 0 and self.spec["restartPolicy"] != "Never":
             self.kubelet.problems.append(f"{self.name} stops with status {status}")
 
     def live(self):
-        self.api.call("POST", f"{CORE}/pods/{self.name}/binding",
-                      {"metadata": {"name": self.name}, "target": {"name": NODE}})
         options = self.container_options()
         while not self.deleted.is_set():
             self.container = Container(self.kubelet.image, self.host, **options)
@@ -159,7 +163,8 @@ class Pod(threading.Thread):
             if self.container.is_running():
                 self.terminate()
             elif self.spec["restartPolicy"] == "Never":
-                self.report("Succeeded" if self.container.wait() == 0 else "Failed")
+                status = self.container.wait()
+                self.report("Failed" if status else "Succeeded", exit_status=status)
                 self.deleted.wait()
             else:
                 self.kubelet.problems.append(f"{self.name} exits with status {self.container.wait()}")
@@ -178,7 +183,8 @@ class Pod(threading.Thread):
 
 
 class Kubelet(threading.Thread):
-    """`pods` has the latest pod of each name. `problems` lists crashes, failed probes and unclean stops."""
+    """`pods` has the latest pod of each name. `problems` lists crashes, failed probes and unclean stops. All pods run
+    the same image, but `servers` maps the name of an image to a program that replaces its server."""
 
     def __init__(self, api, image, work):
         super().__init__(daemon=True)
@@ -189,6 +195,7 @@ class Kubelet(threading.Thread):
         self.kubectl_function = KUBECTL_FUNCTION.format(self.container_ids)
         self.pods = {}
         self.problems = []
+        self.servers = {}
         self.publishes_names = True
         api.call("POST", "/api/v1/nodes", {"metadata": {"name": NODE}})
         self.start()
@@ -203,9 +210,14 @@ class Kubelet(threading.Thread):
             if pod is not None and pod.uid == metadata["uid"]:
                 if "deletionTimestamp" in metadata:
                     pod.deleted.set()
-            elif "deletionTimestamp" not in metadata and self.has_claims(manifest):
+            elif "deletionTimestamp" not in metadata and self.has_claims(manifest) and self.bind(metadata):
                 self.pods[metadata["name"]] = pod = Pod(self, manifest)
                 pod.start()
+
+    def bind(self, metadata):
+        """Fails if the pod has been deleted meanwhile, which takes effect at once while it has no node."""
+        binding = {"metadata": {"name": metadata["name"], "uid": metadata["uid"]}, "target": {"name": NODE}}
+        return self.api.request("POST", f"{CORE}/pods/{metadata['name']}/binding", binding)[0] < 300
 
     def has_claims(self, manifest):
         """The scheduler holds a pod back while one of its claims is missing or being deleted."""

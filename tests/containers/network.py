@@ -28,7 +28,7 @@ class Network:
         self.resolv_conf.write_text(f"nameserver {GATEWAY}\n{resolver_lines}")
         # Without an address of its own, the bridge would change it whenever a port is added or removed.
         ip("link", "add", "switch", "address", "02:00:00:00:00:01", "type", "bridge")
-        ip("address", "add", f"{GATEWAY}/24", "dev", "switch")
+        ip("address", "add", f"{GATEWAY}/16", "dev", "switch")
         ip("link", "set", "switch", "up")
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
         self.socket.bind((GATEWAY, 53))
@@ -62,7 +62,7 @@ class Host:
     def __init__(self, network, name, aliases=()):
         number = next(network.numbers)
         self.name = name
-        self.address = f"198.18.0.{number}"
+        self.address = f"198.18.{number // 256}.{number % 256}"
         self.port = f"port{number}"
         self.namespace = f"/run/netns/{self.port}"
         hosts = network.work / f"hosts{number}"
@@ -71,7 +71,7 @@ class Host:
         ip("netns", "add", self.port)
         ip("link", "add", self.port, "type", "veth", "peer", "eth0", "netns", self.port)
         ip("link", "set", self.port, "master", "switch", "up")
-        ip("-n", self.port, "address", "add", f"{self.address}/24", "dev", "eth0")
+        ip("-n", self.port, "address", "add", f"{self.address}/16", "dev", "eth0")
         for device in ("lo", "eth0"):
             ip("-n", self.port, "link", "set", device, "up")
 

@@ -10,7 +10,7 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/cluster"), str(ROOT / "tests/package")]
+sys.path[:0] = [str(ROOT / "tests/cluster"), str(ROOT / "tests/package"), str(ROOT / "tests/versions")]
 
 import machines  # noqa: E402
 

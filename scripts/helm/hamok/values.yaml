@@ -4,7 +4,7 @@
 replicas: 3
 
 # The number of shards, each a StatefulSet. More than one turns cluster mode on, and needs Redis Cluster clients.
-# Run "/etc/hamok/shards N" in a pod after you raise it, and before you lower it. That command moves the slots.
+# "helm upgrade" moves the slots when it changes, and deletes a shard's StatefulSet only after draining it.
 shards: 1
 
 witness:
@@ -117,11 +117,11 @@ networkPolicy:
     - podSelector: {}
 
 backup:
-  # A CronJob that fetches an RDB file from each shard and stores it on a volume of its own. That volume's claim
-  # may stay pending until the first backup, and "helm --wait" waits for it.
+  # A CronJob that fetches an RDB file of each shard, all from one moment, and stores them on a volume of its own.
+  # That volume's claim may stay pending until the first backup, and "helm --wait" waits for it.
   enabled: false
   schedule: "0 3 * * *"
-  # The number of backups to keep of each shard.
+  # The number of backups to keep.
   keep: 7
   # A backup that takes longer fails, so that it cannot block the following ones.
   timeoutSeconds: 3600
@@ -129,6 +129,7 @@ backup:
   existingClaim: ""
   size: 8Gi
   storageClass: ""
+  # The Job that moves slots after a change of "shards" has these resources too.
   resources:
     requests:
       cpu: 100m
@@ -138,6 +139,8 @@ backup:
 
 # Runs the pods without the server, so that you can export or restore their data directories.
 maintenance: false
+# The same for only these shards, such as [1]. The first shard has the number 0.
+maintenanceShards: []
 
 # A stopping pod keeps serving for this long, until the Service no longer sends it new connections.
 shutdownDelaySeconds: 3

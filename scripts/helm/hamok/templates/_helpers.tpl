@@ -25,6 +25,25 @@ Shard 0 has the names and labels of a release without shards, because a Stateful
 {{ if gt (int .Values.shards) 1 }}true{{ end }}
 {{- end -}}
 
+{{/* "true" if image.tag names a release without cluster-meet and CLUSTER DRAIN, and otherwise empty. */}}
+{{- define "hamok.hasOldImage" -}}
+{{ if and (not .Values.image.digest) (regexMatch `^v?0\.1[0-8]\.[0-9]` .Values.image.tag) }}true{{ end }}
+{{- end -}}
+
+{{/* "true" if this shard's pods run without the server, and otherwise empty. */}}
+{{- define "hamok.isInMaintenance" -}}
+{{ if or .Values.maintenance (has (toString .shard) (.Values.maintenanceShards | default list | toStrings)) }}true{{ end }}
+{{- end -}}
+
+{{/*
+Annotations for what a shard after the first needs to run. Helm and Argo CD then leave the object in place when it is no
+longer rendered, also in a rollback and with --no-hooks. Only the hooks in reshard.yaml delete it.
+*/}}
+{{- define "hamok.keep" -}}
+helm.sh/resource-policy: keep
+argocd.argoproj.io/sync-options: Prune=false
+{{- end -}}
+
 {{/* "true" or empty. With "helm upgrade --reuse-values", a release of an older chart has no value "witness". */}}
 {{- define "hamok.hasWitnesses" -}}
 {{ if (.Values.witness).enabled }}true{{ end }}
@@ -55,6 +74,21 @@ Shard 0 has the names and labels of a release without shards, because a Stateful
 {{- range $i := until (int (include "hamok.witnessCount" .)) -}}
 ,{{ include "hamok.witnessName" $ }}-{{ $i }}.{{ include "hamok.domain" $ }}:6379
 {{- end -}}
+{{- end -}}
+
+{{/*
+What a node with an empty volume needs. The first shard bootstraps with all slots only if no other shard is in a cluster
+yet, so a shard that has lost its volumes serves nothing.
+*/}}
+{{- define "hamok.bootstrap" -}}
+cluster {{ include "hamok.members" . }}
+{{- if and (include "hamok.isSharded" .) (not (include "hamok.hasOldImage" .)) }}
+cluster-meet
+{{- range until (int .Values.shards) }} {{ include "hamok.name" $ }}{{ with . }}-s{{ . }}{{ end }}-0.{{ include "hamok.domain" $ }}:6379{{ end }}
+{{- if not .shard }}
+cluster-slots 0-16383
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{- define "hamok.release" -}}
@@ -97,23 +131,25 @@ hamok/group: {{ include "hamok.shardName" . | quote }}
 {{- end -}}
 {{- end -}}
 
-{{/* The labels that the data nodes and witnesses of all shards have. */}}
+{{/*
+The labels that the data nodes and witnesses of all shards have. They do not depend on "shards", because shards that are
+no longer rendered keep running until they are drained.
+*/}}
 {{- define "hamok.allServers" -}}
-{{- if or (include "hamok.isSharded" .) (include "hamok.hasWitnesses" .) -}}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: server
-{{- else -}}
-{{ include "hamok.serverSelector" . }}
-{{- end -}}
 {{- end -}}
 
 {{/* A label selector for them. Unlike a Service's, it can exclude the pods of other charts in the same release. */}}
 {{- define "hamok.allServersSelector" -}}
 matchLabels: {{- include "hamok.allServers" . | nindent 2 }}
-{{- if or (include "hamok.isSharded" .) (include "hamok.hasWitnesses" .) }}
 matchExpressions:
-  - {key: app.kubernetes.io/name, operator: In, values: [hamok, hamok-shard{{ if include "hamok.hasWitnesses" . }}, hamok-witness{{ end }}]}
-{{- end }}
+  - {key: app.kubernetes.io/name, operator: In, values: [hamok, hamok-shard, hamok-witness]}
+{{- end -}}
+
+{{- define "hamok.reshardSelector" -}}
+{{ include "hamok.release" . }}
+app.kubernetes.io/component: reshard
 {{- end -}}
 
 {{- define "hamok.backupSelector" -}}
@@ -157,29 +193,27 @@ securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 
 {{/*
 /etc/hamok: the ConfigMap, the certificates and the named keys of the Secret. It is a single volume without subPath, so
-the kubelet updates its files in place. Takes a list: the context, and whether to include raft-secret.
+the kubelet updates its files in place. Takes a list: the context, and the kind of pod (server, backup or reshard).
 */}}
 {{- define "hamok.configVolume" -}}
-{{- $isServer := index . 1 -}}
+{{- $kind := index . 1 -}}
+{{- $isServer := eq $kind "server" -}}
+{{- $scripts := dict "server" (list "shards" "rebalance" "reshard") "backup" (list "backup" "backup-shards") "reshard" (list "reshard") -}}
 {{- with index . 0 -}}
 name: config
 projected:
   defaultMode: 288 # 0440
   sources:
     - configMap:
-        name: {{ include "hamok.name" . }}
+        name: {{ include "hamok.shardName" . }}
         items:
           {{- if $isServer }}
           - {key: hamok.conf, path: hamok.conf}
-          - {key: members{{ with .shard }}-s{{ . }}{{ end }}.conf, path: members.conf}
-          {{- if include "hamok.isSharded" . }}
-          - {key: shards, path: shards, mode: 360}
-          - {key: rebalance, path: rebalance, mode: 360}
+          - {key: bootstrap.conf, path: members.conf}
           {{- end }}
-          {{- else }}
-          - {key: backup, path: backup, mode: 360} # 0550
+          {{- range append (get $scripts $kind) "cli" }}
+          - {key: {{ . }}, path: {{ . }}, mode: 360} # 0550
           {{- end }}
-          - {key: cli, path: cli, mode: 360}
     {{- if or $isServer .Values.auth.enabled }}
     - secret:
         name: {{ .Values.auth.existingSecret | default (include "hamok.name" .) }}

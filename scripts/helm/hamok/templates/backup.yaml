@@ -29,7 +29,7 @@ metadata:
   labels: {{- include "hamok.labels" . | nindent 4 }}
 spec:
   schedule: {{ .Values.backup.schedule | quote }}
-  suspend: {{ .Values.maintenance }}
+  suspend: {{ not (empty (or .Values.maintenance .Values.maintenanceShards)) }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
@@ -54,7 +54,7 @@ spec:
           volumes:
             - name: backups
               persistentVolumeClaim: {claimName: {{ $claim | quote }}}
-            - {{ include "hamok.configVolume" (list . false) | indent 14 | trim }}
+            - {{ include "hamok.configVolume" (list . "backup") | indent 14 | trim }}
 {{- end }}
 {{- if .Values.backup.shell }}
 ---

@@ -1,25 +1,45 @@
+{{- /* Each shard has its own, so that its pods can still start when the release no longer includes it. */}}
+{{- range $shard := until (int .Values.shards) }}
+---
+{{ include "hamok.configMap" (merge (dict "shard" $shard) $) }}
+{{- end }}
+
+{{- define "hamok.configMap" -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "hamok.name" . }}
+  name: {{ include "hamok.shardName" . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "hamok.labels" . | nindent 4 }}
-  {{- if include "hamok.announcesByDefault" . }}
+  {{- if .shard }}
+  annotations: {{- include "hamok.keep" . | nindent 4 }}
+  {{- else if include "hamok.announcesByDefault" . }}
   annotations:
     hamok/announce-as-master: "true"
   {{- end }}
 data:
   hamok.conf: | {{- include "hamok.conf" . | nindent 4 }}
-  {{- /* Only a node with an empty volume uses the list. It is a file of its own so that scaling restarts no pod. */}}
-  members.conf: |
-    cluster {{ include "hamok.members" . }}
-  {{- if include "hamok.isSharded" . }}
-  {{- range untilStep 1 (int .Values.shards) 1 }}
-  members-s{{ . }}.conf: |
-    cluster {{ include "hamok.members" (merge (dict "shard" .) $) }}
+  {{- /* Only a node with an empty volume uses it. It is a file of its own so that scaling restarts no pod. */}}
+  bootstrap.conf: | {{- include "hamok.bootstrap" . | nindent 4 }}
+  {{- range $name := list "cli" "rebalance" }}
+  {{ $name }}: | {{- include "hamok.script" (list $ $name) | nindent 4 }}
   {{- end }}
-  shards: | {{- tpl (.Files.Get "files/shards") . | trim | nindent 4 }}
-  rebalance: | {{- .Files.Get "files/rebalance" | required "files/rebalance is missing" | trim | nindent 4 }}
+  {{- range $name := list "shards" "reshard" }}
+  {{ $name }}: | {{- include "hamok.script" (list $ $name) | replace "@NAME@" (include "hamok.name" $) | replace "@DOMAIN@" (include "hamok.domain" $) | nindent 4 }}
   {{- end }}
-  cli: | {{- .Files.Get "files/cli" | trim | nindent 4 }}
-  backup: | {{- .Files.Get "files/backup" | trim | nindent 4 }}
+  {{- if not .shard }}
+  {{- range $name := list "backup" "backup-shards" }}
+  {{ $name }}: | {{- include "hamok.script" (list $ $name) | nindent 4 }}
+  {{- end }}
+  {{- /* Pods of charts before 0.19 mount these until they are replaced, and their servers do not know cluster-meet. */}}
+  {{- range until (int .Values.shards) }}
+  members{{ with . }}-s{{ . }}{{ end }}.conf: |
+    cluster {{ include "hamok.members" (set (omit $ "shard") "shard" .) }}
+  {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- define "hamok.script" -}}
+{{- $path := printf "files/%s" (index . 1) -}}
+{{ (index . 0).Files.Get $path | required (printf "%s is missing" $path) | trim }}
+{{- end }}

@@ -15,15 +15,15 @@ spec:
       path: /metrics
       interval: {{ .Values.monitoring.serviceMonitor.interval }}
       relabelings:
+        # The Service also selects the servers of other charts in the same release.
+        - {action: keep, sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_name], regex: "hamok(-shard|-witness)?"}
         # One job for each cluster, also if several namespaces have a release of the same name.
         {{- if include "hamok.hasWitnesses" . }}
         # The alerts and the dashboard take a job for one Raft group, which includes its witnesses.
         - {action: replace, targetLabel: job, sourceLabels: [__meta_kubernetes_pod_label_hamok_group], replacement: "{{ .Release.Namespace }}/$1"}
-        {{- else if include "hamok.isSharded" . }}
+        {{- else }}
         # The alerts and the dashboard take a job for one Raft group, so each shard's job is named after its StatefulSet.
         - {action: replace, targetLabel: job, sourceLabels: [__meta_kubernetes_pod_controller_name], replacement: "{{ .Release.Namespace }}/$1"}
-        {{- else }}
-        - {action: replace, targetLabel: job, replacement: "{{ .Release.Namespace }}/{{ include "hamok.name" . }}"}
         {{- end }}
         # A pod keeps its name over a restart, but not its address.
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}

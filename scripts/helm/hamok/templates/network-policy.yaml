@@ -15,6 +15,8 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{- include "hamok.backupSelector" . | nindent 14 }}
+        - podSelector:
+            matchLabels: {{- include "hamok.reshardSelector" . | nindent 14 }}
       ports: [{port: 6379}]
     {{- /* A rule with an empty "from" would admit every source, so an empty list must produce no rule. */}}
     {{- with .Values.networkPolicy.clients }}

@@ -1,5 +1,5 @@
 # For clients: all nodes that are ready.
-{{- /* Only those of shard 0, because a new shard claims all slots until it has joined. */}}
+{{- /* Only those of shard 0, because the others come and go, and serve nothing until they have joined. */}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -54,7 +54,7 @@ spec:
 {{- range $shard := untilStep 1 (int .Values.shards) 1 }}
 {{- with merge (dict "shard" $shard) $ }}
 ---
-# The ready nodes of one more shard, for backups and for commands that apply to a single shard.
+# The ready nodes of one more shard, for clients while shard 0 is down, and for commands that apply to a single shard.
 apiVersion: v1
 kind: Service
 metadata:

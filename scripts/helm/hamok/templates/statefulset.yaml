@@ -8,25 +8,16 @@
 {{- fail (printf "witness.enabled cannot change after the installation: set it to %t, or restore a backup into a new release" (not $hasWitnesses)) }}
 {{- end }}
 {{- end }}
-{{- /* Helm would delete the StatefulSet of a shard that is no longer rendered, although it may still have slots. */}}
-{{- $surplus := list }}
-{{- if .Release.IsUpgrade }}
-{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
-{{- $labels := .spec.selector.matchLabels | default dict }}
-{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (ge (int (get $labels "hamok/shard")) (int $.Values.shards)) }}
-{{- $surplus = append $surplus .metadata.name }}
-{{- end }}
-{{- end }}
-{{- end }}
-{{- with $surplus }}
-{{- $kubectl := printf "kubectl -n %s" $.Release.Namespace }}
-{{- fail (printf "shards=%d would delete shards that may have slots. First run: %s exec %s-0 -- /etc/hamok/shards %d && %s delete statefulset %s" (int $.Values.shards) $kubectl (include "hamok.name" $) (int $.Values.shards) $kubectl (join " " .)) }}
-{{- end }}
 {{- range $shard := until (int .Values.shards) }}
 {{- range $isWitness := ternary (list false true) (list false) $hasWitnesses }}
-{{- with merge (dict "shard" $shard "isWitness" $isWitness) $ }}
-{{- $own := ternary .Values.witness .Values $isWitness }}
 ---
+{{ include "hamok.statefulSet" (merge (dict "shard" $shard "isWitness" $isWitness) $) }}
+{{- end }}
+{{- end }}
+
+{{- define "hamok.statefulSet" -}}
+{{- $isWitness := .isWitness -}}
+{{- $own := ternary .Values.witness .Values $isWitness -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -35,8 +26,7 @@ metadata:
   labels: {{- include "hamok.labels" . | nindent 4 }}
   {{- if .shard }}
   annotations:
-    {{- /* Argo CD renders without "lookup", so the check above does not protect its users. */}}
-    argocd.argoproj.io/sync-options: Prune=false
+    {{- include "hamok.keep" . | nindent 4 }}
   {{- end }}
 spec:
   replicas: {{ include (ternary "hamok.witnessCount" "hamok.dataNodeCount" $isWitness) . }}
@@ -84,7 +74,7 @@ spec:
       containers:
         - name: hamok
           {{- include "hamok.container" . | nindent 10 }}
-          {{- if .Values.maintenance }}
+          {{- if include "hamok.isInMaintenance" . }}
           args: {{ include "hamok.idle" . }}
           {{- else }}
           args: ["/etc/hamok/hamok.conf", "--announce", "$(POD_NAME).{{ include "hamok.domain" . }}:6379"{{ if $isWitness }}, "--raft-role", "witness"{{ end }}]
@@ -128,7 +118,7 @@ spec:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/hamok, readOnly: true}
       volumes:
-        - {{ include "hamok.configVolume" (list . true) | indent 10 | trim }}
+        - {{ include "hamok.configVolume" (list . "server") | indent 10 | trim }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -142,6 +132,4 @@ spec:
         resources:
           requests:
             storage: {{ $own.persistence.size | default .Values.persistence.size | quote }}
-{{- end }}
-{{- end }}
 {{- end }}

@@ -260,7 +260,8 @@ bool backups_tend(struct world *world, struct node *node) {
     if (world->coordinator == NULL || world->coordinator->backups->per_mille == 0) return false;
     if (node->is_witness || replica_state(node->replica) != REPLICA_RUNNING) return false;
     struct backup_node *own = &world->coordinator->backups->nodes[world->group][node->id];
-    if (own->boot != node->boots) *own = (struct backup_node){.boot = node->boots};
+    uint64_t boot = node->boot_seed + node->boots; /* A new node may get the id of a removed one. */
+    if (own->boot != boot) *own = (struct backup_node){.boot = boot};
     coordinate(world, node, own);
     return write_file(world, node, own);
 }

@@ -215,6 +215,23 @@ Test(catalog, a_shard_that_is_down_is_named_and_catches_up) {
     cr_expect_null(user_of(A, "cid"));
 }
 
+Test(catalog, is_not_fetched_from_a_forgotten_shard) {
+    begin(1);
+    box.is_cut[C] = true;
+    expect_prefix(ask(A, USER "ann allchannels on"), LAGS);
+    shard_box_migrate(&box, A, B, (struct slot_range){0, SLOT_COUNT - 1});
+    AWAIT(shard_state_count_slots(shard_box_state(&box, B), SHARD_SELF) == SLOT_COUNT);
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, A)),
+           "+OK");
+    AWAIT(!shard_state_is_listed(shard_box_state(&box, A), SHARD_SELF));
+    box.is_cut[B] = true;
+    box.is_cut[C] = false;
+    AWAIT(!record_of(A, C)->is_unreachable || shard_is_forgotten(record_of(A, C)));
+    box.is_cut[B] = false;
+    AWAIT(user_of(C, "ann") != NULL);
+}
+
 Test(catalog, a_request_expires_with_its_error) {
     begin(1);
     box.is_cut[A] = true;

@@ -162,7 +162,7 @@ static bool receive_request(struct replica *replica, const struct shard_envelope
 
 /* --- copies ----------------------------------------------------------------------------------- */
 
-/* The reachable shard with the newest catalog, if that is newer than the own; else SHARD_SELF. A
+/* The reachable member with the newest catalog, if that is newer than the own; else SHARD_SELF. A
  * shard that is apart gives up its own content only for the home's. */
 static uint8_t find_newest(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
@@ -173,7 +173,8 @@ static uint8_t find_newest(struct replica *replica) {
         const struct shard_record *record = &state->records[i];
         struct catalog_version version = shards_link(replica, (uint8_t)i)->status.catalog;
         if (record->standing == STANDING_LOST || record->is_unreachable ||
-            (!takes_any && i != state->owners[0]) || catalog_version_compare(version, newest) <= 0)
+            !shard_state_is_listed(state, (uint8_t)i) || (!takes_any && i != state->owners[0]) ||
+            catalog_version_compare(version, newest) <= 0)
             continue;
         newest = version;
         found = (uint8_t)i;

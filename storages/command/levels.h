@@ -53,5 +53,9 @@ enum storages_level {
     LEVEL_OF_CATALOG = 19,        /* shards share users, functions and settings */
     LEVEL_OF_CUTS = 19,           /* CLUSTER BACKUP */
     LEVEL_OF_BALANCING = 19,      /* CLUSTER REBALANCE and DRAIN */
-    LEVEL_NEWEST = LEVEL_OF_AGGREGATION,
+    LEVEL_OF_REMOTE_ORIGINS = 20, /* nodes of other shards send batches: the standalone port */
+    LEVEL_OF_WHOLE_DATABASES =
+        20,                      /* in cluster mode, the owner of slot 0 has the other databases */
+    LEVEL_OF_CLUSTER_FLUSH = 20, /* a flush of all shards through the catalog */
+    LEVEL_NEWEST = LEVEL_OF_REMOTE_ORIGINS,
 };

@@ -82,6 +82,10 @@ void replica_set_output_limits(struct replica *replica, struct replica_output_li
     replica->config.output_limits = limits;
 }
 
+void replica_set_gateway_config(struct replica *replica, struct gateway_config config) {
+    replica->config.shards.gateway = config;
+}
+
 void replica_set_query_limit(struct replica *replica, size_t query_buffer_limit) {
     replica->config.query_buffer_limit = query_buffer_limit;
 }

@@ -13,6 +13,14 @@
 #include "base/buffer.h"
 #include "resp/reply.h"
 
+/* This bit is set in the id of a remote origin (docs/internals/gateway.md). Its clients are on a
+ * node that does not apply this log, so every node keeps what they are told. */
+static const uint64_t ORIGIN_REMOTE = UINT64_C(1) << 62;
+
+static inline bool origin_is_remote(uint64_t origin) {
+    return (origin & ORIGIN_REMOTE) != 0;
+}
+
 enum letter_kind {
     LETTER_MESSAGE,         /* of a channel */
     LETTER_PATTERN_MESSAGE, /* the same, for who listens to a pattern */
@@ -23,6 +31,9 @@ enum letter_kind {
     LETTER_UNDO,            /* nobody hears that reply: `text` gives back what was taken
                                            (undo_take), in the database whose number `channel` is */
     LETTER_LINE,            /* a script's redis.log(): `channel` is the level as a digit */
+    /* The slot of a blocked command has left, and its ANSWER is next. `channel` is the database;
+     * `text` is its deadline (8), and its name and arguments as undo_take() reads them. */
+    LETTER_MOVED,
     /* For this node itself, if it asked (storages_tell_changes): */
     LETTER_CHANGED, /* the key `channel` was changed by `client` of `origin`; by 0: it expired */
     LETTER_FLUSHED, /* all keys of a database, or of all, are gone; by whom likewise */

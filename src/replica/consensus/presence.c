@@ -83,6 +83,8 @@ uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     case PACKET_WITNESS:
     case PACKET_DATA_REPORT:
         return LEVEL_OF_WITNESSES;
+    case PACKET_REMOTE:
+        return LEVEL_OF_REMOTE_ORIGINS;
     }
     CHECK(false);
 }

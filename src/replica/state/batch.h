@@ -55,6 +55,7 @@ enum replica_entry_kind {
     REPLICA_ENTRY_SOURCE = 20, /* data or news from a Redis that is followed (source_entry.h) */
     REPLICA_ENTRY_SHARD = 24,  /* of the protocol between shards (shard_entries.h) */
     REPLICA_ENTRY_MEMORY = 28, /* the limit of the smallest member (memory_limit.h) */
+    REPLICA_ENTRY_REMOTE = 32, /* about remote origins (remote/entries.c) */
 };
 
 static inline bool entry_is_of_kind(const char *image, enum replica_entry_kind kind) {
@@ -70,6 +71,9 @@ enum command_record_id {
     RECORD_GUARD = 0xfff3, /* first in a guarded group: if it does not hold nothing of it is done */
     RECORD_OWN = 0xfff4,   /* in a group: a command that its client's node has, and runs */
     RECORD_ALLOWANCE = 0xfff5, /* first in a batch, from LEVEL_OF_LIMITS on: deferral.h */
+    /* Only for remote origins: remote/protocol.h. */
+    RECORD_RETURNED = 0xfff6, /* in place of a command that does not run; its argument says why */
+    RECORD_USER = 0xfff7,     /* in a request: its argument names the user of the next records */
 };
 
 /* The one argument of RECORD_ALLOWANCE: i64 ceiling, i64 overshoot, u8 enum allowance_kind. */

@@ -5,11 +5,17 @@
  * (SAFETY 17), and so does the entry that removes the node from the cluster. A batch is applied
  * only if its number is its origin's last + 1.
  *
+ * A remote origin belongs to the gateway of any node in the cluster of shards. Its id also has the
+ * bit ORIGIN_REMOTE, its node is 0, and it is open until an entry closes it (remote/entries.c).
+ *
  * The leader keeps a second table of the same shape for its log including the uncommitted tail. */
 #pragma once
 
 #include "base/bytes.h"
 #include "raft/types/members.h"
+#include "storages/emitter/outbox.h"
+
+enum { REMOTE_ORIGINS_MAX = 960 };
 
 struct origin {
     uint64_t id;
@@ -18,6 +24,9 @@ struct origin {
     uint64_t last;    /* number of the last batch */
     uint32_t node;
     bool is_witness; /* from LEVEL_OF_WITNESSES: it seals no batch */
+    /* Remote: the index of the last entry that had results for it. It is stored in snapshots, but
+     * is not in digests, because results may differ between nodes. */
+    uint64_t last_result;
 };
 
 /* `node` and `is_witness` as entries, snapshots and digests have them. */
@@ -40,9 +49,15 @@ struct origin *origins_find_boot(const struct origins *origins, const uint64_t u
  * for each. A second opening of the same boot changes nothing and gives false. */
 bool origins_open(struct origins *origins, struct origin origin,
                   void (*closed)(void *context, uint64_t id), void *context);
+/* Opens a remote origin, which only needs its id and nonce. False if one has that nonce, or there
+ * are too many. */
+bool origins_open_remote(struct origins *origins, struct origin origin);
+struct origin *origins_find_remote(const struct origins *origins, uint64_t nonce); /* or NULL */
+void origins_close(struct origins *origins, uint64_t id);
 /* Its node is a member, under this id and uuid (if that is known). */
 bool origin_is_of_a_member(const struct origin *origin, const struct members *members);
-/* Closes those whose node is no member any more, or another one under its id. */
+/* Closes those, except remote ones, whose node is no member any more, or another one under its id.
+ */
 void origins_close_former(struct origins *origins, const struct members *members,
                           void (*closed)(void *context, uint64_t id), void *context);
 /* Puts back the next one of a saved table; false if it fits none: ids ascend, a node has one. */

@@ -24,10 +24,14 @@
 #include "storages/keyspace/waiters.h"
 
 struct table;
+struct gateway;
+struct gateway_callbacks;
 struct rdb_reader;
+struct remote;
 struct replay;
 struct request;
 struct search_host;
+struct shard_envelope;
 struct shard_links;
 struct shard_relay;
 struct snapshot_skim;
@@ -600,6 +604,7 @@ struct replica_callbacks {
                                   const struct request *request);
     /* Runs the call. Returns false if it is deferred: its output does not count. */
     bool (*run_query)(struct replica *replica, struct session *session, struct command_call *call);
+    const struct gateway_callbacks *gateway; /* session/session_internal.h */
 };
 
 struct replica {
@@ -713,6 +718,9 @@ struct replica {
     /* Other shards: node-local, owned, and NULL until they are needed. */
     struct shard_links *shard_links;
     struct shard_relay *shard_relay;
+    struct gateway *gateway; /* takes the commands of standalone clients to their shards */
+    struct remote *remote;   /* serves the gateways of all shards */
+    uint64_t remote_bytes;   /* of the results that `remote` keeps */
     char redirection_text[SLOT_REDIRECTION_SIZE]; /* the last MOVED */
     const struct shard_member *successor;         /* replica_redirect_clients(), or NULL */
 
@@ -832,6 +840,7 @@ enum packet_kind {
     PACKET_DISK = 110,     /* the sender's struct disk_report (disk_watch.c) */
     PACKET_WITNESS = 120,  /* the sender is a witness, and has this wall time (roles.c) */
     PACKET_DATA_REPORT,    /* to a witness: the sender's indexes and settings (roles.c) */
+    PACKET_REMOTE = 130,   /* between a gateway and its own shard's leader (remote/protocol.h) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

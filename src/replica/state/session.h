@@ -21,6 +21,7 @@ struct replica;
 struct watch;
 struct batch;
 struct chunk;
+struct gateway_client;
 struct shard_member;
 struct task;
 
@@ -52,6 +53,7 @@ enum pending_kind {
     PENDING_CLUSTERDOWN, /* was a write or read that was certainly not executed */
     PENDING_GIVEN_UP,    /* was a write in whose place an empty batch was applied */
     PENDING_NO_ROOM,     /* was one of these, and the leader's disk had no room for it */
+    PENDING_GATEWAY,     /* the gateway takes it to its shard, and has its reply */
 };
 
 struct pending {
@@ -83,6 +85,7 @@ struct session_memory {
     size_t claimed_bytes;                          /* that it is about to allocate */
     size_t watch_bytes, topic_bytes, prefix_bytes; /* WATCH, subscriptions, BCAST prefixes */
     size_t waiter_bytes;                           /* of its command, while it is parked */
+    size_t gateway_bytes;                          /* of its commands and replies in the gateway */
     uint64_t recount_at; /* when input_bytes + output_bytes reaches this */
     uint32_t heap_index; /* if is_evictable */
     bool is_counted, is_evictable, is_evicted;
@@ -152,6 +155,14 @@ struct session {
 
     struct session_queries queries; /* (replica) */
 
+    /* The client is not a cluster client: it is never redirected, and the gateway takes its
+     * commands to their shards. The driver sets this before the first command. */
+    bool is_standalone;
+    bool is_blocked_remotely;       /* (replica) its first command is blocked in the gateway */
+    uint16_t place;                 /* (replica) of the command just admitted: gateway/places.h */
+    struct gateway_client *gateway; /* (replica) owned; NULL until it is needed */
+    struct buffer remote_watches;   /* (replica) the keys that it watches through the gateway */
+
     uint8_t tracking;         /* (replica) bits of enum tracking_flag; 0: off */
     uint64_t tracking_target; /* (replica) the client that hears in its place; 0: it does itself */
 
@@ -219,10 +230,15 @@ static inline bool session_awaits_index(const struct session *session) {
            (session->wait.reason == REASON_INDEX_BACKLOG && session->pending_count == 0);
 }
 
+/* Its first command is a blocking one, which has found nothing yet. */
+static inline bool session_waits_for_keys(const struct session *session) {
+    return session->is_parked || session->is_blocked_remotely;
+}
+
 /* Whether it waits for something that may take arbitrarily long: flag `b` of CLIENT LIST. */
 static inline bool session_is_blocked(const struct session *session) {
-    return session->is_parked || session->waits_locally || session_is_stopped(session) ||
-           session_awaits_index(session);
+    return session_waits_for_keys(session) || session->waits_locally ||
+           session_is_stopped(session) || session_awaits_index(session);
 }
 
 /* Once it is logged in as whoever it is until then. */

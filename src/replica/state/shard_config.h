@@ -6,6 +6,25 @@
 struct session;
 struct shard_condition;
 
+/* For standalone clients (docs/internals/gateway.md). Zeroed: the defaults. */
+struct gateway_config {
+    bool orders_by_slot; /* a pipeline goes to all shards at once, and keeps only each slot's order
+                          */
+    bool refuses_splits; /* MGET and the like need one slot */
+};
+
+/* Injected bugs of the gateway, which the simulator has to find. Always 0 in the server. */
+enum gateway_planted {
+    GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT = 1 << 0, /* a batch without an answer is routed again */
+    GATEWAY_PLANTED_REPLIES_ON_LEADER = 1 << 1,   /* only the leader keeps the replies */
+    GATEWAY_PLANTED_WRITE_OVERTAKES = 1 << 2,     /* a write does not wait for a remote read */
+    GATEWAY_PLANTED_RUN_BEHIND_RETURNED = 1 << 3, /* commands overtake one that was returned */
+    GATEWAY_PLANTED_STALE_READ = 1 << 4,          /* a leader serves reads without its lease */
+    GATEWAY_PLANTED_FORGET_UNDO = 1 << 5,         /* what a gone client was served is lost */
+    GATEWAY_PLANTED_KEY_SURVIVES_FLUSH = 1 << 6,  /* TAKE ignores the number of the last flush */
+    GATEWAY_PLANTED_SCAN_IGNORES_EPOCHS = 1 << 7, /* a cursor stays valid when slots move */
+};
+
 struct shard_config {
     /* Lists this group's nodes, this one among them, as far as this node knows. NULL: the node
      * sends no messages to other shards. */
@@ -30,4 +49,6 @@ struct shard_config {
     uint64_t hold_us;         /* before a command that waits for a slot gets TRYAGAIN (5 s) */
     uint64_t sparse_bytes;    /* below this mean size of a shard, slots are balanced (1 MiB) */
     uint32_t planted;         /* enum shard_planted */
+    struct gateway_config gateway;
+    uint32_t planted_gateway; /* enum gateway_planted */
 };

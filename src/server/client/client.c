@@ -220,7 +220,7 @@ void clients_close_all(struct server *server) {
  * CLIENT PAUSE is gone when it sends no more, as in Redis. */
 static bool is_answered(struct client *client) {
     const struct session *session = client->session;
-    if (session->is_parked) return true;
+    if (session_waits_for_keys(session)) return true;
     if (session_awaits_index(session))
         return session->output.size == 0 && !client_is_sending(client);
     bool has_requests = session->paused && !session_is_stopped(session);

@@ -189,7 +189,8 @@ const char *server_why_not_stop(const struct server *server, struct stop_options
  */
 static bool is_owed(struct client *client) {
     const struct session *session = client->session;
-    if (session->waits_locally || session->is_parked || session->monitors) return false;
+    if (session->waits_locally || session_waits_for_keys(session) || session->monitors)
+        return false;
     if (session_awaits_index(session)) return client_is_sending(client);
     bool listens = client_class(client) == CONFIG_CLASS_PUBSUB;
     return session->pending_count > 0 || session->paused || session->unsealed_writes > 0 ||

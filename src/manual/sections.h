@@ -153,6 +153,29 @@
         "Takes precedence over cluster-announce-port.")                                            \
     DIRECTIVE(CLUSTER_ANNOUNCE_CLIENT_TLS_PORT,                                                    \
         "Takes precedence over cluster-announce-tls-port.")                                        \
+    DIRECTIVE(CLUSTER_CLIENT_PORT,                                                                 \
+        "A TCP port for cluster clients, or 0 for none. CLUSTER and MOVED report it in place of "  \
+        "port. Use it with `port-mode standalone`.")                                               \
+    DIRECTIVE(CLUSTER_CLIENT_TLS_PORT, "The same for TLS clients, in place of tls-port.")          \
+    SECTION("Standalone clients in cluster mode")                                                  \
+    DIRECTIVE(STANDALONE_PORT,                                                                     \
+        "A TCP port on which this node looks like a single Redis and serves the keys of all "      \
+        "shards, or 0 for none. The Sentinel ports report it in place of port.")                   \
+    DIRECTIVE(STANDALONE_TLS_PORT,                                                                 \
+        "The same for TLS clients. It uses the certificates and settings of tls-port.")            \
+    DIRECTIVE(STANDALONE_ANNOUNCE_PORT,                                                            \
+        "The port that is reported to clients in place of standalone-port, or of "                 \
+        "standalone-tls-port if that is the only one. Set it behind port forwarding.")             \
+    DIRECTIVE(PORT_MODE,                                                                           \
+        "Which clients port, tls-port and unixsocket serve in cluster mode. With `standalone`, "   \
+        "they behave like standalone-port, and cluster clients need cluster-client-port.")         \
+    DIRECTIVE(STANDALONE_PIPELINE_ORDER,                                                           \
+        "The order that a standalone client's pipeline keeps across shards. With `connection`, "   \
+        "all commands take effect in order. With `slot`, only those of one slot do, and the "      \
+        "shards work in parallel.")                                                                \
+    DIRECTIVE(STANDALONE_SPLIT,                                                                    \
+        "Whether a standalone client's MGET, MSET, DEL, UNLINK, EXISTS and TOUCH may have keys "   \
+        "in several slots. Such a command is atomic in each shard, but not as a whole.")           \
     SECTION("Following a Redis")                                                                   \
     DIRECTIVE(REPLICAOF,                                                                           \
         "The host and port of a Redis that a new cluster follows. It applies only at bootstrap; "  \

@@ -1,5 +1,6 @@
 # The directives and their text: pure, so that tests and a fuzz target link them alone.
 config_sources = files(
+  'config/client_ports.c',
   'config/config.c',
   'config/config_lines.c',
   'config/config_text.c',

@@ -155,6 +155,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.shards.describe = member_list_describe;
     wanted.shards.requires_login = requires_login;
     wanted.shards.context = server;
+    wanted.shards.gateway = server_gateway_config(config);
     wanted.driver_memory = client_driver_memory;
     wanted.evicted = client_note_evicted;
     wanted.clients_grew = server_note_client_growth;

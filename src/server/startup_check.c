@@ -63,6 +63,10 @@ static bool check_ports(const struct config *config, struct buffer *error) {
     } ports[] = {
         {"port", CONFIG_NUMBER(config, PORT)},
         {"tls-port", CONFIG_NUMBER(config, TLS_PORT)},
+        {"standalone-port", CONFIG_NUMBER(config, STANDALONE_PORT)},
+        {"standalone-tls-port", CONFIG_NUMBER(config, STANDALONE_TLS_PORT)},
+        {"cluster-client-port", CONFIG_NUMBER(config, CLUSTER_CLIENT_PORT)},
+        {"cluster-client-tls-port", CONFIG_NUMBER(config, CLUSTER_CLIENT_TLS_PORT)},
         {"the peer port", has_peers ? config_own_port(config) + PEER_PORT_OFFSET : 0},
         {"sentinel-port", CONFIG_NUMBER(config, SENTINEL_PORT)},
         {"sentinel-tls-port", CONFIG_NUMBER(config, SENTINEL_TLS_PORT)},

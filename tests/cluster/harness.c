@@ -147,6 +147,11 @@ struct cluster *cluster_create_running(int count, const char *const *options) {
     return cluster;
 }
 
+void cluster_add_standalone_ports(struct cluster *cluster) {
+    for (int i = 0; i < cluster->count; i++)
+        cluster->nodes[i].standalone_port = find_port();
+}
+
 static void remove_tree(const char *path) {
     DIR *directory = opendir(path);
     if (directory != NULL) {
@@ -308,6 +313,12 @@ void node_start_with(struct cluster *cluster, int node, const char *list,
     const char *const usual[] = {"--port", port, "--dir", own->directory, "--cluster", list};
     for (int i = 0; i < (list == NULL ? 4 : 6); i++)
         all[count++] = usual[i];
+    char standalone_port[16];
+    snprintf(standalone_port, sizeof(standalone_port), "%d", own->standalone_port);
+    if (own->standalone_port != 0) {
+        all[count++] = "--standalone-port";
+        all[count++] = standalone_port;
+    }
     for (int i = 0; cluster->options[i] != NULL; i++)
         all[count++] = cluster->options[i];
     for (int i = 0; arguments != NULL && arguments[i] != NULL; i++)
@@ -448,14 +459,23 @@ long long node_info(struct cluster *cluster, int node, const char *field) {
 
 /* --- clients --------------------------------------------------------------------------------- */
 
-redisContext *node_try_connect(struct cluster *cluster, int node) {
+static redisContext *try_connect(int port) {
     struct timeval patience = {.tv_sec = PATIENCE_MS / 1000};
-    redisContext *client =
-        redisConnectWithTimeout("127.0.0.1", cluster->nodes[node].port, patience);
+    redisContext *client = redisConnectWithTimeout("127.0.0.1", port, patience);
     if (client == NULL) return NULL;
     if (client->err == 0 && redisSetTimeout(client, patience) == REDIS_OK) return client;
     redisFree(client);
     return NULL;
+}
+
+redisContext *node_try_connect(struct cluster *cluster, int node) {
+    return try_connect(cluster->nodes[node].port);
+}
+
+redisContext *node_connect_standalone(struct cluster *cluster, int node) {
+    redisContext *client = NULL;
+    AWAIT_PROGRESS(cluster, (client = try_connect(cluster->nodes[node].standalone_port)) != NULL);
+    return client;
 }
 
 redisContext *node_connect(struct cluster *cluster, int node) {

@@ -21,6 +21,7 @@ enum { CLUSTER_NODES_MAX = 5, CLUSTER_PATH_MAX = 256, CLUSTER_OPTIONS_MAX = 16 }
 struct cluster_node {
     pid_t pid; /* 0: does not run */
     int port;
+    int standalone_port; /* 0: none */
     char directory[CLUSTER_PATH_MAX], log[CLUSTER_PATH_MAX];
 };
 
@@ -40,6 +41,8 @@ struct cluster {
 struct cluster *cluster_create(int count, const char *const *options);
 /* cluster_create(), cluster_start(), cluster_await_serving(). */
 struct cluster *cluster_create_running(int count, const char *const *options);
+/* Gives every node a standalone-port, from its next start on. */
+void cluster_add_standalone_ports(struct cluster *cluster);
 /* Ends what runs. With no failure behind it removes the directory. */
 void cluster_destroy(struct cluster *cluster);
 
@@ -87,6 +90,8 @@ void node_info_text(struct cluster *cluster, int node, const char *section, cons
 
 /* A connected client; fails the test if there is none to be had. */
 redisContext *node_connect(struct cluster *cluster, int node);
+/* The same for its standalone port. */
+redisContext *node_connect_standalone(struct cluster *cluster, int node);
 /* NULL if the node does not accept. */
 redisContext *node_try_connect(struct cluster *cluster, int node);
 /* A bare TCP connection; `port` of 127.0.0.1. -1 if refused. */

@@ -96,6 +96,12 @@ class Node:
         self.log_path = directory + ".log"
         self.command = [program, "--port", str(port), "--dir", directory, *arguments]
         self.process = None
+        self.standalone = None
+
+    def add_standalone_port(self):
+        """Sets standalone-port for the next start. `standalone` is its address."""
+        self.standalone = ("127.0.0.1", free_port([]))
+        self.command += ["--standalone-port", str(self.standalone[1])]
 
     @property
     def is_witness(self):
@@ -140,9 +146,10 @@ class Node:
 
 class Cluster:
     """`with Cluster(program, 3) as nodes:` gives nodes that serve. The last `witnesses` of them are witnesses:
-    `with Cluster(program, 3, witnesses=1) as (first, second, witness):`."""
+    `with Cluster(program, 3, witnesses=1) as (first, second, witness):`. With `standalone`, each data node has a
+    standalone port, at the address `node.standalone`."""
 
-    def __init__(self, program, count, arguments=(), witnesses=0):
+    def __init__(self, program, count, arguments=(), witnesses=0, standalone=False):
         memory = "/dev/shm"
         self.root = tempfile.mkdtemp(prefix="hamok-test-",
                                      dir=memory if os.access(memory, os.W_OK) else None)
@@ -155,6 +162,8 @@ class Cluster:
                            [*founding, *arguments]) for port in ports]
         for node in self.nodes[count - witnesses:]:
             node.set_role("witness")
+        for node in self.nodes[:count - witnesses] if standalone else ():
+            node.add_standalone_port()
 
     def __enter__(self):
         for node in self.nodes:

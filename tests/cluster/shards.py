@@ -100,11 +100,11 @@ class Group(list):
 class Shards:
     """`with Shards(program, [3, 1]) as groups:` starts groups of these sizes. Unless `meet` is false, the others join
     the first, which keeps all slots. With `spread`, the slots are divided as even_ranges() does. Each size
-    includes that many `witnesses`."""
+    includes that many `witnesses`. With `standalone`, talking.Connection(node.standalone) reaches a standalone port."""
 
-    def __init__(self, program, sizes, arguments=(), meet=True, spread=False, witnesses=0):
+    def __init__(self, program, sizes, arguments=(), meet=True, spread=False, witnesses=0, standalone=False):
         arguments = ["--cluster-enabled", "yes", "--raft-secret", SECRET, *arguments]
-        self.clusters = [nodes.Cluster(program, size, arguments, witnesses) for size in sizes]
+        self.clusters = [nodes.Cluster(program, size, arguments, witnesses, standalone) for size in sizes]
         self.groups = [Group(cluster.nodes) for cluster in self.clusters]
         self.should_meet, self.should_spread = meet, spread
 

@@ -846,7 +846,8 @@ bool client_is_in(struct client *client) {
     return true;
 }
 
-void client_accept(struct server *server, struct stream stream, enum client_door door) {
+void client_accept(struct server *server, struct stream stream, enum client_door door,
+                   enum port_purpose purpose) {
     bool is_local = door != DOOR_PORT || address_is_near(stream.fd);
     const char *reason = door == DOOR_ADMIN ? NULL : why_rejected(server, is_local);
     server->statistics.connections_received++;
@@ -860,11 +861,13 @@ void client_accept(struct server *server, struct stream stream, enum client_door
     client->stream = stream;
     if (stream.tls != NULL) (void)tls_peer_name(stream.tls, &client->certificate_name);
     client->door = door;
+    client->purpose = purpose;
     client->is_local = is_local;
     client->uses_tls = stream.tls != NULL;
     client->opened_us = client->active_us = moment.now_us;
     client->session = replica_client_open(server->replica, client, moment);
     client->session->server = server;
+    client->session->is_standalone = client_ports_are_standalone(&server->config, purpose);
     client_log_in(client);
     client->unauthenticated = !client->session->authenticated;
     server->unauthenticated_count += client->unauthenticated;

@@ -30,6 +30,7 @@ struct client {
     uint64_t release_wait_us;     /* see release_waits() */
     struct hold hold;
     enum client_door door;
+    enum port_purpose purpose;
     bool is_local, uses_tls;
     bool unauthenticated; /* counted as such */
     bool write_blocked;   /* the socket takes no more: a watcher or its I/O thread will report */
@@ -68,7 +69,8 @@ void client_list_destroy(struct client_list *list); /* NULL is allowed. */
 /* TCP_NODELAY, and keepalive as configured. */
 void client_set_socket_options(const struct server *server, int fd);
 /* Takes over a fresh non-blocking socket; with TLS its handshake is done. */
-void client_accept(struct server *server, struct stream stream, enum client_door door);
+void client_accept(struct server *server, struct stream stream, enum client_door door,
+                   enum port_purpose purpose);
 /* As whoever it is without a word from it: whom its door lets in, or the default user. */
 void client_log_in(struct client *client);
 /* replica_config.review_login */

@@ -15,7 +15,8 @@ enum { ACCEPTS_PER_TURN = 256 };
 /* Handshakes beyond maxclients, so that a full server can still tell TLS clients that it is full.
  */
 enum { SPARE_HANDSHAKES = 64 };
-_Static_assert(2 * (int)SOCKETS_MAX + 2 <= (int)LISTENERS_MAX, "plain, by TLS, unix sockets");
+_Static_assert((int)CLIENT_PORT_COUNT *(int)SOCKETS_MAX + 2 <= (int)LISTENERS_MAX,
+               "all ports, and two Unix sockets");
 
 /* Too many open files, say: accepting rests this long rather than spin. */
 static const uint64_t rest_us = 100 * 1000;
@@ -56,11 +57,10 @@ static void set_crowded(struct server *server, bool crowded) {
 }
 
 static void on_greeted(void *context, uint64_t ticket, struct stream stream, const char *failure) {
-    (void)ticket;
     struct server *server = context;
     set_crowded(server, false);
     if (failure == NULL) {
-        client_accept(server, stream, DOOR_PORT);
+        client_accept(server, stream, DOOR_PORT, (enum port_purpose)ticket);
         return;
     }
     server->statistics.connections_received++;
@@ -69,7 +69,7 @@ static void on_greeted(void *context, uint64_t ticket, struct stream stream, con
 }
 
 /* The handshake comes first: before it there is nothing that the client could be told. */
-static void greet(struct server *server, int fd) {
+static void greet(struct server *server, int fd, enum port_purpose purpose) {
     if (server->greeter == NULL) {
         struct tls_worker_handlers handlers = {.context = server, .done = on_greeted};
         server->greeter = tls_worker_create(server->loop, &handlers);
@@ -81,11 +81,18 @@ static void greet(struct server *server, int fd) {
         return;
     }
     const struct tls_context *context = credentials_contexts(server->credentials)->clients;
-    tls_worker_take(server->greeter, (struct stream){.fd = fd, .tls = tls_create(context, fd)}, 0);
+    tls_worker_take(server->greeter, (struct stream){.fd = fd, .tls = tls_create(context, fd)},
+                    purpose);
 }
 
 /* --- listening ---------------------------------------------------------------------------------
  */
+
+/* The admin socket is for operators, who need CLUSTER whatever port-mode says. */
+static enum port_purpose purpose_of(const struct listener *listener) {
+    if (listener->port != NULL) return listener->port->purpose;
+    return listener->door == DOOR_ADMIN ? PORT_CLUSTER : PORT_MAIN;
+}
 
 static void on_accept(struct ev_loop *loop, struct ev_io *watcher, int events) {
     (void)loop;
@@ -100,10 +107,11 @@ static void on_accept(struct ev_loop *loop, struct ev_io *watcher, int events) {
         int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             server->rejected_until_us = 0;
-            if (listener->is_tls)
-                greet(server, fd);
+            if (listener->port != NULL && listener->port->is_tls)
+                greet(server, fd, purpose_of(listener));
             else
-                client_accept(server, (struct stream){.fd = fd}, listener->door);
+                client_accept(server, (struct stream){.fd = fd}, listener->door,
+                              purpose_of(listener));
         } else if (errno != EINTR && errno != ECONNABORTED) {
             if (errno != EAGAIN) rest(server, errno);
             return;
@@ -111,36 +119,49 @@ static void on_accept(struct ev_loop *loop, struct ev_io *watcher, int events) {
     }
 }
 
-static void add_listener(struct server *server, int fd, enum client_door door, bool is_tls) {
+static void add_listener(struct server *server, int fd, enum client_door door,
+                         const struct client_port *port) {
     CHECK(server->listener_count < LISTENERS_MAX);
     struct listener *listener = &server->listeners[server->listener_count++];
     listener->server = server;
     listener->fd = fd;
     listener->door = door;
-    listener->is_tls = is_tls;
+    listener->port = port;
     ev_io_init(&listener->watcher, on_accept, fd, EV_READ);
     listener->watcher.data = listener;
     ev_io_start(server->loop, &listener->watcher);
 }
 
-static bool open_port(struct server *server, const struct config *config, bool is_tls,
-                      struct buffer *error) {
+static bool open_port(struct server *server, const struct config *config,
+                      const struct client_port *port, struct buffer *error) {
     struct sockets_wanted wanted = {
         .addresses = CONFIG_STRING(config, BIND),
-        .port = (uint16_t)(is_tls ? CONFIG_NUMBER(config, TLS_PORT) : CONFIG_NUMBER(config, PORT)),
+        .port = (uint16_t)config->values[port->row].number,
         .backlog = (int)CONFIG_NUMBER(config, TCP_BACKLOG),
-        .purpose = is_tls ? " for TLS" : "",
+        .purpose = port->log_suffix,
+        .directive_prefix = port->directive_prefix,
         .names = server->bind_names,
     };
     struct sockets sockets = {0};
     if (wanted.port != 0 && !sockets_open(&wanted, &server->log, &sockets, error)) return false;
     for (uint32_t i = 0; i < sockets.count; i++)
-        add_listener(server, sockets.fds[i], DOOR_PORT, is_tls);
+        add_listener(server, sockets.fds[i], DOOR_PORT, port);
     return true;
 }
 
-static bool open_all(struct server *server, const struct config *config, struct buffer *error) {
-    return open_port(server, config, false, error) && open_port(server, config, true, error);
+static bool differs(const struct config *one, const struct config *other,
+                    const struct client_port *port) {
+    return !config_is_equal(one, other, CONFIG_BIND_ROW) || !config_is_equal(one, other, port->row);
+}
+
+/* Those that differ from the ports of `unless`, or all if it is NULL. */
+static bool open_ports(struct server *server, const struct config *config,
+                       const struct config *unless, struct buffer *error) {
+    for (size_t i = 0; i < CLIENT_PORT_COUNT; i++) {
+        bool is_wanted = unless == NULL || differs(config, unless, &client_ports[i]);
+        if (is_wanted && !open_port(server, config, &client_ports[i], error)) return false;
+    }
+    return true;
 }
 
 static bool open_unix(struct server *server, const struct config *config, struct buffer *error) {
@@ -152,7 +173,7 @@ static bool open_unix(struct server *server, const struct config *config, struct
     };
     if (wanted.path[0] == '\0') return true;
     int fd = sockets_open_unix(&wanted, error);
-    if (fd >= 0) add_listener(server, fd, DOOR_UNIX, false);
+    if (fd >= 0) add_listener(server, fd, DOOR_UNIX, NULL);
     return fd >= 0;
 }
 
@@ -161,7 +182,7 @@ static bool open_admin(struct server *server, const struct config *config, struc
     struct unix_socket wanted = {.path = ADMIN_SOCKET_NAME, .mode = 0600, .backlog = 16};
     if (!CONFIG_IS_ON(config, ADMIN_SOCKET)) return true;
     int fd = sockets_open_unix(&wanted, error);
-    if (fd >= 0) add_listener(server, fd, DOOR_ADMIN, false);
+    if (fd >= 0) add_listener(server, fd, DOOR_ADMIN, NULL);
     return fd >= 0;
 }
 
@@ -175,7 +196,7 @@ static void close_from(struct server *server, uint32_t first) {
 
 bool listeners_open(struct server *server, struct buffer *error) {
     const struct config *config = &server->config;
-    bool done = open_all(server, config, error) && open_unix(server, config, error) &&
+    bool done = open_ports(server, config, NULL, error) && open_unix(server, config, error) &&
                 open_admin(server, config, error);
     if (done && server->listener_count == 0) {
         buffer_append_format(
@@ -196,24 +217,24 @@ void listeners_close(struct server *server) {
 }
 
 /* The same address can't be bound twice: the old sockets of the port go first and come back if the
- * new ones fail. */
+ * new ones fail. A port that does not change stays open, and keeps its backlog. */
 bool listeners_change(struct server *server, const struct config *wanted, struct buffer *error) {
     uint32_t count = server->listener_count;
     server->listener_count = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct listener listener = server->listeners[i];
         ev_io_stop(server->loop, &server->listeners[i].watcher);
-        if (listener.door == DOOR_PORT)
+        if (listener.port != NULL && differs(&server->config, wanted, listener.port))
             close(listener.fd);
         else
-            add_listener(server, listener.fd, listener.door, false);
+            add_listener(server, listener.fd, listener.door, listener.port);
     }
     uint32_t kept = server->listener_count;
-    if (open_all(server, wanted, error)) return true;
+    if (open_ports(server, wanted, &server->config, error)) return true;
     log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)error->size, error->data);
     close_from(server, kept);
     struct buffer again = {0};
-    if (!open_all(server, &server->config, &again))
+    if (!open_ports(server, &server->config, wanted, &again))
         log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)again.size, again.data);
     buffer_clear(&again);
     return false;

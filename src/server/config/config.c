@@ -54,6 +54,10 @@ CONFIG_CHOICES(diskless_load) = {{"disabled", 0}, {"on-empty-db", 1},       {"sw
 CONFIG_CHOICES(endpoint) = {{"ip", 0}, {"hostname", 1}, {"unknown-endpoint", 2}, {NULL, 0}};
 CONFIG_CHOICES(rebalance) = {
     {"manual", REBALANCE_MANUAL}, {"on-join", REBALANCE_ON_JOIN}, {NULL, 0}};
+CONFIG_CHOICES(port_mode) = {
+    {"cluster", CONFIG_PORT_MODE_CLUSTER}, {"standalone", CONFIG_PORT_MODE_STANDALONE}, {NULL, 0}};
+CONFIG_CHOICES(pipeline_order) = {
+    {"connection", CONFIG_ORDER_CONNECTION}, {"slot", CONFIG_ORDER_SLOT}, {NULL, 0}};
 CONFIG_CHOICES(tls_clients) = {{"no", 0}, {"yes", 1}, {"optional", 2}, {NULL, 0}};
 CONFIG_CHOICES(certified_user) = {{"off", 0}, {"CN", 1}, {NULL, 0}};
 CONFIG_CHOICES(log_format) = {{"legacy", 0}, {"logfmt", 1}, {"json", 2}, {NULL, 0}};

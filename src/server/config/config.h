@@ -47,6 +47,8 @@ enum { IO_THREADS_MAX = 128 }; /* with the main thread */
 
 enum config_sync { CONFIG_SYNC_EACH_SECOND, CONFIG_SYNC_ALWAYS, CONFIG_SYNC_NEVER };
 enum config_role { CONFIG_ROLE_DATA, CONFIG_ROLE_WITNESS };
+enum config_port_mode { CONFIG_PORT_MODE_CLUSTER, CONFIG_PORT_MODE_STANDALONE };
+enum config_pipeline_order { CONFIG_ORDER_CONNECTION, CONFIG_ORDER_SLOT };
 enum config_read_mode { CONFIG_READ_LEASE, CONFIG_READ_INDEX, CONFIG_READ_LOCAL };
 
 struct config_choice {

@@ -400,6 +400,21 @@
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, INT32_MAX))                        \
     X(CLUSTER_LINK_SENDBUF_LIMIT, "cluster-link-sendbuf-limit", NULL, "0",                         \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_MEMORY_OF(0, INT64_MAX))                         \
+    X(CLUSTER_CLIENT_PORT, "cluster-client-port", NULL, "0",                                       \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+    X(CLUSTER_CLIENT_TLS_PORT, "cluster-client-tls-port", NULL, "0",                               \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+    /* standalone clients in cluster mode */                                                       \
+    X(STANDALONE_PORT, "standalone-port", NULL, "0",                                               \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+    X(STANDALONE_TLS_PORT, "standalone-tls-port", NULL, "0",                                       \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+    X(STANDALONE_ANNOUNCE_PORT, "standalone-announce-port", NULL, "0",                             \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+    X(PORT_MODE, "port-mode", NULL, "cluster", CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(port_mode))  \
+    X(STANDALONE_PIPELINE_ORDER, "standalone-pipeline-order", NULL, "connection",                  \
+      CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(pipeline_order))                                      \
+    X(STANDALONE_SPLIT, "standalone-split", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)      \
     /* Sentinel */                                                                                 \
     X(SENTINEL_PORT, "sentinel-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))             \
     X(SENTINEL_TLS_PORT, "sentinel-tls-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))     \

@@ -44,8 +44,11 @@ void server_reset_statistics(struct server *server) {
 /* --- CONFIG SET ------------------------------------------------------------------------------ */
 
 static bool apply_listen(struct server *server, const struct config *wanted, struct buffer *error) {
-    bool is_port = !config_is_equal(&server->config, wanted, CONFIG_PORT_ROW) ||
-                   !config_is_equal(&server->config, wanted, CONFIG_TLS_PORT_ROW);
+    bool is_port = false;
+    for (size_t i = 0; i < CLIENT_PORT_COUNT; i++)
+        is_port |= !config_is_equal(&server->config, wanted, client_ports[i].row);
+    bool moves_peer_port = config_own_port(&server->config) != config_own_port(wanted) ||
+                           !config_is_equal(&server->config, wanted, CONFIG_BIND_ROW);
     if (config_own_port(&server->config) != config_own_port(wanted) &&
         shard_port_is_fixed(server)) {
         buffer_append_format(error, "the other nodes know this one by its port: it can't change "
@@ -54,7 +57,7 @@ static bool apply_listen(struct server *server, const struct config *wanted, str
     }
     struct buffer reason = {0};
     bool done = listeners_change(server, wanted, &reason);
-    server->shard_port.is_stale |= done;
+    server->shard_port.is_stale |= done && moves_peer_port;
     if (!done) {
         buffer_append_format(error, "%s",
                              is_port ? "Unable to listen on this port. Check server logs."
@@ -163,6 +166,20 @@ static bool apply_snapshot_limits(struct server *server, const struct config *wa
     return true;
 }
 
+struct gateway_config server_gateway_config(const struct config *config) {
+    return (struct gateway_config){
+        .orders_by_slot = CONFIG_NUMBER(config, STANDALONE_PIPELINE_ORDER) == CONFIG_ORDER_SLOT,
+        .refuses_splits = !CONFIG_IS_ON(config, STANDALONE_SPLIT),
+    };
+}
+
+static bool apply_gateway(struct server *server, const struct config *wanted,
+                          struct buffer *error) {
+    (void)error;
+    replica_set_gateway_config(server->replica, server_gateway_config(wanted));
+    return true;
+}
+
 /* dir is protected, and a directory in use can't be left. */
 static bool apply_never(struct server *server, const struct config *wanted, struct buffer *error) {
     (void)server;
@@ -189,6 +206,12 @@ static const struct {
     {CONFIG_RAFT_SNAPSHOT_LOG_RATIO_ROW, apply_snapshot_limits},
     {CONFIG_RAFT_SNAPSHOT_REPLAY_TIME_ROW, apply_snapshot_limits},
     {CONFIG_RAFT_LOG_RETAIN_ROW, apply_snapshot_limits},
+    {CONFIG_STANDALONE_PIPELINE_ORDER_ROW, apply_gateway},
+    {CONFIG_STANDALONE_SPLIT_ROW, apply_gateway},
+    {CONFIG_STANDALONE_PORT_ROW, apply_listen},
+    {CONFIG_STANDALONE_TLS_PORT_ROW, apply_listen},
+    {CONFIG_CLUSTER_CLIENT_PORT_ROW, apply_listen},
+    {CONFIG_CLUSTER_CLIENT_TLS_PORT_ROW, apply_listen},
     {CONFIG_BIND_ROW, apply_listen},
     {CONFIG_PORT_ROW, apply_listen},
     {CONFIG_TLS_PORT_ROW, apply_listen}, /* the last ones, because they are those that fail */
@@ -197,6 +220,8 @@ static const struct {
 /* What new connections by TLS are made of. */
 static const enum config_id tls_rows[] = {
     CONFIG_TLS_PORT_ROW,
+    CONFIG_STANDALONE_TLS_PORT_ROW,
+    CONFIG_CLUSTER_CLIENT_TLS_PORT_ROW,
     CONFIG_TLS_CLUSTER_ROW,
     CONFIG_TLS_REPLICATION_ROW,
     CONFIG_TLS_CERT_FILE_ROW,

@@ -21,6 +21,7 @@ uint32_t server_unfit(const struct server *server);
 void server_tell_unfit(struct server *server);
 /* The directives about when a snapshot is due. */
 struct replica_snapshot_limits server_snapshot_limits(const struct config *config);
+struct gateway_config server_gateway_config(const struct config *config);
 /* CONFIG RESETSTAT. */
 void server_reset_statistics(struct server *server);
 

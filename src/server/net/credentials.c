@@ -2,6 +2,7 @@
 #include "src/server/net/credentials.h"
 
 #include "base/memory.h"
+#include "src/server/config/client_ports.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/file_job.h"
 
@@ -136,7 +137,7 @@ static bool has_authority(const struct config *config) {
 bool credentials_read(const struct config *config, struct credentials_contexts *contexts,
                       struct buffer *error) {
     bool serves_clients =
-        CONFIG_NUMBER(config, TLS_PORT) != 0 || CONFIG_NUMBER(config, SENTINEL_TLS_PORT) != 0;
+        client_ports_use_tls(config) || CONFIG_NUMBER(config, SENTINEL_TLS_PORT) != 0;
     bool dials = config_encrypts_links(config);
     bool may_accept = CONFIG_STRING(config, TLS_CERT_FILE)[0] != '\0' && has_authority(config);
     struct tls_settings settings = settings_of(config);

@@ -10,7 +10,7 @@
 #include "base/number.h"
 #include "src/replica/state/apply_marker.h"
 #include "src/replica/state/replica.h"
-#include "src/server/config/config.h"
+#include "src/server/config/client_ports.h"
 #include "src/server/disk/disk.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/log.h"
@@ -57,7 +57,7 @@ struct tls_worker;
 struct verifier;
 struct watchdog;
 
-enum { LISTENERS_MAX = 36, HISTORY_SIZE = 16 };
+enum { LISTENERS_MAX = 98, HISTORY_SIZE = 16 };
 
 /* By which kind of socket clients come: bind's, unixsocket, admin-socket. */
 enum client_door { DOOR_PORT, DOOR_UNIX, DOOR_ADMIN };
@@ -67,7 +67,7 @@ struct listener {
     struct server *server;
     int fd;
     enum client_door door;
-    bool is_tls;
+    const struct client_port *port; /* NULL unless it is DOOR_PORT */
 };
 
 /* A rate over the last cron calls, as Redis's instantaneous metrics. */

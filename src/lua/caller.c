@@ -57,8 +57,10 @@ static void run_select(struct caller *caller, const struct bytes *args, uint32_t
     int64_t db;
     if (!number_parse_i64(args[1], &db)) {
         reply_error(reply, "ERR value is not an integer or out of range");
-    } else if (db != 0 && is_in_cluster_mode(caller)) {
+    } else if (db != 0 && caller->db == 0 && is_in_cluster_mode(caller)) {
         reply_error(reply, REPLY_SELECT_IN_CLUSTER);
+    } else if (db == 0 && caller->db != 0 && is_in_cluster_mode(caller)) {
+        reply_error(reply, REPLY_MIXED_DATABASES);
     } else if (db < 0 || db >= storages_settings(caller->outer->storages)->databases) {
         reply_error(reply, "ERR DB index is out of range");
     } else {
@@ -310,8 +312,9 @@ static const char *denial_text(const struct caller *caller, const struct command
 static bool writes_undeclared_frozen(const struct caller *caller,
                                      const struct slot_request *request) {
     const struct command_call *outer = caller->outer;
-    if (LIKELY(request->shards == NULL) || !(request->command->flags & COMMAND_WRITE) ||
-        !caller->scope.has_slot || request->shards->statuses[caller->scope.slot] != SLOT_FROZEN)
+    if (LIKELY(request->shards == NULL) || outer->db != 0 ||
+        !(request->command->flags & COMMAND_WRITE) || !caller->scope.has_slot ||
+        request->shards->statuses[caller->scope.slot] != SLOT_FROZEN)
         return false;
     int64_t key_count;
     bool declares = number_parse_i64(outer->args[2], &key_count) && key_count > 0;
@@ -323,7 +326,11 @@ static const char *slot_refusal(struct caller *caller, const struct command *com
                                 const struct bytes *args, uint32_t count,
                                 char room[ACL_VERDICT_TEXT_SIZE]) {
     struct storages *storages = caller->outer->storages;
-    struct slot_request request = {command, args, count, caller->db, storages_shards(storages)};
+    struct slot_request request = {.command = command,
+                                   .args = args,
+                                   .count = count,
+                                   .db = caller->db,
+                                   .shards = storages_shards(storages)};
     if (!caller->keeps_slot) caller->scope.has_slot = false;
     caller->scope.hashed_bytes = 0;
     enum slot_verdict verdict =
@@ -555,7 +562,8 @@ static void caller_log(struct engine_host *host, int level, struct bytes text) {
 
 void caller_keep_slot(struct caller *caller) {
     const struct command_call *outer = caller->outer;
-    struct slot_request request = {outer->command, outer->args, outer->count, outer->db, NULL};
+    struct slot_request request = {
+        .command = outer->command, .args = outer->args, .count = outer->count, .db = outer->db};
     caller->keeps_slot = true;
     /* The verdict was reached before the command ran. */
     (void)slot_rules_check(storages_settings(outer->storages), &request, &caller->scope);

@@ -91,7 +91,7 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     bool writes_nothing = (shebang->flags & SHEBANG_NO_WRITES) != 0;
     bool must_not_write = (call->command->flags & COMMAND_READONLY) != 0;
     bool may_take_memory = (shebang->flags & SHEBANG_ALLOW_OOM) != 0;
-    bool is_cluster = storages_settings(call->storages)->cluster_enabled != 0;
+    bool is_cluster = storages_settings(call->storages)->cluster_enabled != 0 && call->db == 0;
     if (is_cluster && (shebang->flags & SHEBANG_NO_CLUSTER) != 0) {
         reply_error(call->reply, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
         return false;

@@ -60,11 +60,15 @@ static bool add_command(struct slot_scope *scope, const struct slot_request *req
 
 /* --- the rules -------------------------------------------------------------------------------- */
 
-static bool uses_database(const struct slot_request *request) {
+static bool has_keys_or_data(const struct slot_request *request) {
     const struct command *command = request->command;
     if (command->takes_conditions) return request->count > 1;
     if ((command->flags & COMMAND_PUBSUB) != 0) return false;
     return command->key_flags != NULL || (command->flags & (COMMAND_WRITE | COMMAND_READONLY)) != 0;
+}
+
+bool slot_rules_uses_database(const struct slot_request *request) {
+    return has_keys_or_data(request) && request->command->changes_catalog == NULL;
 }
 
 /* Redis 8 lets a client leave the sharded channels of several slots at once. */
@@ -72,6 +76,23 @@ static bool is_exempt(const struct storages_settings *settings, const struct com
     return (command->flags & COMMAND_SUBSCRIBES) != 0 &&
            settings->redis_compatibility == COMPATIBILITY_REDIS_8 &&
            strcmp(command->name, "sunsubscribe") == 0;
+}
+
+static enum slot_verdict enter_slot(const struct slot_request *request, struct slot_scope *scope,
+                                    uint16_t slot) {
+    if (scope->has_slot && scope->slot != slot) return SLOT_OUTSIDE_SCOPE;
+    scope->has_slot = true;
+    scope->slot = slot;
+    bool is_owned = request->shards == NULL || shard_state_owns(request->shards, slot);
+    return is_owned ? SLOT_ALLOWED : SLOT_NOT_OWNED;
+}
+
+static enum slot_verdict check_whole_database(const struct slot_request *request,
+                                              struct slot_scope *scope) {
+    if (scope == NULL) return SLOT_ALLOWED;
+    if (scope->uses_database_0) return SLOT_MIXED_DATABASES;
+    scope->uses_whole_database = true;
+    return enter_slot(request, scope, WHOLE_DATABASES_SLOT);
 }
 
 static enum slot_verdict check_keys(const struct storages_settings *settings,
@@ -82,17 +103,19 @@ static enum slot_verdict check_keys(const struct storages_settings *settings,
     if (scope != NULL) scope->hashed_bytes += own.hashed_bytes;
     if (!has_one_slot) return SLOT_KEYS_DIFFER;
     if (scope == NULL || !own.has_slot) return SLOT_ALLOWED;
-    if (scope->has_slot && scope->slot != own.slot) return SLOT_OUTSIDE_SCOPE;
-    scope->has_slot = true;
-    scope->slot = own.slot;
-    bool is_owned = request->shards == NULL || shard_state_owns(request->shards, own.slot);
-    return is_owned ? SLOT_ALLOWED : SLOT_NOT_OWNED;
+    return enter_slot(request, scope, own.slot);
 }
 
 enum slot_verdict slot_rules_check(const struct storages_settings *settings,
                                    const struct slot_request *request, struct slot_scope *scope) {
     const struct command *command = request->command;
-    if (UNLIKELY(request->db != 0) && uses_database(request)) return SLOT_OTHER_DATABASE;
+    if (UNLIKELY(request->db != 0)) {
+        if (request->only_database_0 && has_keys_or_data(request)) return SLOT_OTHER_DATABASE;
+        if (slot_rules_uses_database(request)) return check_whole_database(request, scope);
+    } else if (scope != NULL && slot_rules_uses_database(request)) {
+        if (UNLIKELY(scope->uses_whole_database)) return SLOT_MIXED_DATABASES;
+        scope->uses_database_0 = true;
+    }
     /* Without a scope this group owns every slot, so a single key need not be hashed. */
     bool has_one_key = command->keys.first == command->keys.last &&
                        !has_movable_keys(&command->keys) && !command->takes_conditions;
@@ -102,6 +125,7 @@ enum slot_verdict slot_rules_check(const struct storages_settings *settings,
 
 const char *slot_verdict_text(enum slot_verdict verdict) {
     if (verdict == SLOT_ALLOWED) return NULL;
+    if (verdict == SLOT_MIXED_DATABASES) return REPLY_MIXED_DATABASES;
     return verdict == SLOT_OTHER_DATABASE ? REPLY_OTHER_DATABASE : slot_rules_cross_slot;
 }
 

@@ -5,6 +5,7 @@
 #include "storages/generic/keys.h"
 
 #include "base/number.h"
+#include "storages/cluster/slot_rules.h"
 #include "storages/generic/object_encoding.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
@@ -137,7 +138,8 @@ static bool parse_database(struct command_call *call, uint32_t at, uint8_t *db) 
     if (!command_int(call, at, &number)) return false;
     const struct storages_settings *settings = storages_settings(call->storages);
     /* In cluster mode Redis 8 has one database, while Redis 7.0 has a separate error. */
-    bool has_one = settings->cluster_enabled != 0 && storages_replies_as_redis_8(call->storages);
+    bool has_one = settings->cluster_enabled != 0 && call->db == 0 &&
+                   storages_replies_as_redis_8(call->storages);
     if (number < 0 || number >= (has_one ? 1 : settings->databases)) {
         reply_error(call->reply, bad_database);
         return false;
@@ -177,16 +179,25 @@ static void run_renamenx(struct command_call *call) {
     reply_integer(call->reply, is_free);
 }
 
-/* True after an error reply. */
+/* True after an error reply. Only database 0 has slots, so the others are not restricted. */
 static bool refuse_in_cluster_mode(struct command_call *call, const char *what) {
-    if (storages_settings(call->storages)->cluster_enabled == 0) return false;
+    if (storages_settings(call->storages)->cluster_enabled == 0 || call->db != 0) return false;
     reply_error_format(call->reply, "ERR %s is not allowed in cluster mode", what);
+    return true;
+}
+
+/* The same for a command in a whole database that names database `db`. */
+static bool refuse_database_0(struct command_call *call, int db) {
+    if (storages_settings(call->storages)->cluster_enabled == 0 || call->db == 0 || db != 0)
+        return false;
+    reply_error(call->reply, REPLY_MIXED_DATABASES);
     return true;
 }
 
 static void run_move(struct command_call *call) {
     uint8_t db;
     if (refuse_in_cluster_mode(call, "MOVE") || !parse_database(call, 2, &db)) return;
+    if (refuse_database_0(call, db)) return;
     if (db == call->db) {
         reply_error(call->reply, same_object);
         return;
@@ -231,6 +242,7 @@ static void run_copy(struct command_call *call) {
     bool replace;
     if (!parse_copy_options(call, &db, &replace)) return;
     if (db != 0 && refuse_in_cluster_mode(call, "Copying to another database")) return;
+    if (refuse_database_0(call, db)) return;
     if (db == call->db && bytes_equal(call->args[1], call->args[2])) {
         reply_error(call->reply, same_object);
         return;
@@ -271,6 +283,7 @@ static void run_swapdb(struct command_call *call) {
         reply_error(call->reply, bad_database);
         return;
     }
+    if (refuse_database_0(call, a) || refuse_database_0(call, b)) return;
     if (a != b) keyspace_swap(call, (uint8_t)a, (uint8_t)b);
     reply_ok(call->reply);
 }

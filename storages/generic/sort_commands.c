@@ -74,7 +74,8 @@ static bool may_read_all(struct command_call *call, const char *option) {
  * after an error reply. */
 static bool may_use_pattern(struct sorting *sorting, const char *option, struct bytes pattern) {
     struct command_call *call = sorting->call;
-    if (storages_settings(call->storages)->cluster_enabled == 0) return may_read_all(call, option);
+    if (storages_settings(call->storages)->cluster_enabled == 0 || call->db != 0)
+        return may_read_all(call, option);
     bool is_redis_8 = storages_replies_as_redis_8(call->storages);
     /* The pattern is searched for wildcards, and then hashed. */
     if (is_redis_8) work_add(call->storages, 2 * cost_of_slots(pattern.size));

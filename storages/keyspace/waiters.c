@@ -16,6 +16,7 @@
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 
 enum { SILENT_MAX = 64 }; /* more than a cluster has nodes */
 
@@ -427,8 +428,10 @@ static const char *slot_refusal(const struct waiters *waiters, const struct wait
     const struct storages_settings *settings = &waiters->storages->settings;
     if (settings->cluster_enabled == 0) return NULL;
     struct bytes *args = take_arguments(waiter);
-    struct slot_request request = {waiter->command, args, waiter->count + 1, waiter->db,
-                                   waiters->storages->shards};
+    struct slot_request request = {
+        waiter->command,           args,
+        waiter->count + 1,         waiter->db,
+        waiters->storages->shards, !storages_has_whole_databases(waiters->storages)};
     struct slot_scope scope = {0};
     enum slot_verdict verdict = slot_rules_check(settings, &request, &scope);
     memory_release(args);

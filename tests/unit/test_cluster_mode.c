@@ -55,6 +55,11 @@ static void begin(void) {
     begin_at(LEVEL_NEWEST);
 }
 
+/* test_whole_databases.c covers the later levels, at which the log allows the other databases. */
+static void begin_with_one_database(void) {
+    begin_at(LEVEL_OF_WHOLE_DATABASES - 1);
+}
+
 static struct storages *storages_of(uint32_t node) {
     return replica_storages(box.replicas[node]);
 }
@@ -135,7 +140,7 @@ Test(cluster_mode, needs_its_feature_level) {
 }
 
 Test(cluster_mode, is_refused_while_another_database_is_in_use) {
-    begin();
+    begin_with_one_database();
     struct box_client *client = connect_to(follower, 5);
     exchange(client, "SET k 1\r\n", OK);
     exchange(admin, ON, REFUSED "database 5 has keys: move them to database 0 or delete them\r\n");
@@ -157,7 +162,7 @@ Test(cluster_mode, unblocks_the_clients_that_it_forbids) {
         {2, "XREAD BLOCK 0 STREAMS a $\r\n", OTHER_DATABASE},
         {0, "BLPOP {a}x a 0\r\n", "*2\r\n$1\r\na\r\n$1\r\n1\r\n"},
     };
-    begin();
+    begin_with_one_database();
     struct box_client *clients[COUNT_OF(cases)];
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         clients[i] = connect_to(1 + (uint32_t)i % NODES, cases[i].db);
@@ -222,7 +227,7 @@ static void send_behind(const char *change, struct box_client *client, const cha
 }
 
 Test(cluster_mode, refuses_commands_that_were_parsed_before_the_switch) {
-    begin();
+    begin_with_one_database();
     for (size_t i = 0; i < COUNT_OF(late_cases); i++) {
         struct box_client *client = connect_to(follower, late_cases[i].db);
         send_behind(ON, client, late_cases[i].requests);
@@ -250,7 +255,7 @@ Test(cluster_mode, is_not_enforced_by_a_node_that_lags_behind_its_end) {
 }
 
 Test(cluster_mode, takes_effect_in_the_middle_of_a_transaction) {
-    begin();
+    begin_with_one_database();
     struct box_client *client = connect_to(follower, 1);
     exchange(client, "MULTI\r\n" ON "SET a 1\r\nEXEC\r\n",
              OK QUEUED QUEUED "*2\r\n" OK OTHER_DATABASE);
@@ -469,7 +474,7 @@ static void switch_at_random(uint64_t seed) {
 
 Test(cluster_mode, keeps_transactions_whole_through_switches_and_crashes) {
     for (uint64_t seed = 1; seed <= 5; seed++) {
-        begin();
+        begin_with_one_database();
         box_client_close(&box, admin);
         admin = NULL;
         switch_at_random(seed);

@@ -1,7 +1,6 @@
 /* multi.c: MULTI to EXEC. The session keeps what was queued, encoded as the log has it; EXEC makes
  * one group of it in the open batch, applied together and answered as one (apply.c). */
 #include "base/memory.h"
-#include "base/number.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/node_checks.h"
 #include "src/replica/session/output.h"
@@ -34,15 +33,10 @@ static void multi_end(struct replica *replica, struct session *session) {
 }
 
 /* True if the request selects a database for the later commands of its transaction. */
-static bool plan_database(const struct replica *replica, const struct request *request,
-                          uint8_t *selected) {
-    int64_t db;
-    const struct storages_settings *settings = storages_settings(replica->storages);
-    bool selects = (request->command->flags & COMMAND_SELECTS) != 0 &&
-                   number_parse_i64(request->args[1], &db) && db >= 0 &&
-                   db < (settings->cluster_enabled != 0 ? 1 : settings->databases);
-    if (selects) *selected = (uint8_t)db;
-    return selects;
+static bool plan_database(const struct replica *replica, const struct session *session,
+                          const struct request *request, uint8_t *selected) {
+    return (request->command->flags & COMMAND_SELECTS) != 0 &&
+           session_parse_database(replica, session, request->args[1], selected);
 }
 
 void multi_queue(struct replica *replica, struct session *session, const struct request *request) {
@@ -60,7 +54,7 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
         session->multi.size += size;
         session->multi_count++;
         session->multi_runs_alone |= command_runs_alone(request->command);
-        session->multi_selects |= plan_database(replica, request, &session->multi_db);
+        session->multi_selects |= plan_database(replica, session, request, &session->multi_db);
         reply_simple(&immediate.reply, "QUEUED");
     }
     immediate_end(replica, session, &immediate);
@@ -220,7 +214,7 @@ static void append_guarded(struct replica *replica, struct session *session,
         const struct request *request = &queued.request;
         if (queued.is_local) {
             append_own(replica, session, request);
-            (void)plan_database(replica, request, &session->db);
+            (void)plan_database(replica, session, request, &session->db);
         } else {
             multi_append_record(replica, session, request);
         }

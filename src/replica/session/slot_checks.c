@@ -1,15 +1,21 @@
 /* slot_checks.c: see slot_checks.h. */
 #include "src/replica/session/slot_checks.h"
 
+#include "base/number.h"
 #include "src/replica/session/exec_conditions.h"
 #include "src/replica/state/request_record.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/cluster/slot_rules.h"
+#include "storages/keyspace/whole_databases.h"
 
 static enum slot_verdict check(const struct replica *replica, const struct request *request,
                                uint8_t db, struct slot_scope *scope) {
-    struct slot_request checked = {request->command, request->args, request->count, db,
-                                   storages_shards(replica->storages)};
+    struct slot_request checked = {request->command,
+                                   request->args,
+                                   request->count,
+                                   db,
+                                   storages_shards(replica->storages),
+                                   db != 0 && !storages_has_whole_databases(replica->storages)};
     return slot_rules_check(storages_settings(replica->storages), &checked, scope);
 }
 
@@ -50,6 +56,23 @@ static bool is_allowed_where_run(const struct replica *replica, enum slot_verdic
             (replica->config.shards.planted & SHARD_PLANTED_CHECK_AT_PARSE) != 0);
 }
 
+/* --- databases -------------------------------------------------------------------------------- */
+
+static bool may_select(const struct replica *replica, const struct session *session) {
+    return !replica_is_in_cluster_mode(replica) ||
+           (session->is_standalone && storages_has_whole_databases(replica->storages));
+}
+
+bool session_parse_database(const struct replica *replica, const struct session *session,
+                            struct bytes number, uint8_t *db) {
+    int64_t count =
+        may_select(replica, session) ? storages_settings(replica->storages)->databases : 1;
+    int64_t parsed;
+    if (!number_parse_i64(number, &parsed) || parsed < 0 || parsed >= count) return false;
+    *db = (uint8_t)parsed;
+    return true;
+}
+
 /* --- transactions ----------------------------------------------------------------------------- */
 
 static enum slot_verdict check_record(const struct replica *replica, const struct command *command,
@@ -62,16 +85,25 @@ static enum slot_verdict check_record(const struct replica *replica, const struc
     return verdict;
 }
 
-/* The database of each command was checked when it was queued. */
+/* A queued record has no database, so this follows the SELECT commands as EXEC will. */
 static enum slot_verdict check_queued(const struct replica *replica, const struct session *session,
                                       const struct request *exec, struct slot_scope *scope) {
     enum slot_verdict verdict = check(replica, exec, exec->db, scope);
     struct bytes rest = buffer_bytes(&session->multi);
+    uint8_t db = exec->db;
     for (struct command_record record;
-         verdict == SLOT_ALLOWED && command_record_take(&rest, &record);)
-        verdict = check_record(replica, command_by_id(replica->config.registry, record.id), &record,
-                               scope);
-    return verdict;
+         verdict == SLOT_ALLOWED && command_record_take(&rest, &record);) {
+        const struct command *command = command_by_id(replica->config.registry, record.id);
+        if (UNLIKELY((command->flags & COMMAND_SELECTS) != 0)) {
+            struct bytes number;
+            command_record_arguments(&record, &number);
+            (void)session_parse_database(replica, session, number, &db);
+        }
+        record.db = db;
+        verdict = check_record(replica, command, &record, scope);
+    }
+    /* The mode was turned on after a cluster client had queued such a command. */
+    return scope->uses_whole_database && !session->is_standalone ? SLOT_OTHER_DATABASE : verdict;
 }
 
 bool replica_slots_refuse_group(struct replica *replica, struct session *session,
@@ -109,6 +141,16 @@ bool replica_slots_refuse_group(struct replica *replica, struct session *session
 static bool selects_other_database(const struct request *request) {
     return (request->command->flags & COMMAND_SELECTS) != 0 &&
            !bytes_equal(request->args[1], BYTES("0"));
+}
+
+/* The log does not know a client's port, so only this node can refuse a cluster client that has
+ * selected another database before the mode was turned on. */
+static bool has_forbidden_database(const struct session *session, const struct request *request,
+                                   uint8_t db) {
+    if (LIKELY(db == 0) || session->is_standalone) return false;
+    struct slot_request checked = {
+        .command = request->command, .args = request->args, .count = request->count, .db = db};
+    return slot_rules_uses_database(&checked);
 }
 
 /* A read is checked where it runs. With shards that is too late if it has to wait for its slot. */
@@ -192,6 +234,11 @@ static bool subscribes_in_vain(const struct replica *replica, const struct comma
 struct verdict check_slots_in_cluster_mode(struct replica *replica, struct session *session,
                                            const struct request *request) {
     const struct command *command = request->command;
+    uint8_t db = session->multi_selects ? session->multi_db : request->db;
+    if (has_forbidden_database(session, request, db)) {
+        if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+        return verdict_refuse(REASON_NOT_ALLOWED, REPLY_OTHER_DATABASE);
+    }
     if (UNLIKELY(replica->successor != NULL)) {
         struct slot_scope own = {0};
         if (uses_own_slot(replica, session, request, &own))
@@ -207,8 +254,7 @@ struct verdict check_slots_in_cluster_mode(struct replica *replica, struct sessi
     struct slot_scope scope = {0};
     enum slot_verdict verdict = SLOT_ALLOWED;
     if (command->id != ID_EXEC)
-        verdict = check_alone(replica, request,
-                              session->multi_selects ? session->multi_db : request->db, &scope);
+        verdict = check_alone(replica, request, db, &scope);
     else if (session->in_multi)
         verdict = check_queued(replica, session, request, &scope);
     const struct shard_state *shards = storages_shards(replica->storages);
@@ -227,7 +273,8 @@ struct verdict check_slots_in_cluster_mode(struct replica *replica, struct sessi
      * slot. */
     if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
     if (verdict == SLOT_ALLOWED) return verdict_run();
-    return verdict_refuse(verdict == SLOT_OTHER_DATABASE ? REASON_NOT_ALLOWED : REASON_ROUTING,
+    bool is_forbidden = verdict == SLOT_OTHER_DATABASE && command->id != ID_EXEC;
+    return verdict_refuse(is_forbidden ? REASON_NOT_ALLOWED : REASON_ROUTING,
                           refusal_text(replica, session, verdict, &scope));
 }
 
@@ -243,8 +290,9 @@ bool replica_slots_refuse(struct replica *replica, struct session *session,
 
 bool replica_slots_drop_owed(const struct replica *replica, const struct request *request) {
     struct slot_scope scope = {0};
-    return check_alone(replica, request, request->db, &scope) == SLOT_NOT_OWNED ||
-           (request->db != 0 && storages_shards(replica->storages) != NULL);
+    enum slot_verdict verdict = check_alone(replica, request, request->db, &scope);
+    return verdict == SLOT_NOT_OWNED ||
+           (verdict == SLOT_OTHER_DATABASE && storages_shards(replica->storages) != NULL);
 }
 
 bool replica_reply_redirection(struct replica *replica, const struct session *session,

@@ -14,6 +14,10 @@ static inline bool replica_is_in_cluster_mode(const struct replica *replica) {
     return storages_settings(replica->storages)->cluster_enabled != 0;
 }
 
+/* False, with *db untouched, if SELECT would refuse this argument. */
+bool session_parse_database(const struct replica *replica, const struct session *session,
+                            struct bytes number, uint8_t *db);
+
 /* Whether a command that waits with REASON_SLOT_MIGRATION still has to. */
 bool session_slot_is_unchanged(const struct replica *replica, const struct session *session);
 

@@ -161,6 +161,7 @@ if get_option('tests') and not get_option('fuzzing')
     'sizes': [storages],
     'slot_index': [storages],
     'slot_transfer': [storages],
+    'slot_walk': [storages],
     'sort': [storages],
     'source': [replica],
     'source_simulation': [replica],

@@ -24,6 +24,9 @@ enum shard_planted {
     SHARD_PLANTED_CHANGE_TWICE = 1 << 14,         /* the home ignores its receipts */
     SHARD_PLANTED_CLAIM_SERVED = 1 << 15,         /* a slot that is not vacant can be claimed */
     SHARD_PLANTED_CLAIM_DELETES = 1 << 16,        /* a claim's TAKE deletes the local keys */
+    /* The storages' part of two bugs in enum gateway_planted. */
+    SHARD_PLANTED_STAGED_KEYS_SURVIVE = 1 << 17,
+    SHARD_PLANTED_SCAN_IGNORES_EPOCHS = 1 << 18,
 
     SHARD_PLANTED_MARK_AFTER_HOLD = 1 << 19,   /* MARK is valid after the hold has ended */
     SHARD_PLANTED_MARK_EARLY = 1 << 20,        /* the marks do not wait for all holds */

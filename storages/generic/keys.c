@@ -91,6 +91,14 @@ static void run_keys(struct command_call *call) {
     reply_deferred_array(call->reply, mark, count);
 }
 
+bool keys_scan_selects(const struct scan_request *request, const struct item *item) {
+    if (!scan_matches(request, item_key(item))) return false;
+    if (!keyspace_item_is_live(request->call, item)) return false; /* before TYPE, as in Redis */
+    return !request->has_type ||
+           bytes_equal_ignoring_case(request->type,
+                                     bytes_of_text(type_name(request->call->storages, item)));
+}
+
 static void run_scan(struct command_call *call) {
     struct scan_request request;
     if (!scan_parse_cursor(call, 1, &request)) return;
@@ -103,11 +111,7 @@ static void run_scan(struct command_call *call) {
     size_t mark = reply_deferred_open(call->reply);
     for (uint32_t i = range.start; i > range.end; i--) {
         const struct item *item = table_at(table, i - 1);
-        if (item == NULL || !scan_matches(&request, item_key(item))) continue;
-        if (!keyspace_item_is_live(call, item)) continue; /* before TYPE, as in Redis */
-        if (request.has_type && !bytes_equal_ignoring_case(
-                                    request.type, bytes_of_text(type_name(call->storages, item))))
-            continue;
+        if (item == NULL || !keys_scan_selects(&request, item)) continue;
         reply_bulk(call->reply, item_key(item));
         count++;
     }
@@ -663,7 +667,7 @@ static const struct command commands[] = {
      .complexity = "O(1)",
      .summary = "Determine the type stored at key",
      .arguments = "k:key#0"},
-    {.id = 104,
+    {.id = COMMAND_ID_KEYS,
      .name = "keys",
      .run = run_keys,
      .arity = 2,
@@ -677,7 +681,7 @@ static const struct command commands[] = {
                    "that the key names in the database and the given pattern have limited length.",
      .summary = "Find all keys matching the given pattern",
      .arguments = "p:pattern"},
-    {.id = 105,
+    {.id = COMMAND_ID_SCAN,
      .name = "scan",
      .run = run_scan,
      .arity = -2,
@@ -724,7 +728,7 @@ static const struct command commands[] = {
      .complexity = "O(1)",
      .summary = "Rename a key, only if the new key does not exist",
      .arguments = "k:key#0 k:newkey#1"},
-    {.id = 108,
+    {.id = COMMAND_ID_RANDOMKEY,
      .name = "randomkey",
      .run = run_randomkey,
      .arity = 1,
@@ -752,7 +756,7 @@ static const struct command commands[] = {
      .summary =
          "Alters the last access time of a key(s). Returns the number of existing keys specified.",
      .arguments = "k:key#0*"},
-    {.id = 110,
+    {.id = COMMAND_ID_DBSIZE,
      .name = "dbsize",
      .run = run_dbsize,
      .arity = 1,

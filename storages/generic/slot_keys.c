@@ -47,10 +47,16 @@ static void reply_list(struct command_call *call, uint16_t slot, uint64_t keys_m
     if (call->in_script) work_add(storages, units + cursor / POSITIONS_PER_UNIT);
 }
 
+const struct slot_index *slot_keys_index(struct command_call *call) {
+    if (call->in_script || slot_index_backlog(call->storages->slot_index) <= BACKLOG_MAX)
+        return complete_index(call->storages);
+    reply_error(call->reply, "TRYAGAIN The keys are still being indexed by slot");
+    return NULL;
+}
+
 void slot_keys_reply(struct command_call *call, const struct slot_query *query) {
-    if (!call->in_script && slot_index_backlog(call->storages->slot_index) > BACKLOG_MAX)
-        reply_error(call->reply, "TRYAGAIN The keys are still being indexed by slot");
-    else if (query->lists)
+    if (slot_keys_index(call) == NULL) return;
+    if (query->lists)
         reply_list(call, query->slot, (uint64_t)query->keys_max);
     else
         reply_integer(call->reply, slot_keys_count(call->storages, query->slot));

@@ -24,6 +24,8 @@ bool slot_keys_parse(struct command_call *call, struct slot_query *query) MUST_U
  * once would stall the node. That differs between nodes, so a script completes the index instead.
  */
 void slot_keys_reply(struct command_call *call, const struct slot_query *query);
+/* The complete index, or NULL after that TRYAGAIN. */
+const struct slot_index *slot_keys_index(struct command_call *call);
 
 /* The functions below complete the index first, however long that takes, so their results are equal
  * on every node. They include expired keys. */

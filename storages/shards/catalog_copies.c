@@ -4,6 +4,7 @@
 #include "storages/acl/users.h"
 #include "storages/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
+#include "storages/shards/cluster_flush.h"
 
 void catalog_copy_write(struct storages *storages, const struct command_registry *registry,
                         struct catalog_version known, struct buffer *out) {
@@ -79,9 +80,13 @@ void catalog_run_copy(const struct command_call *call, struct bytes argument) {
     wire_copy(&wire, &id, sizeof(id));
     uint64_t hash = wire_u64(&wire);
     uint8_t sender = shard_state_find(state, &id);
-    if (!wire.is_malformed && sender != SHARD_NOBODY &&
-        state->records[sender].standing != STANDING_LOST)
-        adopt_if_newer(call, wire.rest, &hash);
+    if (wire.is_malformed || sender == SHARD_NOBODY ||
+        state->records[sender].standing == STANDING_LOST)
+        return;
+    struct catalog_version previous = state->catalog.head.version;
+    adopt_if_newer(call, wire.rest, &hash);
+    if (catalog_version_compare(state->catalog.head.version, previous) > 0)
+        cluster_flush_follow(call, previous);
 }
 
 /* --- the first version ------------------------------------------------------------------------ */

@@ -7,6 +7,7 @@ storages_sources += files(
   'cut_entry.c',
   'claim_commands.c',
   'claim_steps.c',
+  'cluster_flush.c',
   'relay_entry.c',
   'shard_changes.c',
   'shard_commands.c',
@@ -18,4 +19,5 @@ storages_sources += files(
   'slot_census.c',
   'slot_format.c',
   'slot_transfer.c',
+  'slot_walk.c',
 )

@@ -194,6 +194,24 @@ uint32_t slot_index_next(const struct slot_index *index, uint16_t slot, uint32_t
     return slot_index_next_in_range(index, (struct slot_range){slot, slot}, from);
 }
 
+uint32_t slot_index_previous(const struct slot_index *index, uint16_t slot, uint32_t before) {
+    if (slot_index_count(index, slot) == 0) return TABLE_NONE;
+    struct slot_range range = {slot, slot};
+    for (uint32_t end = before < index->covered ? before : index->covered; end > 0;) {
+        const struct block *block = block_of(index, end - 1);
+        uint32_t at = (end - 1) % BLOCK_POSITIONS + 1;
+        end -= at;
+        if (!block_may_hold(block, range)) continue;
+        while (at > 0 && block->slots[at - 1] != slot) {
+            bool skips = at % GROUP_POSITIONS == 0 &&
+                         !group_holds(&block->slots[at - GROUP_POSITIONS], range);
+            at -= skips ? GROUP_POSITIONS : 1;
+        }
+        if (at > 0) return end + at - 1;
+    }
+    return TABLE_NONE;
+}
+
 uint32_t slot_index_count_range(const struct slot_index *index, struct slot_range range) {
     CHECK(range.first <= range.last && range.last < SLOT_COUNT);
     CHECK(slot_index_backlog(index) == 0);

@@ -36,8 +36,10 @@ void slot_index_fill_holes(struct slot_index *index);
 uint32_t slot_index_count(const struct slot_index *index, uint16_t slot);
 /* The lowest position at or above `from` whose key is in the slot, or TABLE_NONE. */
 uint32_t slot_index_next(const struct slot_index *index, uint16_t slot, uint32_t from);
+/* The highest position below `before` whose key is in the slot, or TABLE_NONE. */
+uint32_t slot_index_previous(const struct slot_index *index, uint16_t slot, uint32_t before);
 
-/* The same two for a range of slots. A walk reads each part of the index once, however many slots
+/* The first two for a range of slots. A walk reads each part of the index once, however many slots
  * there are. End it after the counted number of keys, or it searches the rest of the index. */
 uint32_t slot_index_count_range(const struct slot_index *index, struct slot_range range);
 uint32_t slot_index_next_in_range(const struct slot_index *index, struct slot_range range,

@@ -133,6 +133,9 @@ static bool lists_like_a_scan(const struct indexed_table *self, uint16_t slot) {
         const struct name *name = table_at(self->table, position);
         if (name == NULL || name->slot != slot) continue;
         if (slot_index_next(self->index, slot, from) != position) return false;
+        if (slot_index_previous(self->index, slot, position) !=
+            (count == 0 ? TABLE_NONE : from - 1))
+            return false;
         from = position + 1;
         count++;
     }

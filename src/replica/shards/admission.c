@@ -27,6 +27,14 @@ static struct import_finding examine_flushes(struct replica *replica, uint8_t sh
                             : (struct import_finding){IMPORT_LATER, "the target has a new leader"};
 }
 
+/* A flush of all shards does not end a job. When the source applies it, that voids any older copy.
+ */
+static bool may_precede_flush(struct replica *replica, uint8_t shard) {
+    if (storages_shards(replica->storages)->records[shard].import.is_flushed) return true;
+    return catalog_flush_is_lacked(replica, shard) &&
+           !(replica->config.shards.planted_gateway & GATEWAY_PLANTED_KEY_SURVIVES_FLUSH);
+}
+
 /* --- memory ----------------------------------------------------------------------------------- */
 
 /* What a step has yet to add, in bytes. */
@@ -135,9 +143,10 @@ struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
 }
 
 struct import_finding admission_of_staged(struct replica *replica, uint8_t shard) {
-    if (storages_shards(replica->storages)->records[shard].import.is_flushed) return flushed;
     struct import_finding finding = examine_flushes(replica, shard);
     if (finding.verdict != IMPORT_GO_ON) return finding;
+    if (may_precede_flush(replica, shard))
+        return (struct import_finding){IMPORT_LATER, "the keys may be older than a FLUSHALL"};
     return examine_memory(replica, shard, need_of(replica, shard));
 }
 

@@ -12,6 +12,7 @@
 #include "storages/scripts/libraries.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/catalog_copies.h"
+#include "storages/shards/cluster_flush.h"
 #include "storages/shards/shard_commands.h"
 
 enum {
@@ -271,6 +272,12 @@ bool catalog_allows_step(struct replica *replica, uint8_t target, uint16_t first
     bool is_behind = first_slot == 0 ? catalog_version_compare(status->catalog, head->version) < 0
                                      : catalog_is_lacked(head, status, head->content);
     return !is_behind;
+}
+
+bool catalog_flush_is_lacked(struct replica *replica, uint8_t shard) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    return cluster_flush_is_lacked(state, &shards_link(replica, shard)->status) &&
+           cluster_flush_is_lacked(state, &state->records[shard].status);
 }
 
 bool catalog_is_newer_in(struct replica *replica, uint8_t shard) {

@@ -313,7 +313,8 @@ static bool await_phase(struct replica *replica, enum cut_phase phase, uint64_t 
         else if (stage_age_us(replica) < limit_us)
             continue;
         else if (view->phase == CUT_GIVING)
-            blame(replica, part, "did not finish a step of a slot migration in time");
+            blame(replica, part,
+                  "did not finish a step of a slot migration, or a FLUSHALL, in time");
         else
             blame(replica, part, "did not answer in time");
         fail_attempt(replica);

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/shards/cuts_internal.h"
+#include "storages/shards/cluster_flush.h"
 
 static struct cuts *present_cuts(const struct replica *replica) {
     return replica->shard_links == NULL ? NULL : replica->shard_links->cuts;
@@ -133,7 +134,8 @@ static enum cut_phase phase_of(const struct replica *replica, const struct cut_e
     if (cut_id_equal(state->hold.id, request->id)) {
         bool is_giving = shards != NULL && shards->step.phase == STEP_GIVEN &&
                          !shards_are_planted(replica, SHARD_PLANTED_HELD_WHILE_GIVING);
-        return is_giving ? CUT_GIVING : CUT_HELD;
+        bool is_flushing = shards != NULL && cluster_flush_is_in_progress(shards);
+        return is_giving || is_flushing ? CUT_GIVING : CUT_HELD;
     }
     if (request->id.number <= state->number) return CUT_OVER;
     return cut_is_holding(state) ? CUT_PREVENTED : CUT_UNSEEN;

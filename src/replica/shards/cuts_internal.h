@@ -12,7 +12,7 @@
 /* How far a shard is with one cut. The numbers are on the wire. Up to CUT_COMPLETED, they rise. */
 enum cut_phase {
     CUT_UNSEEN,
-    CUT_GIVING, /* it holds, but has a step that is given */
+    CUT_GIVING, /* it holds, but has a given step, or a flush that others lack */
     CUT_HELD,
     CUT_MARKED,
     CUT_COMPLETED,

@@ -170,6 +170,14 @@ static bool has_catalog(struct replica *replica, uint8_t target, uint16_t first_
     return false;
 }
 
+/* A flush of all shards drops the keys that the target has staged, so they must not be newer. */
+static bool may_copy(struct replica *replica, const struct shard_step *step) {
+    if (!catalog_flush_is_lacked(replica, step->target))
+        return have_nodes_settled(replica, step->number, export_of(replica)->began_us);
+    note_obstacle(replica, "the target has not applied the last FLUSHALL yet");
+    return false;
+}
+
 static void tend_frozen(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
     if (export->step != step->number) {
@@ -194,7 +202,7 @@ static void tend_frozen(struct replica *replica, const struct shard_step *step) 
     } else if (has_copy && export->changes != step->changes) {
         propose(replica, SHARD_ENTRY_ABORT, step->number,
                 BYTES("keys changed while they were copied"));
-    } else if (has_copy || have_nodes_settled(replica, step->number, export->began_us)) {
+    } else if (has_copy || may_copy(replica, step)) {
         if (export->copy.is_complete || make_copy(replica, step)) send_pieces(replica, step);
     }
 }

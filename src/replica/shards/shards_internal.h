@@ -307,6 +307,8 @@ uint64_t catalog_own_hash(struct replica *replica);
 void catalog_propose_sharing(struct replica *replica, uint64_t hash);
 /* Whether that shard has the catalog that it needs for the slots from this one on. */
 bool catalog_allows_step(struct replica *replica, uint8_t target, uint16_t first_slot);
+/* Whether that shard is not known to have applied the last flush of all shards. */
+bool catalog_flush_is_lacked(struct replica *replica, uint8_t shard);
 bool catalog_is_newer_in(struct replica *replica, uint8_t shard);
 
 /* catalog_wait.c: in the apply, on every node, for a row with `changes_catalog`. False if the

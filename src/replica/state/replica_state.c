@@ -137,13 +137,22 @@ static uint32_t node_of_origin(const void *origins, uint64_t id) {
     return origin == NULL ? 0 : origin->node;
 }
 
+static uint32_t planted_in_storages(const struct shard_config *config) {
+    uint32_t planted = config->planted;
+    if (config->planted_gateway & GATEWAY_PLANTED_KEY_SURVIVES_FLUSH)
+        planted |= SHARD_PLANTED_STAGED_KEYS_SURVIVE;
+    if (config->planted_gateway & GATEWAY_PLANTED_SCAN_IGNORES_EPOCHS)
+        planted |= SHARD_PLANTED_SCAN_IGNORES_EPOCHS;
+    return planted;
+}
+
 void replica_set_storages(struct replica *replica, struct storages *storages) {
     replica->storages = storages;
     if (replica->config.witness_users.size > 0)
         CHECK(storages_restore_users(storages, replica->config.witness_users));
     storages_lend_region(storages, replica->config.script_region);
     indexes_set_host(storages, replica->search.host);
-    storages_plant_shard_bugs(storages, replica->config.shards.planted);
+    storages_plant_shard_bugs(storages, planted_in_storages(&replica->config.shards));
     emitter_lend_origins(storages_emitter(storages),
                          (struct origin_lookup){node_of_origin, &replica->origins});
     emitter_lend_relay(storages_emitter(storages),

@@ -1,0 +1,22 @@
+/* cluster_flush.h: FLUSHALL and FLUSHDB for database 0 of all shards. See
+ * docs/internals/all-keys.md.
+ *
+ * The home flushes, and stores the catalog's new version as that of the last flush. Every other
+ * shard flushes when it logs a catalog whose last flush is newer than its own version. */
+#pragma once
+
+#include "storages/cluster/shard_state.h"
+#include "storages/command/command.h"
+
+/* Whether the command deletes the keys of database 0 when it is sent in database `db`. */
+bool cluster_flush_is_command(const struct command *command, uint8_t db);
+
+/* In the apply, in place of storages_run(). Requires a shard state. */
+void cluster_flush_run(struct command_call *call);
+/* In the apply, after a member has replaced its catalog of the version `previous`. */
+void cluster_flush_follow(const struct command_call *call, struct catalog_version previous);
+
+/* Whether a shard with this status may still have keys from before the last flush. */
+bool cluster_flush_is_lacked(const struct shard_state *state, const struct shard_status *status);
+/* Whether that holds for any shard with slots, according to the logged statuses. */
+bool cluster_flush_is_in_progress(const struct shard_state *state);

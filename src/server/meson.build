@@ -70,6 +70,7 @@ server_sources = files(
   'acl/logins.c',
   'acl/user_files.c',
   'acl/user_lines.c',
+  'client/appearance.c',
   'client/client.c',
   'client/file_command.c',
   'client/hold.c',

@@ -235,6 +235,7 @@ test('stop_redirects', find_program('test-stop-redirects'), suite: ['cluster', '
   args: [hamok_server])
 test('stop_redirects_slow', find_program('test-stop-redirects'), suite: ['cluster', 'once', 'long'], timeout: 200,
   args: [hamok_server, '--slow'])
+test('standalone_ports', find_program('test-standalone-ports'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('shard_commands', find_program('test-shard-commands'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('shard_commands_valkey', find_program('test-shard-commands-valkey'), suite: ['cluster', 'once', 'long'],

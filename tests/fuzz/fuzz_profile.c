@@ -9,9 +9,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     CHECK(profile.host[0] == '\0' || profile_is_valid_host(bytes_of_text(profile.host)));
     struct buffer wire = {0};
     profile_encode(&profile, &wire);
-    CHECK(wire.size <= size && memcmp(wire.data + 1, data + 1, wire.size - 1) == 0);
+    CHECK(wire.size <= size);
+    /* An empty announcement is not written again, so the standalone ports may have moved. */
+    bool has_standalone = profile.standalone_port != 0 || profile.standalone_tls_port != 0;
+    CHECK(memcmp(wire.data + 1, data + 1, wire.size - (has_standalone ? 5 : 1)) == 0);
     CHECK(profile_decode(buffer_bytes(&wire), &again) == ERROR_NONE);
     CHECK(again.serves == profile.serves && again.is_stopping == profile.is_stopping);
+    CHECK(again.standalone_port == profile.standalone_port);
+    CHECK(again.standalone_tls_port == profile.standalone_tls_port);
     buffer_clear(&wire);
     return 0;
 }

@@ -51,6 +51,24 @@ Test(profile, appends_the_announcement_for_cluster_mode) {
     buffer_clear(&out);
 }
 
+Test(profile, appends_the_standalone_ports_last) {
+    for (uint16_t cluster_port = 0; cluster_port < 2; cluster_port++) {
+        struct profile profile = {.cluster = {.port = cluster_port}, .standalone_tls_port = 9},
+                       again;
+        struct buffer out = {0};
+        profile_encode(&profile, &out);
+        struct bytes body = buffer_bytes(&out);
+        cr_expect_eq(body.data[0], cluster_port == 0 ? 16 : 20);
+        cr_expect(bytes_equal(bytes_slice(body, body.size - 4, 4), BYTES("\0\0\x09\0")));
+        for (size_t size = 0; size < body.size; size++)
+            cr_expect_eq(profile_decode(bytes_slice(body, 0, size), &again), ERROR_TRUNCATED);
+        cr_assert_eq(profile_decode(body, &again), ERROR_NONE);
+        cr_expect(again.standalone_port == 0 && again.standalone_tls_port == 9);
+        cr_expect_eq(again.cluster.port, cluster_port);
+        buffer_clear(&out);
+    }
+}
+
 Test(profile, tells_a_working_witness_from_a_node_that_serves) {
     struct profile profile = {.is_working_witness = true}, again;
     struct buffer out = {0};

@@ -166,7 +166,7 @@ void session_redirect_parked(struct replica *replica, struct session *session) {
         session->follows
             ? waiters_first_key(storages_followers(storages), 0, session->id, &key)
             : waiters_first_key(storages_waiters(storages), replica->origin, session->id, &key);
-    if (!is_blocked || !replica_is_in_cluster_mode(replica)) return;
+    if (!is_blocked || !replica_is_in_cluster_mode(replica) || session->is_standalone) return;
     session->parked_slot = key_slot(key);
     session->parked_successor = replica->successor;
     struct buffer id = {0};

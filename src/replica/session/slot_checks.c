@@ -239,7 +239,7 @@ struct verdict check_slots_in_cluster_mode(struct replica *replica, struct sessi
         if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
         return verdict_refuse(REASON_NOT_ALLOWED, REPLY_OTHER_DATABASE);
     }
-    if (UNLIKELY(replica->successor != NULL)) {
+    if (UNLIKELY(replica->successor != NULL) && !session->is_standalone) {
         struct slot_scope own = {0};
         if (uses_own_slot(replica, session, request, &own))
             return verdict_refuse(REASON_ROUTING,

@@ -117,9 +117,20 @@ static void describe_announcement(const struct config *config, struct profile *p
                                CONFIG_NUMBER(config, CLUSTER_ANNOUNCE_PORT));
     uint16_t tls_port = first_port(CONFIG_NUMBER(config, CLUSTER_ANNOUNCE_CLIENT_TLS_PORT),
                                    CONFIG_NUMBER(config, CLUSTER_ANNOUNCE_TLS_PORT));
-    if (profile->port != 0) cluster->port = port;
-    if (profile->tls_port != 0)
-        cluster->tls_port = profile->port != 0 ? tls_port : first_port(tls_port, port);
+    struct port_pair own = client_ports_of(config, PORT_CLUSTER);
+    bool has_plain = profile->port != 0 || own.plain != 0;
+    if (has_plain) cluster->port = first_port(port, own.plain);
+    if (profile->tls_port != 0 || own.tls != 0)
+        cluster->tls_port = first_port(has_plain ? tls_port : first_port(tls_port, port), own.tls);
+}
+
+/* With port-mode standalone, clients keep the address that they have always had. */
+static void describe_standalone_ports(const struct config *config, struct profile *profile) {
+    if (client_ports_are_standalone(config, PORT_MAIN) && config_own_port(config) != 0) return;
+    struct port_pair own = client_ports_of(config, PORT_STANDALONE);
+    replace_port(&own.plain, &own.tls, CONFIG_NUMBER(config, STANDALONE_ANNOUNCE_PORT));
+    profile->standalone_port = own.plain;
+    profile->standalone_tls_port = own.tls;
 }
 
 static void describe_self(const struct server *server, const struct member *self,
@@ -158,6 +169,12 @@ static void describe_self(const struct server *server, const struct member *self
     replace_port(&profile->sentinel_port, &profile->sentinel_tls_port,
                  CONFIG_NUMBER(config, SENTINEL_ANNOUNCE_PORT));
     describe_announcement(config, profile);
+    describe_standalone_ports(config, profile);
+}
+
+void profiles_describe_self(const struct server *server, struct profile *profile) {
+    struct member self;
+    describe_self(server, find_member(server, server->identity.id, &self) ? &self : NULL, profile);
 }
 
 /* --- the others' profiles -------------------------------------------------------------------- */
@@ -206,9 +223,8 @@ bool profiles_receive(struct server *server, uint32_t from, struct bytes packet,
 /* --- sending --------------------------------------------------------------------------------- */
 
 void profiles_send(struct server *server, uint32_t peer) {
-    struct member self;
     struct profile profile;
-    describe_self(server, find_member(server, server->identity.id, &self) ? &self : NULL, &profile);
+    profiles_describe_self(server, &profile);
     struct buffer body = {0};
     profile_encode(&profile, &body);
     peers_send(server->peers, replica_create_profile_packet(peer, buffer_bytes(&body)));

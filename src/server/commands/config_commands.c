@@ -4,6 +4,7 @@
 #include "src/replica/state/task.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
+#include "src/server/client/appearance.h"
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
@@ -44,7 +45,10 @@ static bool matches_any(const struct command_call *call, const char *name, bool 
 
 static void reply_pair(struct command_call *call, enum config_id id, struct bytes name) {
     struct buffer value = {0};
-    config_print(&call_server(call)->config, id, &value);
+    if (id == CONFIG_CLUSTER_ENABLED_ROW && appearance_is_standalone(call_client(call)))
+        config_print_number(id, 0, &value);
+    else
+        config_print(&call_server(call)->config, id, &value);
     reply_bulk(call->reply, name);
     reply_bulk(call->reply, buffer_bytes(&value));
     buffer_clear(&value);

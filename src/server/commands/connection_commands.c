@@ -5,6 +5,7 @@
 #include "src/replica/state/task.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
+#include "src/server/client/appearance.h"
 #include "src/server/cluster/readiness.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
@@ -242,9 +243,11 @@ static void reply_hello(struct command_call *call) {
     reply_bulk_text(reply, "id");
     reply_integer(reply, (int64_t)session->id);
     reply_bulk_text(reply, "mode");
-    reply_bulk_text(reply, server_is_cluster_mode(call_server(call)) ? "cluster" : "standalone");
+    reply_bulk_text(reply, appearance_is_cluster(call_server(call), call_client(call))
+                               ? "cluster"
+                               : "standalone");
     reply_bulk_text(reply, "role");
-    reply_bulk_text(reply, status_is_master(call_server(call))
+    reply_bulk_text(reply, appearance_is_master(call_server(call), call_client(call))
                                ? "master"
                                : status_replica_name(call_server(call), "replica"));
     reply_bulk_text(reply, "modules");

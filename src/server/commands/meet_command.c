@@ -35,7 +35,8 @@ static bool take_address(struct command_call *call, struct shard_address *addres
     if (!take_port(call, 3, "base", &port)) return false;
     if (call->count == 5 && !take_port(call, 4, "bus", &bus_port)) return false;
     bool has_port = port > 0 && port <= UINT16_MAX;
-    if (has_port && call->count == 4) bus_port = port + PEER_PORT_OFFSET;
+    if (has_port && call->count == 4)
+        bus_port = client_ports_to_own(&call_server(call)->config, port) + PEER_PORT_OFFSET;
     if (!profile_is_valid_host(call->args[2]) || !has_port || bus_port <= PEER_PORT_OFFSET ||
         bus_port > UINT16_MAX) {
         struct bytes host = quoted_argument(call, 2), typed = quoted_argument(call, 3);

@@ -57,7 +57,9 @@ static struct verdict admit_in_cluster_mode(const struct session *session,
         replica_state(server->replica) < REPLICA_RUNNING || replica_is_unloaded(server->replica);
     /* Cluster clients try the next node after CLUSTERDOWN, but some give up after LOADING. */
     if (command->id == COMMANDS_ID_CLUSTER && is_loading && server_is_cluster_mode(server))
-        return verdict_refuse(REASON_UNAVAILABLE, commands_cluster_loading);
+        return verdict_refuse(REASON_UNAVAILABLE, session->is_standalone
+                                                      ? commands_still_loading
+                                                      : commands_cluster_loading);
     return verdict_run();
 }
 

@@ -23,7 +23,8 @@ static bool is_member(const struct server *server, struct source_address address
     for (uint32_t i = 0; members != NULL && i < members->count; i++)
         if (members->at[i].port == address.port && is_same_host(address.host, members->at[i].host))
             return true;
-    return is_loopback(address.host) && address.port == config_own_port(&server->config);
+    return is_loopback(address.host) &&
+           client_ports_to_own(&server->config, address.port) == config_own_port(&server->config);
 }
 
 /* Sets the call's substitute, which its caller proposes unless it is removed again. */

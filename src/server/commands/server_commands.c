@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "src/replica/state/task.h"
+#include "src/server/client/appearance.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
@@ -18,7 +19,7 @@
 
 static void run_info(struct command_call *call) {
     struct buffer text = {0};
-    info_print(call_server(call), call->args + 1, call->count - 1, &text);
+    info_print(call_server(call), call_client(call), call->args + 1, call->count - 1, &text);
     reply_verbatim(call->reply, "txt", buffer_bytes(&text));
     buffer_clear(&text);
 }
@@ -41,7 +42,8 @@ static void reply_master_role(struct command_call *call, const struct server *se
         if (!nodes[i].is_online) continue;
         reply_array(call->reply, 3);
         reply_bulk_text(call->reply, nodes[i].member.host);
-        reply_bulk_integer(call->reply, nodes[i].member.port);
+        reply_bulk_integer(call->reply,
+                           appearance_member_port(server, call_client(call), &nodes[i].member));
         reply_bulk_integer(call->reply, (int64_t)psync_offset_at(server, nodes[i].match_index));
         shown++;
     }
@@ -55,7 +57,7 @@ static void run_role(struct command_call *call) {
         source_info_reply_role(server, call->reply);
         return;
     }
-    if (status_is_master(server)) {
+    if (appearance_is_master(server, call_client(call))) {
         reply_master_role(call, server);
         return;
     }
@@ -65,7 +67,8 @@ static void run_role(struct command_call *call) {
     reply_array(call->reply, 5);
     reply_bulk_text(call->reply, status_replica_name(server, "slave"));
     reply_bulk_text(call->reply, leader == NULL ? "" : leader->host);
-    reply_integer(call->reply, leader == NULL ? 0 : leader->port);
+    reply_integer(call->reply,
+                  leader == NULL ? 0 : appearance_member_port(server, call_client(call), leader));
     reply_bulk_text(call->reply, leader == NULL ? "connect" : "connected");
     reply_integer(call->reply, own_offset(server));
 }

@@ -2,9 +2,11 @@
  *
  * Without cluster mode they all reply with the error of a standalone Redis, by which tools detect
  * the kind of server. That is why CLUSTER is one row with its own table of subcommands. ACL rules
- * know the subcommands from storages/acl/foreign_commands.c. */
+ * know the subcommands from storages/acl/foreign_commands.c. A standalone client gets that error in
+ * cluster mode too, except from the subcommands that administer the cluster. */
 #include "base/memory.h"
 #include "src/replica/state/task.h"
+#include "src/server/client/appearance.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/backup_command.h"
 #include "src/server/commands/claim_commands.h"
@@ -281,9 +283,17 @@ static void refuse_subcommand(struct command_call *call) {
                        (int)typed.size, typed.data);
 }
 
+#define ADMIN_FLAGS (COMMAND_ADMIN | COMMAND_STALE | COMMAND_NO_ASYNC_LOADING)
+
+static bool is_available(const struct command_call *call, const struct command *subcommand) {
+    bool administers = subcommand != NULL && (subcommand->flags & ADMIN_FLAGS) == ADMIN_FLAGS;
+    return administers ? server_is_cluster_mode(call_server(call))
+                       : appearance_is_cluster(call_server(call), call_client(call));
+}
+
 static void run_cluster(struct command_call *call) {
     const struct command *subcommand = command_find_part(call->command, call->args[1]);
-    if (!server_is_cluster_mode(call_server(call)))
+    if (!is_available(call, subcommand))
         reply_error(call->reply, disabled);
     else if (command_option(call, 1, "replicate"))
         cluster_run_replicate(call);
@@ -299,13 +309,11 @@ static void run_cluster(struct command_call *call) {
 /* Every node serves reads and writes of its shard, and none replies ASK, so a connection needs no
  * state for these. */
 static void run_routing_hint(struct command_call *call) {
-    if (server_is_cluster_mode(call_server(call)))
+    if (appearance_is_cluster(call_server(call), call_client(call)))
         reply_ok(call->reply);
     else
         reply_error(call->reply, disabled);
 }
-
-#define ADMIN_FLAGS (COMMAND_ADMIN | COMMAND_STALE | COMMAND_NO_ASYNC_LOADING)
 
 static const struct command subcommands[] = {
     {.name = "cluster|addslots",

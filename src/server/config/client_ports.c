@@ -23,10 +23,20 @@ struct port_pair client_ports_of(const struct config *config, enum port_purpose 
     return pair;
 }
 
-bool client_ports_use_tls(const struct config *config) {
+bool client_ports_use(const struct config *config, bool is_tls) {
     for (size_t i = 0; i < CLIENT_PORT_COUNT; i++)
-        if (client_ports[i].is_tls && config->values[client_ports[i].row].number != 0) return true;
+        if (client_ports[i].is_tls == is_tls && config->values[client_ports[i].row].number != 0)
+            return true;
     return false;
+}
+
+int64_t client_ports_to_own(const struct config *config, int64_t number) {
+    for (size_t i = 0; i < CLIENT_PORT_COUNT && number != 0 && config_own_port(config) != 0; i++) {
+        const struct client_port *port = &client_ports[i];
+        if (port->purpose != PORT_MAIN && config->values[port->row].number == number)
+            return config_own_port(config);
+    }
+    return number;
 }
 
 bool client_ports_are_standalone(const struct config *config, enum port_purpose purpose) {

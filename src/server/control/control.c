@@ -4,6 +4,7 @@
 #include "src/replica/search/search.h"
 #include "src/replica/session/tracking.h"
 #include "src/server/acl/auth_cache.h"
+#include "src/server/client/appearance.h"
 #include "src/server/client/client.h"
 #include "src/server/client/io_setup.h"
 #include "src/server/client/listener.h"
@@ -180,6 +181,13 @@ static bool apply_gateway(struct server *server, const struct config *wanted,
     return true;
 }
 
+static bool apply_port_mode(struct server *server, const struct config *wanted,
+                            struct buffer *error) {
+    (void)error;
+    appearance_follow_port_mode(server, wanted);
+    return true;
+}
+
 /* dir is protected, and a directory in use can't be left. */
 static bool apply_never(struct server *server, const struct config *wanted, struct buffer *error) {
     (void)server;
@@ -208,6 +216,7 @@ static const struct {
     {CONFIG_RAFT_LOG_RETAIN_ROW, apply_snapshot_limits},
     {CONFIG_STANDALONE_PIPELINE_ORDER_ROW, apply_gateway},
     {CONFIG_STANDALONE_SPLIT_ROW, apply_gateway},
+    {CONFIG_PORT_MODE_ROW, apply_port_mode},
     {CONFIG_STANDALONE_PORT_ROW, apply_listen},
     {CONFIG_STANDALONE_TLS_PORT_ROW, apply_listen},
     {CONFIG_CLUSTER_CLIENT_PORT_ROW, apply_listen},

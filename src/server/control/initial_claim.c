@@ -84,9 +84,11 @@ static const char *write_claim(const struct server *server, struct buffer *argum
 static const char *poll_join(const struct server *server, struct buffer *argument) {
     struct buffer addresses = {0};
     (void)claim_directives_addresses(&server->config, &addresses);
-    const char *action =
-        replica_join_poll(server->replica, (const void *)addresses.data,
-                          (uint32_t)(addresses.size / sizeof(struct shard_address)), argument);
+    struct shard_address *at = (void *)addresses.data;
+    uint32_t count = (uint32_t)(addresses.size / sizeof(*at));
+    for (uint32_t i = 0; i < count; i++)
+        at[i].port = (uint16_t)client_ports_to_own(&server->config, at[i].port);
+    const char *action = replica_join_poll(server->replica, at, count, argument);
     buffer_clear(&addresses);
     return action;
 }

@@ -102,6 +102,12 @@ static bool find_other_leader(struct server *server, struct shard_member *leader
     return false;
 }
 
+static bool has_cluster_clients(const struct server *server) {
+    for (const struct client *client = server->clients; client != NULL; client = client->next)
+        if (!client->session->is_standalone) return true;
+    return false;
+}
+
 /* Cluster clients stay with a former leader too, and some reload their slot map only after MOVED.
  * So this node redirects them to the leader. If that leader is lost meanwhile, it is still named: a
  * command that ran here would overtake the redirected ones before it. */
@@ -113,7 +119,7 @@ static bool redirects(struct server *server, uint64_t now_us) {
         return false;
     bool has_successor = find_other_leader(server, &stop->successor);
     if (stop->redirect_since_us == 0) {
-        if (!has_successor || server->client_count == 0) return false;
+        if (!has_successor || !has_cluster_clients(server)) return false;
         stop->redirect_since_us = now_us;
         replica_redirect_clients(server->replica, &stop->successor, server_moment(server));
     }

@@ -101,10 +101,10 @@ static void sample_round_trips(struct http *http) {
 /* Completes the observation, whose readiness is already set. */
 static void observe(struct http *http) {
     const struct bytes sections[] = {BYTES("default"), BYTES("commandstats"), BYTES("raft"),
-                                     BYTES("search")};
+                                     BYTES("search"), BYTES("standalone")};
     struct observation *now = &http->observation;
     http->info_text.size = 0;
-    info_print(http->server, sections, COUNT_OF(sections), &http->info_text);
+    info_print(http->server, NULL, sections, COUNT_OF(sections), &http->info_text);
     if (server_is_cluster_mode(http->server)) shard_view_print_info(http->server, &http->info_text);
     info_values_parse(&now->info, buffer_bytes(&http->info_text));
     member_statuses_gather(http->server, &now->members);

@@ -38,10 +38,11 @@ static bool is_wanted(const struct info_section *section, const struct bytes *na
     return false;
 }
 
-void info_print(struct server *server, const struct bytes *names, uint32_t count,
-                struct buffer *out) {
+void info_print(struct server *server, const struct client *client, const struct bytes *names,
+                uint32_t count, struct buffer *out) {
     struct info_facts facts;
     info_gather(server, &facts);
+    facts.client = client;
     for (size_t i = 0; i < info_section_count; i++) {
         if (info_sections[i].needs_io_threads && server->io_threads == NULL) continue;
         if (is_wanted(&info_sections[i], names, count))

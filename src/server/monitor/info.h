@@ -4,6 +4,6 @@
 #include "src/server/state/server_state.h"
 
 /* The sections named in `names` ("server", "all", "default", "everything", …); without names the
- * default ones. */
-void info_print(struct server *server, const struct bytes *names, uint32_t count,
-                struct buffer *out);
+ * default ones. `client` is the one that asks, or NULL. */
+void info_print(struct server *server, const struct client *client, const struct bytes *names,
+                uint32_t count, struct buffer *out);

@@ -10,6 +10,7 @@
 #include "base/printable.h"
 #include "src/lua/runner.h"
 #include "src/replica/session/tracking.h"
+#include "src/server/client/appearance.h"
 #include "src/server/client/client.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
@@ -94,8 +95,8 @@ static void print_redis_version(const struct info_facts *facts, struct buffer *o
                          compatibility_version_text(replica_storages(facts->server->replica)));
 }
 static void print_mode(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s",
-                         server_is_cluster_mode(facts->server) ? "cluster" : "standalone");
+    buffer_append_format(
+        out, "%s", appearance_is_cluster(facts->server, facts->client) ? "cluster" : "standalone");
 }
 static void print_commit(const struct info_facts *facts, struct buffer *out) {
     (void)facts;
@@ -118,7 +119,7 @@ static void print_supervised(const struct info_facts *facts, struct buffer *out)
     buffer_append_format(out, "%s", text);
 }
 DEFINE_NUMBER(process_id, getpid())
-DEFINE_NUMBER(tcp_port, config_own_port(facts->config))
+DEFINE_NUMBER(tcp_port, appearance_own_port(facts->server, facts->client))
 static uint64_t certificate_expires(const struct info_facts *facts) {
     return (uint64_t)credentials_expiry(facts->server->credentials);
 }
@@ -668,7 +669,10 @@ static void print_master_host(const struct info_facts *facts, struct buffer *out
 static void print_link_status(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", facts->leader == NULL ? "down" : "up");
 }
-DEFINE_NUMBER(master_port, facts->leader == NULL ? 0 : facts->leader->port)
+DEFINE_NUMBER(master_port,
+              facts->leader == NULL
+                  ? 0
+                  : appearance_member_port(facts->server, facts->client, facts->leader))
 
 /* Redis's word for it: 0 is never promoted. */
 DEFINE_NUMBER(slave_priority, CONFIG_NUMBER(facts->config, RAFT_PRIORITY) == 0 ? 0 : 100)
@@ -703,7 +707,8 @@ static void print_master(const struct info_facts *facts, struct buffer *out) {
         const struct node_figures *node = &nodes[i];
         if (!node->is_online) continue;
         buffer_append_format(&lines, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n",
-                             shown++, node->member.host, node->member.port,
+                             shown++, node->member.host,
+                             appearance_member_port(facts->server, facts->client, &node->member),
                              (unsigned long long)psync_offset_at(facts->server, node->match_index),
                              (unsigned long long)(node->silent_us / 1000000));
     }
@@ -737,7 +742,8 @@ static struct info_fields role_fields(const struct info_facts *facts) {
     if (facts->is_witness) return (struct info_fields)FIELDS(witness_role_fields);
     if (source_is_followed(server_source(facts->server)))
         return (struct info_fields)FIELDS(source_fields);
-    if (status_is_master(facts->server)) return (struct info_fields)FIELDS(master_fields);
+    if (appearance_is_master(facts->server, facts->client))
+        return (struct info_fields)FIELDS(master_fields);
     return (struct info_fields)FIELDS(follower_fields);
 }
 
@@ -1238,11 +1244,23 @@ static struct info_fields choose_backup_fields(const struct info_facts *facts) {
     return (struct info_fields)FIELDS(backup_fields);
 }
 
-DEFINE_NUMBER(cluster_enabled, server_is_cluster_mode(facts->server))
+DEFINE_NUMBER(cluster_enabled, appearance_is_cluster(facts->server, facts->client))
 static const struct info_field cluster_fields[] = {
     NUMBER("cluster_enabled", cluster_enabled),
     CHOICE(choose_backup_fields),
     CHOICE(choose_shard_fields),
+};
+
+DEFINE_NUMBER(standalone_connection, appearance_is_standalone(facts->client))
+DEFINE_NUMBER(standalone_clients, facts->standalone_clients)
+DEFINE_NUMBER(cluster_mode, server_is_cluster_mode(facts->server))
+DEFINE_NUMBER(cluster_client_port, appearance_cluster_port(facts->server, facts->client))
+
+static const struct info_field standalone_fields[] = {
+    NUMBER("standalone_connection", standalone_connection),
+    NUMBER("standalone_clients", standalone_clients),
+    NUMBER("cluster_mode", cluster_mode),
+    NUMBER("cluster_client_port", cluster_client_port),
 };
 
 static void print_error_counts(const struct info_facts *facts, struct buffer *out) {
@@ -1333,6 +1351,7 @@ const struct info_section info_sections[] = {
     {"Cluster", FIELDS(cluster_fields), .is_default = true},
     {"Keyspace", FIELDS(keyspace_fields), .is_default = true},
     {"Search", FIELDS(search_fields), .is_default = false},
+    {"Standalone", FIELDS(standalone_fields), .is_default = false},
     {"Raft", FIELDS(raft_fields), .is_default = false},
 };
 
@@ -1368,5 +1387,6 @@ void info_gather(struct server *server, struct info_facts *facts) {
         facts->pubsub_clients += client_class(client) == CONFIG_CLASS_PUBSUB;
         const struct session *session = client->session;
         facts->blocked_clients += session_is_blocked(session);
+        facts->standalone_clients += session->is_standalone;
     }
 }

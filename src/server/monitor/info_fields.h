@@ -14,6 +14,7 @@
 /* What is looked up once for all fields of one INFO. */
 struct info_facts {
     struct server *server;
+    const struct client *client; /* the one that asks, or NULL */
     const struct config *config;
     struct raft *raft; /* NULL while the log is read */
     const struct replica_statistics *replica;
@@ -28,7 +29,7 @@ struct info_facts {
     struct shard_summary shards;           /* only with shard_state */
     struct witness_status witness;
     uint64_t now_us;
-    uint64_t pubsub_clients, blocked_clients, blocked_writers;
+    uint64_t standalone_clients, pubsub_clients, blocked_clients, blocked_writers;
     bool leads, is_witness;
 };
 

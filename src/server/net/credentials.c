@@ -137,7 +137,7 @@ static bool has_authority(const struct config *config) {
 bool credentials_read(const struct config *config, struct credentials_contexts *contexts,
                       struct buffer *error) {
     bool serves_clients =
-        client_ports_use_tls(config) || CONFIG_NUMBER(config, SENTINEL_TLS_PORT) != 0;
+        client_ports_use(config, true) || CONFIG_NUMBER(config, SENTINEL_TLS_PORT) != 0;
     bool dials = config_encrypts_links(config);
     bool may_accept = CONFIG_STRING(config, TLS_CERT_FILE)[0] != '\0' && has_authority(config);
     struct tls_settings settings = settings_of(config);

@@ -1,7 +1,13 @@
 /* profile.c: see profile.h. */
 #include "src/server/peer/profile.h"
 
-enum { FLAG_SERVES = 1, FLAG_STOPPING = 2, FLAG_ANNOUNCES = 4, FLAG_WORKING_WITNESS = 8 };
+enum {
+    FLAG_SERVES = 1,
+    FLAG_STOPPING = 2,
+    FLAG_ANNOUNCES = 4,
+    FLAG_WORKING_WITNESS = 8,
+    FLAG_STANDALONE = 16
+};
 enum { PORTS_OFFSET = 1, INDEX_OFFSET = 11, TEXTS_OFFSET = 19 };
 
 static bool is_plain(struct bytes text) {
@@ -24,6 +30,11 @@ static void append_text(struct buffer *out, const char *text) {
     buffer_append(out, text, size);
 }
 
+static void append_ports(struct buffer *out, uint16_t port, uint16_t tls_port) {
+    const uint16_t ports[] = {port, tls_port};
+    buffer_append(out, ports, sizeof(ports));
+}
+
 void profile_encode(const struct profile *profile, struct buffer *out) {
     const uint16_t ports[] = {profile->port, profile->tls_port, profile->sentinel_port,
                               profile->sentinel_tls_port, profile->http_port};
@@ -33,17 +44,21 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
                      cluster->hostname[0] != '\0';
     if (profile->is_working_witness) flags |= FLAG_WORKING_WITNESS;
     if (announces) flags |= FLAG_ANNOUNCES;
+    if (profile->standalone_port != 0 || profile->standalone_tls_port != 0)
+        flags |= FLAG_STANDALONE;
     buffer_append_byte(out, (char)flags);
     buffer_append(out, ports, sizeof(ports));
     buffer_append_u64(out, profile->applied_index);
     append_text(out, profile->run_id);
     append_text(out, profile->version);
     append_text(out, profile->host);
-    if (!announces) return;
-    const uint16_t announced_ports[] = {cluster->port, cluster->tls_port};
-    buffer_append(out, announced_ports, sizeof(announced_ports));
-    append_text(out, cluster->host);
-    append_text(out, cluster->hostname);
+    if (announces) {
+        append_ports(out, cluster->port, cluster->tls_port);
+        append_text(out, cluster->host);
+        append_text(out, cluster->hostname);
+    }
+    if ((flags & FLAG_STANDALONE) != 0)
+        append_ports(out, profile->standalone_port, profile->standalone_tls_port);
 }
 
 static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
@@ -57,13 +72,18 @@ static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
     return ERROR_NONE;
 }
 
-static enum error take_announcement(struct bytes rest, struct profile_announcement *cluster) {
-    if (rest.size < 4) return ERROR_TRUNCATED;
-    cluster->port = load_u16(rest.data);
-    cluster->tls_port = load_u16(rest.data + 2);
-    rest = bytes_slice(rest, 4, SIZE_MAX);
-    enum error error = take_text(&rest, cluster->host, sizeof(cluster->host));
-    if (error == ERROR_NONE) error = take_text(&rest, cluster->hostname, sizeof(cluster->hostname));
+static enum error take_ports(struct bytes *rest, uint16_t *port, uint16_t *tls_port) {
+    if (rest->size < 4) return ERROR_TRUNCATED;
+    *port = load_u16(rest->data);
+    *tls_port = load_u16(rest->data + 2);
+    *rest = bytes_slice(*rest, 4, SIZE_MAX);
+    return ERROR_NONE;
+}
+
+static enum error take_announcement(struct bytes *rest, struct profile_announcement *cluster) {
+    enum error error = take_ports(rest, &cluster->port, &cluster->tls_port);
+    if (error == ERROR_NONE) error = take_text(rest, cluster->host, sizeof(cluster->host));
+    if (error == ERROR_NONE) error = take_text(rest, cluster->hostname, sizeof(cluster->hostname));
     return error;
 }
 
@@ -86,7 +106,9 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
     if (error == ERROR_NONE) error = take_text(&rest, decoded.version, sizeof(decoded.version));
     if (error == ERROR_NONE) error = take_text(&rest, decoded.host, sizeof(decoded.host));
     if (error == ERROR_NONE && (body.data[0] & FLAG_ANNOUNCES) != 0)
-        error = take_announcement(rest, &decoded.cluster);
+        error = take_announcement(&rest, &decoded.cluster);
+    if (error == ERROR_NONE && (body.data[0] & FLAG_STANDALONE) != 0)
+        error = take_ports(&rest, &decoded.standalone_port, &decoded.standalone_tls_port);
     if (error == ERROR_NONE) *profile = decoded;
     return error;
 }

@@ -5,11 +5,13 @@
  * The format, little-endian:
  *
  *   offset  size  field
- *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement, 8 is a working witness
+ *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement, 8 is a working witness,
+ *                 16 has a standalone port
  *        1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port
  *       11     8  applied index; of a witness, the index up to which it has scanned the log
  *       19        run id, version and host, each as one byte of size and the text
  *                 with flag 4: its port and tls_port (2 bytes each), its host and hostname
+ *                 with flag 16: standalone_port and standalone_tls_port (2 bytes each)
  *
  * Later versions may add flags and append fields; the reader ignores both. Pure. */
 #pragma once
@@ -19,7 +21,8 @@
 
 enum { PROFILE_RUN_ID_SIZE = 41, PROFILE_VERSION_SIZE = 32, PROFILE_HOST_SIZE = 256 };
 
-/* The cluster-announce-* directives, which apply to the replies of CLUSTER. 0 or empty: not set. */
+/* The cluster-announce-* and cluster-client-* directives, which apply to the replies of CLUSTER.
+ * 0 or empty: not set. */
 struct profile_announcement {
     uint16_t port, tls_port;
     char host[PROFILE_HOST_SIZE], hostname[PROFILE_HOST_SIZE];
@@ -31,6 +34,7 @@ struct profile {
     bool
         is_working_witness; /* what `serves` is for a data node: it votes, and is a complete copy */
     uint16_t port, tls_port, sentinel_port, sentinel_tls_port, http_port; /* 0: none */
+    uint16_t standalone_port, standalone_tls_port; /* 0: standalone clients use the first two */
     uint64_t applied_index;
     char run_id[PROFILE_RUN_ID_SIZE];
     char version[PROFILE_VERSION_SIZE];

@@ -5,6 +5,7 @@
 #include "base/printable.h"
 #include "src/replica/state/availability.h"
 #include "src/replica/state/halt_status.h"
+#include "src/server/client/appearance.h"
 #include "src/server/psync/handover.h"
 #include "src/server/psync/link.h"
 #include "storages/structures/pause.h"
@@ -160,7 +161,10 @@ void psync_cron(struct server *server) {
         /* An open file can still be sent to a client that wants nothing else. */
         bool needs_node = link->cursor != NULL || link->state < LINK_OPENING;
         if (!link_is_listed(link) || !needs_node) continue;
-        if (stall != NULL) link_fail(link, "%s", stall);
+        if (stall != NULL)
+            link_fail(link, "%s", stall);
+        else if (appearance_hides_shards(server, link->client))
+            link_fail(link, "it uses a standalone port, and would get the keys of only one shard");
         if (link->cursor == NULL) continue;
         backlog_cursor_set_lag_max(link->cursor, link_lag_max(server));
         has_stream = true;

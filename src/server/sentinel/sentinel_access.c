@@ -65,7 +65,7 @@ const char *sentinel_authenticate(struct sentinel_session *session,
 /* If the data port requires TLS, a certificate may be all that keeps other clients out. */
 static bool could_use_data_port(const struct server *server,
                                 const struct sentinel_session *session) {
-    return session->viewpoint.is_tls || CONFIG_NUMBER(&server->config, PORT) != 0;
+    return session->viewpoint.is_tls || client_ports_use(&server->config, false);
 }
 
 /* Whether the client's user may run this command on the data port. */

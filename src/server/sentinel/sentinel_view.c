@@ -49,6 +49,8 @@ static void read_node(const struct server *server, const struct node_figures *fi
         .data = address_of(profile.host, profile.port, profile.tls_port),
         .sentinel = address_of(profile.host, profile.sentinel_port, profile.sentinel_tls_port),
     };
+    if (profile.standalone_port != 0) node->data.port = profile.standalone_port;
+    if (profile.standalone_tls_port != 0) node->data.tls_port = profile.standalone_tls_port;
     memcpy(node->run_id, profile.run_id, sizeof(node->run_id));
     sentinel_format_id(member->uuid, member->id, node->sentinel_id);
     if (has_profile) return;

@@ -1,0 +1,77 @@
+/* appearance.c: see appearance.h. */
+#include "src/server/client/appearance.h"
+
+#include "src/server/cluster/profiles.h"
+#include "src/server/cluster/status.h"
+#include "storages/cluster/shard_state.h"
+
+/* The Unix sockets present the node as `port` does. */
+static enum port_purpose tcp_purpose(const struct client *client) {
+    return client != NULL && client->door == DOOR_PORT ? client->purpose : PORT_MAIN;
+}
+
+static uint16_t for_transport(const struct client *client, struct port_pair pair) {
+    return client != NULL && client->uses_tls ? pair.tls : pair.plain;
+}
+
+bool appearance_is_cluster(const struct server *server, const struct client *client) {
+    return server_is_cluster_mode(server) && !appearance_is_standalone(client);
+}
+
+/* Some libraries write only to a master. Those that came through Sentinel compare the role with
+ * the Sentinel's answer instead, and cluster clients with the slot map. */
+bool appearance_is_master(const struct server *server, const struct client *client) {
+    enum port_purpose purpose = tcp_purpose(client);
+    if (purpose == PORT_CLUSTER) return status_is_leader(server);
+    if (purpose == PORT_STANDALONE && server->sentinel == NULL)
+        return !replica_is_witness(server->replica);
+    return status_is_master(server);
+}
+
+bool appearance_hides_shards(const struct server *server, const struct client *client) {
+    if (LIKELY(!appearance_is_standalone(client))) return false;
+    const struct shard_state *shards = storages_shards(replica_storages(server->replica));
+    return shards != NULL && (shard_state_count_listed(shards) > 1 ||
+                              shard_state_count_slots(shards, SHARD_SELF) < SLOT_COUNT);
+}
+
+uint16_t appearance_own_port(const struct server *server, const struct client *client) {
+    enum port_purpose purpose = tcp_purpose(client);
+    if (purpose == PORT_MAIN) return (uint16_t)config_own_port(&server->config);
+    return for_transport(client, client_ports_of(&server->config, purpose));
+}
+
+static struct port_pair cluster_ports(const struct profile *profile) {
+    const struct profile_announcement *cluster = &profile->cluster;
+    return (struct port_pair){cluster->port != 0 ? cluster->port : profile->port,
+                              cluster->tls_port != 0 ? cluster->tls_port : profile->tls_port};
+}
+
+uint16_t appearance_member_port(const struct server *server, const struct client *client,
+                                const struct member *member) {
+    enum port_purpose purpose = tcp_purpose(client);
+    struct profile profile;
+    uint16_t port = 0;
+    if (purpose != PORT_MAIN && profiles_find(server, member, &profile)) {
+        struct port_pair standalone = {profile.standalone_port, profile.standalone_tls_port};
+        port =
+            for_transport(client, purpose == PORT_CLUSTER ? cluster_ports(&profile) : standalone);
+    }
+    return port != 0 ? port : (uint16_t)member->port;
+}
+
+uint16_t appearance_cluster_port(const struct server *server, const struct client *client) {
+    const struct config *config = &server->config;
+    if (client_ports_are_standalone(config, PORT_MAIN) &&
+        for_transport(client, client_ports_of(config, PORT_CLUSTER)) == 0)
+        return 0;
+    struct profile profile;
+    profiles_describe_self(server, &profile);
+    return for_transport(client, cluster_ports(&profile));
+}
+
+void appearance_follow_port_mode(struct server *server, const struct config *config) {
+    if (server_is_cluster_mode(server)) return;
+    for (struct client *client = server->clients; client != NULL; client = client->next)
+        client->session->is_standalone = client_ports_are_standalone(config, client->purpose);
+}

@@ -3,9 +3,18 @@
 # The number of nodes in each shard: 1, 3 or 5. Before you lower it, remove the members with RAFT REMOVE.
 replicas: 3
 
-# The number of shards, each a StatefulSet. More than one turns cluster mode on, and needs Redis Cluster clients.
+# The number of shards, each a StatefulSet. More than one turns cluster mode on, and needs Redis Cluster clients
+# or "standalone".
 # "helm upgrade" moves the slots when it changes, and deletes a shard's StatefulSet only after draining it.
 shards: 1
+
+standalone:
+  # Serves clients without cluster support on port 6380, with the keys of all shards. The Service NAME-standalone has
+  # the data nodes of all shards.
+  enabled: false
+  # Serves them on port 6379 instead, so that they keep their address, and cluster clients on port 6380.
+  # On a running release, finish this upgrade before you raise "shards".
+  mainPort: false
 
 witness:
   # Makes one of 3 replicas a witness, or two of 5, in each shard. A witness votes and stores the Raft log and a
@@ -109,7 +118,7 @@ monitoring:
 networkPolicy:
   # Restricts the peer port to the nodes, and the other ports to the sources below.
   enabled: false
-  # NetworkPolicy peers that may use the client and Sentinel ports. Default: all pods in the namespace.
+  # NetworkPolicy peers that may use both client ports and the Sentinel port. Default: the namespace's pods.
   clients:
     - podSelector: {}
   # NetworkPolicy peers that may use the HTTP port. Add the namespace of your Prometheus.

@@ -25,6 +25,37 @@ Shard 0 has the names and labels of a release without shards, because a Stateful
 {{ if gt (int .Values.shards) 1 }}true{{ end }}
 {{- end -}}
 
+{{/* The port for standalone clients, or empty. A release of an older chart may have no value "standalone". */}}
+{{- define "hamok.standalonePort" -}}
+{{ if (.Values.standalone).enabled }}{{ if .Values.standalone.mainPort }}6379{{ else }}6380{{ end }}{{ end }}
+{{- end -}}
+
+{{/* The port for cluster clients, which the chart's scripts use. */}}
+{{- define "hamok.clusterPort" -}}
+{{ if eq (include "hamok.standalonePort" .) "6379" }}6380{{ else }}6379{{ end }}
+{{- end -}}
+
+{{/* The name of port 6380 in pods and Services, or empty if it is not used. */}}
+{{- define "hamok.secondPortName" -}}
+{{ get (dict "6379" "cluster" "6380" "standalone") (include "hamok.standalonePort" .) }}
+{{- end -}}
+
+{{/* The ports for clients, as entries of a Service. */}}
+{{- define "hamok.clientPorts" -}}
+- {name: redis, port: 6379, targetPort: redis}
+{{- with include "hamok.secondPortName" . }}
+- {name: {{ . }}, port: 6380, targetPort: {{ . }}}
+{{- end }}
+{{- end -}}
+
+{{/* The data nodes of all shards. Only pods that already serve standalone clients on that port have this label. */}}
+{{- define "hamok.standaloneSelector" -}}
+{{- if and (include "hamok.standalonePort" .) (not .isWitness) -}}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+hamok/standalone-port: {{ include "hamok.standalonePort" . | quote }}
+{{- end -}}
+{{- end -}}
+
 {{/* "true" if image.tag names a release without cluster-meet and CLUSTER DRAIN, and otherwise empty. */}}
 {{- define "hamok.hasOldImage" -}}
 {{ if and (not .Values.image.digest) (regexMatch `^v?0\.1[0-8]\.[0-9]` .Values.image.tag) }}true{{ end }}
@@ -251,10 +282,12 @@ true
 {{- end -}}
 {{- end -}}
 
-{{/* "true" if clients find the leader through Sentinel or cluster mode, and otherwise empty. */}}
+{{/* "true" if the clients of port 6379 find the leader through Sentinel or cluster mode, and otherwise empty. */}}
 {{- define "hamok.hasDiscovery" -}}
-{{- $byConfig := regexMatch `(?im)^\s*(cluster-enabled\s+["']?yes|sentinel-(tls-)?port\s+["']?[1-9])` (.Values.config | default "") -}}
-{{ if or .Values.sentinel.enabled (include "hamok.isSharded" .) $byConfig }}true{{ end }}
+{{- $config := .Values.config | default "" -}}
+{{- $hasSentinel := or .Values.sentinel.enabled (regexMatch `(?im)^\s*sentinel-(tls-)?port\s+["']?[1-9]` $config) -}}
+{{- $isCluster := or (include "hamok.isSharded" .) (regexMatch `(?im)^\s*cluster-enabled\s+["']?yes` $config) -}}
+{{ if or $hasSentinel (and $isCluster (eq (include "hamok.clusterPort" .) "6379")) }}true{{ end }}
 {{- end -}}
 
 {{- define "hamok.conf" -}}
@@ -280,9 +313,18 @@ tls-ca-cert-file /etc/hamok/ca.crt
 tls-auth-clients {{ ternary "yes" "no" .Values.tls.authClients }}
 tls-cluster {{ ternary "yes" "no" .Values.tls.peers }}
 {{- end }}
+{{- $tls := ternary "tls-" "" .Values.tls.enabled }}
+{{- if eq (include "hamok.standalonePort" .) "6379" }}
+port-mode standalone
+cluster-client-{{ $tls }}port 6380
+{{- else if include "hamok.standalonePort" . }}
+standalone-{{ $tls }}port 6380
+{{- else if (.Values.standalone).mainPort }}
+{{- fail "standalone.mainPort requires standalone.enabled" }}
+{{- end }}
 {{- if .Values.sentinel.enabled }}
-{{- if include "hamok.isSharded" . }}
-{{- fail "sentinel.enabled cannot be combined with several shards, because Sentinel clients see only one" }}
+{{- if and (include "hamok.isSharded" .) (not (include "hamok.standalonePort" .)) }}
+{{- fail "sentinel.enabled cannot be combined with several shards, because Sentinel clients see only one: set standalone.enabled" }}
 {{- end }}
 {{ ternary "sentinel-tls-port" "sentinel-port" .Values.tls.enabled }} 26379
 sentinel-master-name {{ .Values.sentinel.masterName }}

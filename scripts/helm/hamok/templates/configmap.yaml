@@ -25,7 +25,7 @@ data:
   {{ $name }}: | {{- include "hamok.script" (list $ $name) | nindent 4 }}
   {{- end }}
   {{- range $name := list "shards" "reshard" }}
-  {{ $name }}: | {{- include "hamok.script" (list $ $name) | replace "@NAME@" (include "hamok.name" $) | replace "@DOMAIN@" (include "hamok.domain" $) | nindent 4 }}
+  {{ $name }}: | {{- include "hamok.script" (list $ $name) | replace "@NAME@" (include "hamok.name" $) | replace "@DOMAIN@" (include "hamok.domain" $) | replace "@PORT@" (include "hamok.clusterPort" $) | nindent 4 }}
   {{- end }}
   {{- if not .shard }}
   {{- range $name := list "backup" "backup-shards" }}

@@ -13,7 +13,7 @@ spec:
   type: {{ .Values.service.type }}
   selector: {{- include "hamok.serverSelector" . | nindent 4 }}
   ports:
-    - {name: redis, port: 6379, targetPort: redis}
+    {{- include "hamok.clientPorts" . | nindent 4 }}
     {{- if .Values.sentinel.enabled }}
     - {name: sentinel, port: 26379, targetPort: sentinel}
     {{- end }}
@@ -31,7 +31,7 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "hamok.allServers" . | nindent 4 }}
   ports:
-    - {name: redis, port: 6379, targetPort: redis}
+    {{- include "hamok.clientPorts" . | nindent 4 }}
     - {name: peer, port: 16379, targetPort: peer}
     - {name: http, port: 9121, targetPort: http}
     {{- if .Values.sentinel.enabled }}
@@ -51,6 +51,20 @@ spec:
   ports:
     - {name: sentinel, port: 26379, targetPort: sentinel}
 {{- end }}
+{{- if include "hamok.standalonePort" . }}
+---
+# For standalone clients: the ready data nodes of all shards.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "hamok.name" . }}-standalone
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "hamok.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "hamok.standaloneSelector" . | nindent 4 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: {{ include "hamok.standalonePort" . }}}
+{{- end }}
 {{- range $shard := untilStep 1 (int .Values.shards) 1 }}
 {{- with merge (dict "shard" $shard) $ }}
 ---
@@ -64,6 +78,6 @@ metadata:
 spec:
   selector: {{- include "hamok.serverSelector" . | nindent 4 }}
   ports:
-    - {name: redis, port: 6379, targetPort: redis}
+    {{- include "hamok.clientPorts" . | nindent 4 }}
 {{- end }}
 {{- end }}

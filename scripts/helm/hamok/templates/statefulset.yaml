@@ -42,7 +42,7 @@ spec:
     matchLabels: {{- include "hamok.serverSelector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "hamok.serverSelector" . | fromYaml) (include "hamok.groupSelector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "hamok.serverSelector" . | fromYaml) (include "hamok.groupSelector" . | fromYaml) (include "hamok.standaloneSelector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations: {{- merge (dict "checksum/config" (include "hamok.conf" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "hamok.pod" . | nindent 6 }}
@@ -107,6 +107,9 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
           ports:
             - {name: redis, containerPort: 6379}
+            {{- with include "hamok.secondPortName" . }}
+            - {name: {{ . }}, containerPort: 6380}
+            {{- end }}
             - {name: peer, containerPort: 16379}
             - {name: http, containerPort: 9121}
             {{- if .Values.sentinel.enabled }}

@@ -67,6 +67,19 @@ bool balance_is_unsupported(const struct balance_cluster *cluster,
     return false;
 }
 
+bool balance_drains_pinned(const struct balance_goal *goal, const struct balance_cluster *cluster,
+                           char reason[static SHARD_REASON_SIZE]) {
+    for (uint32_t i = 0; cluster->is_home_pinned && i < cluster->count; i++) {
+        const struct balance_shard *shard = &cluster->shards[i];
+        const struct goal_member *member = goal_find_member(goal, &shard->id);
+        if (shard->record == SHARD_SELF && member != NULL && member->is_draining)
+            return blame(reason, shard,
+                         "has keys in a database above 0, which can't move: empty those databases, "
+                         "or drain another shard");
+    }
+    return false;
+}
+
 /* The newest job is an order's if that order is still running. */
 static bool runs_other_job(const struct shard_figures *figures) {
     bool runs_order =

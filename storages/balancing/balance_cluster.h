@@ -22,6 +22,8 @@ struct balance_cluster {
 
     /* balance_cluster_read() leaves these zeroed. */
     bool rebalances_on_join;
+    bool is_home_pinned;     /* this shard has keys in whole databases, so slot 0 stays here */
+    uint64_t pinned_bytes;   /* of those keys; a part of this shard's figures */
     uint64_t slot_bytes_max; /* cluster-migration-max-slot-size */
     uint64_t sparse_bytes;   /* shard_config.h */
     uint32_t planted;        /* enum shard_planted */
@@ -34,10 +36,13 @@ void balance_cluster_read(const struct shard_state *state, struct balance_cluste
 const struct balance_shard *balance_find_shard(const struct balance_cluster *cluster,
                                                const struct shard_id *id);
 
-/* These two return whether there is such an obstacle, and then write it as a printable phrase. */
+/* These three return whether there is such an obstacle, and then write it as a printable phrase. */
 /* A shard that cannot take part in any goal. */
 bool balance_is_unsupported(const struct balance_cluster *cluster,
                             char reason[static SHARD_REASON_SIZE]);
+/* A shard that the goal drains, but that has to keep slot 0. */
+bool balance_drains_pinned(const struct balance_goal *goal, const struct balance_cluster *cluster,
+                           char reason[static SHARD_REASON_SIZE]);
 /* Anything for which this open goal has to wait, other than its own work. */
 bool balance_is_obstructed(const struct balance_goal *goal, const struct balance_cluster *cluster,
                            char reason[static SHARD_REASON_SIZE]);

@@ -202,6 +202,12 @@ static void give_order(struct balance_goal *goal, struct goal_order order) {
 static void blame_slot(struct balance_goal *goal, const struct balance_cluster *cluster,
                        uint32_t member, enum goal_state end) {
     const struct shard_data *data = &figures_of(goal, cluster, member)->data;
+    if (cluster->is_home_pinned && data->largest_slot == 0 && data->largest_slot_bytes > 0) {
+        goal_end(goal, end, "the databases above 0 can't move: they have %llu bytes on shard %s",
+                 (unsigned long long)cluster->pinned_bytes,
+                 shard_name_of(&goal->members[member].id).text);
+        return;
+    }
     bool is_oversized = data->largest_slot_bytes > cluster->slot_bytes_max;
     goal_end(goal, end, "%s: slot %u of shard %s has %llu bytes",
              is_oversized         ? "a slot is larger than cluster-migration-max-slot-size"
@@ -299,7 +305,8 @@ static bool remove_drained(struct balance_goal *goal, const struct balance_clust
  * goal spreads the slots. That one stays with them, whatever is written meanwhile. */
 static void choose_measure(struct balance_goal *goal, const struct balance_cluster *cluster) {
     uint32_t staying = goal->member_count - goal_count_draining(goal);
-    bool is_sparse = total_of(cluster).bytes / staying < larger(cluster->sparse_bytes, 1);
+    uint64_t movable_bytes = excess_over(total_of(cluster).bytes, cluster->pinned_bytes);
+    bool is_sparse = movable_bytes / staying < larger(cluster->sparse_bytes, 1);
     if (goal->measure == MEASURE_BYTES && is_sparse) goal_renew(goal);
     if (goal->measure != MEASURE_UNDECIDED) return;
     goal->measure = is_sparse ? MEASURE_SLOTS : MEASURE_BYTES;
@@ -315,7 +322,7 @@ static bool end_measuring(struct balance_goal *goal, const struct balance_cluste
         return true;
     }
     if (remove_drained(goal, cluster, drained)) return true;
-    if (balance_lacks_room(goal, cluster, reason)) {
+    if (balance_drains_pinned(goal, cluster, reason) || balance_lacks_room(goal, cluster, reason)) {
         goal_end(goal, GOAL_FAILED, "%s", reason);
         return true;
     }

@@ -44,6 +44,7 @@ bool balance_request_drain(struct balance_goal *goal, const struct balance_clust
         goal->members[i].is_draining |= is_named(ids, &goal->members[i].id);
     if (goal_count_draining(goal) == goal->member_count)
         return refuse(reason, "the last shard cannot be drained: add another one first");
+    if (balance_drains_pinned(goal, cluster, reason)) return false;
     return !has_all_figures(cluster) || !balance_lacks_room(goal, cluster, reason);
 }
 

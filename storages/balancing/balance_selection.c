@@ -29,6 +29,7 @@ static uint64_t weight_of(const struct balance_offer *offer, uint32_t slot) {
 }
 
 static bool is_movable(const struct balance_offer *offer, uint32_t slot) {
+    if (slot == 0 && offer->keeps_slot_0) return false;
     return offer->owners[slot] == offer->source && offer->bytes[slot] <= offer->slot_bytes_max &&
            (offer->epochs[slot] < offer->goal->epoch || is_draining(offer) ||
             (offer->planted & SHARD_PLANTED_MOVE_AGAIN));

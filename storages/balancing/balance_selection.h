@@ -10,7 +10,8 @@ struct balance_offer {
     const uint64_t *bytes;
     uint8_t source, target; /* as they appear in `owners` */
     uint64_t slot_bytes_max;
-    uint32_t planted; /* enum shard_planted */
+    bool keeps_slot_0; /* because it has keys in whole databases */
+    uint32_t planted;  /* enum shard_planted */
 };
 
 /* Appends ascending struct slot_range, or nothing if no slot qualifies. The slots come as close to

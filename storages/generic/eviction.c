@@ -12,6 +12,7 @@
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 
 enum {
     LEFT_OVER_MAX = 1024,
@@ -49,16 +50,16 @@ static uint64_t merit_of(const struct storages *storages, const struct item *ite
 }
 
 /* Evicting it would void the copy that is on its way to another shard. */
-static bool is_frozen(const struct storages *storages, const struct item *item) {
-    return shard_state_is_frozen(storages->shards, item_key_span(item));
+static bool is_frozen(const struct storages *storages, uint8_t db, const struct item *item) {
+    return storages_key_is_frozen(storages, db, item_key_span(item));
 }
 
 static bool may_go(const struct storages *storages, uint8_t db, const struct item *item) {
     if (item == NULL || feeds_find(&storages->feeds, db, item_key_span(item)) >= 0) return false;
     /* The target already has a copy, so the key would come back. The next GIVEs delete it. */
-    if (shard_state_is_leftover(storages->shards, item_key_span(item))) return false;
-    if (shard_state_is_unclaimed(storages->shards, item_key_span(item))) return false;
-    if (is_frozen(storages, item) && !(storages->planted_shards & SHARD_PLANTED_EVICT_FROZEN))
+    if (storages_key_is_leftover(storages, db, item_key_span(item))) return false;
+    if (storages_key_is_unclaimed(storages, db, item_key_span(item))) return false;
+    if (is_frozen(storages, db, item) && !(storages->planted_shards & SHARD_PLANTED_EVICT_FROZEN))
         return false;
     return !eviction_is_volatile(storages->settings.maxmemory_policy) ||
            (item->flags & ITEM_DEADLINE) != 0;
@@ -325,7 +326,7 @@ static bool evict(struct command_call *call, const char *name) {
     call->db = (uint8_t)name[0];
     call->storages->statistics.evicted_keys++;
     keyspace_changed(call, item_key_span(item), "evicted", 0);
-    if (is_frozen(call->storages, item) &&
+    if (is_frozen(call->storages, call->db, item) &&
         !(call->storages->planted_shards & SHARD_PLANTED_WRITE_WHILE_FROZEN))
         call->storages->shards->step.changes--;   /* SHARD_PLANTED_EVICT_FROZEN */
     struct meter *meter = &call->storages->meter; /* It cannot measure keys named by position. */

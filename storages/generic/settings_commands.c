@@ -11,6 +11,7 @@
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/keyspace/whole_databases.h"
 #include "storages/structures/event_classes.h"
 
 static bool is_databases(const struct setting *setting) {
@@ -19,6 +20,19 @@ static bool is_databases(const struct setting *setting) {
 
 static bool is_event_classes(const struct setting *setting) {
     return setting->offset == offsetof(struct storages_settings, notify_keyspace_events);
+}
+
+static bool is_cluster_enabled(const struct setting *setting) {
+    return setting != NULL &&
+           setting->offset == offsetof(struct storages_settings, cluster_enabled);
+}
+
+/* Whether the pair at `at` turns cluster mode on, and keeps the other databases in use. */
+static bool keeps_databases_at(const struct command_call *call, uint32_t at) {
+    int64_t value;
+    return storages_has_whole_databases(call->storages) &&
+           is_cluster_enabled(settings_find(call->args[at])) &&
+           number_parse_i64(call->args[at + 1], &value) && value == CLUSTER_ENABLED_WITH_DATABASES;
 }
 
 static int64_t maximum_of(const struct storages *storages, const struct setting *setting) {
@@ -47,6 +61,7 @@ static bool read_pair(struct command_call *call, uint32_t at, const struct setti
         return false;
     }
     if (!command_integer(call, at + 1, value)) return false;
+    if (keeps_databases_at(call, at)) *value = 1;
     int64_t maximum = maximum_of(call->storages, *setting);
     if (*value < (*setting)->minimum || *value > maximum) {
         reply_error_format(call->reply, "ERR %s must be between %lld and %lld inclusive",
@@ -99,6 +114,12 @@ static bool is_passed_over(const struct command_call *call, const struct setting
            settings_is_told(storages_settings(call->storages), bytes_of_text(setting->name));
 }
 
+static bool keeps_databases(const struct command_call *call) {
+    for (uint32_t at = first_pair(call); at + 1 < call->count; at += 2)
+        if (keeps_databases_at(call, at)) return true;
+    return false;
+}
+
 /* False after an error reply. */
 static bool allows_cluster_mode(struct command_call *call, const struct storages_settings *wanted) {
     if (wanted->cluster_enabled == 0 && !cluster_mode_may_end(call->storages)) {
@@ -108,7 +129,7 @@ static bool allows_cluster_mode(struct command_call *call, const struct storages
     }
     if (wanted->cluster_enabled <= storages_settings(call->storages)->cluster_enabled) return true;
     char room[CLUSTER_OBSTACLE_SIZE];
-    const char *obstacle = cluster_mode_obstacle(call->storages, room);
+    const char *obstacle = cluster_mode_obstacle(call->storages, keeps_databases(call), room);
     if (obstacle != NULL)
         reply_error_format(call->reply, "ERR cluster-enabled can't be turned on: %s", obstacle);
     return obstacle == NULL;
@@ -157,14 +178,14 @@ static void run_set(struct command_call *call) {
     if (settings->cluster_enabled < was_cluster_enabled) cluster_mode_end(call->storages);
     storages_follow_settings(call->storages);
     if (settings->cluster_enabled > was_cluster_enabled)
-        waiters_judge(call->storages, call->registry);
+        waiters_begin_cluster_mode(call->storages, call->registry, keeps_databases(call));
     reply_ok(call->reply);
 }
 
 bool setting_is_in_catalog(struct bytes name) {
     const struct setting *setting = settings_find(name);
     return setting != NULL && strncmp(setting->name, "raft-", strlen("raft-")) != 0 &&
-           setting->offset != offsetof(struct storages_settings, cluster_enabled);
+           !is_cluster_enabled(setting);
 }
 
 static bool set_changes_catalog(const struct bytes *args, uint32_t count) {

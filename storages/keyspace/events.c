@@ -6,6 +6,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/publish.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 #include "storages/keyspace/work.h"
 #include "storages/structures/event_classes.h"
 
@@ -137,8 +138,7 @@ bool events_are_wanted(const struct storages *storages, const char *event) {
 }
 
 void events_tell(struct storages *storages, uint8_t db, struct bytes key, const char *event) {
-    if (!events_are_wanted(storages, event) || shard_state_is_leftover(storages->shards, key))
-        return;
+    if (!events_are_wanted(storages, event) || storages_key_is_leftover(storages, db, key)) return;
     int64_t wanted = storages->settings.notify_keyspace_events;
     struct buffer channel = {0};
     struct bytes name = bytes_of_text(event);

@@ -11,6 +11,7 @@
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/subkey_events.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/keyspace/whole_databases.h"
 
 /* Where the cause is a constant, the compiler resolves the table and every test of the cause. */
 #define SPECIALIZED static inline __attribute__((always_inline))
@@ -61,8 +62,8 @@ enum { STEP_BITS = 4, STEP_MASK = (1 << STEP_BITS) - 1 };
  * - SLOT_OUT, SLOT_IN: a migration sends no keyspace event, and several shards have no feeds. WATCH
  *   gets the whole range with SLOTS_MOVED, which also covers absent keys.
  * - FLUSH, SWAP: replicas get the command. Caches get one FLUSH_END for all databases. They know
- *   keys only by name, and ignore SWAP as in Redis. Cluster mode refuses SWAP, so no slot is
- * frozen.
+ *   keys only by name, and ignore SWAP as in Redis. In cluster mode, SWAP is only for whole
+ *   databases, and GIVE checks that those are empty.
  * - RELOAD: it is node-local, so the replica itself resets its watchers, caches and readers.
  * - SLOTS_RELEASED: release_slots() redirects the blocked clients. */
 /* clang-format off */
@@ -237,7 +238,9 @@ SPECIALIZED void notify_blocked(struct storages *storages, const struct key_chan
 SPECIALIZED void notify_frozen(struct storages *storages, const struct key_change *change) {
     if (UNLIKELY(storages->pause.mode != PAUSE_NONE) && cut_is_holding(storages->cuts))
         storages->cuts->hold.is_spoiled = true;
-    if (change->cause == CHANGE_FLUSH) {
+    if (UNLIKELY(change->db != 0) && storages_has_whole_databases(storages)) {
+        if (whole_databases_are_frozen(storages)) shard_state_void_copy(storages->shards);
+    } else if (change->cause == CHANGE_FLUSH) {
         shard_state_void_copy(storages->shards);
         if (change->db == 0 && storages->level >= LEVEL_OF_PORTIONS)
             shard_state_note_flush(storages->shards, storages->now_ms);

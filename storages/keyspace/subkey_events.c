@@ -10,6 +10,7 @@
 
 #include "storages/cluster/shard_state.h"
 #include "storages/keyspace/events.h"
+#include "storages/keyspace/whole_databases.h"
 
 /* Class I repeats the key for every field. This limit keeps that work linear in the request. */
 enum { ITEM_CHANNEL_KEY_SIZE_MAX = 1024 };
@@ -88,7 +89,7 @@ static void publish_by_name_and_key(struct subkey_event *event) {
 void subkeys_publish_fields(struct storages *storages, uint8_t db, struct bytes key,
                             const char *event, struct subkeys *subkeys) {
     bool is_wanted =
-        events_are_wanted(storages, event) && !shard_state_is_leftover(storages->shards, key);
+        events_are_wanted(storages, event) && !storages_key_is_leftover(storages, db, key);
     int64_t wanted = is_wanted ? storages->settings.notify_keyspace_events : 0;
     struct subkey_event published = {.storages = storages,
                                      .db = db,

@@ -424,14 +424,13 @@ static struct bytes *take_arguments(const struct waiter *waiter) {
 
 /* The error that the command would get now, if cluster mode forbids it. */
 static const char *slot_refusal(const struct waiters *waiters, const struct waiter *waiter,
-                                char room[static SLOT_REDIRECTION_SIZE]) {
+                                bool keeps_databases, char room[static SLOT_REDIRECTION_SIZE]) {
     const struct storages_settings *settings = &waiters->storages->settings;
     if (settings->cluster_enabled == 0) return NULL;
     struct bytes *args = take_arguments(waiter);
-    struct slot_request request = {
-        waiter->command,           args,
-        waiter->count + 1,         waiter->db,
-        waiters->storages->shards, !storages_has_whole_databases(waiters->storages)};
+    struct slot_request request = {waiter->command,           args,
+                                   waiter->count + 1,         waiter->db,
+                                   waiters->storages->shards, !keeps_databases};
     struct slot_scope scope = {0};
     enum slot_verdict verdict = slot_rules_check(settings, &request, &scope);
     memory_release(args);
@@ -440,13 +439,14 @@ static const char *slot_refusal(const struct waiters *waiters, const struct wait
     return slot_verdict_text(verdict);
 }
 
-static void judge_all(struct waiters *waiters, const struct command_registry *registry) {
+static void judge_all(struct waiters *waiters, const struct command_registry *registry,
+                      bool keeps_databases) {
     struct waiter *next;
     for (struct waiter *waiter = waiters->first; waiter != NULL; waiter = next) {
         char text[ACL_VERDICT_TEXT_SIZE];
         next = waiter->next;
         char redirection[SLOT_REDIRECTION_SIZE];
-        const char *refusal = slot_refusal(waiters, waiter, redirection);
+        const char *refusal = slot_refusal(waiters, waiter, keeps_databases, redirection);
         if (refusal != NULL) {
             dismiss(waiters, waiter, refusal);
             continue;
@@ -466,12 +466,18 @@ static void judge_all(struct waiters *waiters, const struct command_registry *re
 }
 
 void waiters_judge_followers(struct storages *storages, const struct command_registry *registry) {
-    judge_all(storages->followers, registry);
+    judge_all(storages->followers, registry, storages_has_whole_databases(storages));
+}
+
+void waiters_begin_cluster_mode(struct storages *storages, const struct command_registry *registry,
+                                bool keeps_databases) {
+    judge_all(storages->waiters, registry, keeps_databases);
+    judge_all(storages->followers, registry, keeps_databases);
 }
 
 void waiters_judge(struct storages *storages, const struct command_registry *registry) {
-    judge_all(storages->waiters, registry);
-    judge_all(storages->followers, registry);
+    judge_all(storages->waiters, registry, storages_has_whole_databases(storages));
+    waiters_judge_followers(storages, registry);
 }
 
 /* --- serving -----------------------------------------------------------------------------------

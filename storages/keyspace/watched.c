@@ -4,6 +4,7 @@
 #include "storages/cluster/shard_state.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/state.h"
+#include "storages/keyspace/whole_databases.h"
 
 const struct watch_ring *storages_touches(const struct storages *storages) {
     return &storages->touches;
@@ -38,7 +39,7 @@ bool watched_is_meant(const struct storages *storages, struct touch touch,
                       const struct watched_key *watched) {
     struct slot_range range;
     if (touch_has_slots(touch, &range) && storages->level >= LEVEL_OF_SHARDS &&
-        slot_range_has(range, key_slot(watched->key)))
+        slot_range_has(range, storages_slot_of(storages, watched->db, watched->key)))
         return true;
     if (touch.hash != 0)
         return touch.hash == watched->hash && !(touch.is_expiry && watched->had_expired);
@@ -50,7 +51,8 @@ bool watched_is_hit(const struct storages *storages, uint64_t since,
                     const struct watched_key *watched) {
     const struct watch_ring *touches = &storages->touches;
     if (since > touches->count || since < watch_ring_first_kept(touches)) return true;
-    if (storages->shards != NULL && !shard_state_owns(storages->shards, key_slot(watched->key)))
+    if (storages->shards != NULL &&
+        !shard_state_owns(storages->shards, storages_slot_of(storages, watched->db, watched->key)))
         return true;
     for (uint64_t number = since; number < touches->count; number++)
         if (watched_is_meant(storages, watch_ring_at(touches, number), watched)) return true;

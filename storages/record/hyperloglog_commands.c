@@ -9,6 +9,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 #include "storages/keyspace/work.h"
 #include "storages/record/hyperloglog.h"
 #include "storages/record/record.h"
@@ -178,7 +179,7 @@ static void run_pfcount(struct command_call *call) {
     bool is_replica = source_is_followed(storages_source(call->storages));
     if (!is_one || (is_replica && !command_is_from_source(call))) return;
     /* The cached count is not worth voiding the copy of a slot that is being migrated. */
-    if (shard_state_is_frozen(storages_shards(call->storages), call->args[1])) return;
+    if (storages_key_is_frozen(call->storages, call->db, call->args[1])) return;
     if (call->only_reads)
         call->to_be_logged = true;
     else

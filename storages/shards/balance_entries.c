@@ -6,6 +6,7 @@
 #include "storages/cluster/shard_planted.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 
 static void read_goal(const struct shard_state *state, struct balance_goal *goal) {
     (void)goal_read(buffer_bytes(&state->catalog.head.goal), goal);
@@ -87,6 +88,7 @@ static bool change_goal(const struct command_call *call, struct balance_goal *go
                         char reason[static SHARD_REASON_SIZE]) {
     struct balance_cluster cluster;
     balance_cluster_read(call->storages->shards, &cluster);
+    cluster.is_home_pinned = whole_databases_pin_slot(call->storages);
     if (command_option(call, 2, "drain"))
         return balance_request_drain(goal, &cluster, call->args[3], reason);
     return call->count == 3 ? balance_request_rebalance(goal, &cluster, reason)

@@ -6,6 +6,7 @@
 #include "storages/generic/cluster_mode.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 #include "storages/shards/claim_steps.h"
 #include "storages/shards/shard_entries.h"
 
@@ -46,6 +47,12 @@ static bool may_be_shard(const struct storages *storages, struct buffer *error) 
 static bool may_claim(const struct storages *storages, const bool slots[static SLOT_COUNT],
                       struct buffer *error) {
     if (!may_be_shard(storages, error)) return false;
+    if (!slots[WHOLE_DATABASES_SLOT] && whole_databases_have_keys(storages)) {
+        buffer_append_format(
+            error, "ERR this group has keys in a database above 0, which belong to slot 0: claim "
+                   "that slot with CLUSTER CLAIMSLOTS, or add DISCARD to delete them");
+        return false;
+    }
     uint32_t slot = slot_transfer_find_outside(storages, slots);
     if (slot < SLOT_COUNT)
         buffer_append_format(error,
@@ -138,9 +145,10 @@ static bool claim_at_bootstrap(struct storages *storages, const struct claim_req
     char room[CLUSTER_OBSTACLE_SIZE];
     struct storages_settings *settings = &storages->settings;
     if (shard_state_is_joining(storages->shards) && settings->cluster_enabled != 0) return true;
-    const char *obstacle = settings->cluster_enabled != 0 || settings->raft_heartbeat_interval != 0
-                               ? "the bootstrap is over"
-                               : cluster_mode_obstacle(storages, room);
+    const char *obstacle =
+        settings->cluster_enabled != 0 || settings->raft_heartbeat_interval != 0
+            ? "the bootstrap is over"
+            : cluster_mode_obstacle(storages, storages_has_whole_databases(storages), room);
     if (obstacle != NULL) {
         buffer_append_format(error, "ERR %s", obstacle);
         return false;

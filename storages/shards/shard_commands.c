@@ -7,6 +7,7 @@
 #include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 #include "storages/shards/catalog_changes.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/claim_commands.h"
@@ -34,7 +35,8 @@ bool shards_may_join(const struct storages *storages, struct buffer *error) {
         obstacle =
             "is a shard of another cluster already: send CLUSTER MEET to the new group. If "
             "this one is the only shard, CONFIG SET cluster-enabled no and then yes resets it";
-    if (obstacle == NULL && storages_db_size(storages, 0) > 0)
+    if (obstacle == NULL &&
+        (storages_db_size(storages, 0) > 0 || whole_databases_have_keys(storages)))
         obstacle = "has keys, and only an empty group can join: send CLUSTER MEET to the new group";
     if (obstacle != NULL) buffer_append_format(error, "ERR this group %s", obstacle);
     return obstacle == NULL;
@@ -129,6 +131,8 @@ static bool may_move(struct command_call *call, uint32_t slot) {
     const struct shard_state *state = call->storages->shards;
     if (state->owners[slot] != SHARD_SELF || state->claims.vacant[slot])
         return refuse(call, "ERR Slots are not served by this node.");
+    if (slot == WHOLE_DATABASES_SLOT && whole_databases_pin_slot(call->storages))
+        return refuse(call, "ERR " WHOLE_DATABASES_PIN_TEXT);
     for (uint32_t i = 0; i < state->job_count; i++) {
         if (!is_moving(&state->jobs[i], slot)) continue;
         reply_error_format(call->reply, "ERR I am already migrating slot %u.", slot);

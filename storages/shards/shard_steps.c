@@ -5,6 +5,7 @@
 #include "storages/cluster/shard_planted.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 #include "storages/shards/claim_steps.h"
 
 static bool is_planted(const struct shard_apply *apply, enum shard_planted bug) {
@@ -71,6 +72,19 @@ static bool owns_all(const struct shard_state *state, struct slot_range range) {
     return true;
 }
 
+/* No step carries the keys of whole databases, so a job that has reached their slot fails. */
+static bool fails_for_databases(struct storages *storages, struct shard_job *job,
+                                struct slot_range range) {
+    if (!slot_range_has(range, WHOLE_DATABASES_SLOT) || !whole_databases_pin_slot(storages))
+        return false;
+    const struct bytes reason = BYTES(WHOLE_DATABASES_PIN_TEXT);
+    if (job != NULL && shard_job_is_open(job))
+        shards_end_job(storages, job, JOB_FAILED, reason);
+    else
+        shards_abort_step(storages, reason);
+    return true;
+}
+
 void shard_step_freeze(const struct shard_apply *apply, struct wire *wire) {
     struct shard_state *state = apply->storages->shards;
     struct shard_job *job = shards_find_job(state, wire_u64(wire));
@@ -82,6 +96,7 @@ void shard_step_freeze(const struct shard_apply *apply, struct wire *wire) {
     if (target == SHARD_NOBODY || target == SHARD_SELF) return;
     const bool *vacant = state->claims.vacant;
     if (slot_mask_has_any(vacant, range) && !slot_mask_has_all(vacant, range)) return;
+    if (fails_for_databases(apply->storages, job, range)) return;
     job->state = JOB_RUNNING;
     state->step = (struct shard_step){.phase = STEP_FROZEN,
                                       .number = apply->index,
@@ -120,6 +135,8 @@ void shard_step_give(const struct shard_apply *apply, struct wire *wire) {
     }
     if (step->has_leftovers) shards_delete_given(storages, portion_bytes);
     if (step->phase != STEP_FROZEN) return;
+    if (fails_for_databases(storages, shards_find_job(storages->shards, step->job), step->range))
+        return;
     if (changes != step->changes)
         shards_abort_step(storages, BYTES("keys changed while they were copied"));
     else if (storages->pause.mode != PAUSE_NONE)

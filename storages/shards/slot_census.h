@@ -1,17 +1,20 @@
-/* slot_census.h: the logical size of the keys in each slot, found by a pass over database 0.
+/* slot_census.h: the logical size of the keys in each slot, found by a pass over all databases.
  *
- * Writes keep no such sums. A leader makes the pass outside the apply, in portions, and keys may
- * change in between. A key that exists throughout is counted, and is counted twice only if a
- * deletion moves it. Without writes the result is exact, and equal on all nodes. */
+ * Whole databases count for their slot. Writes keep no such sums. A leader makes the pass outside
+ * the apply, in portions, and keys may change in between. A key that exists throughout is counted,
+ * and is counted twice only if a deletion moves it. Without writes the result is exact, and equal
+ * on all nodes. */
 #pragma once
 
 #include "storages/cluster/shard_state.h"
 
 struct slot_census { /* zeroed: not begun */
     uint64_t *bytes; /* of each slot; 0 for those that this shard does not own */
-    uint32_t left;   /* the positions below this one have yet to be visited */
+    uint8_t db;
+    uint32_t left; /* the positions below this one have yet to be visited */
     uint32_t visited;
     uint64_t total_bytes;
+    uint64_t whole_bytes; /* the part of them that is in databases above 0 */
     uint16_t largest_slot;
 };
 

@@ -9,6 +9,7 @@
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/key_change.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/whole_databases.h"
 #include "storages/shards/slot_format.h"
 #include "storages/slots/slot_index.h"
 
@@ -246,19 +247,41 @@ static void replicate_insertion(void *context, const struct item *item) {
     changes_commit(storages);
 }
 
+static void delete_item(struct command_call *call, struct item *item, struct slot_load *load) {
+    add_to_load(load, call->storages, item);
+    keyspace_announce(
+        call->storages,
+        &(struct key_change){.cause = CHANGE_SLOT_OUT, .db = call->db, .key = item_key_span(item)});
+    keyspace_delete_item(call, item);
+}
+
+/* A shard has such keys without their slot only after a recovery, or before a claim. Returns
+ * whether all are gone. Deleting leaves holes until the end of the unit. */
+static bool delete_whole_databases(struct storages *storages, struct slot_load *load,
+                                   uint64_t portion_bytes) {
+    if (!whole_databases_have_keys(storages)) return true;
+    for (unsigned db = 1; db < storages_database_count(storages); db++) {
+        struct command_call call = {.storages = storages, .db = (uint8_t)db};
+        const struct table *table = storages->databases[db].table;
+        for (uint32_t at = table_span(table); at > 0 && load->bytes < portion_bytes;) {
+            struct item *item = table_at(table, --at);
+            if (item != NULL) delete_item(&call, item, load);
+        }
+    }
+    return !whole_databases_have_keys(storages);
+}
+
 struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_range range,
                                          uint64_t portion_bytes) {
     struct slot_load load = {0};
     struct command_call call = {.storages = storages};
     struct range_walk walk = walk_range(storages, range);
-    for (struct item *item; load.bytes < portion_bytes && (item = next_item(&walk)) != NULL;) {
-        add_to_load(&load, storages, item);
-        keyspace_announce(
-            storages, &(struct key_change){.cause = CHANGE_SLOT_OUT, .key = item_key_span(item)});
-        keyspace_delete_item(&call, item);
-    }
+    for (struct item *item; load.bytes < portion_bytes && (item = next_item(&walk)) != NULL;)
+        delete_item(&call, item, &load);
+    bool is_last = walk.left == 0 && (!slot_range_has(range, WHOLE_DATABASES_SLOT) ||
+                                      delete_whole_databases(storages, &load, portion_bytes));
     end_move(storages, range, -(int64_t)load.bytes);
-    return (struct slot_portion){load, .is_last = walk.left == 0};
+    return (struct slot_portion){load, .is_last = is_last};
 }
 
 /* For an item that is not in the keyspace. False if the key or its whole value had expired. */

@@ -189,6 +189,7 @@ struct arguments {
     struct buffer texts[WORDS_MAX];
     uint32_t count;
     bool in_group;
+    uint8_t db;
 };
 
 static void put_shards_word(struct script *script, uint32_t at, bool is_join, struct buffer *out) {
@@ -224,7 +225,8 @@ static void put_claim(struct script *script, struct buffer *out) {
 
 static void put_arguments(struct script *script, struct arguments *out) {
     out->in_group = has_verb(script, "multi");
-    uint32_t first = out->in_group ? 2 : 1;
+    out->db = has_verb(script, "db1") ? 1 : 0;
+    uint32_t first = out->in_group || out->db != 0 ? 2 : 1;
     const char *name = word_at(script, first);
     bool is_shards = name[0] >= 'A' && name[0] <= 'Z';
     if (is_shards) {
@@ -256,6 +258,7 @@ static void run_command(struct script *script, struct storages *storages,
         .storages = storages,
         .args = args,
         .count = arguments->count,
+        .db = arguments->db,
         .reply = &reply,
         .now_ms = storages_now_ms(storages),
         .present_ms = storages_now_ms(storages),
@@ -292,7 +295,9 @@ static void describe(const struct storages *storages, struct buffer *out) {
     const struct shard_state *state = storages_shards(storages);
     buffer_append_format(out, " keys=%u %s", (unsigned)storages_db_size(storages, 0),
                          state == NULL ? "alone " : "");
+    buffer_append_format(out, "db1=%u ", (unsigned)storages_db_size(storages, 1));
     if (state == NULL) return;
+    buffer_append_format(out, "changes=%u ", (unsigned)state->step.changes);
     for (uint32_t slot = 0, first = 0; slot < SLOT_COUNT; slot++) {
         if (slot + 1 < SLOT_COUNT && state->owners[slot + 1] == state->owners[slot] &&
             state->epochs[slot + 1] == state->epochs[slot])

@@ -9,7 +9,7 @@
  *
  * Steps count from 1. A piece is one half of the keys that A had at its last FREEZE. `report`
  * merges B's present report, and `stale` the one from the last line "B keep". Other lines are
- * commands, optionally behind "multi". RAFT SHARDS is written as
+ * commands, optionally behind "multi", or behind "db1" for database 1. RAFT SHARDS is written as
  *
  *   B JOIN A     A MIGRATE B RANGE[,RANGE] ...     A CANCEL     A FORGET B [FORCE]
  *   B LEAVE, which always replies an error, and needs the line "B upgrade" before it
@@ -23,6 +23,7 @@
  *   B:0   B:lost>A   its standing         B:down   B:term=1   B:relay=1.3
  *   B:idle   B:staging   B:staged   B:closed=1     its import
  *   joining   joined   vacant=2   claimed=2   problem=TEXT
+ *   db1=2      keys in database 1         changes=1   of frozen keys
  *
  * Each line runs with a snapshot open, and also on a twin that was loaded from a snapshot just
  * before. Each entry is then repeated, and truncated, and neither may change anything. */

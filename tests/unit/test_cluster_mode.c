@@ -140,7 +140,7 @@ Test(cluster_mode, needs_its_feature_level) {
 }
 
 Test(cluster_mode, is_refused_while_another_database_is_in_use) {
-    begin_with_one_database();
+    begin();
     struct box_client *client = connect_to(follower, 5);
     exchange(client, "SET k 1\r\n", OK);
     exchange(admin, ON, REFUSED "database 5 has keys: move them to database 0 or delete them\r\n");
@@ -162,7 +162,7 @@ Test(cluster_mode, unblocks_the_clients_that_it_forbids) {
         {2, "XREAD BLOCK 0 STREAMS a $\r\n", OTHER_DATABASE},
         {0, "BLPOP {a}x a 0\r\n", "*2\r\n$1\r\na\r\n$1\r\n1\r\n"},
     };
-    begin_with_one_database();
+    begin();
     struct box_client *clients[COUNT_OF(cases)];
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         clients[i] = connect_to(1 + (uint32_t)i % NODES, cases[i].db);

@@ -6,6 +6,7 @@
 #include "src/replica/shards/shards_internal.h"
 #include "storages/balancing/balance_plan.h"
 #include "storages/balancing/balance_selection.h"
+#include "storages/keyspace/whole_databases.h"
 
 static struct shard_balancing *balancing_of(struct replica *replica) {
     return &shards_links(replica)->balancing;
@@ -85,6 +86,7 @@ static bool accept_order(struct replica *replica, const struct balance_goal *goa
                                   .source = SHARD_SELF,
                                   .target = target,
                                   .slot_bytes_max = slot_bytes_max(replica),
+                                  .keeps_slot_0 = whole_databases_pin_slot(replica->storages),
                                   .planted = replica->config.shards.planted};
     struct buffer entry = {0};
     wire_put_u8(&entry, SHARD_ENTRY_ORDER);
@@ -122,6 +124,8 @@ static void read_cluster(struct replica *replica, const struct shard_status *own
             shard->record == SHARD_SELF ? own : &shards_link(replica, shard->record)->status;
     cluster->rebalances_on_join = rebalances_on_join(replica);
     cluster->slot_bytes_max = slot_bytes_max(replica);
+    cluster->is_home_pinned = whole_databases_pin_slot(replica->storages);
+    cluster->pinned_bytes = shards_links(replica)->measuring.whole_bytes;
     cluster->sparse_bytes = replica->config.shards.sparse_bytes;
     cluster->planted = replica->config.shards.planted;
 }

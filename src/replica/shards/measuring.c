@@ -12,6 +12,14 @@ enum {
     FAST_PAUSE_US = 500,
 };
 
+static uint64_t sum_over_databases(const struct replica *replica,
+                                   uint64_t (*count)(const struct storages *, uint8_t)) {
+    uint64_t sum = 0;
+    for (unsigned db = 0; db < storages_database_count(replica->storages); db++)
+        sum += count(replica->storages, (uint8_t)db);
+    return sum;
+}
+
 static uint64_t changes_of(const struct replica *replica) {
     return replica->statistics.commands_changing + storages_db_size(replica->storages, 0);
 }
@@ -43,6 +51,7 @@ static void continue_pass(struct replica *replica, uint64_t pause_us) {
                                 .bytes = census->total_bytes,
                                 .largest_slot = census->largest_slot,
                                 .largest_slot_bytes = census->bytes[census->largest_slot]};
+    if (!measuring->is_running) measuring->whole_bytes = census->whole_bytes;
     measuring->has_result |= !measuring->is_running;
 }
 
@@ -88,7 +97,7 @@ static void limit_room_to_evictable(const struct replica *replica, uint64_t free
     if (!memory->is_limited || !memory->evicts ||
         !eviction_is_volatile(storages_settings(replica->storages)->maxmemory_policy))
         return;
-    uint64_t expiring = storages_db_expires(replica->storages, 0);
+    uint64_t expiring = sum_over_databases(replica, storages_db_expires);
     if (expiring > 0 && expiring >= data->keys) return;
     uint64_t reserve = (uint64_t)memory->import_reserve;
     uint64_t room = free_memory > reserve ? free_memory - reserve : 0;
@@ -99,7 +108,7 @@ static void limit_room_to_evictable(const struct replica *replica, uint64_t free
 
 struct shard_data measuring_data(struct replica *replica, const struct shard_condition *condition) {
     struct shard_data data = shards_links(replica)->measuring.result;
-    uint64_t keys = storages_db_size(replica->storages, 0);
+    uint64_t keys = sum_over_databases(replica, storages_db_size);
     if (data.keys != 0 && data.keys != keys)
         data.bytes = data.bytes / data.keys * keys + data.bytes % data.keys * keys / data.keys;
     data.keys = keys;

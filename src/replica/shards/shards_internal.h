@@ -128,6 +128,7 @@ struct shard_measuring {
     uint64_t slots_moved, changes, began_us; /* when the pass began */
     uint64_t next_us;
     bool is_running, has_result;
+    uint64_t whole_bytes;     /* of the last complete pass */
     struct shard_data result; /* of the last complete pass */
 };
 

@@ -43,3 +43,8 @@ bool client_ports_are_standalone(const struct config *config, enum port_purpose 
     return purpose == PORT_MAIN ? CONFIG_NUMBER(config, PORT_MODE) == CONFIG_PORT_MODE_STANDALONE
                                 : purpose == PORT_STANDALONE;
 }
+
+bool client_ports_have_standalone(const struct config *config) {
+    return client_ports_are_standalone(config, PORT_MAIN) ||
+           port_pair_is_set(client_ports_of(config, PORT_STANDALONE));
+}

@@ -36,5 +36,7 @@ bool client_ports_use(const struct config *config, bool is_tls);
 /* The port in a node's address, given any of its client ports. It assumes that the node has the
  * same ports as this one, so all numbers but those of the additional ports are unchanged. */
 int64_t client_ports_to_own(const struct config *config, int64_t number);
+/* Whether any listener serves standalone clients. */
+bool client_ports_have_standalone(const struct config *config);
 /* Whether a new connection to such a port is that of a standalone client. */
 bool client_ports_are_standalone(const struct config *config, enum port_purpose purpose);

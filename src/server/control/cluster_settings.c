@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/config/bootstrap_plan.h"
+#include "src/server/config/client_ports.h"
 #include "src/server/control/initial_claim.h"
 #include "storages/command/module_table.h"
 #include "storages/generic/cluster_mode.h"
@@ -123,6 +124,17 @@ static uint32_t begin_arguments(struct server *server, bool only_untold) {
     return count;
 }
 
+/* Whether cluster mode may begin while the databases above 0 are in use. */
+static bool keeps_databases(const struct server *server, const struct config *config) {
+    return level_of(server) >= LEVEL_OF_WHOLE_DATABASES && client_ports_have_standalone(config);
+}
+
+static int64_t logged_value(const struct server *server, const struct config *config,
+                            enum config_id id, int64_t value) {
+    bool turns_on = id == CONFIG_CLUSTER_ENABLED_ROW && value != 0;
+    return turns_on && keeps_databases(server, config) ? CLUSTER_ENABLED_WITH_DATABASES : value;
+}
+
 static uint32_t add_pair(struct server *server, uint32_t count, enum config_id id, int64_t value) {
     CHECK(count + 2 <= SETTINGS_ARGUMENTS_MAX);
     char *text = server->cluster_settings->texts[count / 2];
@@ -140,7 +152,8 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
         if (field_of(server, id) == NULL || is_held_back(server, id)) continue;
         int64_t value = value_in_force(server, id);
         if (wanted->values[id].number == value && !is_forced[id]) continue;
-        count = add_pair(server, count, id, wanted->values[id].number);
+        count = add_pair(server, count, id,
+                         logged_value(server, wanted, id, wanted->values[id].number));
         wanted->values[id].number = value;
     }
     *arguments = server->cluster_settings->arguments;
@@ -202,7 +215,8 @@ static bool is_wanted(struct server *server, enum config_id id) {
         return false;
     char room[CLUSTER_OBSTACLE_SIZE];
     if (id == CONFIG_CLUSTER_ENABLED_ROW &&
-        cluster_mode_obstacle(replica_storages(server->replica), room) != NULL)
+        cluster_mode_obstacle(replica_storages(server->replica),
+                              keeps_databases(server, &server->config), room) != NULL)
         return false;
     const struct storages_settings *settings = storages_settings(replica_storages(server->replica));
     if (field == &settings->notify_keyspace_events &&
@@ -218,7 +232,9 @@ static bool is_wanted(struct server *server, enum config_id id) {
 static uint32_t make_founding(struct server *server) {
     uint32_t none = begin_arguments(server, has_begun(server)), count = none;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
-        if (is_wanted(server, id)) count = add_pair(server, count, id, initial_value(server, id));
+        if (is_wanted(server, id))
+            count = add_pair(server, count, id,
+                             logged_value(server, &server->config, id, initial_value(server, id)));
     return count == none ? 0 : count;
 }
 

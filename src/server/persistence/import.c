@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "src/replica/state/snapshot.h"
 #include "src/server/config/claim_directives.h"
+#include "src/server/config/client_ports.h"
 #include "src/server/disk/known_dumps.h"
 #include "src/server/os/directory.h"
 #include "src/server/os/file_access.h"
@@ -206,8 +207,13 @@ static bool take_modules(struct import *import) {
 /* True if it has failed. The node would otherwise start without the mode that it was given. */
 static bool conflicts_with_cluster_mode(struct import *import) {
     char room[CLUSTER_OBSTACLE_SIZE];
-    if (!CONFIG_IS_ON(&import->server->config, CLUSTER_ENABLED)) return false;
-    const char *obstacle = cluster_mode_obstacle(import->storages, room);
+    const struct config *config = &import->server->config;
+    if (!CONFIG_IS_ON(config, CLUSTER_ENABLED)) return false;
+    /* The standalone port of a restored shard's cluster may be on the nodes of other shards. */
+    bool keeps_databases =
+        CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_WHOLE_DATABASES &&
+        (client_ports_have_standalone(config) || storages_shards(import->storages) != NULL);
+    const char *obstacle = cluster_mode_obstacle(import->storages, keeps_databases, room);
     if (obstacle == NULL) return false;
     import->failed = true;
     buffer_append_format(import->error,

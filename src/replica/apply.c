@@ -117,6 +117,9 @@ static void apply_data(struct replica *replica, const struct entry_header *heade
     case REPLICA_ENTRY_MEMORY:
         smallest_member_apply(replica, body);
         break;
+    case REPLICA_ENTRY_REMOTE:
+        remote_apply_entry(replica, header, body);
+        break;
     case REPLICA_ENTRY_SKIP:
         replica_apply_decision(replica, image);
         break;
@@ -154,6 +157,31 @@ static void apply_entry(struct replica *replica, const char *image) {
 
 /* --- a batch: the commands that one node proposed together (state/batch.h) -------------------- */
 
+/* Stops at a record that is deferred, with apply->rest beginning there. */
+static void apply_records(struct apply *apply, struct ahead *ahead, struct bytes records) {
+    struct replica *replica = apply->replica;
+    for (apply->rest = records; apply->rest.size > 0 && replica->state != REPLICA_DAMAGED;
+         apply->ordinal++) {
+        apply->key_hash = ahead_step(replica, ahead, apply->ordinal);
+        struct command_record record;
+        if (command_record_read(apply->rest, &record) != ERROR_NONE) {
+            apply_fail_malformed(apply);
+            return;
+        }
+        if (UNLIKELY(!apply_validate(apply, &record))) return;
+
+        if (apply->transaction.left > 0)
+            apply_in_transaction(apply, &record);
+        else if (UNLIKELY(record.id == RECORD_ALLOWANCE))
+            deferral_begin(replica, &record);
+        else
+            apply_unit(apply, &record);
+
+        if (UNLIKELY(apply->admission == ADMISSION_DEFER)) return;
+        apply->rest = apply_records_after(apply, &record);
+    }
+}
+
 static void apply_batch(struct replica *replica, const struct entry_header *header,
                         struct bytes body) {
     struct apply apply;
@@ -161,30 +189,14 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
     if (!apply_begin_batch(&apply, replica, header, &node)) return;
     struct ahead ahead;
     ahead_begin(&ahead, body, header->count);
-
-    for (apply.rest = body; apply.rest.size > 0 && replica->state != REPLICA_DAMAGED;
-         apply.ordinal++) {
-        apply.key_hash = ahead_step(replica, &ahead, apply.ordinal);
-        struct command_record record;
-        if (command_record_read(apply.rest, &record) != ERROR_NONE) {
-            apply_fail_malformed(&apply);
-            return;
-        }
-        if (UNLIKELY(!apply_validate(&apply, &record))) break;
-
-        if (apply.transaction.left > 0)
-            apply_in_transaction(&apply, &record);
-        else if (UNLIKELY(record.id == RECORD_ALLOWANCE))
-            deferral_begin(replica, &record);
-        else
-            apply_unit(&apply, &record);
-
-        if (UNLIKELY(apply.admission == ADMISSION_DEFER)) {
-            deferral_stop_batch(replica, node, apply.own, apply.ordinal, apply.rest.size);
-            break;
-        }
-        apply.rest = apply_records_after(&apply, &record);
+    if (UNLIKELY(origin_is_remote(header->origin))) {
+        apply.apply_records = apply_records;
+        apply_remote_batch(&apply, &ahead, body);
+    } else {
+        apply_records(&apply, &ahead, body);
     }
+    if (UNLIKELY(apply.admission == ADMISSION_DEFER))
+        deferral_stop_batch(replica, node, apply.own, apply.ordinal, apply.rest.size);
     apply_end_batch(&apply, node);
 }
 
@@ -328,7 +340,8 @@ static bool run_command(struct apply *apply, const struct command_record *record
         storages_run(&call);
     }
     if (UNLIKELY(call.unblocks != UNBLOCK_NOT))
-        reply_integer(reply, replica_unblock(replica, call.unblocked_client, call.unblocks));
+        reply_integer(reply, apply->remote == NULL &&
+                                 replica_unblock(replica, call.unblocked_client, call.unblocks));
     struct reply_extent added = reply_since(reply, before); /* before deliveries add to it */
 
     /* Report its results. */

@@ -112,6 +112,10 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_receive_gone(replica, from, body);
     case PACKET_CATCH_UP:
         return catch_up_receive_report(replica, from, body);
+    case PACKET_REMOTE:
+        return gateway_receive(replica, &(struct remote_peer){.node = from}, body)
+                   ? ERROR_NONE
+                   : ERROR_MALFORMED;
     default:
         return ERROR_MALFORMED;
     }

@@ -1,7 +1,7 @@
 /* node_internal.h: functions that the top-level files of src/replica share. */
 #pragma once
 
-#include "src/replica/shards/shards_internal.h"
+#include "src/replica/gateway/gateway_internal.h"
 #include "src/replica/witness/witness_internal.h"
 
 /* --- apply.c ---------------------------------------------------------------------------------- */

@@ -89,6 +89,14 @@ void replay_keep_slots(struct replay *replay) {
     shard_state_void_copy(storages_shards(replay->replica->storages));
 }
 
+static void close_remote_origin(struct replica *replica) {
+    const struct origin *origin = replica->origins.at;
+    while (!origin_is_remote(origin->id))
+        origin++;
+    replica_release_origin(replica, origin->id);
+    origins_close(&replica->origins, origin->id);
+}
+
 struct storages *replay_recover(struct replay *replay, struct snapshot_head *head) {
     struct replica *replica = replay->replica;
     struct storages *storages = replica->storages;
@@ -97,6 +105,8 @@ struct storages *replay_recover(struct replay *replay, struct snapshot_head *hea
     memcpy(&shard, head->cluster, sizeof(shard));
     /* Removes the subscriptions and blocked clients of all old nodes. */
     origins_close_former(&replica->origins, &head->members, replica_release_origin, replica);
+    while (replica->origins.count > replica_origin_count(replica))
+        close_remote_origin(replica);
     if (storages_shards(storages) != NULL && !shards_recover(&apply, &shard)) return NULL;
     effects_change_id(storages_effects(storages), head->position.hash);
     storages_mix_digest(storages, head->position.hash);

@@ -73,6 +73,7 @@ static void begin_recovery(struct replica *replica) {
 
 static void on_elected(struct replica *replica) {
     replica_tell_heard(replica, true);
+    remote_note_elected(replica);
 }
 
 static const struct replica_callbacks callbacks = {
@@ -84,6 +85,7 @@ static const struct replica_callbacks callbacks = {
     .begin_answer = replica_begin_answer,
     .admit_query = search_admit,
     .run_query = search_run,
+    .gateway = &gateway_callbacks,
 };
 
 struct replica *replica_create(const struct replica_config *config, struct replica_moment moment) {
@@ -168,12 +170,14 @@ void replica_destroy(struct replica *replica) {
     while (table_size(replica->sessions) > 0) {
         struct session *session =
             table_remove(replica->sessions, table_size(replica->sessions) - 1);
+        if (session->gateway != NULL) client_drop(replica, session);
         session_release_task(session);
         session_unwatch(replica, session);
         session_untrack(replica, session);
         session->closed = true;
         session_let_go(session);
     }
+    gateway_destroy(replica);
     watches_clear(&replica->watches);
     table_destroy(replica->sessions);
     memory_release(replica->client_memory.heap);

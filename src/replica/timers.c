@@ -49,6 +49,7 @@ static void fail_all(struct replica *replica) {
     replica_fail_unsealed(replica);
     replica_fail_old_reads(replica, 0);
     replica_release_followers(replica);
+    gateway_fail_all(replica);
     replica_pump_asking(replica, true);
 }
 
@@ -139,6 +140,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         disk_watch_tend(replica);
         replica_follow_own_clock(replica);
         if (replica->paused.count > 0) replica_resume_paused(replica);
+        if (UNLIKELY(replica->remote != NULL)) gateway_tend(replica);
         if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
         if (replica_wants_to_seal(replica)) replica_seal(replica);
         replica->turn_had_input = false;
@@ -154,6 +156,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         if (UNLIKELY(replica->shard_links != NULL)) cuts_tend(replica);
         tend_ticks(replica);
         replica_drain(replica);
+        if (UNLIKELY(replica->remote != NULL)) gateway_tend(replica); /* sends what was applied */
         if (replica->is_removed || replica_is_halted(replica)) fail_all(replica);
         if (replica->stopping) journal_close(replica->journal);
     } else {
@@ -216,6 +219,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (shards < deadline) deadline = shards;
     uint64_t cuts = replica->shard_links == NULL ? UINT64_MAX : cuts_deadline_us(replica);
     if (cuts < deadline) deadline = cuts;
+    uint64_t gateway = replica->remote == NULL ? UINT64_MAX : gateway_deadline_us(replica);
+    if (gateway < deadline) deadline = gateway;
     uint64_t search = replica_search_deadline_us(replica);
     if (search < deadline) deadline = search;
     uint64_t followers = replica_followers_deadline_us(replica);

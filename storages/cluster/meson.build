@@ -9,4 +9,5 @@ storages_sources += files(
   'shard_status.c',
   'slot_clocks.c',
   'slot_rules.c',
+  'split_commands.c',
 )

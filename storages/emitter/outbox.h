@@ -32,7 +32,8 @@ enum letter_kind {
                                            (undo_take), in the database whose number `channel` is */
     LETTER_LINE,            /* a script's redis.log(): `channel` is the level as a digit */
     /* The slot of a blocked command has left, and its ANSWER is next. `channel` is the database;
-     * `text` is its deadline (8), and its name and arguments as undo_take() reads them. */
+     * `text` is the rest of its time-out in ms (8; UINT64_MAX: as it was given), and its name and
+     * arguments as undo_take() reads them. */
     LETTER_MOVED,
     /* For this node itself, if it asked (storages_tell_changes): */
     LETTER_CHANGED, /* the key `channel` was changed by `client` of `origin`; by 0: it expired */

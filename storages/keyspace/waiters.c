@@ -18,7 +18,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/whole_databases.h"
 
-enum { SILENT_MAX = 64 }; /* more than a cluster has nodes */
+enum { SILENT_MAX = 1024 }; /* more than a log has origins, remote ones included */
 
 struct wait_link {
     struct waiter *waiter;
@@ -373,7 +373,8 @@ bool waiters_parse_timeout(struct command_call *call, uint32_t at, int64_t *time
 
 static struct reply answer_begin(const struct waiters *waiters, const struct waiter *waiter,
                                  struct buffer *text) {
-    bool is_heard = waiter->origin == waiters->home && !waiter->is_deaf;
+    bool is_heard =
+        origin_is_remote(waiter->origin) || (waiter->origin == waiters->home && !waiter->is_deaf);
     return (struct reply){.out = is_heard ? text : NULL, .protocol = waiter->protocol};
 }
 
@@ -439,6 +440,24 @@ static const char *slot_refusal(const struct waiters *waiters, const struct wait
     return slot_verdict_text(verdict);
 }
 
+/* Lets a gateway send the command to the slot's new owner. The deadline of a follower is not in log
+ * time. */
+static void tell_moved(struct waiters *waiters, const struct waiter *waiter) {
+    const struct storages *storages = waiters->storages;
+    if (storages->level < LEVEL_OF_REMOTE_ORIGINS) return;
+    int64_t deadline_ms = timeout_of(waiter);
+    uint64_t left_ms =
+        deadline_ms > storages->now_ms ? (uint64_t)(deadline_ms - storages->now_ms) : 1;
+    struct buffer text = {0};
+    buffer_append_u64(&text, deadline_ms == INT64_MAX || waiters == storages->followers ? UINT64_MAX
+                                                                                        : left_ms);
+    struct bytes *args = take_arguments(waiter);
+    for (uint32_t i = 0; i <= waiter->count; i++)
+        wire_put_sized(&text, args[i]);
+    memory_release(args);
+    answer_end(waiters, waiter, LETTER_MOVED, &text);
+}
+
 static void judge_all(struct waiters *waiters, const struct command_registry *registry,
                       bool keeps_databases) {
     struct waiter *next;
@@ -448,6 +467,7 @@ static void judge_all(struct waiters *waiters, const struct command_registry *re
         char redirection[SLOT_REDIRECTION_SIZE];
         const char *refusal = slot_refusal(waiters, waiter, keeps_databases, redirection);
         if (refusal != NULL) {
+            if (refusal == redirection) tell_moved(waiters, waiter);
             dismiss(waiters, waiter, refusal);
             continue;
         }
@@ -576,6 +596,7 @@ static void run_served(struct command_call *call) {
 static struct waiter_answer served_answer(const struct waiters *waiters,
                                           const struct waiter *waiter, struct buffer *text) {
     struct reply reply = answer_begin(waiters, waiter, text);
+    if (origin_is_remote(waiter->origin)) return (struct waiter_answer){reply, true};
     if (reply_is_discarded(&reply) || waiters->answers.begin == NULL)
         return (struct waiter_answer){reply, waiter->is_deaf};
     struct waiter_client client = {waiter->client, waiter->protocol,
@@ -613,6 +634,11 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
     if (call.is_parked) {
         if (answer.reply.out != NULL) buffer_clear(answer.reply.out);
         return false;
+    }
+    /* Only its gateway knows whether a remote client is still there, so it gets both. */
+    if (origin_is_remote(waiter->origin) && undo.size > 0) {
+        answer_end(waiters, waiter, LETTER_UNDO, &undo);
+        outbox_advance(outbox, letters_before++);
     }
     if (reply_is_discarded(&answer.reply) && undo.size > 0) {
         buffer_clear(&text);
@@ -992,12 +1018,12 @@ uint32_t waiters_neglected(const struct waiters *waiters) {
  */
 
 /* Ids are unique in a cluster but for those that a node gave out before it had a number: so the
- * asking client's own node comes first. */
+ * asking client's own node comes first. The ids of a remote origin are its own. */
 static struct waiter *find_by_id(const struct waiters *waiters, uint64_t origin, uint64_t client) {
     struct waiter *found = find_client(waiters, origin, client);
     for (struct waiter *waiter = waiters->first; found == NULL && waiter != NULL;
          waiter = waiter->next)
-        if (waiter->client == client) found = waiter;
+        if (waiter->client == client && !origin_is_remote(origin | waiter->origin)) found = waiter;
     return found;
 }
 

@@ -21,6 +21,9 @@ struct apply_transaction {
     bool has_own;
 };
 
+struct ahead;
+struct apply_remote;
+
 struct apply {
     struct replica *replica;
     const struct outbox *outbox; /* messages for clients, sent after each command or transaction */
@@ -29,6 +32,12 @@ struct apply {
     struct entry_header header;
     struct batch *own; /* the in-flight batch, if this node proposed the entry */
     bool has_skips;    /* the log has a decision to skip a command of this entry */
+
+    /* remote.c */
+    struct apply_remote *remote; /* NULL unless the batch is a remote origin's */
+    bool has_valid_slots;        /* the current unit's, which may be several, have been checked */
+    /* Applies the records of one unit. It is apply.c's, which is in a later folder. */
+    void (*apply_records)(struct apply *apply, struct ahead *ahead, struct bytes records);
 
     /* blocking.c */
     uint64_t blocked_client; /* the last one that a command of this batch has blocked, or 0 */
@@ -73,6 +82,16 @@ void apply_origin(struct replica *replica, const struct entry_header *header, st
 bool apply_begin_batch(struct apply *apply, struct replica *replica,
                        const struct entry_header *header, uint32_t *node);
 void apply_end_batch(struct apply *apply, uint32_t node);
+
+/* --- remote.c --------------------------------------------------------------------------------- */
+void apply_remote_batch(struct apply *apply, struct ahead *ahead, struct bytes body);
+/* Whether the record is valid only because the batch is a remote origin's. */
+bool apply_remote_accepts(const struct apply *apply, const struct command_record *record);
+/* These require apply->remote. The reply of the current unit. */
+struct reply apply_remote_reply(const struct apply *apply, uint8_t protocol);
+/* The gateway adds the reply of a node-local command at this point. */
+void apply_remote_cut_reply(struct apply *apply);
+void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct bytes undo);
 
 /* --- replies.c -------------------------------------------------------------------------------- */
 /* Takes the session that waits for the current record, or returns NULL, and begins its reply. */

@@ -9,7 +9,8 @@ enum { EXPIRED_BY_BATCH = 64 };
 
 /* The leader sends the new commit index to a node at once if clients wait there. */
 static void notify_proposer(struct replica *replica, uint32_t node) {
-    if (replica->leading && node != replica->config.raft.id) replica->notify_nodes |= 1u << node;
+    if (replica->leading && node != replica->config.raft.id && node != 0)
+        replica->notify_nodes |= 1u << node;
 }
 
 void apply_origin(struct replica *replica, const struct entry_header *header, struct bytes body) {
@@ -106,7 +107,9 @@ bool apply_begin_batch(struct apply *apply, struct replica *replica,
     }
     (void)storages_expire(replica->storages, EXPIRED_BY_BATCH);
     storages_mix_digest(replica->storages, header->body_hash);
-    if (LIKELY(!is_batch_skipped(replica, *node, header))) return true;
+    /* A remote origin's commands are returned one by one (remote.c). */
+    if (origin_is_remote(header->origin) || LIKELY(!is_batch_skipped(replica, *node, header)))
+        return true;
     return_batch(replica, *node, apply->own);
     return false;
 }

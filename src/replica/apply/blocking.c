@@ -14,7 +14,8 @@ bool apply_prepare_blocking(struct apply *apply, struct session *session, struct
     bool is_gone = session == NULL || session->ending == SESSION_ENDS_NOW;
     call->is_deaf = is_gone && apply->own != NULL && !call->in_group;
     bool pops = !is_gone && !call->in_group && waiters_command_pops(call->command);
-    if (call->is_deaf || (pops && client_memory_expect_pop(session, call->reply)))
+    if (call->is_deaf || (apply->remote != NULL && !call->in_group) ||
+        (pops && client_memory_expect_pop(session, call->reply)))
         call->undo = undo;
 
     if (call->is_deaf && (replica->config.planted & REPLICA_PLANTED_SKIP_GONE) &&
@@ -36,7 +37,9 @@ void apply_finish_blocking(struct apply *apply, const struct command_call *call,
                            const struct command_record *record, struct buffer *undo) {
     if (call->is_parked && storages_level(apply->replica->storages) >= LEVEL_OF_SPECULATION)
         apply->blocked_client = record->client;
-    if (undo->size > 0 && (call->is_deaf || call->reply->overflowed)) {
+    if (undo->size > 0 && apply->remote != NULL) {
+        apply_remote_keep_undo(apply, record->db, buffer_bytes(undo));
+    } else if (undo->size > 0 && (call->is_deaf || call->reply->overflowed)) {
         struct undo_trailer trailer = {.size = undo->size, .db = record->db};
         buffer_append_bytes(&apply->undos, buffer_bytes(undo));
         buffer_append(&apply->undos, &trailer, sizeof(trailer));

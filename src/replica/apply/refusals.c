@@ -14,7 +14,7 @@ bool apply_validate(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
     enum error error =
         command_record_validate(record, replica->config.registry, apply->transaction.left);
-    if (LIKELY(error == ERROR_NONE)) return true;
+    if (LIKELY(error == ERROR_NONE) || apply_remote_accepts(apply, record)) return true;
     if (error == ERROR_MALFORMED) {
         apply_fail_malformed(apply);
     } else {
@@ -82,5 +82,6 @@ bool apply_refuses(struct apply *apply, const struct command_record *record,
         note_refusal(apply, request->command, NULL);
         return true;
     }
-    return has_slots && refuses_slots(apply, record, request, session, reply);
+    return has_slots && !apply->has_valid_slots &&
+           refuses_slots(apply, record, request, session, reply);
 }

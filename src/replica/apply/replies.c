@@ -25,9 +25,13 @@ struct session *apply_begin_reply(struct apply *apply, const struct command_reco
                                   struct reply *reply) {
     struct session *session = take_session(apply);
     uint8_t protocol = record->flags & RECORD_PROTOCOL;
-    *reply = session == NULL ? (struct reply){.protocol = protocol}
-                             : session_begin_reply(apply->replica, session, protocol,
-                                                   record->flags & RECORD_SILENT);
+    if (session != NULL)
+        *reply =
+            session_begin_reply(apply->replica, session, protocol, record->flags & RECORD_SILENT);
+    else if (UNLIKELY(apply->remote != NULL))
+        *reply = apply_remote_reply(apply, protocol);
+    else
+        *reply = (struct reply){.protocol = protocol};
     return session;
 }
 

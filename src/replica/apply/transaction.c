@@ -71,8 +71,8 @@ static const struct command *take_command(struct apply *apply,
     bool has_client = transaction->session != NULL;
     if (transaction->is_guarded && has_client && (command->flags & COMMAND_PUBSUB) != 0)
         plan_subscriptions(apply, command, record);
-    /* A read runs only on its client's node. */
-    return command->place == COMMAND_LOG || has_client ? command : NULL;
+    /* A read runs only where its reply is needed. */
+    return command->place == COMMAND_LOG || has_client || apply->remote != NULL ? command : NULL;
 }
 
 const struct command *transaction_take(struct apply *apply, const struct command_record *record) {
@@ -87,6 +87,8 @@ const struct command *transaction_take(struct apply *apply, const struct command
     case RECORD_OWN:
         if (transaction->session != NULL)
             session_run_own(apply->replica, transaction->session, &transaction->reply);
+        else if (apply->remote != NULL)
+            apply_remote_cut_reply(apply);
         return NULL;
     case RECORD_LITERAL:
         copy_literal(&transaction->reply, record);

@@ -59,6 +59,7 @@ void replica_tell_heard(struct replica *replica, bool begins) {
     bool differs = false;
     for (uint32_t i = 0; i < replica->origins.count; i++) {
         const struct origin *origin = &replica->origins.at[i];
+        if (origin_is_remote(origin->id)) continue; /* remote/requests.c */
         differs |= waiters_is_silent(waiters, origin->id) == ((heard & 1u << origin->node) != 0);
     }
     if (!differs) return;
@@ -84,6 +85,7 @@ static void give_up_silent(struct replica *replica) {
         nodes_heard(replica, replica->config.silence_us, true) & ~replica->availability.released;
     for (uint32_t i = 0; i < replica->origins.count; i++) {
         const struct origin *origin = &replica->origins.at[i];
+        if (origin_is_remote(origin->id)) continue;
         uint64_t *released = &replica->released[origin->node];
         if (heard & 1u << origin->node) *released = 0;
         if (heard & 1u << origin->node || *released == origin->id) continue;
@@ -141,6 +143,7 @@ void replica_apply_heard(struct replica *replica, struct bytes body) {
     uint32_t heard = load_u32(body.data);
     for (uint32_t i = 0; i < replica->origins.count; i++) {
         const struct origin *origin = &replica->origins.at[i];
+        if (origin_is_remote(origin->id)) continue;
         bool is_silent = (heard & 1u << origin->node) == 0;
         if (!is_silent && (replica->config.planted & REPLICA_PLANTED_NEVER_WAKE)) continue;
         waiters_set_silent(storages_waiters(replica->storages), origin->id, is_silent);

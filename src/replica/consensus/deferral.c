@@ -39,8 +39,8 @@ void deferral_open_batch(struct replica *replica, struct batch *batch) {
     batch->has_allowance = true;
 }
 
-void deferral_seal_batch(struct replica *replica, struct batch *batch) {
-    const struct deferral *deferral = &replica->deferral;
+static void write_allowance(const struct deferral *deferral, struct batch *batch,
+                            enum allowance_kind kind) {
     if (!batch->has_allowance) return;
     char *record = batch->image + ENTRY_HEADER_SIZE;
     if (!deferral->is_limited) {
@@ -48,11 +48,27 @@ void deferral_seal_batch(struct replica *replica, struct batch *batch) {
         return;
     }
     char *argument = record + COMMAND_RECORD_SIZE + sizeof(uint32_t);
-    enum allowance_kind kind = ALLOWANCE_FIRST;
-    if (deferral->is_holding) kind = deferral->is_full ? ALLOWANCE_REFUSING : ALLOWANCE_RETRY;
     store_u64(argument, (uint64_t)allowance_clamp(deferral->ceiling - deferral->withheld));
     store_u64(argument + 8, (uint64_t)allowance_clamp(deferral->overshoot + deferral->withheld));
     argument[16] = (char)kind;
+}
+
+void deferral_seal_batch(struct replica *replica, struct batch *batch) {
+    const struct deferral *deferral = &replica->deferral;
+    enum allowance_kind kind = ALLOWANCE_FIRST;
+    if (deferral->is_holding) kind = deferral->is_full ? ALLOWANCE_REFUSING : ALLOWANCE_RETRY;
+    write_allowance(deferral, batch, kind);
+}
+
+/* A gateway retries by itself, also while eviction is still making room. */
+void deferral_seal_remote_batch(struct replica *replica, struct batch *batch, bool retries) {
+    const struct deferral *deferral = &replica->deferral;
+    enum allowance_kind kind = ALLOWANCE_FIRST;
+    if (retries && !deferral->is_full) kind = ALLOWANCE_RETRY;
+    if (retries && deferral->is_full && !deferral->evicts &&
+        !storages_free_some(replica->storages, 0))
+        kind = ALLOWANCE_REFUSING;
+    write_allowance(deferral, batch, kind);
 }
 
 bool deferral_may_retry(const struct replica *replica) {

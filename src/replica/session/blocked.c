@@ -150,6 +150,8 @@ void replica_release_followers(struct replica *replica) {
 bool replica_unblock(struct replica *replica, uint64_t client, enum command_unblocking how) {
     if (waiters_unblock(storages_followers(replica->storages), 0, client, how)) return true;
     struct session *session = table_get(replica->sessions, bytes_of(&client, sizeof(client)));
+    if (session != NULL && session->is_blocked_remotely)
+        return replica->callbacks->gateway->unblock(replica, session, how);
     struct task *task = session == NULL ? NULL : session->task;
     if (task == NULL || !task->is_unblockable || task->unblocked != UNBLOCK_NOT) return false;
     task->unblocked = how;

@@ -65,13 +65,16 @@ static size_t arriving_bytes(const struct session *session) {
 
 static size_t session_bytes(const struct session *session) {
     const struct session_memory *own = &session->memory;
-    const struct buffer *buffers[] = {
-        &session->input,        &session->output,         &session->answer, &session->waiting,
-        &session->multi,        &session->group_cases,    &session->own,    &session->name,
-        &session->library_name, &session->library_version};
+    const struct buffer *buffers[] = {&session->input,         &session->output,
+                                      &session->answer,        &session->waiting,
+                                      &session->multi,         &session->group_cases,
+                                      &session->own,           &session->name,
+                                      &session->library_name,  &session->library_version,
+                                      &session->remote_watches};
     size_t bytes = sizeof(*session) + session->pending_capacity * sizeof(struct pending) +
                    request_memory(&session->parser) + own->watch_bytes + own->topic_bytes +
-                   own->prefix_bytes + (session->is_parked ? own->waiter_bytes : 0);
+                   own->prefix_bytes + own->gateway_bytes +
+                   (session->is_parked ? own->waiter_bytes : 0);
     for (size_t i = 0; i < COUNT_OF(buffers); i++)
         bytes += buffers[i]->capacity;
     if (session->arrival != NULL) bytes += arriving_bytes(session) - session->input.capacity;
@@ -329,7 +332,8 @@ void replica_client_stop_counting(struct session *session) {
 }
 
 uint64_t replica_clients_memory(const struct replica *replica) {
-    return replica->client_memory.allocated_bytes + replica_cursors_memory(replica);
+    return replica->client_memory.allocated_bytes + replica_cursors_memory(replica) +
+           replica->remote_bytes;
 }
 
 uint64_t replica_cursors_memory(const struct replica *replica) {

@@ -30,18 +30,28 @@ static void deliver(struct replica *replica, const struct letter *letter) {
 }
 
 /* Of a client that has gone nobody knows any more whose script it was. */
-static void write_line(struct replica *replica, const struct letter *letter) {
+void replica_write_line(struct replica *replica, const struct letter *letter) {
     const struct session *session =
         table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
     if (session != NULL && replica->config.write_line != NULL)
         replica->config.write_line(session, letter->channel.data[0] - '0', letter->text);
 }
 
+/* A cluster client gets the MOVED of the next letter instead. */
+static void hand_over(struct replica *replica, const struct letter *letter) {
+    struct session *session =
+        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
+    if (session != NULL && session->is_parked && session->is_standalone)
+        replica->callbacks->gateway->take_over(replica, session, letter);
+}
+
 static void take_letter(struct replica *replica, const struct letter *letter) {
     if (letter->kind == LETTER_ANSWER)
         replica_answer_parked(replica, letter);
     else if (letter->kind == LETTER_LINE)
-        write_line(replica, letter);
+        replica_write_line(replica, letter);
+    else if (letter->kind == LETTER_MOVED)
+        hand_over(replica, letter);
     else if (letter->kind == LETTER_UNDO)
         replica_give_back(replica, (uint8_t)letter->channel.data[0], letter->text);
     else
@@ -61,6 +71,8 @@ void replica_deliver(struct replica *replica) {
             replica_take_news(replica, &letter);
         } else if (letter.origin == replica->origin || letter.origin == 0) {
             take_letter(replica, &letter);
+        } else if (UNLIKELY(origin_is_remote(letter.origin))) {
+            replica->callbacks->gateway->keep_letter(replica, letter.origin, &letter);
         } else if (letter.origin != hurried) {
             hurried = letter.origin;
             hurry(replica, hurried);

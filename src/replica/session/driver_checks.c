@@ -1,6 +1,8 @@
 /* driver_checks.c: see driver_checks.h. */
 #include "src/replica/session/driver_checks.h"
 
+#include "storages/cluster/shard_state.h"
+
 /* The default user may need no password by now. */
 static struct verdict confirm_no_login(struct replica *replica, struct session *session,
                                        struct verdict refusal) {
@@ -26,6 +28,10 @@ static struct verdict confirm_out_of_memory(struct replica *replica, struct sess
 struct verdict confirm_driver_verdict(struct replica *replica, struct session *session,
                                       const struct command *command, struct verdict verdict) {
     if (verdict.reason == REASON_NO_LOGIN) return confirm_no_login(replica, session, verdict);
+    /* The shard of the key decides, by the allowance of its leader. */
+    if (verdict.reason == REASON_OUT_OF_MEMORY && session->is_standalone &&
+        storages_shards(replica->storages) != NULL)
+        return verdict_run();
     if (verdict.reason == REASON_OUT_OF_MEMORY)
         return confirm_out_of_memory(replica, session, command, verdict);
     return verdict;

@@ -170,6 +170,9 @@ enum command_place session_place_of(const struct replica *replica, const struct 
 /* Returns false as take_session_command() does. */
 static bool route(struct replica *replica, struct session *session, const struct request *request) {
     const struct command *command = request->command;
+    if (UNLIKELY(session->is_standalone) &&
+        replica->callbacks->gateway->take(replica, session, request))
+        return true;
     if (is_multi_command(session, command->id)) {
         multi_take(replica, session, request);
         return true;

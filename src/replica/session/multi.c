@@ -32,9 +32,8 @@ static void multi_end(struct replica *replica, struct session *session) {
     multi_forget(session);
 }
 
-/* True if the request selects a database for the later commands of its transaction. */
-static bool plan_database(const struct replica *replica, const struct session *session,
-                          const struct request *request, uint8_t *selected) {
+bool multi_plan_database(const struct replica *replica, const struct session *session,
+                         const struct request *request, uint8_t *selected) {
     return (request->command->flags & COMMAND_SELECTS) != 0 &&
            session_parse_database(replica, session, request->args[1], selected);
 }
@@ -54,7 +53,8 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
         session->multi.size += size;
         session->multi_count++;
         session->multi_runs_alone |= command_runs_alone(request->command);
-        session->multi_selects |= plan_database(replica, session, request, &session->multi_db);
+        session->multi_selects |=
+            multi_plan_database(replica, session, request, &session->multi_db);
         reply_simple(&immediate.reply, "QUEUED");
     }
     immediate_end(replica, session, &immediate);
@@ -214,7 +214,7 @@ static void append_guarded(struct replica *replica, struct session *session,
         const struct request *request = &queued.request;
         if (queued.is_local) {
             append_own(replica, session, request);
-            (void)plan_database(replica, session, request, &session->db);
+            (void)multi_plan_database(replica, session, request, &session->db);
         } else {
             multi_append_record(replica, session, request);
         }

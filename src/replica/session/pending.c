@@ -222,6 +222,8 @@ static bool answer_first(struct replica *replica, struct session *session, bool 
         if (!run_read(replica, session, &first, is_before_write)) return false;
     } else if (kind == PENDING_LOCAL) {
         if (!run_local(replica, session, &first)) return false;
+    } else if (kind == PENDING_GATEWAY) {
+        if (!replica->callbacks->gateway->answer(replica, session, &first)) return false;
     } else {
         write_reply(replica, session, &first);
     }
@@ -309,6 +311,7 @@ void session_pop_parked(struct replica *replica, struct session *session) {
 void session_clear_pending(struct replica *replica, struct session *session) {
     while (session->pending_count > 0)
         pop(replica, session, 0);
+    if (session->gateway != NULL) replica->callbacks->gateway->drop(replica, session);
     session_release_task(session);
     session->is_parked = session->follows = session->waits_locally = false;
     session->unsealed_writes = 0;

@@ -124,9 +124,10 @@ struct verdict check_against_users(struct replica *replica, struct session *sess
         if ((request->command->flags & COMMAND_NO_AUTH) != 0)
             return verdict_run(); /* nobody is refused */
     }
-    /* A read that is refused for the connection's mode never runs, and NOPERM takes precedence. */
+    /* A read that is refused for the connection's mode never runs, and NOPERM takes precedence.
+     * A standalone client's may run on another node, whose ACL LOG does not know the client. */
     bool is_judged_later = request->command->place == COMMAND_READ && !session->in_multi &&
-                           !session->monitors &&
+                           !session->monitors && !session->is_standalone &&
                            !session_is_out_of_context(session, request->command);
     if (!session->is_bound || is_judged_later) return verdict_run();
     struct request planned = *request;

@@ -8,6 +8,29 @@ static inline bool command_is_node_local(const struct command *command) {
     return command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
 }
 
+/* Calls into gateway/ and remote/. */
+struct gateway_callbacks {
+    /* For a standalone client, in place of check_slots(). */
+    struct verdict (*admit)(struct replica *replica, struct session *session,
+                            const struct request *request);
+    /* For a command that it has admitted. False if that takes the ordinary path. */
+    bool (*take)(struct replica *replica, struct session *session, const struct request *request);
+    /* Writes the reply of the session's first PENDING_GATEWAY. False if it has none yet. */
+    bool (*answer)(struct replica *replica, struct session *session, const struct pending *first);
+    /* Frees session->gateway. */
+    void (*drop)(struct replica *replica, struct session *session);
+    /* CLIENT UNBLOCK. False if the client is not blocked in the gateway. */
+    bool (*unblock)(struct replica *replica, struct session *session, enum command_unblocking how);
+    /* LETTER_MOVED for a standalone client that is parked. */
+    void (*take_over)(struct replica *replica, struct session *session, const struct letter *moved);
+    /* Keeps a letter for the gateway of a remote origin. */
+    void (*keep_letter)(struct replica *replica, uint64_t origin, const struct letter *letter);
+    /* MESSAGE_REMOTE. False if it is malformed. */
+    bool (*receive)(struct replica *replica, const struct shard_envelope *envelope);
+    /* The replicated state was replaced. */
+    void (*forget_results)(struct replica *replica);
+};
+
 /* The flags of the commands that are search queries or may call them. */
 enum { COMMAND_MAY_QUERY = COMMAND_READS_INDEX | COMMAND_SCRIPTED };
 
@@ -321,6 +344,9 @@ static inline bool is_multi_command(const struct session *session, uint16_t id) 
 
 void multi_take(struct replica *replica, struct session *session, const struct request *request);
 void multi_queue(struct replica *replica, struct session *session, const struct request *request);
+/* True if the request selects a database for the later commands of its transaction. */
+bool multi_plan_database(const struct replica *replica, const struct session *session,
+                         const struct request *request, uint8_t *selected);
 /* The session is in no MULTI any more. */
 void multi_forget(struct session *session);
 /* Appends a command to the transaction that EXEC is writing into the open batch. */
@@ -451,6 +477,8 @@ void replica_renew_origin(struct replica *replica);
 /* --- deliveries.c ----------------------------------------------------------------------------- */
 /* An atomic unit has ended: its letters go to this node's clients. */
 void replica_deliver(struct replica *replica);
+/* LETTER_LINE */
+void replica_write_line(struct replica *replica, const struct letter *letter);
 
 /* --- reads.c ---------------------------------------------------------------------------------- */
 enum { READ_RETRY_US = 100 * 1000 };

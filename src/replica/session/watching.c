@@ -22,16 +22,18 @@ void session_begin_watching(struct replica *replica, struct session *session,
 
 void session_unwatch(struct replica *replica, struct session *session) {
     watches_remove(&replica->watches, session);
+    buffer_clear(&session->remote_watches);
     session->watches_open = 0;
 }
 
 bool session_watches(const struct session *session) {
-    return session->watches != NULL || session->watches_open > 0;
+    return session->watches != NULL || session->watches_open > 0 ||
+           session->remote_watches.size > 0;
 }
 
 bool session_watch_is_lost(struct replica *replica, const struct session *session) {
     watches_catch_up(&replica->watches, replica->storages);
-    return session->watch_is_hit || session->watches_open > 0;
+    return session->watch_is_hit || session->watches_open > 0 || session->remote_watches.size > 0;
 }
 
 /* A deadline that only a tick settles is met first: then session_run() begins anew. */

@@ -10,6 +10,7 @@
  *
  * A message of an unknown kind is ignored, so later versions can add kinds. */
 #include "base/memory.h"
+#include "src/replica/session/session_internal.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/shards/shards_internal.h"
 
@@ -223,6 +224,10 @@ static bool receive(struct replica *replica, struct shard_envelope *envelope) {
         envelope->sender = shard_state_find(state, &envelope->from);
         if (envelope->sender == SHARD_SELF) return true;
     }
+    if (kind == MESSAGE_REMOTE)
+        return envelope->sender == SHARD_NOBODY ||
+               state->records[envelope->sender].standing == STANDING_LOST ||
+               replica->callbacks->gateway->receive(replica, envelope);
     if (shards_are_led(replica)) return receive_as_leader(replica, envelope);
     if (kind != MESSAGE_REDIRECT && kind != MESSAGE_CHALLENGE) redirect(replica, envelope);
     return true;

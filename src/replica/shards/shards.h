@@ -9,7 +9,8 @@
 
 #include "src/replica/state/replica.h"
 
-/* Neither this version nor a later one sends a larger message, except to relay a large PUBLISH. */
+/* Neither this version nor a later one sends a larger message, except with a large PUBLISH,
+ * catalog, command or reply. */
 enum { SHARD_MESSAGE_USUAL_MAX = 4 << 20 };
 
 struct shard_message {

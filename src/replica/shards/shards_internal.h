@@ -31,6 +31,7 @@ enum shard_message_kind {
     MESSAGE_CHALLENGE, /* to a lost shard: 1 if it asks for one in return; shard_report.h */
     MESSAGE_CUT = 40,  /* cuts_internal.h */
     MESSAGE_CUT_ANSWER,
+    MESSAGE_REMOTE = 70, /* remote/protocol.h */
 };
 
 /* What the target says of a step in MESSAGE_PROGRESS, whose fields are: the step (8), the closed

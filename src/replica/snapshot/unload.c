@@ -46,6 +46,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     replica->applied_hash = state.position.hash;
     origins_clear(&replica->origins);
     replica->origins = state.origins;
+    replica->callbacks->gateway->forget_results(replica);
     replica->roles.is_outdated = true;
     replica_follow_stamp(replica, (uint64_t)storages_now_ms(replica->storages), false);
     (void)replica_check_level(replica);

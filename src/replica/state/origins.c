@@ -1,4 +1,4 @@
-/* origins.c: few origins are open at a time (one per node), so a short array serves. */
+/* origins.c: few origins are open at a time (one per node and gateway), so a short array serves. */
 #include "src/replica/state/origins.h"
 
 #include "base/hash.h"
@@ -42,7 +42,8 @@ struct origin *origins_find(const struct origins *origins, uint64_t id) {
 }
 
 static bool same_node(const struct origin *origin, const uint64_t uuid[2]) {
-    return origin->uuid[0] == uuid[0] && origin->uuid[1] == uuid[1];
+    return !origin_is_remote(origin->id) && origin->uuid[0] == uuid[0] &&
+           origin->uuid[1] == uuid[1];
 }
 
 struct origin *origins_find_boot(const struct origins *origins, const uint64_t uuid[2],
@@ -72,6 +73,32 @@ bool origins_open(struct origins *origins, struct origin origin,
     return true;
 }
 
+struct origin *origins_find_remote(const struct origins *origins, uint64_t nonce) {
+    for (uint32_t i = 0; i < origins->count; i++) {
+        struct origin *origin = &origins->at[i];
+        if (origin_is_remote(origin->id) && origin->nonce == nonce) return origin;
+    }
+    return NULL;
+}
+
+bool origins_open_remote(struct origins *origins, struct origin origin) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < origins->count; i++)
+        count += origin_is_remote(origins->at[i].id);
+    if (count >= REMOTE_ORIGINS_MAX || origins_find_remote(origins, origin.nonce) != NULL)
+        return false;
+    origins_reserve(origins, origins->count + 1);
+    origins->at[origins->count++] = origin;
+    return true;
+}
+
+void origins_close(struct origins *origins, uint64_t id) {
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < origins->count; i++)
+        if (origins->at[i].id != id) origins->at[kept++] = origins->at[i];
+    origins->count = kept;
+}
+
 bool origin_is_of_a_member(const struct origin *origin, const struct members *members) {
     static const char unknown[MEMBER_UUID_SIZE];
     _Static_assert(sizeof(origin->uuid) == MEMBER_UUID_SIZE, "one uuid");
@@ -86,7 +113,7 @@ void origins_close_former(struct origins *origins, const struct members *members
     uint32_t kept = 0;
     for (uint32_t i = 0; i < origins->count; i++) {
         struct origin origin = origins->at[i];
-        if (origin_is_of_a_member(&origin, members))
+        if (origin_is_remote(origin.id) || origin_is_of_a_member(&origin, members))
             origins->at[kept++] = origin;
         else if (closed != NULL)
             closed(context, origin.id);
@@ -95,7 +122,10 @@ void origins_close_former(struct origins *origins, const struct members *members
 }
 
 bool origins_restore(struct origins *origins, const struct origin *origin) {
-    if (origins->count > 0 && origins->at[origins->count - 1].id >= origin->id) return false;
+    if (origins->count > 0 &&
+        (origins->at[origins->count - 1].id & ~ORIGIN_REMOTE) >= (origin->id & ~ORIGIN_REMOTE))
+        return false;
+    if (origin_is_remote(origin->id)) return origins_open_remote(origins, *origin);
     for (uint32_t i = 0; i < origins->count; i++) {
         if (same_node(&origins->at[i], origin->uuid)) return false;
     }

@@ -71,7 +71,10 @@ uint64_t replica_origin(const struct replica *replica) {
 }
 
 uint32_t replica_origin_count(const struct replica *replica) {
-    return replica->origins.count;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < replica->origins.count; i++)
+        count += !origin_is_remote(replica->origins.at[i].id);
+    return count;
 }
 
 bool replica_serves(const struct replica *replica) {

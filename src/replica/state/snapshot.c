@@ -60,7 +60,9 @@ static void put_origins(struct buffer *out, const struct origins *origins) {
     for (uint32_t i = 0; i < origins->count; i++) {
         const struct origin *origin = &origins->at[i];
         buffer_append_u64(out, origin->id);
-        buffer_append_u64(out, origin->uuid[0]);
+        /* A remote origin has no uuid. */
+        buffer_append_u64(out,
+                          origin_is_remote(origin->id) ? origin->last_result : origin->uuid[0]);
         buffer_append_u64(out, origin->uuid[1]);
         buffer_append_u64(out, origin->nonce);
         buffer_append_u64(out, origin->last);
@@ -192,8 +194,16 @@ static bool take_origins(struct bytes body, uint64_t index, struct origins *orig
                                 .uuid = {load_u64(from + 8), load_u64(from + 16)},
                                 .nonce = load_u64(from + 24),
                                 .last = load_u64(from + 32)};
-        bool fits = origin.id >= 1 && origin.id <= index &&
-                    origin_read_node_field(&origin, load_u32(from + 40));
+        uint64_t opened = origin.id & ~ORIGIN_REMOTE;
+        uint32_t node_field = load_u32(from + 40);
+        bool fits = opened >= 1 && opened <= index;
+        if (origin_is_remote(origin.id)) {
+            origin.last_result = origin.uuid[0];
+            origin.uuid[0] = 0;
+            fits = fits && node_field == 0 && origin.uuid[1] == 0 && origin.last_result <= index;
+        } else {
+            fits = fits && origin_read_node_field(&origin, node_field);
+        }
         if (!fits || !origins_restore(origins, &origin)) return false;
     }
     return true;

@@ -6,7 +6,7 @@
 #include "src/replica/state/session.h"
 #include "storages/command/exec_condition.h"
 
-enum { BUCKETS_MIN = 64, GUARD_HEAD = 2 /* database, flags */ };
+enum { BUCKETS_MIN = 64 };
 enum { GUARD_FIRST_SIZE = 8, GUARD_FIRST_SIZE_WITH_CONDITIONS = 12 }; /* of args[0] */
 enum guard_flag { GUARD_WAS_THERE = 1, GUARD_HAD_EXPIRED = 2 };
 
@@ -122,18 +122,29 @@ void watches_remove(struct watches *watches, struct session *session) {
 /* --- the guard ----------------------------------------------------------------------------------
  */
 
+void guard_write_head(uint64_t touches, struct guard_conditions conditions, struct buffer *out) {
+    buffer_append_u64(out, touches);
+    if (conditions.count > 0) buffer_append_u32(out, conditions.count);
+}
+
+size_t guard_key_size(const struct watched_key *watched) {
+    return GUARD_KEY_HEAD + watched->key.size;
+}
+
+void guard_write_key(const struct watched_key *watched, struct buffer *out) {
+    buffer_append_byte(out, (char)watched->db);
+    buffer_append_byte(out, (char)((watched->was_there ? GUARD_WAS_THERE : 0) |
+                                   (watched->had_expired ? GUARD_HAD_EXPIRED : 0)));
+    buffer_append_bytes(out, watched->key);
+}
+
 uint32_t guard_write(const struct session *session, const struct storages *storages,
                      struct guard_conditions conditions, struct bytes **args, struct buffer *text) {
     uint32_t count = 1;
-    buffer_append_u64(text, storages_touches(storages)->count);
-    if (conditions.count > 0) buffer_append_u32(text, conditions.count);
+    guard_write_head(storages_touches(storages)->count, conditions, text);
     size_t first_size = text->size;
     for (const struct watch *watch = session->watches; watch != NULL; watch = watch->next) {
-        const struct watched_key *watched = &watch->watched;
-        buffer_append_byte(text, (char)watched->db);
-        buffer_append_byte(text, (char)((watched->was_there ? GUARD_WAS_THERE : 0) |
-                                        (watched->had_expired ? GUARD_HAD_EXPIRED : 0)));
-        buffer_append_bytes(text, watched->key);
+        guard_write_key(&watch->watched, text);
         count++;
     }
     *args = memory_allocate((count + conditions.count) * sizeof(**args));
@@ -141,7 +152,7 @@ uint32_t guard_write(const struct session *session, const struct storages *stora
     const char *at = text->data + first_size;
     uint32_t i = 1;
     for (const struct watch *watch = session->watches; watch != NULL; watch = watch->next) {
-        (*args)[i] = bytes_of(at, GUARD_HEAD + watch->watched.key.size);
+        (*args)[i] = bytes_of(at, guard_key_size(&watch->watched));
         at += (*args)[i++].size;
     }
     for (uint32_t k = 0; k < conditions.count; k++)
@@ -154,7 +165,7 @@ bool guard_is_sound(const struct bytes *args, uint32_t count) {
     uint32_t words = guard_condition_words(args);
     if (words >= count || (words == 0 && args[0].size != GUARD_FIRST_SIZE)) return false;
     for (uint32_t i = 1; i < count - words; i++)
-        if (args[i].size < GUARD_HEAD) return false;
+        if (args[i].size < GUARD_KEY_HEAD) return false;
     return exec_conditions_are_valid(args + (count - words - 1), words + 1);
 }
 
@@ -168,7 +179,7 @@ bool guard_holds(const struct storages *storages, const struct bytes *args, uint
     uint32_t keys_end = count - guard_condition_words(args);
     for (uint32_t i = 1; i < keys_end; i++) {
         uint8_t db = (uint8_t)args[i].data[0], flags = (uint8_t)args[i].data[1];
-        struct bytes key = bytes_slice(args[i], GUARD_HEAD, SIZE_MAX);
+        struct bytes key = bytes_slice(args[i], GUARD_KEY_HEAD, SIZE_MAX);
         struct watched_key watched = {.hash = watch_ring_hash(db, key),
                                       .db = db,
                                       .was_there = (flags & GUARD_WAS_THERE) != 0,

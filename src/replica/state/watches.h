@@ -45,6 +45,11 @@ struct guard_conditions {
 };
 uint32_t guard_write(const struct session *session, const struct storages *storages,
                      struct guard_conditions conditions, struct bytes **args, struct buffer *text);
+/* Its parts: args[0], and the argument for one key. */
+enum { GUARD_KEY_HEAD = 2 /* database, flags */ };
+void guard_write_head(uint64_t touches, struct guard_conditions conditions, struct buffer *out);
+size_t guard_key_size(const struct watched_key *watched);
+void guard_write_key(const struct watched_key *watched, struct buffer *out);
 bool guard_is_sound(const struct bytes *args, uint32_t count);
 /* How many of a sound guard's last arguments are the words of conditions. */
 uint32_t guard_condition_words(const struct bytes *args);

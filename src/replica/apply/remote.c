@@ -1,0 +1,144 @@
+/* remote.c: applies the batch of a remote origin. Its clients are on a node that does not see this
+ * log, so every node builds their replies, and keeps them as results (remote/results.c).
+ *
+ * A unit that cannot run now is returned, and so are the later units of its client. That depends
+ * only on the replicated state. */
+#include "src/replica/apply/apply_internal.h"
+#include "src/replica/apply/lookahead.h"
+#include "src/replica/remote/remote_internal.h"
+#include "storages/keyspace/waiters.h"
+
+struct apply_remote {
+    struct reply_guard guard; /* first: the guard is cast to this struct */
+    struct replica *replica;
+    struct remote_origin *origin;
+    bool is_too_large;
+    bool has_returned;
+    uint64_t returned_client;
+};
+
+/* --- for the features of the apply ------------------------------------------------------------ */
+
+static bool grow_reply(struct reply_guard *guard, struct buffer *out, size_t more) {
+    struct apply_remote *remote = (struct apply_remote *)guard;
+    remote->is_too_large = out->size + more > results_reply_limit(remote->replica);
+    if (!remote->is_too_large) (void)buffer_reserve(out, more);
+    return !remote->is_too_large;
+}
+
+struct reply apply_remote_reply(const struct apply *apply, uint8_t protocol) {
+    return (struct reply){.out = &apply->replica->remote->reply,
+                          .protocol = protocol,
+                          .guard = &apply->remote->guard};
+}
+
+static void add(const struct apply *apply, enum result_kind kind, struct bytes body) {
+    results_add(apply->replica, apply->remote->origin, kind, body);
+}
+
+static void add_reply(const struct apply *apply, enum result_kind kind) {
+    enum { KEPT_BYTES = 64 << 10 };
+    struct buffer *reply = &apply->replica->remote->reply;
+    add(apply, kind,
+        kind == RESULT_REPLY || kind == RESULT_PART ? buffer_bytes(reply) : (struct bytes){0});
+    reply->size = 0;
+    if (reply->capacity > KEPT_BYTES) buffer_clear(reply);
+}
+
+void apply_remote_cut_reply(struct apply *apply) {
+    add_reply(apply, RESULT_PART);
+}
+
+void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct bytes undo) {
+    struct buffer body = {0};
+    wire_put_u8(&body, db);
+    buffer_append_bytes(&body, undo);
+    add(apply, RESULT_UNDO, buffer_bytes(&body));
+    buffer_clear(&body);
+}
+
+bool apply_remote_accepts(const struct apply *apply, const struct command_record *record) {
+    return apply->remote != NULL && apply->transaction.left == 0 &&
+           unit_record_is_remote(apply->replica->config.registry, record);
+}
+
+/* --- a unit ----------------------------------------------------------------------------------- */
+
+static void add_returned(const struct apply *apply, enum result_kind kind,
+                         struct unit_return returned) {
+    struct buffer body = {0};
+    unit_return_put(&returned, &body);
+    add(apply, kind, buffer_bytes(&body));
+    buffer_clear(&body);
+}
+
+static struct unit_return check_unit(struct apply *apply, const struct remote_unit *unit) {
+    const struct apply_remote *remote = apply->remote;
+    const struct replica *replica = apply->replica;
+    struct unit_return returned = {.reason = RETURN_UNSUPPORTED};
+    if (remote->has_returned && remote->returned_client == unit->first.client &&
+        (replica->config.shards.planted_gateway & GATEWAY_PLANTED_RUN_BEHIND_RETURNED) == 0)
+        return (struct unit_return){.reason = RETURN_BEHIND};
+    if (unit->first.id == RECORD_RETURNED) { /* by the leader */
+        bool is_readable =
+            unit_record_is_remote(replica->config.registry, &unit->first) &&
+            unit_return_read(bytes_of(unit->first.bytes, load_u32(unit->first.sizes)), &returned);
+        return is_readable ? returned : (struct unit_return){.reason = RETURN_UNSUPPORTED};
+    }
+    /* A client has only one command that blocks. */
+    bool is_blocked = unit->first.id != RECORD_CLIENT_GONE &&
+                      waiters_memory_of(storages_waiters(replica->storages), apply->header.origin,
+                                        unit->first.client) != 0;
+    if (is_blocked || unit_validate(replica, unit) != ERROR_NONE) return returned;
+    return unit_check(replica, unit, true, &apply->has_valid_slots);
+}
+
+static void apply_unit_of(struct apply *apply, struct ahead *ahead,
+                          const struct remote_unit *unit) {
+    struct apply_remote *remote = apply->remote;
+    uint32_t end = apply->ordinal + unit->count;
+    struct unit_return returned = check_unit(apply, unit);
+    if (returned.reason == RETURN_NONE) {
+        remote->is_too_large = false;
+        apply->apply_records(apply, ahead, unit->records);
+        if (apply->admission == ADMISSION_DEFER) returned.reason = RETURN_NO_MEMORY;
+        apply->admission = ADMISSION_RUN;
+    }
+    for (; apply->ordinal < end; apply->ordinal++)
+        (void)ahead_step(apply->replica, ahead, apply->ordinal);
+
+    if (returned.reason != RETURN_NONE) {
+        remote->has_returned = true;
+        remote->returned_client = unit->first.client;
+        storages_mix_digest(apply->replica->storages, apply->ordinal);
+        add_returned(apply, RESULT_RETURNED, returned);
+    } else if (apply->blocked_client != 0) {
+        apply->blocked_client = 0;
+        add_reply(apply, RESULT_BLOCKED);
+    } else {
+        add_reply(apply, remote->is_too_large ? RESULT_TOO_LARGE : RESULT_REPLY);
+    }
+}
+
+/* --- the batch -------------------------------------------------------------------------------- */
+
+void apply_remote_batch(struct apply *apply, struct ahead *ahead, struct bytes body) {
+    struct replica *replica = apply->replica;
+    const struct origin *open = origins_find(&replica->origins, apply->header.origin);
+    struct apply_remote remote = {
+        .guard = {grow_reply}, .replica = replica, .origin = results_origin(replica, open)};
+    apply->remote = &remote;
+    add(apply, RESULT_BATCH, bytes_of(&apply->header.number, sizeof(apply->header.number)));
+    if (body.size == 0)
+        add_returned(apply, RESULT_REST, (struct unit_return){.reason = RETURN_NO_DISK});
+    while (body.size > 0 && replica->state != REPLICA_DAMAGED) {
+        struct remote_unit unit;
+        if (!unit_take(&body, &unit))
+            apply_fail_malformed(apply);
+        else if (unit.first.id == RECORD_ALLOWANCE || unit.first.id == RECORD_CANCELLED)
+            apply->apply_records(apply, ahead, unit.records);
+        else
+            apply_unit_of(apply, ahead, &unit);
+    }
+    apply->remote = NULL;
+}

@@ -1,0 +1,235 @@
+/* blocking.c: blocking commands through the gateway.
+ *
+ * The shard keeps the waiter, and sends its answer as a letter. With each popped element it also
+ * sends the command that puts it back, for the case that the client has left. If the slot moves, it
+ * returns the command, which then waits at the new owner for the rest of its time. */
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/gateway/gateway_internal.h"
+#include "storages/keyspace/waiters.h"
+
+/* The commands that the gateway sends for itself, and those that a shard hands back. */
+struct decoded {
+    struct request request;
+    struct bytes *args; /* owned */
+};
+
+/* `text` has the name and the arguments. False unless they are a command with keys. */
+static bool decode(const struct replica *replica, uint8_t db, struct bytes text,
+                   struct decoded *decoded) {
+    struct buffer args = {0};
+    struct wire wire = {.rest = text};
+    while (wire.rest.size > 0 && !wire.is_malformed) {
+        struct bytes argument = wire_sized(&wire);
+        buffer_append(&args, &argument, sizeof(argument));
+    }
+    decoded->args = (struct bytes *)(void *)args.data;
+    uint32_t count = (uint32_t)(args.size / sizeof(struct bytes));
+    const struct command *command = wire.is_malformed || count < 2
+                                        ? NULL
+                                        : command_find(replica->config.registry, decoded->args[0]);
+    decoded->request = (struct request){
+        .command = command, .args = decoded->args, .count = count, .db = db, .protocol = 2};
+    return command != NULL && command->place == COMMAND_LOG && command->key_flags != NULL &&
+           command_arity_fits(command, count);
+}
+
+static uint16_t place_of(const struct request *request) {
+    struct buffer positions = {0};
+    bool has_key =
+        command_key_positions(request->command, request->args, request->count, &positions) &&
+        positions.size > 0;
+    uint16_t slot = has_key ? key_slot(request->args[load_u32(positions.data)]) : 0;
+    buffer_clear(&positions);
+    return request->db != 0 ? PLACE_DATABASES : slot;
+}
+
+/* --- the gateway's own commands --------------------------------------------------------------- */
+
+/* Elements that were popped one after the other go back in reverse order, as long as none of them
+ * has been sent. */
+void blocking_give_back(struct replica *replica, struct route *route, struct bytes undo) {
+    struct decoded decoded;
+    if (decode(replica, (uint8_t)undo.data[0], bytes_slice(undo, 1, SIZE_MAX), &decoded) &&
+        !gateway_is_planted(replica, GATEWAY_PLANTED_FORGET_UNDO)) {
+        struct unit *unit = unit_of_request(replica, NULL, &decoded.request);
+        unit_room(unit)[RECORD_FLAGS_OFFSET] |= RECORD_OWED;
+        unit->place = place_of(&decoded.request);
+        struct gateway_client *own = &route->own;
+        struct unit *later = own->first;
+        struct unit *last = own->last;
+        own->first = NULL;
+        client_append(replica, own, unit);
+        unit->next = later;
+        if (later != NULL) own->last = last;
+        replica->statistics.given_back++;
+    }
+    memory_release(decoded.args);
+}
+
+static void send_to_shard(struct replica *replica, struct route *route, struct unit *unit) {
+    unit->place = PLACE_SHARD;
+    unit->shard = route->shard;
+    unit->is_logged = true;
+    client_append(replica, &route->own, unit);
+}
+
+static void tell_gone(struct replica *replica, struct route *route, uint64_t client) {
+    struct command_record fields = {
+        .id = RECORD_CLIENT_GONE, .flags = 2, .client = client, .user = RECORD_OF_NOBODY};
+    struct unit *unit = unit_create(replica, COMMAND_RECORD_SIZE);
+    command_record_write(unit_room(unit), &fields, NULL);
+    send_to_shard(replica, route, unit);
+}
+
+/* --- a blocked client ------------------------------------------------------------------------- */
+
+/* Nothing is parsed behind a command that may block. */
+static struct unit *blocked_unit(const struct session *session) {
+    return session != NULL && session->is_blocked_remotely ? session->gateway->last : NULL;
+}
+
+void blocking_begin(struct replica *replica, struct unit *unit) {
+    if (unit->client == NULL) {
+        tell_gone(replica, unit->route, unit->client_id);
+        unit_destroy(replica, unit);
+        return;
+    }
+    unit->state = UNIT_BLOCKED;
+    unit->route->blocked_count++;
+    unit->client->stalled_us = 0;
+    unit->client->session->is_blocked_remotely = true;
+    session_mark_dirty(replica, unit->client->session); /* Its client may have gone. */
+}
+
+static void end_wait(struct unit *unit) {
+    unit->route->blocked_count--;
+    unit->client->session->is_blocked_remotely = false;
+}
+
+void blocking_abandon(struct replica *replica, struct unit *unit) {
+    end_wait(unit);
+    tell_gone(replica, unit->route, unit->client_id);
+}
+
+void blocking_release(struct replica *replica, struct route *route, const char *error) {
+    for (uint32_t i = 0; route->blocked_count > 0 && i < table_size(replica->sessions); i++) {
+        struct unit *unit = blocked_unit(table_at(replica->sessions, i));
+        if (unit == NULL || unit->route != route) continue;
+        end_wait(unit);
+        if (route->origin != 0) tell_gone(replica, route, unit->client_id);
+        unit->ends_connection = true;
+        rounds_fail(replica, unit, OUTCOME_REFUSED, error);
+    }
+}
+
+bool blocking_unblock(struct replica *replica, struct session *session,
+                      enum command_unblocking how) {
+    struct unit *blocked = blocked_unit(session);
+    if (blocked == NULL) return false;
+    char id[24];
+    (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)session->id);
+    const struct bytes args[] = {BYTES("client"), BYTES("unblock"), bytes_of_text(id),
+                                 how == UNBLOCK_WITH_ERROR ? BYTES("error") : BYTES("timeout")};
+    struct request request = {
+        .command = command_lookup(replica->config.registry, args, COUNT_OF(args)),
+        .args = args,
+        .count = COUNT_OF(args),
+        .protocol = 2,
+    };
+    send_to_shard(replica, blocked->route, unit_of_request(replica, NULL, &request));
+    return true;
+}
+
+/* --- a slot that moves ------------------------------------------------------------------------ */
+
+/* The position of the time-out among the arguments of a command that has blocked; 0 if none. */
+static uint32_t timeout_position(const struct request *request) {
+    const struct command *command = request->command;
+    if (command->waits_with == NULL) return command->keys.numkeys_at != 0 ? 1 : request->count - 1;
+    uint32_t found = 0;
+    for (uint32_t i = 1; i + 1 < request->count; i++) {
+        if (bytes_equal_ignoring_case(request->args[i], BYTES("streams"))) break;
+        if (bytes_equal_ignoring_case(request->args[i], bytes_of_text(command->waits_with)))
+            found = ++i;
+        else if (bytes_equal_ignoring_case(request->args[i], BYTES("group")))
+            i += 2;
+    }
+    return found;
+}
+
+/* The command of a LETTER_MOVED, with the rest of its time-out and with "$" resolved. NULL if the
+ * letter is malformed. */
+static struct unit *unit_of_moved(struct replica *replica, const struct session *session,
+                                  const struct letter *moved) {
+    struct wire wire = {.rest = moved->text};
+    uint64_t left_ms = wire_u64(&wire);
+    struct decoded decoded = {0};
+    struct unit *unit = NULL;
+    if (!wire.is_malformed && moved->channel.size == 1 &&
+        decode(replica, (uint8_t)moved->channel.data[0], wire.rest, &decoded) &&
+        decoded.request.command->blocks_on != 0) {
+        char text[32];
+        bool is_in_seconds = decoded.request.command->waits_with == NULL;
+        (void)snprintf(text, sizeof(text), is_in_seconds ? "%llue-3" : "%llu",
+                       (unsigned long long)left_ms);
+        uint32_t position = timeout_position(&decoded.request);
+        if (position != 0 && left_ms != UINT64_MAX) decoded.args[position] = bytes_of_text(text);
+        decoded.request.protocol = session->protocol;
+        decoded.request.no_touch = session->no_touch;
+        unit = unit_of_request(replica, session, &decoded.request);
+        unit->place = place_of(&decoded.request);
+    }
+    memory_release(decoded.args);
+    return unit;
+}
+
+static void block_elsewhere(struct replica *replica, struct unit *blocked,
+                            const struct letter *moved) {
+    struct gateway_client *client = blocked->client;
+    struct unit *unit = unit_of_moved(replica, client->session, moved);
+    if (unit == NULL) return;
+    end_wait(blocked);
+    client->outstanding--;
+    struct unit **at = &client->first, *previous = NULL;
+    for (; *at != blocked; at = &(*at)->next)
+        previous = *at;
+    *at = NULL;
+    client->last = previous;
+    unit_destroy(replica, blocked);
+    client_append(replica, client, unit);
+}
+
+/* The client blocked on the ordinary path, before its group had met another one. */
+void blocking_take_over(struct replica *replica, struct session *session,
+                        const struct letter *moved) {
+    struct unit *unit = unit_of_moved(replica, session, moved);
+    if (unit == NULL) return;
+    session->pending[session->pending_first].kind = PENDING_GATEWAY;
+    session->is_parked = session->follows = false;
+    client_append(replica, client_of(session), unit);
+}
+
+/* --- letters ---------------------------------------------------------------------------------- */
+
+void blocking_take_letter(struct replica *replica, struct route *route,
+                          const struct letter *letter) {
+    struct unit *unit = blocked_unit(
+        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client))));
+    if (unit != NULL && unit->route != route) unit = NULL;
+    if (letter->kind == LETTER_UNDO && letter->channel.size == 1) {
+        struct buffer undo = {0}, *to = unit == NULL ? &undo : &unit->undo;
+        buffer_append_bytes(to, letter->channel);
+        buffer_append_bytes(to, letter->text);
+        if (unit == NULL) blocking_give_back(replica, route, buffer_bytes(&undo));
+        buffer_clear(&undo);
+    } else if (letter->kind == LETTER_MOVED && unit != NULL) {
+        block_elsewhere(replica, unit, letter);
+    } else if (letter->kind == LETTER_ANSWER && unit != NULL) {
+        end_wait(unit);
+        buffer_append_bytes(&unit->reply, letter->text);
+        rounds_finish(replica, unit, OUTCOME_REPLY);
+    }
+}

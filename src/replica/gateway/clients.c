@@ -1,0 +1,173 @@
+/* clients.c: a session's units, from the parse to the reply. Each has an entry in the session's
+ * reply queue, and they are in the same order. */
+#include "base/memory.h"
+#include "src/replica/gateway/fanout.h"
+#include "src/replica/session/client_memory.h"
+#include "src/replica/session/output.h"
+#include "src/replica/state/request_record.h"
+
+/* --- taking a command ------------------------------------------------------------------------- */
+
+struct gateway_client *client_of(struct session *session) {
+    if (session->gateway == NULL) {
+        session->gateway = memory_allocate_zeroed(sizeof(*session->gateway));
+        session->gateway->session = session;
+    }
+    return session->gateway;
+}
+
+void client_append(struct replica *replica, struct gateway_client *client, struct unit *unit) {
+    unit->client = client;
+    *(client->first == NULL ? &client->first : &client->last->next) = unit;
+    client->last = unit;
+    unit_recount(unit);
+    rounds_schedule(replica, client);
+}
+
+void client_take_unit(struct replica *replica, struct session *session, struct unit *unit,
+                      const struct request *request) {
+    struct pending *pending = session_push(replica, session, PENDING_GATEWAY, request->silent);
+    pending->name_case = request_name_case(request);
+    pending->is_tracked = request->is_tracked;
+    if (!unit->is_logged) read_window_enter(replica, session, pending, request);
+    /* Its client's later commands must not overtake one that blocks. */
+    if (unit->may_block || request->command->waits) session_wait_for_last(session);
+    unit->place = session->place;
+    client_append(replica, client_of(session), unit);
+    replica->gateway->figures.commands++;
+}
+
+bool client_take(struct replica *replica, struct session *session, const struct request *request) {
+    enum { CLAIMED_BYTES_MIN = 64 << 10 };
+    if (session->place == PLACE_LOCAL) return false;
+    size_t size = session->parser.consumed + session->multi.size;
+    if (UNLIKELY(size >= CLAIMED_BYTES_MIN) && !client_memory_claim(session, size))
+        return true; /* The client was evicted. */
+    if (request->command->id == ID_EXEC) return transactions_take_exec(replica, session, request);
+    if (request->command->id == ID_WATCH) {
+        transactions_take_watch(replica, session, request);
+        return true;
+    }
+    struct unit *unit = unit_of_request(replica, session, request);
+    if (session->place == PLACE_FANOUT) {
+        unit->fanout = fanout_create(replica, request);
+        gateway_of(replica)->figures.spanning++;
+    }
+    client_take_unit(replica, session, unit, request);
+    return true;
+}
+
+/* --- writing its reply ------------------------------------------------------------------------ */
+
+/* The node-local commands of a transaction run now, when it is known that it has run. */
+static void write_reply(struct replica *replica, struct session *session, const struct unit *unit,
+                        struct reply *reply) {
+    struct bytes text = buffer_bytes(&unit->reply);
+    size_t written = 0;
+    for (size_t at = 0; at < unit->cuts.size && session->own.size > 0; at += sizeof(uint32_t)) {
+        size_t cut = load_u32(unit->cuts.data + at);
+        reply_raw(reply, bytes_slice(text, written, cut - written));
+        written = cut;
+        session_run_own(replica, session, reply);
+    }
+    if (written == 0)
+        reply_encoded(reply, text);
+    else
+        reply_raw(reply, bytes_slice(text, written, SIZE_MAX));
+}
+
+static void observe_record(struct replica *replica, struct session *session,
+                           const struct command_record *record, uint64_t name_case,
+                           struct reply_extent extent) {
+    bool is_exec = record->id == RECORD_EXEC;
+    const struct command *command =
+        command_by_id(replica->config.registry, is_exec ? ID_EXEC : record->id);
+    if (command == NULL) return;
+    struct command_record fields = *record;
+    if (is_exec) fields.count = 0;
+    struct request_args args;
+    struct request request = request_of_record(command, &fields, request_args_init(&args, &fields));
+    request.name_case = name_case;
+    uint64_t began_ns = observe_begin(replica);
+    replica_observe_request(replica, session, &request, extent, &began_ns);
+    request_args_clear(&args);
+}
+
+/* For MONITOR and the command statistics of this node. The time that the shard took is unknown. */
+static void observe(struct replica *replica, struct session *session, const struct unit *unit,
+                    uint64_t name_case, struct reply_extent extent) {
+    if (replica->config.observer == NULL || unit->outcome != OUTCOME_REPLY) return;
+    struct bytes rest = unit->records;
+    struct command_record first, record;
+    (void)command_record_take(&rest, &first);
+    struct bytes text = buffer_bytes(&unit->reply);
+    bool has_run = first.id == RECORD_EXEC && bytes_begin_with(text, BYTES("*")) &&
+                   !bytes_begin_with(text, BYTES("*-"));
+    while (has_run && command_record_take(&rest, &record))
+        observe_record(replica, session, &record, 0, (struct reply_extent){0});
+    if (first.id == RECORD_GUARD) (void)command_record_take(&rest, &first); /* Its WATCH follows. */
+    observe_record(replica, session, &first, name_case, extent);
+}
+
+bool client_answer(struct replica *replica, struct session *session, const struct pending *first) {
+    struct gateway_client *client = session->gateway;
+    struct unit *unit = client->first;
+    if (unit->state != UNIT_DONE) return false;
+    client->first = unit->next;
+    if (client->first == NULL) client->stalled_us = 0;
+    if (UNLIKELY(unit->is_watch)) transactions_end_watch(unit);
+
+    struct reply reply = session_begin_reply(replica, session, session->protocol, first->silent);
+    struct reply_extent before = reply_extent(&reply);
+    write_reply(replica, session, unit, &reply);
+    if (UNLIKELY(unit->outcome == OUTCOME_TOO_LARGE)) reply_overflow(&reply);
+    struct reply_extent added = reply_since(&reply, before);
+    session_end_reply(replica, session, &reply);
+    session_mark_dirty(replica, session);
+    replica->statistics.error_replies += reply.errors;
+    if (session->ending != SESSION_ENDS_NOW) buffer_clear(&unit->undo);
+    observe(replica, session, unit, first->name_case, added);
+    if (UNLIKELY(first->waits)) session_drop_own(session);
+    replica->gateway->has_resumed |= session->paused || session->holds;
+
+    bool ends = unit->ends_connection;
+    unit_destroy(replica, unit);
+    if (LIKELY(!ends)) return true;
+    if (session->ending == SESSION_STAYS) session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_clear_pending(replica, session);
+    return true;
+}
+
+/* --- leaving ---------------------------------------------------------------------------------- */
+
+static void release_unit(struct replica *replica, struct unit *unit) {
+    if (unit->state == UNIT_BLOCKED) blocking_abandon(replica, unit);
+    if (unit->state == UNIT_QUEUED || unit->state == UNIT_SENT)
+        unit->client = NULL; /* Its route frees it. */
+    else
+        unit_destroy(replica, unit);
+}
+
+void client_clear(struct replica *replica, struct gateway_client *client) {
+    while (client->first != NULL) {
+        struct unit *unit = client->first;
+        client->first = unit->next;
+        for (struct unit *part = unit->parts, *next; part != NULL; part = next) {
+            next = part->next;
+            release_unit(replica, part);
+        }
+        release_unit(replica, unit);
+    }
+    client->outstanding = 0;
+}
+
+void client_drop(struct replica *replica, struct session *session) {
+    struct gateway_client *client = session->gateway;
+    client_clear(replica, client);
+    session->gateway = NULL;
+    session->memory.gateway_bytes = 0;
+    buffer_clear(&session->remote_watches);
+    client->session = NULL;
+    client->is_dropped = true;
+    if (!client->is_listed) memory_release(client);
+}

@@ -1,0 +1,49 @@
+/* fanout.h: a command that concerns several shards.
+ *
+ * It runs alone, after its client's earlier commands and before the later ones, in *steps*. A step
+ * adds *parts*: ordinary commands, each for one shard, which run in parallel. The next step is
+ * called when all of them are done, and after a pause if one was returned or there was none.
+ *
+ * To add one, write its `create` function and a row in fanout.c. */
+#pragma once
+
+#include "src/replica/gateway/gateway_internal.h"
+
+struct fanout_step {
+    struct replica *replica;
+    struct session *session;
+    const struct request *request; /* the client's */
+    /* Those of the last step, in the order in which they were added, linked by `next`. Their
+     * `outcome`, `reply`, `shard` and `records` are valid. NULL in the first step. */
+    const struct unit *parts;
+    struct reply *reply;  /* only for the last step */
+    bool ends_connection; /* out: set it with the reply of a part whose outcome is unknown */
+    struct unit *unit, **added;
+};
+
+/* The first member of a fan-out's own state. */
+struct fanout {
+    /* Returns true if it has written the reply. It must not have added a part then. */
+    bool (*step)(struct fanout *fanout, struct fanout_step *step);
+    void (*release)(struct fanout *fanout);
+};
+
+/* `shard` is a record's index. A part for SHARD_NOBODY is returned, and refused after some time. It
+ * runs with the client's user unless request->is_judged is set; then it needs no permissions. */
+void fanout_add(struct fanout_step *step, uint8_t shard, const struct request *request);
+
+/* --- for the gateway -------------------------------------------------------------------------- */
+
+/* Whether a command outside a transaction is a fan-out. */
+bool fanout_is_needed(struct replica *replica, const struct request *request,
+                      bool has_several_slots);
+/* Whether a command would give a wrong result in a transaction, because that runs on one shard. */
+bool fanout_is_refused_in_transaction(struct replica *replica, const struct request *request);
+/* Requires fanout_is_needed(). */
+struct fanout *fanout_create(struct replica *replica, const struct request *request);
+/* Runs the next step of a unit with PLACE_FANOUT. Returns true if the unit has its reply. */
+bool fanout_advance(struct replica *replica, struct unit *unit);
+
+/* --- the fan-outs ----------------------------------------------------------------------------- */
+
+struct fanout *split_create(struct replica *replica, const struct request *request);

@@ -1,0 +1,20 @@
+/* gateway.h: what the driver may know of the gateway, which takes the commands of standalone
+ * clients to the shards that own their keys (docs/internals/gateway.md). */
+#pragma once
+
+#include "src/replica/state/replica.h"
+
+struct gateway_figures {
+    /* Since the start. A transaction counts as one command. */
+    uint64_t commands; /* that clients have sent through the gateway */
+    uint64_t spanning; /* those of them that concerned several slots or shards */
+    uint64_t returned; /* how often a shard did not run one, so that it was routed again */
+    uint64_t batches, batches_resent;
+    uint64_t origins_lost; /* each time, the commands in flight at that shard got -UNKNOWN */
+    /* At present. */
+    uint32_t unreachable_shards; /* that are needed, and have not answered for some time */
+    uint32_t remote_origins;     /* that gateways have open in this shard's log */
+    uint64_t result_bytes;       /* that this node keeps for them */
+};
+
+struct gateway_figures replica_gateway_figures(const struct replica *replica);

@@ -1,0 +1,139 @@
+/* places.c: see places.h.
+ *
+ * A command or transaction needs one slot even if all its keys happen to be on one shard, because a
+ * rebalance must not break a program. */
+#include "src/replica/gateway/places.h"
+
+#include "src/replica/gateway/fanout.h"
+#include "src/replica/session/slot_checks.h"
+#include "src/replica/state/request_record.h"
+#include "storages/cluster/slot_rules.h"
+
+static const char several_slots[] =
+    "CROSSSLOT Keys in request don't hash to the same slot: give them the same hash tag, as in "
+    "{user1}.a and {user1}.b, or use a database above 0";
+static const char spans_shards[] = "CROSSSLOT This command concerns all shards, and a transaction "
+                                   "runs on one: send it outside MULTI, or use a database above 0";
+static const char subscribes_with_keys[] =
+    "CROSSSLOT A transaction with keys cannot change subscriptions: do that outside MULTI";
+
+struct finding {
+    uint16_t place;
+    const char *refusal; /* or NULL */
+};
+
+/* Its place is PLACE_LOCAL if the command has no keys. */
+static struct finding place_of_keys(const struct replica *replica, const struct request *request,
+                                    uint8_t db) {
+    struct slot_request checked = {
+        .command = request->command, .args = request->args, .count = request->count, .db = db};
+    struct slot_scope scope = {0};
+    enum slot_verdict verdict =
+        slot_rules_check(storages_settings(replica->storages), &checked, &scope);
+    if (verdict != SLOT_ALLOWED)
+        return (struct finding){
+            PLACE_LOCAL, verdict == SLOT_KEYS_DIFFER ? several_slots : slot_verdict_text(verdict)};
+    if (scope.uses_whole_database) return (struct finding){.place = PLACE_DATABASES};
+    return (struct finding){.place = scope.has_slot ? scope.slot : PLACE_LOCAL};
+}
+
+static struct finding join(struct finding a, struct finding b) {
+    if (a.refusal != NULL || (b.refusal == NULL && b.place == PLACE_LOCAL)) return a;
+    if (b.refusal != NULL || a.place == PLACE_LOCAL || a.place == b.place) return b;
+    bool mixes = a.place == PLACE_DATABASES || b.place == PLACE_DATABASES;
+    return (struct finding){PLACE_LOCAL, mixes ? REPLY_MIXED_DATABASES : several_slots};
+}
+
+static struct finding watched_place(const struct session *session) {
+    bool watches = session->remote_watches.size > 0;
+    return (struct finding){.place = watches ? session->gateway->watch_place : PLACE_LOCAL};
+}
+
+static struct finding place_of_queued(struct replica *replica, const struct request *request,
+                                      uint8_t db) {
+    if (command_is_node_local(request->command)) return (struct finding){.place = PLACE_LOCAL};
+    struct request planned = *request;
+    planned.db = db;
+    if (fanout_is_refused_in_transaction(replica, &planned))
+        return (struct finding){PLACE_LOCAL, spans_shards};
+    return place_of_keys(replica, request, db);
+}
+
+static struct finding place_of_transaction(struct replica *replica, const struct session *session,
+                                           const struct request *exec) {
+    struct finding finding = join(watched_place(session), place_of_keys(replica, exec, exec->db));
+    uint8_t db = exec->db;
+    bool subscribes = false;
+    struct bytes rest = buffer_bytes(&session->multi);
+    for (struct command_record record; command_record_take(&rest, &record);) {
+        struct request_args args;
+        struct request request =
+            request_of_record(command_by_id(replica->config.registry, record.id), &record,
+                              request_args_init(&args, &record));
+        finding = join(finding, place_of_queued(replica, &request, db));
+        subscribes |= (request.command->flags & COMMAND_SUBSCRIBES) != 0;
+        (void)multi_plan_database(replica, session, &request, &db);
+        request_args_clear(&args);
+    }
+    if (subscribes && finding.place != PLACE_LOCAL && storages_shards(replica->storages) != NULL)
+        finding.refusal = subscribes_with_keys;
+    return finding;
+}
+
+static struct finding place_of(struct replica *replica, const struct session *session,
+                               const struct request *request) {
+    const struct command *command = request->command;
+    if (session_executes_transaction(session, command))
+        return place_of_transaction(replica, session, request);
+    if (session->in_multi) {
+        uint8_t db = session->multi_selects ? session->multi_db : request->db;
+        return (struct finding){PLACE_LOCAL, place_of_queued(replica, request, db).refusal};
+    }
+    struct finding finding = {.place = PLACE_LOCAL};
+    if (!command_is_node_local(command)) finding = place_of_keys(replica, request, request->db);
+    if (fanout_is_needed(replica, request, finding.refusal == several_slots))
+        return (struct finding){.place = PLACE_FANOUT};
+    return command->id == ID_WATCH ? join(watched_place(session), finding) : finding;
+}
+
+/* The gateway and the ordinary path each keep their own commands in order, so a client has commands
+ * in only one of them. Node-local commands follow check_earlier_commands(). */
+static struct verdict check_order(const struct session *session, const struct command *command) {
+    bool has_units = session->gateway != NULL && session->gateway->first != NULL;
+    bool waits = session->place != PLACE_LOCAL
+                     ? !has_units && session->pending_count > 0
+                     : has_units && (session->in_multi ? command->id == ID_EXEC
+                                                       : !command_is_node_local(command));
+    return waits ? verdict_wait(REASON_EARLIER_COMMANDS) : verdict_run();
+}
+
+static bool keeps_ordinary_checks(const struct replica *replica, const struct command *command) {
+    return storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS ||
+           replica->state != REPLICA_RUNNING || replica->is_unloaded ||
+           (command->flags & COMMAND_SUBSCRIBES) != 0 ||
+           (command_is_node_local(command) && command->key_flags != NULL && command->id != ID_EXEC);
+}
+
+struct verdict gateway_admit(struct replica *replica, struct session *session,
+                             const struct request *request) {
+    const struct command *command = request->command;
+    session->place = PLACE_LOCAL;
+    if (!replica_is_in_cluster_mode(replica)) return check_order(session, command);
+    if (keeps_ordinary_checks(replica, command)) {
+        struct verdict verdict = check_order(session, command);
+        return verdict.kind == VERDICT_RUN ? check_slots_in_cluster_mode(replica, session, request)
+                                           : verdict;
+    }
+    struct finding finding = place_of(replica, session, request);
+    if (finding.refusal != NULL) {
+        /* An entry that this node has not applied yet may have turned the mode off. */
+        bool is_alone = storages_shards(replica->storages) == NULL;
+        if (is_alone && session_is_outdated(replica, session))
+            return verdict_wait(REASON_STALE_STATE);
+        return verdict_refuse(REASON_ROUTING, finding.refusal);
+    }
+    /* A group that has met no other one has every slot. */
+    if (storages_shards(replica->storages) != NULL || finding.place == PLACE_FANOUT)
+        session->place = finding.place;
+    return check_order(session, command);
+}

@@ -1,0 +1,78 @@
+/* batches.c: the leader makes a log entry of a gateway's batch.
+ *
+ * Only one entry with a given number is ever applied, so each leader may write its own version. It
+ * adds what only this shard knows: the users' numbers and the memory allowance. It also leaves out
+ * the units that cannot run, which keeps their retries small. */
+#include "src/replica/remote/remote_internal.h"
+#include "src/replica/state/request_record.h"
+
+static void append_returned(struct batch *batch, const struct remote_unit *unit,
+                            const struct unit_return *returned) {
+    struct buffer text = {0};
+    unit_return_put(returned, &text);
+    struct bytes argument = buffer_bytes(&text);
+    struct command_record fields = {
+        .id = RECORD_RETURNED, .client = unit->first.client, .count = 1};
+    batch_append(batch, &fields, &argument, NULL);
+    buffer_clear(&text);
+}
+
+static void append_unit(struct batch *batch, const struct remote_unit *unit, uint32_t user) {
+    struct bytes rest = unit->records;
+    for (uint32_t i = 0; i < unit->count; i++) {
+        struct bytes record = bytes_slice(rest, 0, load_u32(rest.data));
+        rest = bytes_slice(rest, record.size, SIZE_MAX);
+        batch_append_copy(batch, record, NULL);
+        char *copy = batch->image + ENTRY_HEADER_SIZE + batch->body_size - record.size;
+        store_u32(copy + RECORD_USER_OFFSET, user);
+    }
+}
+
+static bool append_units(struct replica *replica, const struct remote_origin *origin,
+                         const struct remote_request *request, struct batch *batch) {
+    struct unit_reader reader = {.from = &origin->peer, .request = request};
+    reader.rest = request->records;
+    batch_reserve(batch, request->records.size + 2 * (size_t)COMMAND_RECORD_SIZE);
+    deferral_open_batch(replica, batch);
+    for (struct remote_unit unit; unit_reader_next(replica, &reader, &unit);) {
+        bool has_valid_slots;
+        struct unit_return returned = unit_reader_check(replica, &reader, &unit, &has_valid_slots);
+        if (returned.reason == RETURN_NONE) {
+            append_unit(batch, &unit, reader.user);
+            continue;
+        }
+        if ((replica->config.shards.planted_gateway & GATEWAY_PLANTED_RUN_BEHIND_RETURNED) == 0)
+            unit_reader_return(&reader, &unit);
+        append_returned(batch, &unit, &returned);
+    }
+    deferral_seal_remote_batch(replica, batch, (request->flags & REQUEST_RETRIES) != 0);
+    return !reader.is_malformed;
+}
+
+bool remote_accept_batch(struct replica *replica, struct remote_origin *origin,
+                         const struct remote_request *request) {
+    replica->statistics.batches_duplicate += request->number <= origin->logged;
+    if (request->number != origin->logged + 1 || origin->is_closing) return true;
+    /* Without space an empty batch, for which the log has a reserve, returns all commands. */
+    bool has_space = !journal_is_full(replica->journal) &&
+                     request->records.size <= replica->disk_space.batch_max;
+    bool is_refused = !has_space && (replica_write_refusal(replica) != NULL ||
+                                     !journal_is_full(replica->journal));
+    bool is_throttled = !origin->has_turn && disk_space_seal_us(replica) > replica->now.now_us;
+    if (has_space ? is_throttled : !is_refused || journal_is_exhausted(replica->journal)) {
+        origin->was_throttled = replica->remote->has_news = true;
+        return true;
+    }
+
+    struct batch *batch = batch_create_apart(replica->now.now_us);
+    bool is_valid = !has_space || append_units(replica, origin, request, batch);
+    if (is_valid) {
+        origin->logged = request->number;
+        origin->has_turn = false;
+        batch_seal(batch, origin->id, request->number, REPLICA_ENTRY_BATCH, replica->now.now_us);
+        disk_space_sealed(replica, ENTRY_HEADER_SIZE + batch->body_size);
+        replica_propose_image(replica, chunk_hold(batch->chunk), batch->image);
+    }
+    batch_destroy(batch);
+    return is_valid;
+}

@@ -1,0 +1,172 @@
+/* reads.c: the leader runs a gateway's reads outside the log, by its lease or at a read index. They
+ * have no effect, so a repeated request simply runs again. */
+#include "src/replica/remote/remote_internal.h"
+#include "src/replica/session/module_checks.h"
+#include "src/replica/session/rights.h"
+#include "src/replica/session/slot_checks.h"
+#include "src/replica/state/request_record.h"
+
+/* The reads that follow so many bytes of results are returned. */
+enum { RESULTS_BYTES = 4 << 20 };
+
+struct reading {
+    struct replica *replica;
+    struct unit_reader reader;
+    struct buffer *out;
+    bool is_watch_hit; /* by the guard that precedes a WATCH */
+};
+
+static void put_returned(struct buffer *out, enum result_kind kind, struct unit_return returned) {
+    size_t mark = result_begin(out, kind);
+    unit_return_put(&returned, out);
+    result_end(out, mark);
+}
+
+static void take_guard(struct reading *reading, const struct command_record *guard) {
+    struct request_args args;
+    command_record_arguments(guard, request_args_init(&args, guard));
+    if ((guard->flags & RECORD_GROUP) == 0 && guard_is_sound(args.at, guard->count))
+        reading->is_watch_hit = !guard_holds(reading->replica->storages, args.at, guard->count);
+    else
+        reading->reader.is_malformed = true;
+    request_args_clear(&args);
+}
+
+static void put_watched(struct reading *reading, const struct request *watch) {
+    const struct storages *storages = reading->replica->storages;
+    struct buffer *out = reading->out;
+    size_t mark = result_begin(out, RESULT_WATCHED);
+    buffer_append_u64(out, storages_touches(storages)->count);
+    wire_put_u8(out, reading->is_watch_hit);
+    for (uint32_t i = 1; i < watch->count; i++) {
+        struct watched_key watched = watched_begin(storages, watch->db, watch->args[i]);
+        buffer_append_u32(out, (uint32_t)guard_key_size(&watched));
+        guard_write_key(&watched, out);
+    }
+    result_end(out, mark);
+}
+
+/* Returns false if the read has to go through the log. Its reply does not count then. */
+static bool run(struct reading *reading, const struct remote_unit *unit,
+                const struct request *request, struct reply *reply) {
+    struct replica *replica = reading->replica;
+    struct command_call call = replica_call(replica, unit->first.client, request, reply);
+    call.user = reading->reader.user;
+    call.present_ms = replica_log_ms(replica);
+    call.seed = random_next(&replica->random);
+    call.origin = replica->origin;
+    call.only_reads = request->command->place == COMMAND_LOG;
+    storages_run(&call);
+    bool saw_due_key =
+        call.deadline_met_ms != 0 && call.deadline_met_ms <= replica_read_present_ms(replica);
+    if (saw_due_key || call.to_be_logged) {
+        replica->tick_wanted |= saw_due_key;
+        outbox_take_back(storages_outbox(replica->storages), call.letters);
+        return false;
+    }
+    if (call.letters > 0) replica_deliver(replica);
+    return true;
+}
+
+static bool is_refused(struct reading *reading, const struct request *request, bool has_valid_slots,
+                       struct reply *reply) {
+    struct replica *replica = reading->replica;
+    return !replica_allows(replica, reading->reader.user, NULL, request, reply) ||
+           replica_module_refuses(replica, request->command, reply) ||
+           (!has_valid_slots && replica_slots_refuse(replica, NULL, request, reply));
+}
+
+static bool only_reads(const struct replica *replica, const struct request *request) {
+    const struct command *command = request->command;
+    return command_place_of(command, replica->storages, request->args, request->count) ==
+               COMMAND_READ &&
+           ((command->flags & COMMAND_BLOCKING) == 0 ||
+            !command_may_block(command, request->args, request->count));
+}
+
+/* Returns false, and writes nothing, if the unit has to go through the log. */
+static bool answer(struct reading *reading, const struct remote_unit *unit, bool has_valid_slots) {
+    struct replica *replica = reading->replica;
+    const struct command *command = command_by_id(replica->config.registry, unit->first.id);
+    if (command == NULL) return false;
+    struct request_args args;
+    struct request request =
+        request_of_record(command, &unit->first, request_args_init(&args, &unit->first));
+    struct buffer *out = reading->out;
+    size_t before = out->size;
+    if (command->id == ID_WATCH) put_watched(reading, &request);
+    size_t mark = result_begin(out, RESULT_REPLY);
+    struct reply reply = {.out = out,
+                          .protocol = request.protocol,
+                          .limit_bytes = out->size + results_reply_limit(replica)};
+    bool is_answered =
+        only_reads(replica, &request) && (is_refused(reading, &request, has_valid_slots, &reply) ||
+                                          run(reading, unit, &request, &reply));
+    request_args_clear(&args);
+    result_end(out, mark);
+    if (!is_answered || reply.overflowed) out->size = before;
+    if (is_answered && reply.overflowed) result_put(out, RESULT_TOO_LARGE, (struct bytes){0});
+    return is_answered;
+}
+
+static void take_unit(struct reading *reading, const struct remote_unit *unit) {
+    bool has_valid_slots = false;
+    struct unit_return returned =
+        unit_reader_check(reading->replica, &reading->reader, unit, &has_valid_slots);
+    if (returned.reason == RETURN_NONE && !answer(reading, unit, has_valid_slots))
+        returned.reason = RETURN_NEEDS_LOG;
+    reading->is_watch_hit = false;
+    if (returned.reason == RETURN_NONE) return;
+    unit_reader_return(&reading->reader, unit);
+    put_returned(reading->out, RESULT_RETURNED, returned);
+}
+
+static bool run_reads(struct replica *replica, const struct remote_peer *from,
+                      const struct remote_request *request) {
+    struct remote_message message = remote_begin_message(replica, from);
+    struct reading reading = {
+        .replica = replica,
+        .reader = {.from = from, .request = request, .rest = request->records},
+        .out = message.out,
+    };
+    wire_put_u8(message.out, REMOTE_READ_RESULTS);
+    buffer_append_u64(message.out, request->nonce);
+    buffer_append_u64(message.out, request->number);
+    buffer_append_u64(message.out, replica->applied_index);
+    struct remote_unit unit;
+    while (message.out->size < RESULTS_BYTES && unit_reader_next(replica, &reading.reader, &unit)) {
+        if (unit.first.id == RECORD_GUARD)
+            take_guard(&reading, &unit.first);
+        else
+            take_unit(&reading, &unit);
+    }
+    if (reading.reader.rest.size > 0)
+        put_returned(message.out, RESULT_REST, (struct unit_return){.reason = RETURN_BEHIND});
+    remote_end_message(replica, message);
+    return !reading.reader.is_malformed;
+}
+
+bool remote_accept_reads(struct replica *replica, const struct remote_peer *from,
+                         const struct remote_request *request) {
+    if (replica_may_read_at_once(replica) ||
+        (replica->config.shards.planted_gateway & GATEWAY_PLANTED_STALE_READ) != 0)
+        return run_reads(replica, from, request);
+    struct waiting_request *waiting =
+        waiting_add(replica, &remote_of(replica)->reads, from, request);
+    if (waiting != NULL) waiting->barrier = replica_barrier_begin(replica);
+    return true;
+}
+
+void remote_tend_reads(struct replica *replica) {
+    for (struct waiting_request **at = &replica->remote->reads; *at != NULL;) {
+        struct waiting_request *waiting = *at;
+        bool is_given_up = !shards_are_led(replica) || replica->now.now_us - waiting->since_us >=
+                                                           replica->config.unsealed_wait_us;
+        bool is_ready = replica_barrier_is_passed(replica, waiting->barrier);
+        if (is_ready && !is_given_up) (void)run_reads(replica, &waiting->from, &waiting->request);
+        if (is_ready || is_given_up)
+            waiting_remove(replica, at);
+        else
+            at = &waiting->next;
+    }
+}

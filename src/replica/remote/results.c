@@ -1,0 +1,177 @@
+/* results.c: the replies and letters for each remote origin, from the apply until its gateway has
+ * acknowledged them. Every node keeps them, so that any leader can send them.
+ *
+ * They are not in snapshots, and each node limits their memory by itself. A node therefore knows up
+ * to which index it lacks some, and as the leader tells a gateway that needs those. */
+#include "base/memory.h"
+#include "src/replica/remote/remote_internal.h"
+
+enum {
+    LIMIT_MIN_BYTES = 32 << 20,
+    LIMIT_MAX_BYTES = 1 << 30,
+    REPLY_MIN_BYTES = 64 << 10, /* a reply of this size is kept even at the limit */
+    IN_TRANSIT_BYTES = 8 << 20, /* a connection between shards drops what exceeds twice this */
+};
+
+static size_t kept_bytes(const struct remote_origin *origin) {
+    return origin->blocks.size - origin->start;
+}
+
+static uint64_t limit_of(const struct replica *replica) {
+    uint64_t limit = replica->client_memory.limit.total_bytes;
+    if (limit == 0 || limit > LIMIT_MAX_BYTES) return LIMIT_MAX_BYTES;
+    return limit < LIMIT_MIN_BYTES ? LIMIT_MIN_BYTES : limit;
+}
+
+size_t results_reply_limit(const struct replica *replica) {
+    uint64_t limit = limit_of(replica);
+    return replica->remote_bytes + REPLY_MIN_BYTES > limit ? REPLY_MIN_BYTES
+                                                           : limit - replica->remote_bytes;
+}
+
+struct remote_origin *results_origin(struct replica *replica, const struct origin *origin) {
+    struct remote *remote = remote_of(replica);
+    for (uint32_t i = 0; i < remote->origin_count; i++)
+        if (remote->origins[i]->id == origin->id) return remote->origins[i];
+    if (remote->origin_count == remote->origin_capacity) {
+        remote->origin_capacity = remote->origin_capacity * 2 + 8;
+        remote->origins = memory_resize(remote->origins, remote->origin_capacity * sizeof(void *));
+    }
+    struct remote_origin *created = memory_allocate_zeroed(sizeof(*created));
+    created->id = origin->id;
+    created->lost_through = origin->last_result;
+    remote->origins[remote->origin_count++] = created;
+    return created;
+}
+
+/* --- removing --------------------------------------------------------------------------------- */
+
+static void drop_front(struct replica *replica, struct remote_origin *origin, size_t size) {
+    replica->remote_bytes -= size;
+    origin->start += size;
+    origin->sent_bytes = origin->sent_bytes > size ? origin->sent_bytes - size : 0;
+    if (origin->start <= kept_bytes(origin)) return;
+    buffer_consume(&origin->blocks, origin->start);
+    origin->last = origin->last > origin->start ? origin->last - origin->start : 0;
+    origin->start = 0;
+    if (origin->blocks.capacity > REPLY_MIN_BYTES) buffer_trim(&origin->blocks);
+}
+
+static size_t block_size(const char *block) {
+    return RESULT_BLOCK_HEAD + (size_t)load_u32(block + sizeof(uint64_t));
+}
+
+size_t results_acknowledge(struct replica *replica, struct remote_origin *origin, uint64_t index) {
+    if (index <= origin->received) return 0;
+    origin->received = index;
+    if (origin->sent_through < index) origin->sent_through = index;
+    size_t end = origin->start;
+    while (end < origin->blocks.size && load_u64(origin->blocks.data + end) <= index)
+        end += block_size(origin->blocks.data + end);
+    size_t size = end - origin->start;
+    if (size > 0) drop_front(replica, origin, size);
+    return size;
+}
+
+/* Messages for the subscribers of a silent gateway have no other bound. */
+static void drop_largest(struct replica *replica) {
+    struct remote *remote = replica->remote;
+    struct remote_origin *largest = remote->origins[0];
+    for (uint32_t i = 1; i < remote->origin_count; i++)
+        if (kept_bytes(remote->origins[i]) > kept_bytes(largest)) largest = remote->origins[i];
+    largest->lost_through = largest->last_index;
+    drop_front(replica, largest, kept_bytes(largest));
+}
+
+void results_forget(struct replica *replica, uint64_t id) {
+    struct remote *remote = replica->remote;
+    for (uint32_t i = 0; remote != NULL && i < remote->origin_count; i++) {
+        struct remote_origin *origin = remote->origins[i];
+        if (origin->id != id) continue;
+        replica->remote_bytes -= kept_bytes(origin);
+        buffer_clear(&origin->blocks);
+        memory_release(origin);
+        remote->origins[i] = remote->origins[--remote->origin_count];
+        return;
+    }
+}
+
+void results_forget_all(struct replica *replica) {
+    while (replica->remote != NULL && replica->remote->origin_count > 0)
+        results_forget(replica, replica->remote->origins[0]->id);
+}
+
+/* --- adding ----------------------------------------------------------------------------------- */
+
+/* Returns false if the result is not kept. */
+static bool begin_result(struct replica *replica, struct remote_origin *origin) {
+    uint64_t index = replica->applied_index;
+    if (index <= origin->sent_through || index <= origin->lost_through) return false;
+    if ((replica->config.shards.planted_gateway & GATEWAY_PLANTED_REPLIES_ON_LEADER) != 0 &&
+        !replica->leading)
+        return false;
+    if (origin->last_index == index) return true;
+    origins_find(&replica->origins, origin->id)->last_result = index;
+    origin->last_index = index;
+    origin->last = origin->blocks.size;
+    buffer_append_u64(&origin->blocks, index);
+    buffer_append_u32(&origin->blocks, 0);
+    replica->remote_bytes += RESULT_BLOCK_HEAD;
+    replica->remote->has_news = true;
+    return true;
+}
+
+static void end_result(struct replica *replica, struct remote_origin *origin, size_t mark) {
+    struct buffer *blocks = &origin->blocks;
+    store_u32(blocks->data + origin->last + sizeof(uint64_t),
+              (uint32_t)(blocks->size - origin->last - RESULT_BLOCK_HEAD));
+    replica->remote_bytes += blocks->size - mark;
+    uint64_t limit = limit_of(replica);
+    if (UNLIKELY(replica->remote_bytes > limit + limit / 4)) drop_largest(replica);
+}
+
+void results_add(struct replica *replica, struct remote_origin *origin, enum result_kind kind,
+                 struct bytes body) {
+    if (!begin_result(replica, origin)) return;
+    size_t mark = origin->blocks.size;
+    result_put(&origin->blocks, kind, body);
+    end_result(replica, origin, mark);
+}
+
+void results_add_letter(struct replica *replica, uint64_t id, const struct letter *letter) {
+    const struct origin *open = origins_find(&replica->origins, id);
+    if (open == NULL) return;
+    struct remote_origin *origin = results_origin(replica, open);
+    if (!begin_result(replica, origin)) return;
+    size_t mark = result_begin(&origin->blocks, RESULT_LETTER);
+    letter_put(letter, &origin->blocks);
+    result_end(&origin->blocks, mark);
+    end_result(replica, origin, mark);
+}
+
+/* --- sending ---------------------------------------------------------------------------------- */
+
+bool results_have_unsent(const struct remote_origin *origin) {
+    return origin->sent_bytes < kept_bytes(origin) && origin->sent_bytes < IN_TRANSIT_BYTES;
+}
+
+struct bytes results_take_unsent(const struct replica *replica, struct remote_origin *origin,
+                                 struct remote_status *status) {
+    size_t from = origin->start + origin->sent_bytes;
+    status->after = origin->sent_through;
+    while (results_have_unsent(origin)) {
+        const char *block = origin->blocks.data + origin->start + origin->sent_bytes;
+        origin->sent_through = load_u64(block);
+        origin->sent_bytes += block_size(block);
+    }
+    if (origin->sent_bytes == kept_bytes(origin) && origin->sent_through < replica->applied_index)
+        origin->sent_through = replica->applied_index;
+    status->through = origin->sent_through;
+    size_t size = origin->start + origin->sent_bytes - from;
+    return size == 0 ? (struct bytes){0} : bytes_of(origin->blocks.data + from, size);
+}
+
+void results_rewind(struct remote_origin *origin) {
+    origin->sent_through = origin->received;
+    origin->sent_bytes = 0;
+}

@@ -39,7 +39,7 @@ bool replica_read_profile_packet(struct bytes packet, struct bytes *body) {
 /* There is no default, so that a new kind does not compile without its version. */
 uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     const char *head = packet->head.data;
-    switch ((enum packet_kind)head[0]) {
+    switch ((enum packet_kind)(uint8_t)head[0]) {
     case PACKET_RAFT:
         return load_u32(head + 1) > RAFT_SNAPSHOT ? 3 : 2;
     case PACKET_FORWARD:

@@ -107,11 +107,13 @@ static struct verdict check_order(const struct session *session, const struct co
     return waits ? verdict_wait(REASON_EARLIER_COMMANDS) : verdict_run();
 }
 
+/* The one node-local write is MIGRATE, whose own reads and deletion go through the gateway. */
 static bool keeps_ordinary_checks(const struct replica *replica, const struct command *command) {
     return storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS ||
            replica->state != REPLICA_RUNNING || replica->is_unloaded ||
            (command->flags & COMMAND_SUBSCRIBES) != 0 ||
-           (command_is_node_local(command) && command->key_flags != NULL && command->id != ID_EXEC);
+           (command_is_node_local(command) && command->key_flags != NULL &&
+            command->id != ID_EXEC && (command->flags & COMMAND_WRITE) == 0);
 }
 
 struct verdict gateway_admit(struct replica *replica, struct session *session,

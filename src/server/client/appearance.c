@@ -73,5 +73,6 @@ uint16_t appearance_cluster_port(const struct server *server, const struct clien
 void appearance_follow_port_mode(struct server *server, const struct config *config) {
     if (server_is_cluster_mode(server)) return;
     for (struct client *client = server->clients; client != NULL; client = client->next)
-        client->session->is_standalone = client_ports_are_standalone(config, client->purpose);
+        if (client->session->gateway == NULL)
+            client->session->is_standalone = client_ports_are_standalone(config, client->purpose);
 }

@@ -25,5 +25,6 @@ uint16_t appearance_member_port(const struct server *server, const struct client
 uint16_t appearance_cluster_port(const struct server *server, const struct client *client);
 
 /* CONFIG SET port-mode: applies the mode of `config` to the open connections. In cluster mode they
- * keep theirs, because their libraries have already detected it. */
+ * keep theirs, because their libraries have already detected it. So does a connection that
+ * has used the gateway, where it may still have commands. */
 void appearance_follow_port_mode(struct server *server, const struct config *config);

@@ -77,8 +77,11 @@ static void run_migrate(struct command_call *call) {
         reply_error(call->reply, "ERR MIGRATE is not allowed in a transaction");
         return;
     }
-    struct migration_wish wish = {
-        .host = call->args[1], .keys = call->args + 3, .key_count = 1, .own_db = call->db};
+    struct migration_wish wish = {.host = call->args[1],
+                                  .keys = call->args + 3,
+                                  .key_count = 1,
+                                  .own_db = call->db,
+                                  .is_standalone = call_session(call)->is_standalone};
     if (!parse(call, &wish)) return;
     if (wish.key_count == 0) {
         reply_simple(call->reply, "NOKEY");

@@ -716,6 +716,23 @@ static const struct metric metrics[] = {
           FIELD("cluster_backup_pause_ms"), .divisor = 1e3),
     COUNTER("hamok_cluster_backup_aborted_cuts_total", "Attempts that held this shard's writes and were aborted.",
             FIELD("cluster_backup_aborted_cuts")),
+
+    GAUGE("hamok_standalone_clients", "Connections to this node's standalone ports.", FIELD("standalone_clients")),
+    COUNTER("hamok_gateway_commands_total", "Commands and transactions forwarded for standalone clients.",
+            FIELD("gateway_commands")),
+    COUNTER("hamok_gateway_spanning_commands_total", "Those that concerned several slots or shards.",
+            FIELD("gateway_spanning_commands")),
+    COUNTER("hamok_gateway_rerouted_commands_total", "Times that a shard returned a command without running it.",
+            FIELD("gateway_rerouted_commands")),
+    COUNTER("hamok_gateway_batches_total", "Batches of forwarded writes.", FIELD("gateway_batches")),
+    COUNTER("hamok_gateway_resent_batches_total", "Batches that were sent again.", FIELD("gateway_resent_batches")),
+    COUNTER("hamok_gateway_lost_sessions_total", "Times that the commands in flight at a shard got -UNKNOWN.",
+            FIELD("gateway_lost_sessions")),
+    GAUGE("hamok_gateway_unreachable_shards", "Shards that this node's clients need, and that do not answer.",
+          FIELD("gateway_unreachable_shards")),
+    GAUGE("hamok_gateway_served_sessions", "Nodes that forward writes to this shard.",
+          FIELD("gateway_served_sessions")),
+    GAUGE("hamok_gateway_reply_bytes", "Replies that this node keeps for those nodes.", FIELD("gateway_reply_bytes")),
 };
 
 static const struct metric stall_metric =

@@ -1255,12 +1255,30 @@ DEFINE_NUMBER(standalone_connection, appearance_is_standalone(facts->client))
 DEFINE_NUMBER(standalone_clients, facts->standalone_clients)
 DEFINE_NUMBER(cluster_mode, server_is_cluster_mode(facts->server))
 DEFINE_NUMBER(cluster_client_port, appearance_cluster_port(facts->server, facts->client))
+DEFINE_NUMBER(gateway_commands, facts->gateway.commands)
+DEFINE_NUMBER(gateway_spanning_commands, facts->gateway.spanning)
+DEFINE_NUMBER(gateway_rerouted_commands, facts->gateway.returned)
+DEFINE_NUMBER(gateway_batches, facts->gateway.batches)
+DEFINE_NUMBER(gateway_resent_batches, facts->gateway.batches_resent)
+DEFINE_NUMBER(gateway_lost_sessions, facts->gateway.origins_lost)
+DEFINE_NUMBER(gateway_unreachable_shards, facts->gateway.unreachable_shards)
+DEFINE_NUMBER(gateway_served_sessions, facts->gateway.remote_origins)
+DEFINE_NUMBER(gateway_reply_bytes, facts->gateway.result_bytes)
 
 static const struct info_field standalone_fields[] = {
     NUMBER("standalone_connection", standalone_connection),
     NUMBER("standalone_clients", standalone_clients),
     NUMBER("cluster_mode", cluster_mode),
     NUMBER("cluster_client_port", cluster_client_port),
+    NUMBER("gateway_commands", gateway_commands),
+    NUMBER("gateway_spanning_commands", gateway_spanning_commands),
+    NUMBER("gateway_rerouted_commands", gateway_rerouted_commands),
+    NUMBER("gateway_batches", gateway_batches),
+    NUMBER("gateway_resent_batches", gateway_resent_batches),
+    NUMBER("gateway_lost_sessions", gateway_lost_sessions),
+    NUMBER("gateway_unreachable_shards", gateway_unreachable_shards),
+    NUMBER("gateway_served_sessions", gateway_served_sessions),
+    NUMBER("gateway_reply_bytes", gateway_reply_bytes),
 };
 
 static void print_error_counts(const struct info_facts *facts, struct buffer *out) {
@@ -1367,6 +1385,7 @@ void info_gather(struct server *server, struct info_facts *facts) {
     facts->leads = status_is_leader(server);
     facts->is_witness = replica_is_witness(server->replica);
     facts->witness = replica_witness_status(server->replica);
+    facts->gateway = replica_gateway_figures(server->replica);
     facts->members = replica_members(server->replica);
     if (facts->members == NULL) {
         membership_last_seen(server, &facts->seen);

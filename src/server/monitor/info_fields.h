@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <sys/utsname.h>
 
+#include "src/replica/gateway/gateway.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/shards/shard_summary.h"
 #include "src/server/state/server_state.h"
@@ -28,6 +29,7 @@ struct info_facts {
     const struct shard_state *shard_state; /* NULL: the group has met no other */
     struct shard_summary shards;           /* only with shard_state */
     struct witness_status witness;
+    struct gateway_figures gateway;
     uint64_t now_us;
     uint64_t standalone_clients, pubsub_clients, blocked_clients, blocked_writers;
     bool leads, is_witness;

@@ -330,6 +330,7 @@ static void receive(void *context, struct bytes replies) {
 static void begin(struct migration *migration) {
     migration->own =
         server_open_dialog(migration->server, migration->wish.own_db, receive, migration);
+    if (migration->wish.is_standalone) submission_make_standalone(migration->own);
     read_keys(migration);
 }
 

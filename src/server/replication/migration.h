@@ -13,6 +13,7 @@ struct migration_wish { /* spans are copied */
     struct bytes host, user, password;
     bool has_user, has_password, copies, replaces;
     uint8_t own_db;
+    bool is_standalone; /* its client */
     int64_t port, db, timeout_ms;
     const struct bytes *keys;
     uint32_t key_count;

@@ -58,6 +58,10 @@ struct submission *server_open_dialog(struct server *server, uint8_t db,
     return dialog;
 }
 
+void submission_make_standalone(struct submission *dialog) {
+    dialog->session->is_standalone = true;
+}
+
 void submission_send(struct submission *dialog, struct bytes requests) {
     size_t size = requests.size;
     memcpy(session_input_room(dialog->session, &size), requests.data, requests.size);

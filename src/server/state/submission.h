@@ -23,6 +23,8 @@ struct submission *server_submit_request(struct server *server, struct bytes req
 struct submission *server_open_dialog(struct server *server, uint8_t db,
                                       void (*receive)(void *context, struct bytes replies),
                                       void *context);
+/* Before its first request: the dialog reaches the keys of all shards. */
+void submission_make_standalone(struct submission *dialog);
 void submission_send(struct submission *dialog, struct bytes requests);
 
 /* Whether this reply is an error, except -INCOMPLETE, whose command has been executed. */

@@ -161,6 +161,7 @@ static bool note_leader(struct replica *replica, struct route *route,
     route->contacted_us = replica->now.now_us;
     route->unanswered_us = 0;
     route->is_full = (status->flags & STATUS_FULL) != 0;
+    route->is_stalled = (status->flags & STATUS_STALLED) != 0;
     return is_new;
 }
 

@@ -129,6 +129,17 @@ void gateway_destroy(struct replica *replica) {
     remote_destroy(replica);
 }
 
+bool replica_gateway_is_busy(const struct replica *replica) {
+    const struct gateway *gateway = replica->gateway;
+    for (uint32_t i = 0; gateway != NULL && i < gateway->route_count; i++) {
+        const struct route *route = gateway->routes[i];
+        if (route != NULL && (route->own.first != NULL || route->batches != NULL) &&
+            !route_is_unreachable(replica, route))
+            return true;
+    }
+    return false;
+}
+
 struct gateway_figures replica_gateway_figures(const struct replica *replica) {
     const struct gateway *gateway = replica->gateway;
     struct gateway_figures figures =

@@ -17,4 +17,8 @@ struct gateway_figures {
     uint64_t result_bytes;       /* that this node keeps for them */
 };
 
+/* Whether a reachable shard has yet to learn that blocked clients have left, or to get back what
+ * they were served. A node should not stop before that. */
+bool replica_gateway_is_busy(const struct replica *replica);
+
 struct gateway_figures replica_gateway_figures(const struct replica *replica);

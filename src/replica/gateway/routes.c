@@ -94,7 +94,7 @@ static void begin_route(struct replica *replica, struct route *route, const stru
     route->id = *id;
     route->contact = (struct remote_peer){.shard = *id};
     route->term = route->unanswered_us = route->unusable_us = 0;
-    route->is_full = route->is_active = false;
+    route->is_full = route->is_stalled = route->is_active = false;
     renew_nonce(replica, route);
 }
 
@@ -297,7 +297,7 @@ static void keep_in_touch(struct replica *replica, struct route *route) {
     }
     if (route->hello_us != 0 && now_us - route->hello_us < retry_us) return;
     bool is_silent =
-        silence_us(replica, route) >= retry_us && now_us - route->contacted_us >= retry_us;
+        silence_us(replica, route) >= 2 * retry_us && now_us - route->contacted_us >= retry_us;
     if (route->shard != SHARD_SELF && (is_silent || route->contact.address.host[0] == '\0'))
         try_next_node(replica, route);
     route->hello_us = now_us;
@@ -341,19 +341,21 @@ static void fail_old_units(struct replica *replica, struct unit_queue *queue, si
 
 static void tend_writes(struct replica *replica, struct route *route, bool is_timed) {
     uint64_t now_us = replica->now.now_us, limit_us = replica->config.unsealed_wait_us;
-    bool is_reachable = !route_is_unreachable(replica, route);
-    if (is_reachable && route->origin != 0 && !route->is_full) {
+    bool is_reachable = !route_is_unreachable(replica, route) && !route->is_stalled;
+    if (is_reachable && route->origin != 0 && !route->is_full) seal_writes(replica, route);
+    bool is_held_up = route->writes.first != NULL &&
+                      (route->origin == 0 || (route->batch_count == BATCHES_MAX &&
+                                              now_us - route->batches->began_us >= limit_us));
+    if (is_reachable && !is_held_up)
         route->unusable_us = 0;
-        seal_writes(replica, route);
-        return;
-    }
-    if (route->unusable_us == 0 || (route->writes.first == NULL && is_reachable))
+    else if (route->unusable_us == 0)
         route->unusable_us = now_us;
+    bool is_overdue = route->unusable_us != 0 && now_us - route->unusable_us >= limit_us;
     if (is_reachable && route->is_full)
         fail_old_units(replica, &route->writes, &route->write_bytes, 0, GATEWAY_NO_DISK);
-    else if (is_timed && now_us - route->unusable_us >= limit_us)
-        fail_old_units(replica, &route->writes, &route->write_bytes, limit_us,
-                       refusal_of(replica, route));
+    else if (is_timed) /* It also frees the units of clients that have left. */
+        fail_old_units(replica, &route->writes, &route->write_bytes,
+                       is_overdue ? limit_us : UINT64_MAX, refusal_of(replica, route));
 }
 
 static void tend_reads(struct replica *replica, struct route *route) {
@@ -375,8 +377,7 @@ static void tend_origin(struct replica *replica, struct route *route) {
         route_lose_origin(replica, route, "its shard did not answer in time");
     if (silence_us(replica, route) >= replica->config.silence_us)
         blocking_release(replica, route,
-                         "UNBLOCKED the shard of this key has not answered for too long: nothing "
-                         "was taken");
+                         "UNBLOCKED the shard of this key has not answered for too long");
     if (route->batches != NULL || route->read_flights != NULL || route->writes.first != NULL ||
         route->blocked_count > 0 || route->is_kept)
         route->used_us = now_us;

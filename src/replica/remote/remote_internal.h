@@ -38,7 +38,7 @@ struct waiting_request {
 };
 
 struct remote {
-    struct remote_origin **origins; /* owned */
+    struct remote_origin **origins; /* owned; by ascending id */
     uint32_t origin_count, origin_capacity;
     bool has_news; /* a status may have to be sent */
     uint64_t due_us;
@@ -81,6 +81,7 @@ size_t results_acknowledge(struct replica *replica, struct remote_origin *origin
 /* The next blocks to send, which then count as sent. Sets `after` and `through`. */
 struct bytes results_take_unsent(const struct replica *replica, struct remote_origin *origin,
                                  struct remote_status *status);
+bool results_are_kept(const struct remote_origin *origin);
 bool results_have_unsent(const struct remote_origin *origin);
 void results_rewind(struct remote_origin *origin);
 void results_forget(struct replica *replica, uint64_t id);

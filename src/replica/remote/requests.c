@@ -36,6 +36,7 @@ static void send_status(struct replica *replica, const struct remote_peer *to,
                         struct remote_status *status) {
     status->term = replica->leading_term;
     if (replica_write_refusal(replica) != NULL) status->flags |= STATUS_FULL;
+    if (replica_obstacle(replica) == OBSTACLE_STALLED) status->flags |= STATUS_STALLED;
     if (is_current(replica)) status->flags |= STATUS_CURRENT;
     struct remote_message message = remote_begin_message(replica, to);
     remote_status_put(status, message.out);
@@ -205,7 +206,10 @@ static void tend_origin(struct replica *replica, const struct origin *open,
     if (origin->unlogged_bytes >= UNLOGGED_BYTES ||
         (origin->unlogged_bytes > 0 && now_us - origin->acknowledged_us >= UNLOGGED_US))
         remote_propose_acknowledgement(replica, origin);
-    if (!origin->is_closing && now_us - origin->heard_us >= replica->config.silence_us)
+    /* Results may hold replies that clients still wait for, or elements to be given back. */
+    uint64_t limit_us =
+        results_are_kept(origin) ? replica->config.sealed_wait_us : replica->config.silence_us;
+    if (!origin->is_closing && now_us - origin->heard_us >= limit_us)
         remote_propose_close(replica, origin);
 }
 

@@ -29,10 +29,24 @@ size_t results_reply_limit(const struct replica *replica) {
                                                            : limit - replica->remote_bytes;
 }
 
+/* Of the first origin whose id is not below this one. */
+static uint32_t position_of(const struct remote *remote, uint64_t id) {
+    uint32_t first = 0, end = remote->origin_count;
+    while (first < end) {
+        uint32_t middle = first + (end - first) / 2;
+        if (remote->origins[middle]->id < id)
+            first = middle + 1;
+        else
+            end = middle;
+    }
+    return first;
+}
+
 struct remote_origin *results_origin(struct replica *replica, const struct origin *origin) {
     struct remote *remote = remote_of(replica);
-    for (uint32_t i = 0; i < remote->origin_count; i++)
-        if (remote->origins[i]->id == origin->id) return remote->origins[i];
+    uint32_t at = position_of(remote, origin->id);
+    if (at < remote->origin_count && remote->origins[at]->id == origin->id)
+        return remote->origins[at];
     if (remote->origin_count == remote->origin_capacity) {
         remote->origin_capacity = remote->origin_capacity * 2 + 8;
         remote->origins = memory_resize(remote->origins, remote->origin_capacity * sizeof(void *));
@@ -40,7 +54,9 @@ struct remote_origin *results_origin(struct replica *replica, const struct origi
     struct remote_origin *created = memory_allocate_zeroed(sizeof(*created));
     created->id = origin->id;
     created->lost_through = origin->last_result;
-    remote->origins[remote->origin_count++] = created;
+    memmove(&remote->origins[at + 1], &remote->origins[at],
+            (remote->origin_count++ - at) * sizeof(void *));
+    remote->origins[at] = created;
     return created;
 }
 
@@ -91,7 +107,8 @@ void results_forget(struct replica *replica, uint64_t id) {
         replica->remote_bytes -= kept_bytes(origin);
         buffer_clear(&origin->blocks);
         memory_release(origin);
-        remote->origins[i] = remote->origins[--remote->origin_count];
+        memmove(&remote->origins[i], &remote->origins[i + 1],
+                (--remote->origin_count - i) * sizeof(void *));
         return;
     }
 }
@@ -150,6 +167,10 @@ void results_add_letter(struct replica *replica, uint64_t id, const struct lette
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */
+
+bool results_are_kept(const struct remote_origin *origin) {
+    return kept_bytes(origin) > 0;
+}
 
 bool results_have_unsent(const struct remote_origin *origin) {
     return origin->sent_bytes < kept_bytes(origin) && origin->sent_bytes < IN_TRANSIT_BYTES;

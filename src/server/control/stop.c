@@ -2,6 +2,7 @@
 #include "src/server/control/stop.h"
 
 #include "base/memory.h"
+#include "src/replica/gateway/gateway.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/node_figures.h"
@@ -230,6 +231,7 @@ static void close_answered(struct server *server, uint64_t now_us) {
 
 /* The others should know who does not listen any more. */
 static bool has_told_all(const struct server *server) {
+    if (replica_gateway_is_busy(server->replica)) return false;
     return replica_inflight_bytes(server->replica) == 0 || !replica_serves(server->replica);
 }
 

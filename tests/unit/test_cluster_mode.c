@@ -242,6 +242,17 @@ Test(cluster_mode, refuses_commands_that_were_parsed_before_the_switch) {
     end();
 }
 
+Test(cluster_mode, runs_the_split_commands_that_a_standalone_client_sent_before_the_switch) {
+    begin();
+    struct box_client *client = connect_to(follower, 0);
+    client->session->is_standalone = true;
+    send_behind(ON, client, "MGET a b\r\nMSET a 1 b 1\r\nEXISTS a b\r\nRENAME a b\r\nDEL a b\r\n");
+    cr_expect(
+        box_client_expect(&box, client, "*2\r\n$-1\r\n$-1\r\n" OK ":2\r\n" CROSSSLOT ":2\r\n"));
+    box_client_close(&box, client);
+    end();
+}
+
 Test(cluster_mode, is_not_enforced_by_a_node_that_lags_behind_its_end) {
     begin();
     exchange(admin, ON, OK);

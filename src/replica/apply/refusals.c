@@ -56,8 +56,9 @@ static bool refuses_slots(struct apply *apply, const struct command_record *reco
                           struct reply *reply) {
     struct replica *replica = apply->replica;
     /* An element that is given back would be lost if its database were refused. */
-    bool is_refused = (record->flags & RECORD_OWED) != 0
-                          ? replica_slots_drop_owed(replica, request)
+    bool is_refused = (record->flags & RECORD_OWED) != 0 ? replica_slots_drop_owed(replica, request)
+                      : (record->flags & RECORD_MAY_SPAN_SLOTS) != 0
+                          ? replica_slots_refuse_spanning(replica, session, request, reply)
                           : replica_slots_refuse(replica, session, request, reply);
     if (!is_refused) return false;
     /* A silent SSUBSCRIBE was confirmed before it reached the log. */

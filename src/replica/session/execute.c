@@ -36,8 +36,11 @@ static bool refuses(struct replica *replica, struct session *session, const stru
     if (!replica_allows(replica, session->user, session, request, reply)) return true;
     bool has_slots = replica_is_in_cluster_mode(replica);
     if (LIKELY((has_slots | request->command->module) == 0)) return false;
-    return replica_module_refuses(replica, request->command, reply) ||
-           (has_slots && replica_slots_refuse(replica, session, request, reply));
+    if (replica_module_refuses(replica, request->command, reply)) return true;
+    if (!has_slots) return false;
+    if (UNLIKELY(session->is_standalone) && session_span_flag(replica, session, request) != 0)
+        return replica_slots_refuse_spanning(replica, session, request, reply);
+    return replica_slots_refuse(replica, session, request, reply);
 }
 
 static void note_compatibility(const struct replica *replica, struct command_call *call) {

@@ -16,6 +16,7 @@
 #include "src/replica/session/rejections.h"
 #include "src/replica/session/reply_mode.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/slot_checks.h"
 #include "src/replica/session/speculation.h"
 #include "storages/acl/users.h"
 #include "storages/structures/settings.h"
@@ -221,6 +222,8 @@ void session_write(struct replica *replica, struct session *session,
         .count = request->count - 1,
     };
     fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
+    if (UNLIKELY(request->command->keys.last == -1))
+        fields.flags |= session_span_flag(replica, session, request);
 
     session_push_write(replica, session, request);
     if (UNLIKELY(request->is_tracked)) session_track_last(session);

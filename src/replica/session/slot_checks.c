@@ -6,6 +6,7 @@
 #include "src/replica/state/request_record.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/cluster/slot_rules.h"
+#include "storages/cluster/split_commands.h"
 #include "storages/keyspace/whole_databases.h"
 
 static enum slot_verdict check(const struct replica *replica, const struct request *request,
@@ -289,6 +290,34 @@ bool replica_slots_refuse(struct replica *replica, struct session *session,
     if (!request->in_group) replica_observe_refusal(replica, session, request->command);
     reply_error(reply, refusal_text(replica, session, verdict, &scope));
     return true;
+}
+
+static bool may_span_slots(const struct replica *replica, const struct request *request) {
+    return request->count > 2 && request->db == 0 && !request->in_group &&
+           split_command_of(request->command) != NULL &&
+           storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
+}
+
+uint8_t session_span_flag(const struct replica *replica, const struct session *session,
+                          const struct request *request) {
+    bool is_allowed = session->is_standalone && !replica->config.shards.gateway.refuses_splits;
+    return is_allowed && may_span_slots(replica, request) ? RECORD_MAY_SPAN_SLOTS : 0;
+}
+
+bool replica_slots_refuse_spanning(struct replica *replica, struct session *session,
+                                   const struct request *request, struct reply *reply) {
+    if (!may_span_slots(replica, request))
+        return replica_slots_refuse(replica, session, request, reply);
+    const struct shard_state *shards = storages_shards(replica->storages);
+    uint32_t step = (uint32_t)request->command->keys.step;
+    for (uint32_t i = 1; shards != NULL && i < request->count; i += step) {
+        uint16_t slot = key_slot(request->args[i]);
+        if (shard_state_owns(shards, slot)) continue;
+        replica_observe_refusal(replica, session, request->command);
+        reply_error(reply, redirection(replica, session, slot));
+        return true;
+    }
+    return false;
 }
 
 bool replica_slots_drop_owed(const struct replica *replica, const struct request *request) {

@@ -32,12 +32,23 @@ static inline struct verdict check_slots(struct replica *replica, struct session
     return check_slots_in_cluster_mode(replica, session, request);
 }
 
+/* A standalone client may send MSET and the like (split_commands.h) with keys of several slots. One
+ * that takes the ordinary path, because cluster mode is off, must still run if the mode is turned
+ * on before its apply. Its record has this flag, whose bit otherwise only scripts have. */
+enum { RECORD_MAY_SPAN_SLOTS = RECORD_OUT_OF_MEMORY };
+uint8_t session_span_flag(const struct replica *replica, const struct session *session,
+                          const struct request *request);
+
 /* The functions below require cluster mode. */
 
 /* Where a command runs: true after an error reply. `session` is NULL unless the client is on this
  * node. */
 bool replica_slots_refuse(struct replica *replica, struct session *session,
                           const struct request *request, struct reply *reply);
+
+/* The same, but the keys of a command that a gateway would split may be in several slots. */
+bool replica_slots_refuse_spanning(struct replica *replica, struct session *session,
+                                   const struct request *request, struct reply *reply);
 
 /* The same for a whole transaction in the apply, before any of it runs. `records` begins with the
  * `count` records of its group. */

@@ -242,6 +242,21 @@ Test(catalog, a_request_expires_with_its_error) {
     cr_expect_null(user_of(A, "ann"));
 }
 
+/* Each repeat tries another node of the home, which only names its leader. */
+Test(catalog, a_lost_request_reaches_the_leader_of_the_home) {
+    begin(3);
+    for (uint32_t i = 1; i <= 4; i++) {
+        struct box_client *client = connect_to(B);
+        box.is_cut[A] = true;
+        send_line(B, client, USER "alice resetchannels on");
+        shard_box_run(&box, (uint64_t)i * 50 * MS);
+        box.is_cut[A] = false;
+        shard_box_run(&box, 600 * MS);
+        cr_expect_str_eq(shard_box_take(&box, client), "+OK", "after %u cuts", i);
+        box_client_close(&box.groups[B], client);
+    }
+}
+
 Test(catalog, each_change_runs_once_while_the_home_moves) {
     enum { CLIENTS = 6, ROUNDS = 12 };
     begin(1);

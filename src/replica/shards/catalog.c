@@ -142,6 +142,10 @@ static void send_requests(struct replica *replica) {
         leading->sent_serial = 0;
         if (!shard_state_is_home(state)) shards_try_next_node(replica, state->owners[0]);
     }
+    /* The next repeat would go to another node than the leader that a redirection has named. */
+    uint64_t redirected_us = shards_link(replica, state->owners[0])->redirected_us;
+    if (redirected_us != leading->redirected_us) leading->sent_serial = 0;
+    leading->redirected_us = redirected_us;
     for (uint32_t i = first; i < catalog->request_count && i < first + REQUESTS_IN_FLIGHT; i++) {
         const struct catalog_request *request = &catalog->requests[i];
         if (request->is_answered || request->serial <= leading->sent_serial) continue;

@@ -176,6 +176,7 @@ struct catalog_leading {
     uint64_t hash, hashed_changes; /* of the content */
     uint64_t share_index;
     uint64_t oldest_serial, sent_serial; /* of this shard's requests */
+    uint64_t redirected_us;              /* of the home's link, when they were last sent */
     struct catalog_retry request_retry, fetch_retry;
     struct catalog_version fetched, logged; /* the last that was asked for, and put into a batch */
     uint64_t logged_us;

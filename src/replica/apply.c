@@ -7,6 +7,7 @@
 #include "src/replica/consensus/deferral.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/remote/all_keys.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
@@ -314,6 +315,8 @@ static bool run_command(struct apply *apply, const struct command_record *record
     struct replica *replica = apply->replica;
     apply->marker->command = record->id;
     struct request request = request_of(apply, record, command, in_transaction);
+    struct all_keys_part part;
+    bool is_part = UNLIKELY(apply->remote != NULL) && all_keys_open(replica, &request, &part);
     if (UNLIKELY(apply_refuses(apply, record, &request, session, reply))) return true;
 
     /* Prepare the call. */
@@ -334,6 +337,8 @@ static bool run_command(struct apply *apply, const struct command_record *record
     if (UNLIKELY(command->changes_catalog != NULL)) {
         request.silent = (record->flags & RECORD_SILENT) != 0;
         if (!catalog_run_command(replica, session, &request, &call)) session = NULL; /* It waits. */
+    } else if (UNLIKELY(is_part)) {
+        all_keys_run(&call, &part);
     } else if (UNLIKELY(session != NULL && session->tracking != 0)) {
         run_tracked(apply, session, &call);
     } else {

@@ -51,6 +51,10 @@ static bool has_slots(const struct shard_state *state, uint32_t index) {
     return memchr(state->owners, (int)index, SLOT_COUNT) != NULL;
 }
 
+bool cluster_flush_is_applied(const struct shard_state *state, struct catalog_version flush) {
+    return catalog_version_compare(last_flush(&state->catalog.head), flush) >= 0;
+}
+
 bool cluster_flush_is_lacked(const struct shard_state *state, const struct shard_status *status) {
     struct catalog_version flush = last_flush(&state->catalog.head);
     return catalog_version_is_set(flush) && catalog_is_lacked(&state->catalog.head, status, flush);
@@ -166,5 +170,16 @@ void cluster_flush_run(struct command_call *call) {
     }
     flush_shard(call, call->command->id);
     if (shard_state_shares_catalog(call->storages->shards)) publish_flush(call->storages);
-    reply_ok(call->reply);
+    struct buffer version = {0};
+    catalog_version_put(last_flush(&call->storages->shards->catalog.head), &version);
+    reply_bulk(call->reply, buffer_bytes(&version));
+    buffer_clear(&version);
+}
+
+bool cluster_flush_read_reply(struct bytes encoded, struct catalog_version *flush) {
+    struct wire wire = {.rest = encoded};
+    struct bytes head = BYTES("$12\r\n");
+    wire_require(&wire, bytes_equal(wire_take(&wire, head.size), head));
+    *flush = catalog_version_take(&wire);
+    return !wire.is_malformed;
 }

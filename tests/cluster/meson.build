@@ -258,6 +258,7 @@ test('shard_indexes', find_program('test-shard-indexes'), suite: ['cluster', 'on
   args: [hamok_server])
 test('shard_balancing_nodes', find_program('test-shard-balancing'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server])
+test('all_keys_nodes', find_program('test-all-keys'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
 test('shard_keys', find_program('test-shard-keys'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
 test('shard_claims_nodes', find_program('test-shard-claims'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server])

@@ -20,6 +20,9 @@ static bool is_split(struct replica *replica, const struct request *request,
 
 static const struct fanout_row rows[] = {
     {is_split, split_create, true},
+    {walk_applies, walk_create, true},
+    {script_cache_applies, script_command_create, true},
+    {script_load_applies, script_command_create, false}, /* The other shards get it on demand. */
 };
 
 static const struct fanout_row *row_of(struct replica *replica, const struct request *request,
@@ -55,10 +58,47 @@ void fanout_add(struct fanout_step *step, uint8_t shard, const struct request *r
     step->added = &part->next;
 }
 
+void fanout_add_optional(struct fanout_step *step, uint8_t shard, const struct request *request) {
+    struct unit **added = step->added;
+    fanout_add(step, shard, request);
+    (*added)->is_optional = true;
+}
+
+/* Its route becomes its owner. */
+static void give_up_part(struct replica *replica, struct unit *part) {
+    struct gateway_client *client = part->client;
+    struct unit *unit = client->first;
+    while (unit->parts == NULL)
+        unit = unit->next;
+    struct unit **at = &unit->parts;
+    while (*at != part)
+        at = &(*at)->next;
+    *at = part->next;
+    client->session->memory.gateway_bytes -= part->charged_bytes;
+    client->outstanding--;
+    part->client = NULL;
+    rounds_schedule(replica, client);
+}
+
+static void give_up_optional(struct replica *replica, struct unit *units) {
+    for (; units != NULL; units = units->next_at_route)
+        if (units->is_optional && units->client != NULL) give_up_part(replica, units);
+}
+
+void fanout_leave_route(struct replica *replica, const struct route *route) {
+    give_up_optional(replica, route->writes.first);
+    give_up_optional(replica, route->reads.first);
+    for (struct flight *flight = route->batches; flight != NULL; flight = flight->next)
+        give_up_optional(replica, flight->units);
+    for (struct flight *flight = route->read_flights; flight != NULL; flight = flight->next)
+        give_up_optional(replica, flight->units);
+}
+
 /* A shard cannot judge a part that stands for another command. It runs the part only if it has the
  * same users as this node, so this check is as good as its own. */
 static bool is_refused(const struct fanout_step *step) {
-    bool is_judged_by_shards = step->parts != NULL && step->parts->user != RECORD_OF_NOBODY;
+    bool is_judged_by_shards = step->unit->fanout->is_judged_by_shards ||
+                               (step->parts != NULL && step->parts->user != RECORD_OF_NOBODY);
     return !is_judged_by_shards && !replica_allows(step->replica, step->session->user,
                                                    step->session, step->request, step->reply);
 }
@@ -66,8 +106,11 @@ static bool is_refused(const struct fanout_step *step) {
 bool fanout_advance(struct replica *replica, struct unit *unit) {
     struct command_record record = unit_first_record(unit);
     struct request_args args;
-    struct request request = request_of_record(command_by_id(replica->config.registry, record.id),
-                                               &record, request_args_init(&args, &record));
+    struct request request = {0};
+    (void)request_args_init(&args, &record);
+    if (!unit->fanout->is_preparation)
+        request =
+            request_of_record(command_by_id(replica->config.registry, record.id), &record, args.at);
     struct reply reply = unit_begin_reply(unit);
     struct unit *former = unit->parts;
     unit->parts = NULL;
@@ -81,7 +124,7 @@ bool fanout_advance(struct replica *replica, struct unit *unit) {
     bool is_finished = is_refused(&step) || unit->fanout->step(unit->fanout, &step);
     CHECK(!is_finished || unit->parts == NULL);
     request_args_clear(&args);
-    bool is_too_large = false;
+    bool is_too_large = reply.overflowed;
     for (struct unit *next; former != NULL; former = next) {
         next = former->next;
         is_too_large |= former->outcome == OUTCOME_TOO_LARGE;

@@ -26,11 +26,17 @@ struct fanout {
     /* Returns true if it has written the reply. It must not have added a part then. */
     bool (*step)(struct fanout *fanout, struct fanout_step *step);
     void (*release)(struct fanout *fanout);
+    bool is_judged_by_shards; /* whatever users its parts have */
+    /* It has no request and writes no reply. After its last step, its unit is sent as usual. */
+    bool is_preparation;
 };
 
 /* `shard` is a record's index. A part for SHARD_NOBODY is returned, and refused after some time. It
  * runs with the client's user unless request->is_judged is set; then it needs no permissions. */
 void fanout_add(struct fanout_step *step, uint8_t shard, const struct request *request);
+/* The same for a part that the next step does not wait for if its shard is silent. It is then
+ * missing from `parts`, and may still run. */
+void fanout_add_optional(struct fanout_step *step, uint8_t shard, const struct request *request);
 
 /* --- for the gateway -------------------------------------------------------------------------- */
 
@@ -43,7 +49,24 @@ bool fanout_is_refused_in_transaction(struct replica *replica, const struct requ
 struct fanout *fanout_create(struct replica *replica, const struct request *request);
 /* Runs the next step of a unit with PLACE_FANOUT. Returns true if the unit has its reply. */
 bool fanout_advance(struct replica *replica, struct unit *unit);
+/* Gives up the optional parts that are at this route. */
+void fanout_leave_route(struct replica *replica, const struct route *route);
 
 /* --- the fan-outs ----------------------------------------------------------------------------- */
 
 struct fanout *split_create(struct replica *replica, const struct request *request);
+
+/* walks.c */
+bool walk_applies(struct replica *replica, const struct request *request, bool has_several_slots);
+struct fanout *walk_create(struct replica *replica, const struct request *request);
+/* Whether it would apply if the group had a shard state. */
+bool walk_is_command(const struct request *request);
+
+/* scripts.c */
+bool script_load_applies(struct replica *replica, const struct request *request,
+                         bool has_several_slots);
+bool script_cache_applies(struct replica *replica, const struct request *request,
+                          bool has_several_slots);
+struct fanout *script_command_create(struct replica *replica, const struct request *request);
+/* A preparation for a unit that got RETURN_NO_SCRIPT. */
+struct fanout *script_supply_create(const struct unit *unit);

@@ -34,17 +34,18 @@ enum unit_outcome {
 };
 
 struct unit {
-    struct unit *next;             /* in its client's queue, or among the parts of a fan-out */
-    struct unit *next_at_route;    /* in a route's queue, or in a flight */
-    struct gateway_client *client; /* NULL: it has left */
-    struct route *route;           /* of its last round */
-    struct fanout *fanout;         /* with PLACE_FANOUT; owned */
-    struct unit *parts;            /* of the fan-out's last step; owned */
+    struct unit *next;              /* in its client's queue, or among the parts of a fan-out */
+    struct unit *next_at_route;     /* in a route's queue, or in a flight */
+    struct gateway_client *client;  /* NULL: it has left */
+    struct route *route;            /* of its last round */
+    struct fanout *fanout;          /* with PLACE_FANOUT; owned */
+    struct unit *parts;             /* of the fan-out's last step; owned */
+    const struct route *sought_for; /* its shard has all scripts of the unit that exist; or NULL */
     uint16_t place;
     uint8_t shard; /* with PLACE_SHARD: a record's index, or SHARD_NOBODY */
     uint8_t state, outcome;
     bool is_logged; /* it cannot run as a read */
-    bool may_block, is_watch, has_watch_guard, is_part;
+    bool may_block, is_watch, has_watch_guard, is_part, is_optional;
     bool lacked_memory, ends_connection;
     uint32_t user;
     uint64_t client_id, parsed_us;

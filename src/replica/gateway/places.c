@@ -5,6 +5,7 @@
 #include "src/replica/gateway/places.h"
 
 #include "src/replica/gateway/fanout.h"
+#include "src/replica/remote/all_keys.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/request_record.h"
 #include "storages/cluster/slot_rules.h"
@@ -13,7 +14,7 @@ static const char several_slots[] =
     "CROSSSLOT Keys in request don't hash to the same slot: give them the same hash tag, as in "
     "{user1}.a and {user1}.b, or use a database above 0";
 static const char spans_shards[] = "CROSSSLOT This command concerns all shards, and a transaction "
-                                   "runs on one: send it outside MULTI, or use a database above 0";
+                                   "runs on one: send it outside MULTI";
 static const char subscribes_with_keys[] =
     "CROSSSLOT A transaction with keys cannot change subscriptions: do that outside MULTI";
 
@@ -77,6 +78,9 @@ static struct finding place_of_transaction(struct replica *replica, const struct
     }
     if (subscribes && finding.place != PLACE_LOCAL && storages_shards(replica->storages) != NULL)
         finding.refusal = subscribes_with_keys;
+    if (!subscribes && finding.place == PLACE_LOCAL &&
+        all_keys_lacks_scripts(replica, buffer_bytes(&session->multi)))
+        finding.place = PLACE_SHARD;
     return finding;
 }
 
@@ -93,6 +97,9 @@ static struct finding place_of(struct replica *replica, const struct session *se
     if (!command_is_node_local(command)) finding = place_of_keys(replica, request, request->db);
     if (fanout_is_needed(replica, request, finding.refusal == several_slots))
         return (struct finding){.place = PLACE_FANOUT};
+    /* A script without keys runs on this node's shard. Only the gateway can bring it there. */
+    if (finding.place == PLACE_LOCAL && all_keys_lacks_script(replica, request))
+        finding.place = PLACE_SHARD;
     return command->id == ID_WATCH ? join(watched_place(session), finding) : finding;
 }
 
@@ -134,6 +141,10 @@ struct verdict gateway_admit(struct replica *replica, struct session *session,
             return verdict_wait(REASON_STALE_STATE);
         return verdict_refuse(REASON_ROUTING, finding.refusal);
     }
+    /* No redirection would show that the group has become a shard since. */
+    if (storages_shards(replica->storages) == NULL && walk_is_command(request) &&
+        !session->in_multi && session_is_outdated(replica, session))
+        return verdict_wait(REASON_STALE_STATE);
     /* A group that has met no other one has every slot. */
     if (storages_shards(replica->storages) != NULL || finding.place == PLACE_FANOUT)
         session->place = finding.place;

@@ -145,6 +145,7 @@ static const struct return_rule {
     [RETURN_UNSUPPORTED] = {PATIENCE_NONE,
                             "ERR the shard of this key cannot run this command: not executed"},
     [RETURN_NO_OWNER] = {PATIENCE_SHORT, "CLUSTERDOWN Hash slot not served"},
+    [RETURN_NO_SCRIPT] = {PATIENCE_NONE, "NOSCRIPT No matching script. Please use EVAL."},
 };
 
 /* The commands that came together share the time limit. */
@@ -176,6 +177,10 @@ void rounds_return(struct replica *replica, struct unit *unit, const struct unit
         return;
     }
     replica->gateway->figures.returned += reason != RETURN_NO_OWNER;
+    if (reason == RETURN_NO_SCRIPT && !unit->is_part && unit->sought_for != unit->route) {
+        unit->fanout = script_supply_create(unit);
+        is_ready = true;
+    }
     if (!is_ready) rest(replica, client, reason);
     if (!is_ready && is_overdue(replica, unit, reason)) {
         client->due_us = 0;
@@ -221,7 +226,12 @@ static bool send_parts(struct replica *replica, struct unit *unit) {
 
 static void begin_step(struct replica *replica, struct unit *unit) {
     if (send_parts(replica, unit)) return;
-    if (fanout_advance(replica, unit)) {
+    bool is_finished = fanout_advance(replica, unit);
+    if (is_finished && unit->fanout->is_preparation) {
+        unit->fanout->release(unit->fanout);
+        unit->fanout = NULL;
+        rounds_schedule(replica, unit->client);
+    } else if (is_finished) {
         rounds_finish(replica, unit, (enum unit_outcome)unit->outcome);
     } else if (!send_parts(replica, unit)) {
         rest(replica, unit->client, RETURN_NONE);

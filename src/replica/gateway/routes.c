@@ -3,7 +3,8 @@
  * Writes are sealed into a numbered batch only while the leader answers. A sealed batch is repeated
  * until its results arrive, and nothing else shows what became of it. Reads may simply fail. */
 #include "base/memory.h"
-#include "src/replica/gateway/gateway_internal.h"
+#include "src/replica/gateway/fanout.h"
+#include "src/replica/remote/all_keys.h"
 #include "storages/acl/users.h"
 
 enum {
@@ -163,6 +164,7 @@ static void put_units(const struct replica *replica, const struct route *route,
             user = unit->user;
             put_user(replica, user, out);
         }
+        if (UNLIKELY(unit->sought_for == route)) all_keys_put_scripts_sought(out);
         buffer_append_bytes(out, unit->records);
     }
 }
@@ -413,6 +415,7 @@ void routes_tend(struct replica *replica) {
         struct route *route = gateway->routes[i];
         if (route == NULL || !follow_record(replica, route) || !route->is_active) continue;
         keep_in_touch(replica, route);
+        if (is_timed && route_is_unreachable(replica, route)) fanout_leave_route(replica, route);
         tend_reads(replica, route);
         tend_writes(replica, route, is_timed);
         tend_origin(replica, route);

@@ -166,7 +166,7 @@ struct fanout *split_create(struct replica *replica, const struct request *reque
     (void)replica;
     uint32_t step = (uint32_t)request->command->keys.step, count = (request->count - 1) / step;
     struct split *split = memory_allocate_zeroed(sizeof(*split) + count * sizeof(*split->keys));
-    split->fanout = (struct fanout){step_split, release_split};
+    split->fanout = (struct fanout){.step = step_split, .release = release_split};
     split->reply = split_command_of(request->command)->reply;
     split->step = step;
     split->count = count;

@@ -1,5 +1,6 @@
 /* reads.c: the leader runs a gateway's reads outside the log, by its lease or at a read index. They
  * have no effect, so a repeated request simply runs again. */
+#include "src/replica/remote/all_keys.h"
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/module_checks.h"
 #include "src/replica/session/rights.h"
@@ -13,6 +14,8 @@ struct reading {
     struct replica *replica;
     struct unit_reader reader;
     struct buffer *out;
+    bool is_part; /* the current unit is `part` */
+    struct all_keys_part part;
     bool is_watch_hit; /* by the guard that precedes a WATCH */
 };
 
@@ -56,7 +59,10 @@ static bool run(struct reading *reading, const struct remote_unit *unit,
     call.seed = random_next(&replica->random);
     call.origin = replica->origin;
     call.only_reads = request->command->place == COMMAND_LOG;
-    storages_run(&call);
+    if (reading->is_part)
+        all_keys_run(&call, &reading->part);
+    else
+        storages_run(&call);
     bool saw_due_key =
         call.deadline_met_ms != 0 && call.deadline_met_ms <= replica_read_present_ms(replica);
     if (saw_due_key || call.to_be_logged) {
@@ -92,6 +98,7 @@ static bool answer(struct reading *reading, const struct remote_unit *unit, bool
     struct request_args args;
     struct request request =
         request_of_record(command, &unit->first, request_args_init(&args, &unit->first));
+    reading->is_part = all_keys_open(replica, &request, &reading->part);
     struct buffer *out = reading->out;
     size_t before = out->size;
     if (command->id == ID_WATCH) put_watched(reading, &request);

@@ -116,6 +116,7 @@ struct unit_reader {
     struct bytes rest;
     uint32_t user, named_user; /* of the current unit, and of the last RECORD_USER */
     bool is_malformed;
+    bool has_sought_scripts; /* the gateway has, for the current unit */
     bool has_returned;
     uint64_t returned_client;
 };

@@ -1,5 +1,6 @@
 /* units.c: the commands and transactions of a gateway: whether they are valid, and whether this
  * shard can run them now. */
+#include "src/replica/remote/all_keys.h"
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/exec_conditions.h"
 #include "src/replica/session/slot_checks.h"
@@ -7,6 +8,7 @@
 #include "storages/acl/users.h"
 #include "storages/cluster/slot_rules.h"
 #include "storages/cluster/split_commands.h"
+#include "storages/shards/cluster_flush.h"
 
 /* No account has this number, so all its commands are refused. */
 static const uint32_t deleted_user = UINT32_MAX - 2;
@@ -96,6 +98,21 @@ static struct unit_return check_split(const struct shard_state *shards,
     return returned;
 }
 
+/* A vacant slot counts as its holder's, and as empty. */
+static struct unit_return check_all_keys(const struct replica *replica, struct request request,
+                                         bool writes) {
+    const struct shard_state *shards = storages_shards(replica->storages);
+    struct all_keys_part part;
+    if (!all_keys_open(replica, &request, &part))
+        return (struct unit_return){.reason = RETURN_UNSUPPORTED};
+    uint16_t slot = part.range.first;
+    if (shards->owners[slot] != SHARD_SELF) return return_not_owned(shards, slot);
+    if (!cluster_flush_is_applied(shards, part.flush))
+        return (struct unit_return){.reason = RETURN_OTHER_CATALOG};
+    bool is_frozen = writes && shards->statuses[slot] == SLOT_FROZEN;
+    return (struct unit_return){.reason = is_frozen ? RETURN_FROZEN : RETURN_NONE};
+}
+
 /* What is known of a unit after some of its records. */
 struct unit_facts {
     struct slot_scope scope;
@@ -111,6 +128,8 @@ static void check_request(const struct replica *replica, const struct request *r
     facts->writes |= writes;
     if (pause_stops(storages_pause(replica->storages)->mode, command)) {
         facts->returned.reason = RETURN_PAUSED;
+    } else if (all_keys_is_part(replica, request)) {
+        facts->returned = check_all_keys(replica, *request, writes);
     } else if (!request->in_group && request->db == 0 && split_command_of(command) != NULL) {
         facts->returned = check_split(storages_shards(replica->storages), request, writes);
     } else if (replica_is_in_cluster_mode(replica) && !facts->breaks_slot_rules) {
@@ -162,8 +181,13 @@ static uint32_t number_of_user(const struct replica *replica, struct bytes name)
 
 bool unit_reader_next(const struct replica *replica, struct unit_reader *reader,
                       struct remote_unit *unit) {
+    reader->has_sought_scripts = false;
     while (!reader->is_malformed && unit_take(&reader->rest, unit)) {
         const struct command_record *first = &unit->first;
+        if (first->id == RECORD_SCRIPTS_SOUGHT) {
+            reader->has_sought_scripts = true;
+            continue;
+        }
         if (first->id != RECORD_USER) {
             if (reader->from->node != 0) reader->named_user = first->user;
             reader->user = first->user == RECORD_OF_NOBODY ? RECORD_OF_NOBODY : reader->named_user;
@@ -205,7 +229,12 @@ struct unit_return unit_reader_check(const struct replica *replica, struct unit_
     else if (unit->first.client != 0 && unit->first.id != RECORD_CLIENT_GONE) /* a client's own */
         reason = check_catalog(replica, reader);
     if (reason != RETURN_NONE) return (struct unit_return){.reason = (uint8_t)reason};
-    return unit_check(replica, unit, reader->request->type == REMOTE_BATCH, has_valid_slots);
+    struct unit_return returned =
+        unit_check(replica, unit, reader->request->type == REMOTE_BATCH, has_valid_slots);
+    if (returned.reason == RETURN_NONE && !reader->has_sought_scripts &&
+        all_keys_lacks_scripts(replica, unit->records))
+        returned.reason = RETURN_NO_SCRIPT;
+    return returned;
 }
 
 void unit_reader_return(struct unit_reader *reader, const struct remote_unit *unit) {

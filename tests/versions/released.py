@@ -30,6 +30,7 @@ RELEASES = (
     ("0ad7c742d990ade640aeee548157847edaa79a59", 16),
     ("54bfd935932473c5ec8c0088260ef65ad95ad35a", 17),
     ("21d60b57028ffe39bbcf4e33b626a621cf89ab95", 18),
+    ("c6d4864af52c24682466155d0258a9e1188f14c5", 19),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

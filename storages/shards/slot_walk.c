@@ -239,9 +239,10 @@ static bool take_number(struct bytes *rest, char type, uint64_t *number) {
     const char *end = rest->size == 0 ? NULL : memchr(rest->data, '\r', rest->size);
     if (end == NULL || rest->data[0] != type) return false;
     size_t size = (size_t)(end - rest->data);
-    bool is_number = number_parse_u64(bytes_of(rest->data + 1, size - 1), number);
+    if (size + 2 > rest->size || !number_parse_u64(bytes_of(rest->data + 1, size - 1), number))
+        return false;
     *rest = bytes_slice(*rest, size + 2, SIZE_MAX);
-    return is_number;
+    return true;
 }
 
 bool slot_walk_read_reply(struct bytes encoded, struct slot_walk_reply *reply) {

@@ -6,6 +6,7 @@
 # replay.c runs the seeds through it, so that a crash once found stays a test.
 fuzz_targets = {
   'accounts': [storages, ['storages/keyspace/accounts.c', 'storages/acl/users.c']],
+  'all_keys': [replica, ['src/replica/remote/all_keys.c', 'storages/shards/slot_walk.c']],
   'bootstrap_plan': [bootstrap_plan, ['src/server/config/bootstrap_plan.c']],
   'config': [config, ['src/server/config/config.c', 'src/server/config/config_lines.c', 'src/server/config/config_text.c']],
   'commands': [storages, ['base/glob.c', 'base/table.c', 'storages/command/command_docs.c',

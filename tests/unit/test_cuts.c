@@ -6,6 +6,7 @@
 #include "storages/acl/users.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/shards/cluster_flush.h"
 #include "tests/unit/shard_box.h"
 #include "tests/unit/shard_expect.h"
 
@@ -326,6 +327,25 @@ Test(cuts, hold_nothing_while_a_shard_is_down, .init = begin_small, .fini = end)
     start_on(shard_box_replica(&box, A));
     EXPECT(finish(), "is unreachable or has no leader");
     cr_expect_eq(cuts_in(A)->number, 0);
+}
+
+/* B hears of the flush, but cannot fetch the catalog. */
+Test(cuts, never_have_a_flush_in_only_some_files, .init = begin_small, .fini = end) {
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("SET"), BYTES("a"), BYTES("1")), "+OK");
+    struct catalog_leading *leading = &shard_box_replica(&box, B)->shard_links->catalog;
+    leading->logged = (struct catalog_version){UINT32_MAX, 1};
+    leading->logged_us = box.groups[B].now_us;
+    struct box_client *client = replica_box_client(&box.groups[A], 1);
+    client->session->is_standalone = true;
+    box_client_send(&box.groups[A], client, "FLUSHALL\r\n");
+    AWAIT(cluster_flush_is_in_progress(shard_box_state(&box, A)));
+    start_on(shard_box_replica(&box, A));
+    EXPECT(finish(), "");
+    cr_expect_eq(storages_db_size(replica_storages(shard_box_replica(&box, B)), 0), 0);
+    cr_expect_gt(cuts_in(A)->aborted, 0);
+    AWAIT(client->replies.size > 0);
+    EXPECT(shard_box_take(&box, client), "+OK");
+    box_client_close(&box.groups[A], client);
 }
 
 Test(cuts, are_refused_with_an_older_shard, .fini = end) {

@@ -214,7 +214,7 @@ static struct bytes content_of_bulk(struct bytes bulk) {
 /* Returns false when nothing more can be done for the present script. */
 static bool supply_script(struct script_supply *supply, struct fanout_step *step,
                           const struct unit *parts) {
-    bool was_loading = supply->text.size > 0;
+    bool was_loading = parts != NULL && supply->text.size > 0;
     if (was_loading && parts->outcome != OUTCOME_RETURNED) return false;
     for (const struct unit *part = parts; part != NULL && !was_loading; part = part->next) {
         if (!poll_note(&supply->poll, part) || !has_succeeded(part)) continue;

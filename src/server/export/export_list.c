@@ -80,6 +80,8 @@ static void print_command(struct lister *lister, enum listed listed,
                          unit.is_transaction ? "in MULTI, " : "");
     if (entry_is_of_kind(lister->replay.image, REPLICA_ENTRY_SOURCE)) {
         buffer_append_format(&text, "from the followed Redis");
+    } else if (call->user == RECORD_OF_NOBODY) {
+        buffer_append_format(&text, "through another shard");
     } else {
         buffer_append_format(&text, "user ");
         printable_append(&text, storages_user_name(call->storages, call->user));

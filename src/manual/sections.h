@@ -176,6 +176,9 @@
     DIRECTIVE(STANDALONE_SPLIT,                                                                    \
         "Whether a standalone client's MGET, MSET, DEL, UNLINK, EXISTS and TOUCH may have keys "   \
         "in several slots. Such a command is atomic in each shard, but not as a whole.")           \
+    DIRECTIVE(CLUSTER_PRECHECK,                                                                    \
+        "Whether this node counts the commands that a standalone port would refuse or split in "   \
+        "a cluster of several shards. RAFT PRECHECK shows them.")                                  \
     SECTION("Following a Redis")                                                                   \
     DIRECTIVE(REPLICAOF,                                                                           \
         "The host and port of a Redis that a new cluster follows. It applies only at bootstrap; "  \

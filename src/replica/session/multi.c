@@ -301,10 +301,21 @@ static void run_early(struct replica *replica, struct session *session, bool sil
 /* --- the commands ------------------------------------------------------------------------------
  */
 
+static void observe_transaction(const struct replica *replica, struct session *session,
+                                const struct request *exec) {
+    const struct replica_observer *observer = replica->config.observer;
+    if (observer == NULL || observer->executes == NULL) return;
+    observer->executes(session, &(struct replica_observed){.command = exec->command,
+                                                           .args = exec->args,
+                                                           .count = exec->count,
+                                                           .db = exec->db});
+}
+
 /* True if the group is carried out, here or by the log, which will answer. */
 static bool take_exec(struct replica *replica, struct session *session,
                       const struct request *exec) {
     if (!session->in_multi || session->multi_failed) return false;
+    observe_transaction(replica, session, exec);
     bool is_watched = session_watches(session);
     bool is_empty = session->multi_count == 0 && exec->count == 1;
     if (is_watched ? session_watch_is_lost(replica, session) : is_empty) return false;

@@ -110,6 +110,7 @@ static inline void replica_observe_request(const struct replica *replica, struct
                                         .args = request->args,
                                         .count = request->count,
                                         .db = request->db,
+                                        .in_group = request->in_group,
                                         .errors = reply.errors,
                                         .reply_bytes = reply.bytes};
     replica_observe(replica, session, &observed, began_ns);

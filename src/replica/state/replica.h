@@ -88,6 +88,7 @@ struct replica_observed {
     uint32_t count;
     uint8_t db;
     bool in_script;     /* a script has called it */
+    bool in_group;      /* it is part of a transaction */
     uint32_t errors;    /* error replies among its reply */
     size_t reply_bytes; /* 0 if the reply is not sent, or comes later */
     uint64_t took_ns;   /* running it: not waiting for the log, not reading or writing sockets */
@@ -105,6 +106,8 @@ struct replica_observer {
     /* A script or function begins: `ran` is told of what it calls, and then of itself, unless it
      * has to begin once more. May be NULL. */
     void (*begins)(struct session *session, const struct replica_observed *observed);
+    /* An EXEC is taken, and the session still has its queued commands and watches. May be NULL. */
+    void (*executes)(struct session *session, const struct replica_observed *exec);
 };
 
 /* A snapshot is due when the log behind the last one is larger than log_min bytes, and larger than

@@ -28,6 +28,7 @@ const struct command_family *memory_family(void); /* MEMORY, but for a key's; MO
 const struct command_family *raft_family(void);
 const struct command_family *raft_member_family(void);
 const struct command_family *raft_skip_family(void);
+const struct command_family *precheck_family(void);
 
 enum { COMMANDS_ID_DEBUG = 776, COMMANDS_ID_RAFT_CRASH = 698 }; /* locked by enable-debug-command */
 enum { COMMANDS_ID_CLUSTER = 790 };

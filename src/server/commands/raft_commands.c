@@ -806,6 +806,8 @@ static void run_help(struct command_call *call) {
         "    Remove this node from the cluster.",
         "NODES",
         "    Return the members.",
+        "PRECHECK",
+        "    Report what would break in a cluster of several shards. See cluster-precheck.",
         "PROMOTE <id>",
         "    Make a learner a voter.",
         "REMOVE <id>",

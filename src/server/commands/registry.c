@@ -32,6 +32,7 @@ void registry_fill(struct command_registry *registry) {
     command_registry_add(registry, raft_family());
     command_registry_add(registry, raft_member_family());
     command_registry_add(registry, raft_skip_family());
+    command_registry_add(registry, precheck_family());
 }
 
 /* A command of Redis that there is none of here may have any name. */

@@ -415,6 +415,7 @@
     X(STANDALONE_PIPELINE_ORDER, "standalone-pipeline-order", NULL, "connection",                  \
       CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(pipeline_order))                                      \
     X(STANDALONE_SPLIT, "standalone-split", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)      \
+    X(CLUSTER_PRECHECK, "cluster-precheck", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)       \
     /* Sentinel */                                                                                 \
     X(SENTINEL_PORT, "sentinel-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))             \
     X(SENTINEL_TLS_PORT, "sentinel-tls-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))     \

@@ -8,14 +8,17 @@
 #include "src/replica/state/name_case.h"
 #include "src/server/client/client.h"
 #include "src/server/config/config_text.h"
+#include "src/server/monitor/precheck.h"
 #include "src/server/os/stopwatch.h"
+#include "storages/cluster/shard_state.h"
 
 struct observer {
     struct command_figures figures[COMMAND_IDS];
     struct command_log logs[COMMAND_LOG_KINDS];
     struct latency_samples latencies[LATENCY_EVENTS];
-    struct buffer script; /* for monitors: the script that runs, and what it has called */
-    struct buffer name;   /* scratch space of shown_name() */
+    struct buffer script;      /* for monitors: the script that runs, and what it has called */
+    struct buffer name;        /* scratch space of shown_name() */
+    struct precheck *precheck; /* NULL until it is needed */
 };
 
 /* --- life ------------------------------------------------------------------------------------ */
@@ -46,6 +49,37 @@ void observer_reset(struct observer *observer) {
     for (size_t id = 0; id < COMMAND_IDS; id++)
         memory_release(observer->figures[id].latencies);
     memset(observer->figures, 0, sizeof(observer->figures));
+    precheck_destroy(observer->precheck);
+    observer->precheck = NULL;
+}
+
+/* --- cluster-precheck ------------------------------------------------------------------------- */
+
+bool observer_prechecks(const struct server *server) {
+    return UNLIKELY(CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK)) &&
+           storages_shards(replica_storages(server->replica)) == NULL;
+}
+
+const struct precheck *observer_precheck(const struct observer *observer) {
+    return observer->precheck;
+}
+
+static struct precheck *precheck_of(struct observer *observer) {
+    if (observer->precheck == NULL) observer->precheck = precheck_create();
+    return observer->precheck;
+}
+
+static struct precheck_rules precheck_rules_of(const struct server *server) {
+    return (struct precheck_rules){.registry = server->registry,
+                                   .settings = storages_settings(replica_storages(server->replica)),
+                                   .splits = CONFIG_IS_ON(&server->config, STANDALONE_SPLIT)};
+}
+
+static void observer_executes(struct session *session, const struct replica_observed *exec) {
+    const struct server *server = session->server;
+    if (session->owner == NULL || !observer_prechecks(server)) return;
+    struct precheck_rules rules = precheck_rules_of(server);
+    precheck_executes(precheck_of(server->observer), &rules, session, exec);
 }
 
 /* --- arguments that are shown ----------------------------------------------------------------- */
@@ -288,6 +322,8 @@ static void observer_begins(struct session *session, const struct replica_observ
     struct server *server = session->server;
     struct buffer *script = &server->observer->script;
     buffer_clear(script);
+    if (session->owner != NULL && observer_prechecks(server))
+        precheck_script_begins(precheck_of(server->observer), observed);
     if (session->owner != NULL && server->monitor_count > 0)
         print_monitored(session, observed, script);
 }
@@ -325,6 +361,9 @@ static void note_seldom(struct server *server, struct session *session,
     bool is_shown = (flags & (COMMAND_SKIP_MONITOR | COMMAND_ADMIN)) == 0 ||
                     (flags & COMMAND_SCRIPTED) != 0; /* as in Redis, in spite of its flag */
     if (server->monitor_count > 0 && is_shown) show_monitors(server, session, observed);
+    if (!observer_prechecks(server)) return;
+    struct precheck_rules rules = precheck_rules_of(server);
+    precheck_ran(precheck_of(server->observer), &rules, observed);
 }
 
 static void observer_ran(struct session *session, const struct replica_observed *observed) {
@@ -344,6 +383,7 @@ static void observer_ran(struct session *session, const struct replica_observed 
     uint64_t slower_us = (uint64_t)CONFIG_NUMBER(&server->config, SLOWLOG_LOG_SLOWER_THAN);
     bool is_slow = observed->took_ns / 1000 >= slower_us; /* a negative one is beyond all */
     if (UNLIKELY(is_slow || server->monitor_count > 0 ||
+                 CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK) ||
                  CONFIG_NUMBER(&server->config, LATENCY_MONITOR_THRESHOLD) > 0))
         note_seldom(server, session, observed);
     if (UNLIKELY(may_be_large(session, observed))) log_if_large(session, observed);
@@ -364,6 +404,7 @@ const struct replica_observer *observer_hooks(void) {
                                                   .ran = observer_ran,
                                                   .refused = observer_refused,
                                                   .failed = observer_failed,
-                                                  .begins = observer_begins};
+                                                  .begins = observer_begins,
+                                                  .executes = observer_executes};
     return &hooks;
 }

@@ -15,6 +15,8 @@
 
 struct server;
 struct observer;
+struct precheck;
+struct server;
 
 struct observer *observer_create(void);
 void observer_destroy(struct observer *observer); /* NULL is allowed. */
@@ -32,6 +34,11 @@ struct command_figures {
 const struct command_figures *observer_figures(const struct observer *observer,
                                                const struct command *command);
 void observer_reset(struct observer *observer);
+
+/* Whether `cluster-precheck` is on, and the group has not met another one. */
+bool observer_prechecks(const struct server *server);
+/* What it has counted since the last reset; NULL if nothing. */
+const struct precheck *observer_precheck(const struct observer *observer);
 
 struct command_log *observer_command_log(struct observer *observer, enum command_log_kind kind);
 

@@ -106,8 +106,8 @@
     SECTION("Cluster mode")                                                                        \
     DIRECTIVE(CLUSTER_ENABLED,                                                                     \
         "Serve the protocol of Redis Cluster. The Raft group is one shard, which owns all hash "   \
-        "slots until it meets others. It can be turned on while only database 0 has keys, and "    \
-        "off while there is no other shard.")                                                      \
+        "slots until it meets others. It can be turned on while only database 0 has keys, or "     \
+        "through a node with a standalone port, and off while there is no other shard.")           \
     DIRECTIVE(CLUSTER_SLOTS,                                                                       \
         "The slots of a new group, such as 0-5460 7000. Without cluster-meet, the group forms "    \
         "a cluster whose other slots are vacant. With it, the group claims these slots. It "       \

@@ -282,6 +282,8 @@ foreach page : ['filters', 'json']
   test('page_' + page, find_program('test-page'), suite: ['cluster', 'once'], timeout: 200,
     args: [hamok_server, 'docs/reference/' + page + '.md'])
 endforeach
+test('standalone_databases', find_program('test-whole-databases'), suite: 'cluster', timeout: 200,
+  args: [hamok_server])
 test('examples_shards', find_program('test-examples'), suite: ['cluster', 'once', 'full'], timeout: 300,
   args: [hamok_server, '--shards'])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])

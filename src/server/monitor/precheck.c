@@ -5,6 +5,7 @@
 #include "base/sha1.h"
 #include "src/replica/state/request_record.h"
 #include "storages/cluster/slot_rules.h"
+#include "storages/cluster/split_commands.h"
 #include "storages/command/exec_condition.h"
 
 /* Beyond this many findings, further scripts are not told apart. The rest is bounded by the numbers
@@ -197,16 +198,11 @@ static bool concerns_all_shards(const struct slot_request *request) {
     const struct command *command = request->command;
     if (command->changes_catalog != NULL)
         return command->changes_catalog(request->args, request->count);
-    if (is_named(command, "flushall")) return true;
-    return request->db == 0 && slot_rules_uses_database(request) && command->key_flags == NULL &&
-           command->module == 0 && !is_named(command, "swapdb");
-}
-
-static bool is_split(const struct command *command) {
-    static const char *const names[] = {"mget", "mset", "del", "unlink", "exists", "touch"};
+    static const char *const names[] = {"flushall", "script|exists", "script|flush", "script|show"};
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (is_named(command, names[i])) return true;
-    return false;
+    return request->db == 0 && slot_rules_uses_database(request) && command->key_flags == NULL &&
+           command->module == 0 && !is_named(command, "swapdb");
 }
 
 static struct slot_request request_of(const struct replica_observed *observed) {
@@ -268,7 +264,7 @@ void precheck_ran(struct precheck *precheck, const struct precheck_rules *rules,
     precheck->checked++;
     if ((command->flags & COMMAND_SCRIPTED) != 0) return;
     struct unit unit = {0};
-    bool splits = rules->splits && is_split(command);
+    bool splits = rules->splits && split_command_of(command) != NULL;
     add_command(precheck, &unit, rules, &request, splits ? PRECHECK_SPLIT : PRECHECK_CROSSSLOT);
     count_unit(precheck, &unit, command);
 }

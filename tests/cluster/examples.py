@@ -18,7 +18,8 @@ PROMPT = re.compile(r"^(?:\$|root@(\w)#) ", re.MULTILINE)
 # The manual's sample values for what differs between runs: log index, term, time and digest.
 SAMPLE_VALUES = re.compile(r"\b5312\b|(?<=term )\d+|1700000000\.250|8bbec607ad1f5c51")
 # These only report a state, which may take a moment to settle, so they are repeated.
-STATUS_COMMANDS = re.compile(r"RAFT STATUS|INFO raft|INFO replication|INFO cluster|CKQUORUM|CLUSTER INFO|GETSLOTMIGRATIONS|NODES \| grep")
+STATUS_COMMANDS = re.compile(r"RAFT STATUS|INFO raft|INFO replication|INFO cluster|REBALANCE STATUS|CKQUORUM|"
+                             r"CLUSTER INFO|GETSLOTMIGRATIONS|NODES \| grep")
 
 
 @dataclasses.dataclass

@@ -62,15 +62,10 @@ static bool is_allowed_where_run(const struct replica *replica, enum slot_verdic
 
 /* --- databases -------------------------------------------------------------------------------- */
 
-static bool may_select(const struct replica *replica, const struct session *session) {
-    return !replica_is_in_cluster_mode(replica) ||
-           (session->is_standalone && storages_has_whole_databases(replica->storages));
-}
-
 bool session_parse_database(const struct replica *replica, const struct session *session,
                             struct bytes number, uint8_t *db) {
-    int64_t count =
-        may_select(replica, session) ? storages_settings(replica->storages)->databases : 1;
+    bool may_select = session->is_standalone || !replica_is_in_cluster_mode(replica);
+    int64_t count = may_select ? storages_settings(replica->storages)->databases : 1;
     int64_t parsed;
     if (!number_parse_i64(number, &parsed) || parsed < 0 || parsed >= count) return false;
     *db = (uint8_t)parsed;

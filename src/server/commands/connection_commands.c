@@ -16,7 +16,6 @@
 #include "storages/cluster/slot_rules.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/storages.h"
-#include "storages/keyspace/whole_databases.h"
 
 /* In a transaction, the reply of EXEC already shows whether the node serves. */
 static bool fails_readiness_probe(struct command_call *call) {
@@ -53,20 +52,19 @@ static void run_echo(struct command_call *call) {
 static bool is_undecided(const struct command_call *call, int64_t db) {
     const struct server *server = call_server(call);
     const struct storages_settings *settings = storages_settings(call->storages);
-    if (db == 0 || (settings->cluster_enabled != 0 && !call_session(call)->is_standalone))
-        return false;
-    return server->cluster_mode.is_expected ||
+    bool follows_mode = !call_session(call)->is_standalone;
+    if (db == 0 || (follows_mode && settings->cluster_enabled != 0)) return false;
+    return (follows_mode && server->cluster_mode.is_expected) ||
            (db >= settings->databases && db < server->databases_wanted);
 }
 
 static void select_database(struct command_call *call, int64_t db) {
     const struct server *server = call_server(call);
     const struct storages_settings *settings = storages_settings(call->storages);
-    const struct session *session = call_session(call);
-    bool has_whole = session->is_standalone && storages_has_whole_databases(call->storages);
-    if (db != 0 && settings->cluster_enabled != 0 && !has_whole) {
+    bool depends_on_mode = db != 0 && !call_session(call)->is_standalone;
+    if (depends_on_mode && settings->cluster_enabled != 0) {
         reply_error(call->reply, REPLY_SELECT_IN_CLUSTER);
-    } else if (db != 0 && server->cluster_mode.is_expected && !has_whole) {
+    } else if (depends_on_mode && server->cluster_mode.is_expected) {
         reply_error(call->reply, "LOADING it is not known yet whether cluster mode is on");
     } else if (db >= 0 && db < settings->databases) {
         call_session(call)->db = (uint8_t)db;

@@ -113,7 +113,7 @@ void shards_end_job(struct storages *storages, struct shard_job *job, enum shard
 
 void shards_delete_given(struct storages *storages, uint64_t portion_bytes) {
     struct shard_state *state = storages_shards(storages);
-    struct slot_portion portion = slot_transfer_delete(storages, state->step.range, portion_bytes);
+    struct slot_portion portion = slot_transfer_discard(storages, state->step.range, portion_bytes);
     state->step.has_leftovers = !portion.is_last;
     state->counters.keys_exported += portion.load.keys;
     state->counters.bytes_exported += portion.load.bytes;

@@ -18,7 +18,7 @@ static void keep_staged_keys(struct storages *storages, struct shard_record *sou
         !slot_mask_has_any(storages_shards(storages)->claims.claimed, range)) {
         struct deadline now = {.at_ms = storages_now_ms(storages)};
         int64_t wall_ms = storages_wall_ms(storages, now);
-        if (import->taken_size == 0) (void)slot_transfer_delete(storages, range, SLOT_ALL_KEYS);
+        if (import->taken_size == 0) (void)slot_transfer_discard(storages, range, SLOT_ALL_KEYS);
         (void)slot_transfer_insert(storages, range, buffer_bytes(&import->keys),
                                    (struct slot_moment){wall_ms, wall_ms}, &import->taken_size,
                                    SLOT_ALL_KEYS);
@@ -85,7 +85,7 @@ bool shards_delete_foreign_keys(struct storages *storages) {
         while (slot + 1 < SLOT_COUNT && !may_have_keys(state, slot + 1, is_heir_of))
             slot++;
         range.last = (uint16_t)slot;
-        uint64_t deleted_bytes = slot_transfer_delete(storages, range, portion_bytes).load.bytes;
+        uint64_t deleted_bytes = slot_transfer_discard(storages, range, portion_bytes).load.bytes;
         if (deleted_bytes >= portion_bytes) return false;
         portion_bytes -= deleted_bytes;
     }

@@ -252,7 +252,7 @@ static bool take_keys(struct storages *storages, struct shard_import *import,
         return true;
     /* Keys can be here, and the staged ones missing, only after this shard has been recovered
      * without its newest entries. The slots need an owner all the same. */
-    if (import->taken_size == 0) (void)slot_transfer_delete(storages, take->range, SLOT_ALL_KEYS);
+    if (import->taken_size == 0) (void)slot_transfer_discard(storages, take->range, SLOT_ALL_KEYS);
     if (import->step != take->step || !shard_import_is_complete(import) || import->is_flushed)
         return true;
     struct slot_portion portion =

@@ -271,17 +271,27 @@ static bool delete_whole_databases(struct storages *storages, struct slot_load *
     return !whole_databases_have_keys(storages);
 }
 
-struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_range range,
-                                         uint64_t portion_bytes) {
+static struct slot_portion delete_keys(struct storages *storages, struct slot_range range,
+                                       bool with_databases, uint64_t portion_bytes) {
     struct slot_load load = {0};
     struct command_call call = {.storages = storages};
     struct range_walk walk = walk_range(storages, range);
     for (struct item *item; load.bytes < portion_bytes && (item = next_item(&walk)) != NULL;)
         delete_item(&call, item, &load);
-    bool is_last = walk.left == 0 && (!slot_range_has(range, WHOLE_DATABASES_SLOT) ||
-                                      delete_whole_databases(storages, &load, portion_bytes));
+    bool is_last = walk.left == 0 &&
+                   (!with_databases || delete_whole_databases(storages, &load, portion_bytes));
     end_move(storages, range, -(int64_t)load.bytes);
     return (struct slot_portion){load, .is_last = is_last};
+}
+
+struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_range range,
+                                         uint64_t portion_bytes) {
+    return delete_keys(storages, range, false, portion_bytes);
+}
+
+struct slot_portion slot_transfer_discard(struct storages *storages, struct slot_range range,
+                                          uint64_t portion_bytes) {
+    return delete_keys(storages, range, slot_range_has(range, WHOLE_DATABASES_SLOT), portion_bytes);
 }
 
 /* For an item that is not in the keyspace. False if the key or its whole value had expired. */

@@ -77,6 +77,10 @@ struct slot_portion {
 
 struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_range range,
                                          uint64_t portion_bytes);
+/* The same for slots that this shard does not serve. With slot 0, it also deletes the keys of the
+ * whole databases (storages/keyspace/whole_databases.h). */
+struct slot_portion slot_transfer_discard(struct storages *storages, struct slot_range range,
+                                          uint64_t portion_bytes);
 
 /* The source's clocks when it gave the slots away. */
 struct slot_moment {

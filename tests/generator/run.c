@@ -588,14 +588,14 @@ static bool is_in_cluster_mode(struct run *run) {
 }
 
 /* The mode refuses most calls with several keys, so it is on only after the coverage goals have
- * been met, in every third episode. Keys and feeds of the other databases would keep it off. */
+ * been met, in every third episode. Feeds of the other databases would keep it off. */
 static void switch_cluster_mode(struct run *run) {
     struct storages *storages = twins_storages(&run->twins, 1);
     bool is_on = is_in_cluster_mode(run), is_wanted = run->random_units / EPISODE_UNITS % 3 == 1;
-    if (is_on && storages_has_keys_from(storages, 1)) fail("cluster mode has another database");
+    for (uint32_t i = 0; is_on && i < storages->feeds.count; i++)
+        if (storages->feeds.at[i].db != 0) fail("cluster mode has a feed in another database");
     run->cluster_steps += is_on;
     if (is_on == is_wanted) return;
-    if (is_wanted && storages_has_keys_from(storages, 1)) flush_keys(run);
     for (uint32_t i = storages->feeds.count; is_wanted && i-- > 0;) {
         const struct feed *feed = &storages->feeds.at[i];
         if (feed->db == 0) continue;
@@ -609,7 +609,7 @@ static void switch_cluster_mode(struct run *run) {
                   &drop);
         finish_requests(run);
     }
-    struct unit unit = unit_of_template(run->generator, is_wanted ? "raft set cluster-enabled 1"
+    struct unit unit = unit_of_template(run->generator, is_wanted ? "raft set cluster-enabled 2"
                                                                   : "raft set cluster-enabled 0");
     send_as_operator(run, &unit);
     finish_requests(run);

@@ -96,6 +96,7 @@ void twins_send(struct twins *twins, struct twin_client *client, struct twin_ses
         struct session *session = client->sides[side]->session;
         session->protocol = selected.protocol;
         session->db = selected.db;
+        session->is_standalone = selected.db != 0; /* Others may not use it in cluster mode. */
         replica_session_log_in(box->replicas[node], session, selected.user);
         size_t room = requests.size;
         memcpy(session_input_room(session, &room), requests.data, requests.size);

@@ -168,6 +168,22 @@ Test(whole_databases, a_move_of_slot_0_releases_their_waiters_and_aborts_their_w
     shard_box_end(&box);
 }
 
+Test(whole_databases, survive_a_flush_of_database_0) {
+    const struct slot_range claimed = {100, 100};
+    shard_box_begin(&box, 2, 1);
+    shard_box_meet_all(&box);
+    shard_box_migrate(&box, A, B, claimed);
+    shard_box_run(&box, 2000 * MS);
+    EXPECT(ask_in(1, "SET k 1\r\n"), "+OK");
+    EXPECT(ask_in(0, "SET a 1\r\nFLUSHDB\r\nDBSIZE\r\n"), "+OK +OK :0");
+    /* A shard with an open claim flushes slot by slot. */
+    storages_shards(storages_of(A))->claims.claimed[claimed.first] = true;
+    shard_state_update_statuses(storages_shards(storages_of(A)));
+    EXPECT(ask_in(0, "SET a 1\r\nFLUSHDB\r\nDBSIZE\r\n"), "+OK +OK :0");
+    EXPECT(ask_in(1, "DBSIZE\r\nFLUSHALL\r\nDBSIZE\r\n"), ":1 +OK :0");
+    shard_box_end(&box);
+}
+
 /* --- balancing -------------------------------------------------------------------------------- */
 
 static void fill(uint8_t db, uint32_t count) {

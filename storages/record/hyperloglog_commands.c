@@ -202,8 +202,13 @@ static void reply_runs(struct command_call *call, struct bytes value) {
         reply_error(call->reply, "ERR HLL encoding is not sparse");
         return;
     }
+    /* SETRANGE can make a sparse value arbitrarily long. Older logs did not refuse that. */
+    const enum storages_level level_of_budget = 20;
+    if (!command_has_level(call, level_of_budget))
+        work_add(call->storages, value.size * COST_INSERT);
+    else if (!work_try(call, value.size * COST_INSERT))
+        return;
     struct buffer text = {0};
-    work_add(call->storages, value.size * COST_INSERT);
     hyperloglog_print_runs(value, &text);
     reply_bulk(call->reply, buffer_bytes(&text));
     buffer_clear(&text);

@@ -142,6 +142,17 @@ static void raise_at_random(uint64_t seed) {
     buffer_clear(&value);
 }
 
+Test(hyperloglog, decoding_a_padded_value_is_within_the_budget) {
+    struct fixture *fixture = fixture_create();
+    (void)fixture_run(fixture, "%level 20");
+    cr_expect_str_eq(fixture_run(fixture, "RAFT SET command-budget 1000000"), "+OK");
+    cr_expect_str_eq(fixture_run(fixture, "PFADD k a"), ":1");
+    cr_expect_str_eq(fixture_run(fixture, "SETRANGE k 99999 x"), ":100000");
+    cr_expect_str_eq(fixture_run(fixture, "PFDEBUG DECODE k"),
+                     "-ERR the command was refused: it needs more work than command-budget");
+    fixture_destroy(fixture);
+}
+
 Test(hyperloglog, keeps_the_registers_in_both_forms) {
     for (uint64_t seed = 1; seed <= 20; seed++)
         raise_at_random(seed);

@@ -105,6 +105,7 @@ static bool take_blocks(struct replica *replica, struct route *route, struct byt
         struct results results = {.replica = replica, .route = route, .index = wire_u64(&wire)};
         struct bytes block = wire_sized(&wire);
         if (wire.is_malformed || results.index <= route->received) continue;
+        route->result_index = results.index;
         if (!take_results(&results, block)) return false;
         route->received = results.index;
         route->unacknowledged_bytes += block.size;
@@ -161,6 +162,8 @@ static bool note_leader(struct replica *replica, struct route *route,
     route->contacted_us = replica->now.now_us;
     route->unanswered_us = 0;
     route->is_full = (status->flags & STATUS_FULL) != 0;
+    route->copies = status->copies;
+    route->synced_copies = status->synced_copies;
     route->is_stalled = (status->flags & STATUS_STALLED) != 0;
     return is_new;
 }

@@ -129,6 +129,10 @@ void gateway_destroy(struct replica *replica) {
     remote_destroy(replica);
 }
 
+struct gateway_writes session_gateway_writes(const struct session *session) {
+    return session->gateway == NULL ? (struct gateway_writes){0} : session->gateway->writes;
+}
+
 bool replica_gateway_is_busy(const struct replica *replica) {
     const struct gateway *gateway = replica->gateway;
     for (uint32_t i = 0; gateway != NULL && i < gateway->route_count; i++) {

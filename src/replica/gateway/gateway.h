@@ -17,6 +17,15 @@ struct gateway_figures {
     uint64_t result_bytes;       /* that this node keeps for them */
 };
 
+/* What is known of the writes that a client has made through the gateway. */
+struct gateway_writes {
+    uint64_t own_index; /* of the last one in this shard's log, which this node may not have yet */
+    bool has_foreign;   /* in another shard */
+    uint8_t copies, synced_copies; /* the fewest nodes that have one of those */
+};
+
+struct gateway_writes session_gateway_writes(const struct session *session);
+
 /* Whether a reachable shard has yet to learn that blocked clients have left, or to get back what
  * they were served. A node should not stop before that. */
 bool replica_gateway_is_busy(const struct replica *replica);

@@ -6,8 +6,8 @@
 #pragma once
 
 #include "src/replica/gateway/gateway.h"
-#include "src/replica/gateway/places.h"
 #include "src/replica/remote/remote_internal.h"
+#include "src/replica/session/session_internal.h"
 
 #define GATEWAY_NO_DISK                                                                            \
     "MISCONF Errors writing to the log: no space left on the disks of the shard of this key: not " \
@@ -15,6 +15,14 @@
 
 struct fanout;
 struct route;
+
+/* Where a command has to run. A *place* is a slot, or one of these. */
+enum {
+    PLACE_DATABASES = SLOT_COUNT, /* those above 0, which are on the owner of slot 0 */
+    PLACE_FANOUT,                 /* several shards: fanout.h */
+    PLACE_SHARD,                  /* the shard that the unit names, whichever slots it has */
+    PLACE_LOCAL,                  /* this node's ordinary path */
+};
 
 enum unit_state {
     UNIT_WAITING, /* for a round */
@@ -73,6 +81,7 @@ struct gateway_client {
     struct gateway_client *next_listed;
     bool is_listed;  /* as ready or as resting */
     bool is_dropped; /* its list frees it */
+    struct gateway_writes writes;
     /* With session->remote_watches. */
     uint16_t watch_place;
     struct shard_id watch_shard;
@@ -102,9 +111,10 @@ struct route {
     uint64_t unanswered_us;   /* when the oldest one without a status was sent; 0: there is none */
     uint64_t unusable_us;     /* since when queued writes could not be sealed; 0: they can */
     bool is_full, is_stalled; /* by its last status */
+    uint8_t copies, synced_copies; /* likewise */
 
     uint64_t nonce, origin, next_number;
-    uint64_t received;
+    uint64_t received, result_index; /* the second is of the block that was last begun */
     size_t unacknowledged_bytes;
     uint32_t rewinds;
 
@@ -160,6 +170,12 @@ uint64_t gateway_deadline_us(const struct replica *replica);
 /* This node takes no part any more: no client is left waiting. */
 void gateway_fail_all(struct replica *replica);
 extern const struct gateway_callbacks gateway_callbacks;
+
+/* --- places.c --------------------------------------------------------------------------------- */
+
+/* In place of check_slots(). Sets session->place. */
+struct verdict gateway_admit(struct replica *replica, struct session *session,
+                             const struct request *request);
 
 /* --- units.c ---------------------------------------------------------------------------------- */
 

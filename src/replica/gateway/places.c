@@ -1,9 +1,7 @@
-/* places.c: see places.h.
+/* places.c: decides where a standalone client's command has to run.
  *
  * A command or transaction needs one slot even if all its keys happen to be on one shard, because a
  * rebalance must not break a program. */
-#include "src/replica/gateway/places.h"
-
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/slot_checks.h"

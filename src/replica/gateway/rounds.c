@@ -99,12 +99,25 @@ static void leave_round(struct unit *unit, enum unit_state state) {
     unit->state = (uint8_t)state;
 }
 
+static void note_write(struct gateway_writes *writes, const struct route *route) {
+    if (route->shard == SHARD_SELF) {
+        writes->own_index = route->result_index;
+        return;
+    }
+    if (!writes->has_foreign || route->copies < writes->copies) writes->copies = route->copies;
+    if (!writes->has_foreign || route->synced_copies < writes->synced_copies)
+        writes->synced_copies = route->synced_copies;
+    writes->has_foreign = true;
+}
+
 void rounds_finish(struct replica *replica, struct unit *unit, enum unit_outcome outcome) {
     struct gateway_client *client = unit->client;
     if (client == NULL) {
         unit_destroy(replica, unit);
         return;
     }
+    if (outcome == OUTCOME_REPLY && unit->is_logged && unit->state != UNIT_WAITING)
+        note_write(&client->writes, unit->route);
     leave_round(unit, UNIT_DONE);
     unit->outcome = (uint8_t)outcome;
     if (outcome == OUTCOME_REPLY && !unit->is_part) client->stalled_us = 0;

@@ -26,14 +26,17 @@ struct split {
 
 /* --- collecting ------------------------------------------------------------------------------- */
 
+static struct bytes after(struct bytes text, size_t size) {
+    return bytes_slice(text, size < text.size ? size : text.size, SIZE_MAX);
+}
+
 /* Takes a line such as ":12\r\n" off `rest`, and returns its number; -1 if it has none. */
 static int64_t take_line(struct bytes *rest) {
     const char *end = rest->size == 0 ? NULL : memchr(rest->data, '\r', rest->size);
     size_t size = end == NULL ? rest->size : (size_t)(end - rest->data);
     int64_t number;
-    if (!number_parse_i64(bytes_slice(bytes_slice(*rest, 0, size), 1, SIZE_MAX), &number))
-        number = -1;
-    *rest = bytes_slice(*rest, size + 2, SIZE_MAX);
+    if (!number_parse_i64(after(bytes_slice(*rest, 0, size), 1), &number)) number = -1;
+    *rest = after(*rest, size + 2);
     return number;
 }
 
@@ -41,7 +44,7 @@ static int64_t take_line(struct bytes *rest) {
 static struct bytes take_value(struct bytes *rest) {
     struct bytes whole = *rest;
     int64_t size = take_line(rest);
-    if (size >= 0) *rest = bytes_slice(*rest, (size_t)size + 2, SIZE_MAX);
+    if (size >= 0) *rest = after(*rest, (size_t)size + 2);
     return bytes_slice(whole, 0, whole.size - rest->size);
 }
 

@@ -4,10 +4,10 @@
  * They are records of ordinary commands, which have another meaning from a remote origin and
  * outside a transaction:
  *
- *   SCAN in database 0          a part of a walk (slot_walk.h). The first argument has the id of
- * the client's command (2), the slots (4) and a flush's version (12). The client's arguments
- * follow. FLUSHALL, FLUSHDB in 0      flushes all shards (cluster_flush.h). Its reply is the
- * version. */
+ * - SCAN in database 0 is a part of a walk (slot_walk.h). Its first argument has the id of the
+ *   client's command (2), the slots (4) and a flush's version (12). The client's arguments follow.
+ * - FLUSHALL, and FLUSHDB in database 0, flush all shards (cluster_flush.h). The reply is the
+ *   flush's version. */
 #pragma once
 
 #include "src/replica/remote/protocol.h"

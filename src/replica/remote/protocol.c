@@ -36,6 +36,8 @@ void remote_status_put(const struct remote_status *status, struct buffer *out) {
     wire_put_u8(out, status->flags);
     buffer_append_u64(out, status->origin);
     buffer_append_u64(out, status->term);
+    wire_put_u8(out, status->copies);
+    wire_put_u8(out, status->synced_copies);
     buffer_append_u64(out, status->logged);
     buffer_append_u64(out, status->echo_us);
     buffer_append_u32(out, status->rewinds);
@@ -50,6 +52,8 @@ bool remote_status_read(struct bytes message, struct remote_status *status) {
     status->flags = wire_u8(&wire);
     status->origin = wire_u64(&wire);
     status->term = wire_u64(&wire);
+    status->copies = wire_u8(&wire);
+    status->synced_copies = wire_u8(&wire);
     status->logged = wire_u64(&wire);
     status->echo_us = wire_u64(&wire);
     status->rewinds = wire_u32(&wire);

@@ -49,7 +49,8 @@ struct remote_status {
     uint8_t flags;
     uint64_t origin; /* 0: none is open */
     uint64_t term;
-    uint64_t logged;  /* the last batch in the sender's log */
+    uint8_t copies, synced_copies; /* the fewest members that have a committed entry */
+    uint64_t logged;               /* the last batch in the sender's log */
     uint64_t echo_us; /* `sent_us` and `rewinds` of the newest request that has arrived */
     uint32_t rewinds;
     /* All results of the entries in (after, through]. An entry without any has no block. */

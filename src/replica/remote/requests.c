@@ -32,9 +32,21 @@ static bool is_current(struct replica *replica) {
 
 /* --- statuses --------------------------------------------------------------------------------- */
 
+static void count_copies(const struct replica *replica, struct remote_status *status) {
+    uint32_t voters = members_voters(raft_members(replica->raft));
+    uint32_t own = 1u << replica->config.raft.id, syncing = replica_syncing_peers(replica) & ~own;
+    if ((voters == own ? replica->config.sync : replica->config.sync_shared) == JOURNAL_SYNC_ALWAYS)
+        syncing |= own;
+    int majority = __builtin_popcount(voters) / 2 + 1;
+    int unsynced = __builtin_popcount(voters & ~syncing);
+    status->copies = (uint8_t)majority;
+    status->synced_copies = (uint8_t)(majority > unsynced ? majority - unsynced : 0);
+}
+
 static void send_status(struct replica *replica, const struct remote_peer *to,
                         struct remote_status *status) {
     status->term = replica->leading_term;
+    count_copies(replica, status);
     if (replica_write_refusal(replica) != NULL) status->flags |= STATUS_FULL;
     if (replica_obstacle(replica) == OBSTACLE_STALLED) status->flags |= STATUS_STALLED;
     if (is_current(replica)) status->flags |= STATUS_CURRENT;

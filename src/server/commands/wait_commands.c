@@ -1,6 +1,7 @@
 /* wait_commands.c: WAIT counts the other nodes that have a client's writes, and WAITAOF the nodes
  * that have synced them. The counts are lower bounds. */
 #include "base/memory.h"
+#include "src/replica/gateway/gateway.h"
 #include "src/replica/state/task.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/commands/commands.h"
@@ -32,6 +33,7 @@ static int64_t count_holders(const struct server *server, uint32_t nodes, uint64
 struct wait_task {
     struct task task;
     struct wait_arguments wanted;
+    struct gateway_writes forwarded;
     uint64_t index;         /* in the log: the client's earlier writes are applied up to it */
     bool has_offset;        /* WAIT: `stream_offset` is set */
     uint64_t stream_offset; /* WAIT: the same position in the stream to Redis replicas */
@@ -44,9 +46,17 @@ static void start_wait(struct command_call *call, struct wait_arguments wanted,
     *wait = (struct wait_task){
         .task = {.poll = poll, .release = task_free, .is_unblockable = true},
         .wanted = wanted,
+        .forwarded = session_gateway_writes(call_session(call)),
         .index = replica_applied_index(call_server(call)->replica),
     };
+    if (wait->index < wait->forwarded.own_index) wait->index = wait->forwarded.own_index;
     task_start(call, &wait->task);
+}
+
+/* Waiting would show nothing more of the writes in other shards, so they only limit the reply. */
+static int64_t limit_by_other_shards(const struct wait_task *wait, int64_t count, int64_t known) {
+    if (!wait->forwarded.has_foreign || known >= count) return count;
+    return known > 0 ? known : 0;
 }
 
 static bool may_go_on(const struct wait_task *wait, const struct command_call *call) {
@@ -99,6 +109,7 @@ static bool poll_wait(struct task *task, struct command_call *call) {
     int64_t holders = count_holders(call_server(call), UINT32_MAX, wait->index);
     holders += count_redis_replicas(wait, call, holders);
     if (holders < wait->wanted.replicas && may_go_on(wait, call)) return false;
+    holders = limit_by_other_shards(wait, holders, wait->forwarded.copies - 1);
     if (!refuse_unblocked(task, call)) reply_integer(call->reply, holders);
     return true;
 }
@@ -127,8 +138,9 @@ static bool poll_waitaof(struct task *task, struct command_call *call) {
     if (!is_satisfied && may_go_on(wait, call)) return false;
     if (refuse_unblocked(task, call)) return true;
     reply_array(call->reply, 2);
-    reply_integer(call->reply, local);
-    reply_integer(call->reply, holders);
+    reply_integer(call->reply, limit_by_other_shards(wait, local, wait->forwarded.synced_copies));
+    reply_integer(call->reply,
+                  limit_by_other_shards(wait, holders, wait->forwarded.synced_copies - 1));
     return true;
 }
 

@@ -146,6 +146,20 @@ Test(all_keys, replies_are_those_of_one_database) {
     run_exchanges(cases, COUNT_OF(cases));
 }
 
+Test(all_keys, a_node_without_a_leader_does_not_answer_for_its_group_alone) {
+    shard_box_begin(&box, 2, 3);
+    struct replica_box *joining = &box.groups[1];
+    struct box_client *client = connect_to(1);
+    joining->cut[client->node] = true;
+    AWAIT(replica_data_leader(joining->replicas[client->node]) == 0);
+    cr_assert_str_eq(shard_box_meet(&box, 1, 0), "+OK");
+    box_client_send(joining, client, "DBSIZE\r\n");
+    joining->cut[client->node] = false;
+    AWAIT(client->replies.size > 0);
+    expect_prefix(shard_box_take(&box, client), "-CLUSTERDOWN this node cannot run");
+    box_client_close(joining, client);
+}
+
 Test(all_keys, a_key_that_is_due_is_not_listed) {
     begin(3, 1);
     EXPECT(ask(A, "SET " ON_B "k 1 PX 1\r\nSET " ON_C "k 1"), "+OK +OK");

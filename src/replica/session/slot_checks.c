@@ -8,6 +8,7 @@
 #include "storages/cluster/slot_rules.h"
 #include "storages/cluster/split_commands.h"
 #include "storages/keyspace/whole_databases.h"
+#include "storages/shards/slot_walk.h"
 
 static enum slot_verdict check(const struct replica *replica, const struct request *request,
                                uint8_t db, struct slot_scope *scope) {
@@ -313,6 +314,20 @@ bool replica_slots_refuse_spanning(struct replica *replica, struct session *sess
         return true;
     }
     return false;
+}
+
+bool replica_slots_refuse_standalone(struct replica *replica, struct session *session,
+                                     const struct request *request, struct reply *reply) {
+    if (session_span_flag(replica, session, request) != 0)
+        return replica_slots_refuse_spanning(replica, session, request, reply);
+    /* The group has met another one since the admission, so the reply would lack keys. */
+    bool is_partial = slot_walk_is_command(request->command) && request->db == 0 &&
+                      !request->in_group && storages_shards(replica->storages) != NULL &&
+                      storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
+    if (!is_partial) return replica_slots_refuse(replica, session, request, reply);
+    replica_observe_refusal(replica, session, request->command);
+    reply_error(reply, redirection(replica, session, 0));
+    return true;
 }
 
 bool replica_slots_drop_owed(const struct replica *replica, const struct request *request) {

@@ -50,6 +50,10 @@ bool replica_slots_refuse(struct replica *replica, struct session *session,
 bool replica_slots_refuse_spanning(struct replica *replica, struct session *session,
                                    const struct request *request, struct reply *reply);
 
+/* The same for a standalone client's read that has not taken the gateway. */
+bool replica_slots_refuse_standalone(struct replica *replica, struct session *session,
+                                     const struct request *request, struct reply *reply);
+
 /* The same for a whole transaction in the apply, before any of it runs. `records` begins with the
  * `count` records of its group. */
 bool replica_slots_refuse_group(struct replica *replica, struct session *session,

@@ -5,6 +5,7 @@
 #include "src/replica/state/availability.h"
 #include "storages/keyspace/waiters.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
@@ -497,6 +498,7 @@ void checks_node(struct world *world, struct node *node) {
     hanging_check(world, node);
     if (world->witnesses.is_used) witness_checks_node(world, node);
     if (world->coordinator != NULL) ownership_check(world, node);
+    if (world->options->has_standalone) standalone_errors_note_node(world, node);
     note_members(world, node);
     publishing_note_releases(world, node);
     note_settled(node);

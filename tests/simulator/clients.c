@@ -12,6 +12,7 @@
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/world.h"
 
 enum {
@@ -22,6 +23,7 @@ enum {
     PIPELINES_OPEN_MAX = 2,
     WATCHER_OPEN_MAX = 200,
     CONFIGURATIONS_MAX = 500000,
+    SPLIT_PARTS_MAX = 4,
 };
 
 /* What the next reply on a connection belongs to. */
@@ -43,17 +45,20 @@ enum waiting_for {
     WAITING_NOISE,
     WAITING_OPERATOR,
     WAITING_SUBSCRIPTION,
-    WAITING_RELAY,    /* operation: relay.c's number */
-    WAITING_SHARDED,  /* operation: channels.c's number */
-    WAITING_EVICTION, /* operation: a record, in which it is a DEL */
-    WAITING_SEARCH,   /* operation: searching.c's number */
-    WAITING_DATE,     /* operation: dates.c's number */
-    WAITING_LINK,     /* operation: backups.c's number */
+    WAITING_RELAY,      /* operation: relay.c's number */
+    WAITING_SHARDED,    /* operation: channels.c's number */
+    WAITING_EVICTION,   /* operation: a record, in which it is a DEL */
+    WAITING_SEARCH,     /* operation: searching.c's number */
+    WAITING_DATE,       /* operation: dates.c's number */
+    WAITING_LINK,       /* operation: backups.c's number */
+    WAITING_SPLIT,      /* operation: the first of the records of an MGET or MSET */
+    WAITING_STANDALONE, /* operation: standalone.c's number */
 };
 
 struct waiting {
     enum waiting_for what;
     size_t operation; /* its number, wherever such ones are kept */
+    uint64_t sent_us;
     bool last_of_pipeline;
 };
 
@@ -63,6 +68,7 @@ struct record {
     struct history_operation operation;
     enum outcome outcome;
     uint32_t node, healings; /* healings: the world's when it was asked */
+    uint32_t parts;          /* WAITING_SPLIT: how many records its command has */
 };
 
 struct client {
@@ -166,9 +172,12 @@ static void create_shard_clients(struct world *world) {
     if (world_chance(world, 600)) clients->script_per_mille = 0; /* Starting Lua is expensive. */
     for (uint32_t i = 0; i < clients->count; i++) {
         struct client *client = &clients->at[i];
-        client->subscribes =
-            (coordinator->publishes || channels_are_used(coordinator)) && i + 2 >= clients->count;
-        bool has_role = i >= groups + 2 && !client->subscribes;
+        bool may_have_role =
+            !standalone_choices(world)->has_one_workload && !standalone_uses_database(world, i);
+        client->subscribes = may_have_role &&
+                             (coordinator->publishes || channels_are_used(coordinator)) &&
+                             i + 2 >= clients->count;
+        bool has_role = may_have_role && i >= groups + 2 && !client->subscribes;
         client->is_guest =
             has_role && granting_has_guests(world) && (i == groups + 2 || world_chance(world, 400));
         has_role &= !client->is_guest;
@@ -181,8 +190,14 @@ static void create_shard_clients(struct world *world) {
         client->caches =
             has_role && !client->works && caching_has_clients(world) && world_chance(world, 400);
         client->watches = has_role && !client->works && !client->caches && world_chance(world, 300);
+        if (!client->operates && standalone_choices(world)->has_one_workload) {
+            client->watches = i >= groups + 2 && world_chance(world, 500);
+            client->think_us = client->watches ? 6000 : client->think_us / 4;
+        }
         if (client->operates || world_chance(world, 800))
             client->patience_us = world_paced_us(world, client->works ? 100 : 1000, 4);
+        if (standalone_has_client(world, i) && !client->works && world_chance(world, 600))
+            client->patience_us = 0;
         plan(world, i, world_between(world, 0, 50000));
     }
 }
@@ -328,6 +343,14 @@ uint32_t clients_node_of(const struct world *world, uint32_t client) {
     return world->clients->at[client].node;
 }
 
+bool clients_only_reads(const struct world *world, uint32_t client) {
+    return world->clients->at[client].watches;
+}
+
+bool clients_may_be_standalone(const struct world *world, uint32_t client) {
+    return !world->clients->at[client].caches && !world->clients->at[client].subscribes;
+}
+
 bool clients_has_connection(const struct connection *connection) {
     return connection->world->clients->at[connection->client].connection == connection;
 }
@@ -366,7 +389,7 @@ static void expect(struct client *client, enum waiting_for what, size_t operatio
         client->waiting_first = 0;
     }
     *waiting_at(client, client->waiting_count++) =
-        (struct waiting){.what = what, .operation = operation};
+        (struct waiting){.what = what, .operation = operation, .sent_us = client->world->now_us};
 }
 
 static uint16_t slot_of_object(uint32_t object) {
@@ -417,6 +440,9 @@ static void lose_connection(struct world *world, uint32_t index, bool by_client)
         if (waiting->what == WAITING_SINGLE || waiting->what == WAITING_EXEC ||
             waiting->what == WAITING_EVICTION) {
             settle(world, waiting->operation, OUTCOME_UNKNOWN);
+        } else if (waiting->what == WAITING_SPLIT) {
+            for (uint32_t k = 0; k < world->clients->records[waiting->operation].parts; k++)
+                settle(world, waiting->operation + k, OUTCOME_UNKNOWN);
         } else if (waiting->what == WAITING_JOB) {
             jobs_lost(world, waiting->operation, by_client);
         } else if (waiting->what == WAITING_STREAM) {
@@ -540,12 +566,12 @@ static bool only_reads(const struct world *world, const struct history_command *
 }
 
 static void write_command(struct world *world, struct buffer *out, uint32_t object,
-                          const struct history_command *command, bool is_queued) {
+                          const struct history_command *command, bool needs_key) {
     if (cluster_mode_is_used(world)) object |= DIALOGUE_HASH_TAG;
     /* A script without keys fails in the wrong shard, but the rest of its transaction would run. */
     if (!world_chance(world, world->clients->script_per_mille))
         dialogue_write_command(out, object, command);
-    else if (world->coordinator != NULL && (is_queued || world->healed || world_chance(world, 500)))
+    else if (world->coordinator != NULL && (needs_key || world->healed || world_chance(world, 500)))
         dialogue_write_routed_script(out, object, command, only_reads(world, command));
     else
         dialogue_write_script(out, object, command, only_reads(world, command));
@@ -558,7 +584,8 @@ static void ask(struct world *world, struct client *client, struct buffer *out, 
     memcpy(operation->commands, commands, count * sizeof(*commands));
     operation->count = count;
     if (count == 1) {
-        write_command(world, out, object, commands, false);
+        write_command(world, out, object, commands,
+                      standalone_has_client(world, client->connection->client));
         expect(client, WAITING_SINGLE, index);
         return;
     }
@@ -838,10 +865,59 @@ static void ask_shard_for_object(struct world *world, struct client *client, str
         object = choose_object(world);
     bool may_evict =
         world->coordinator->evicts && (world->clients->objects[object].flavours & STRINGS) != 0;
+    /* RAFT EVICT has no key, and so no slot whose order it could keep. */
+    may_evict &=
+        !standalone_has_client(world, index) || !standalone_choices(world)->gateway.orders_by_slot;
     if (may_evict && !client->watches && world_chance(world, 250))
         evict_object(world, client, out, object);
     else
         ask_object(world, client, out, object);
+}
+
+/* An MGET or MSET, of which each key is an operation on another object. */
+static void ask_split(struct world *world, struct client *client, struct buffer *out) {
+    struct clients *clients = world->clients;
+    bool writes = world_chance(world, 500);
+    size_t first = clients->record_count;
+    uint32_t parts = (uint32_t)world_between(world, 2, SPLIT_PARTS_MAX);
+    struct buffer words = {0};
+    buffer_append_bytes(&words, writes ? BYTES("MSET") : BYTES("MGET"));
+    for (uint32_t i = 0; i < parts; i++) {
+        uint32_t object = choose_object(world);
+        size_t index = begin_operation(world, client, object);
+        struct record *record = &clients->records[index];
+        struct history_command *command = &record->operation.commands[record->operation.count++];
+        char token[HISTORY_TOKEN_SIZE];
+        *command = (struct history_command){.call = writes ? HISTORY_SET : HISTORY_GET,
+                                            .argument = clients->next_token++};
+        record->parts = parts;
+        (void)history_token(command->argument, token);
+        buffer_append_format(&words, " r{%u}%s%s", object, writes ? " " : "", writes ? token : "");
+    }
+    buffer_append_byte(&words, '\0');
+    dialogue_write(out, words.data);
+    buffer_clear(&words);
+    expect(client, WAITING_SPLIT, first);
+}
+
+/* The requests that only runs with --standalone have. Returns false if another one is to be sent.
+ */
+static bool ask_as_standalone(struct world *world, struct client *client, struct buffer *out) {
+    uint32_t index = client->connection->client, count;
+    if (counting_is_open(world, index)) return false;
+    struct standalone_request request = standalone_ask(world, client->connection, out);
+    for (uint32_t i = 0; i < request.replies; i++)
+        expect(client, WAITING_STANDALONE, request.number);
+    if (request.replies > 0 || standalone_choices(world)->has_one_workload) return true;
+    if (standalone_uses_database(world, index)) {
+        uint64_t number = appending_ask(world, client->connection, out, &count);
+        expect_transaction(client, number, count);
+        return true;
+    }
+    bool splits = standalone_has_client(world, index) &&
+                  !standalone_choices(world)->gateway.refuses_splits && world_chance(world, 60);
+    if (splits) ask_split(world, client, out);
+    return splits;
 }
 
 /* ask_something() with several shards. */
@@ -851,8 +927,10 @@ static void ask_shard(struct world *world, struct client *client, struct buffer 
         work_as_guest(world, client, out);
     } else if (client->works) {
         wait_for_work(world, client, out);
-    } else if (client->watches) {
+    } else if (client->watches && !standalone_choices(world)->has_one_workload) {
         ask_shard_for_object(world, client, out);
+    } else if (ask_as_standalone(world, client, out)) {
+        return;
     } else if (world->coordinator->favors_jobs && !counting_is_open(world, index) &&
                world_chance(world, 150)) {
         work(world, client, out, false);
@@ -863,7 +941,7 @@ static void ask_shard(struct world *world, struct client *client, struct buffer 
     } else if (relay_is_wanted(world)) {
         expect(client, WAITING_RELAY, relay_publish(world, client->connection, out));
     } else if (!counting_is_open(world, index) && channels_are_wanted(world, index)) {
-        expect(client, WAITING_SHARDED, channels_publish(world, out));
+        expect(client, WAITING_SHARDED, channels_publish(world, index, out));
     } else if (counting_is_wanted(world, index)) {
         count_on(world, client, out);
     } else if (counting_is_open(world, index) ||
@@ -983,6 +1061,7 @@ static void pipeline(struct world *world, uint32_t index) {
 /* When nothing else is asked any more, somebody pushes for those who still wait. */
 static bool helps_out(const struct world *world, const struct client *client) {
     bool is_awaited = jobs_are_awaited(world) || streams_are_awaited(world);
+    if (standalone_uses_database(world, (uint32_t)(client - world->clients->at))) return false;
     return world->clients->stopped && is_awaited && !client->works && !client->watches &&
            !client->listens && !client->caches && !client->is_guest && !client->operates &&
            !client->subscribes;
@@ -1013,12 +1092,18 @@ static bool has_work(const struct world *world, const struct client *client) {
 /* Follows a MOVED once all replies have arrived, and chooses the group for a new connection.
  * Returns false if the client has to wait. */
 static bool find_shard(struct client *client, uint32_t index) {
-    if (client->connection != NULL) {
+    bool is_standalone = standalone_has_client(client->world, index);
+    if (client->connection != NULL && is_standalone) {
+        if (ownership_is_listed(client->world)) return true;
+        disconnect(client->world, index); /* Its shard has been removed. */
+    } else if (client->connection != NULL) {
         if (!routing_is_redirected(client->world, index)) return true;
         if (client->waiting_count > 0) return false;
         disconnect(client->world, index);
     }
-    const struct node *node = routing_choose_node(client->world, index, client->subscribes);
+    const struct node *node = is_standalone
+                                  ? standalone_choose_node(client->world, index)
+                                  : routing_choose_node(client->world, index, client->subscribes);
     if (node == NULL) return false;
     client->world = node->world;
     client->node = node->id;
@@ -1143,6 +1228,20 @@ static bool take_eviction(struct world *world, size_t index, const struct reply_
            (value->type == REPLY_INTEGER && value->integer == 0);
 }
 
+static bool take_split(struct world *world, size_t first, const struct reply_value *value) {
+    struct record *records = &world->clients->records[first];
+    bool is_refused = dialogue_certainly_not(value), is_array = value->type == REPLY_ARRAY;
+    if (is_array && value->count != records->parts) return false;
+    for (uint32_t i = 0; i < records->parts; i++) {
+        const struct reply_value *result = is_array ? &value->elements[i] : value;
+        if (!is_refused && !dialogue_read_result(result, &records[i].operation.commands[0]))
+            return false;
+        settle(world, first + i, is_refused ? OUTCOME_NEVER : OUTCOME_DONE);
+    }
+    world->result->figures.split_objects += !is_refused;
+    return true;
+}
+
 static void take_reply(struct world *world, uint32_t index, const struct reply_value *value) {
     struct clients *clients = world->clients;
     struct client *client = &clients->at[index];
@@ -1169,15 +1268,23 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         world_violation(world, "c%u gets a reply that it has not asked for", index);
         return;
     }
-    if (dialogue_is_error(value, "UNKNOWN")) return; /* The connection ends now. */
+    if (standalone_has_client(world, index))
+        standalone_errors_check(world, client->connection, waiting_at(client, 0)->sent_us, value);
+    /* The connection ends now, except after a command that has run for some of its keys. */
+    if (dialogue_is_error(value, "UNKNOWN this command was executed for only")) {
+        disconnect(world, index);
+        return;
+    }
+    if (dialogue_is_error(value, "UNKNOWN")) return;
     struct waiting waiting = *waiting_at(client, 0);
     client->waiting_first = (client->waiting_first + 1) % client->waiting_capacity;
     client->waiting_count--;
     client->asked_us = world->now_us;
     if (waiting.last_of_pipeline) client->pipelines_open--;
     bool fine = true;
-    if (dialogue_is_error(value, "CROSSSLOT")) {
+    if (dialogue_is_error(value, "CROSSSLOT") && waiting.what != WAITING_STANDALONE) {
         bool has_several_slots = waiting.what == WAITING_TRANSACTION || waiting.what == WAITING_JOB;
+        has_several_slots &= !standalone_has_client(world, index);
         if (!has_several_slots || !cluster_mode_is_used(world))
             world_violation(world, "c%u gets CROSSSLOT for a request that is allowed", index);
         world->result->figures.slot_refusals++;
@@ -1217,6 +1324,12 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     case WAITING_LINK:
         fine = backups_take_link(world, waiting.operation, value);
         break;
+    case WAITING_SPLIT:
+        fine = take_split(world, waiting.operation, value);
+        break;
+    case WAITING_STANDALONE:
+        fine = standalone_take(world, waiting.operation, value);
+        break;
     case WAITING_SEARCH:
         fine = searching_take(world, waiting.operation, value);
         break;
@@ -1228,6 +1341,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         break;
     case WAITING_TRANSACTION:
         fine = appending_take(world, waiting.operation, value);
+        world->result->figures.database_transactions +=
+            world->coordinator != NULL && value->type == REPLY_ARRAY;
         break;
     case WAITING_COUNTING:
         fine = counting_take(world, index, (uint32_t)waiting.operation, value);
@@ -1336,6 +1451,7 @@ void clients_spread(struct world *world) {
         for (uint32_t k = 1;
              k <= NODES_MAX && (world->nodes[node].is_dead || world->nodes[node].is_witness); k++)
             node = world_nth_node(world, i + k);
+        if (standalone_has_client(world, i)) node = clients->at[i].node;
         if (clients->at[i].connection != NULL && clients->at[i].node != node) {
             disconnect(world, i);
         }

@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/halt/halt_internal.h"
-#include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/standalone.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
@@ -91,6 +91,8 @@ void crashing_create(struct world *world) {
     bool is_wanted = random_mix(world->options->seed ^ 0xc4a5) % 4 == 0;
     if (world->coordinator != NULL)
         is_wanted = current_world == NULL && random_mix(world->options->seed ^ 0xc4a5) % 24 == 0;
+    is_wanted &=
+        !standalone_choices(world)->is_gentle && !standalone_choices(world)->has_one_workload;
     if (!is_wanted || world->is_calm || world->peer_protocol < LEVEL_OF_SKIPS) return;
     struct crashing *crashing = world->crashing = memory_allocate_zeroed(sizeof(*crashing));
     random_init(&crashing->random, world->options->seed);

@@ -8,7 +8,7 @@
 #include "src/replica/state/replica_internal.h"
 #include "storages/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
-#include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/world.h"
 
 enum { TAKEN_AT_ONCE_MAX = 3, WORDS_SIZE = 128 };
@@ -37,6 +37,7 @@ struct job {
     uint32_t node; /* place_of() */
     uint8_t fate;
     bool was_unheard;      /* its node, when the slot moved */
+    bool is_standalone;    /* its client */
     bool takes, passes;    /* passes: what is pushed is gone when the unit ends */
     uint32_t first, count; /* of the tokens that are pushed; of a taker: how many at most */
     int64_t timeout_ms;    /* 0: none */
@@ -131,14 +132,22 @@ static void write_request(const struct world *world, struct buffer *out, const c
     dialogue_write(out, tag_keys(world, words, tagged));
 }
 
+/* A standalone client's time-out runs in whichever shard has the slot. */
+static struct slot_time time_of(const struct world *world, bool is_standalone) {
+    if (!is_standalone) return (struct slot_time){world->log_ms, world->log_ms};
+    return ownership_slot_time(world, key_slot(BYTES(JOBS_HASH_TAG)));
+}
+
 static struct job *open_job(struct world *world, uint32_t client) {
     struct jobs *jobs = world->jobs;
     if (jobs->count == jobs->capacity) {
         jobs->capacity = jobs->capacity * 2 + 64;
         jobs->at = memory_resize(jobs->at, jobs->capacity * sizeof(*jobs->at));
     }
+    bool is_standalone = standalone_has_client(world, client);
     jobs->at[jobs->count] = (struct job){.node = place_of(world, clients_node_of(world, client)),
-                                         .log_ms = world->log_ms};
+                                         .is_standalone = is_standalone,
+                                         .log_ms = time_of(world, is_standalone).low_ms};
     world->result->figures.operations++;
     return &jobs->at[jobs->count++];
 }
@@ -259,7 +268,8 @@ static uint32_t note_tokens(struct world *world, const struct reply_value *value
 static bool take_taken(struct world *world, const struct job *job,
                        const struct reply_value *value) {
     if (dialogue_is_null(value)) {
-        bool is_early = (int64_t)(world->log_ms - job->log_ms) < job->timeout_ms;
+        bool is_early =
+            (int64_t)(time_of(world, job->is_standalone).high_ms - job->log_ms) < job->timeout_ms;
         return job->timeout_ms > 0 && !is_early;
     }
     uint32_t count = note_tokens(world, value, job->count > 0);
@@ -286,7 +296,10 @@ bool jobs_take(struct world *world, uint64_t due, const struct reply_value *valu
         return dialogue_is_status(value, "OK") || dialogue_is_status(value, "QUEUED") ||
                dialogue_certainly_not(value);
     struct job *job = &world->jobs->at[job_of(due)];
-    end_job(world, job, FATE_ANSWERED);
+    /* A gateway that releases a client has yet to give back what the shard may have popped. */
+    bool is_released = job->is_standalone && dialogue_is_error(value, "UNBLOCKED");
+    end_job(world, job, is_released ? FATE_LEFT : FATE_ANSWERED);
+    if (is_released) job->fate = FATE_NOTICED;
     if (!job->takes) return take_pushed(world, job, value);
     world->result->figures.moved_waiters += dialogue_is_error(value, "MOVED");
     /* The level may not be reached yet, and who is unblocked has taken nothing. */
@@ -383,7 +396,8 @@ void jobs_tend(struct world *world, const struct node *node) {
     if (origin != former && former != 0) jobs_node_forgets(world, node->id);
     /* CLIENT PAUSE also holds back what a node gives back. */
     bool rests = origin != 0 && replica_inflight_batches(node->replica) == 0 &&
-                 replica_inflight_bytes(node->replica) == 0 && node->replica->postponed == NULL;
+                 replica_inflight_bytes(node->replica) == 0 && node->replica->postponed == NULL &&
+                 standalone_gateway_rests(node);
     if (rests) settle_those_who_left(world, node->id, FATE_NOTICED, FATE_SETTLED);
 }
 

@@ -29,6 +29,7 @@ simulate = executable('simulate',
     'replicating.c',
     'roles.c',
     'searching.c',
+    'shards/all_keys.c',
     'shards/backups.c',
     'shards/catalogs.c',
     'shards/channels.c',
@@ -39,10 +40,14 @@ simulate = executable('simulate',
     'shards/limits.c',
     'shards/links.c',
     'shards/operator.c',
+    'shards/ordering.c',
+    'shards/own_keys.c',
     'shards/ownership.c',
     'shards/relay.c',
     'shards/routing.c',
     'shards/splitting.c',
+    'shards/standalone.c',
+    'shards/standalone_errors.c',
     'simulate.c',
     'streams.c',
     'witness_checks.c',
@@ -60,6 +65,8 @@ test('simulate', simulate, suite: 'simulator', timeout: 300, priority: 1,
   args: ['--seeds', is_sanitized ? '10' : '80', '--regressions', files('regressions.txt')])
 test('simulate-shards', simulate, suite: 'simulator', timeout: 300, priority: 1,
   args: ['--shards', '--seeds', is_sanitized ? '20' : '250', '--regressions', files('shards/regressions.txt')])
+test('simulate-standalone', simulate, suite: 'simulator', timeout: 300,
+  args: ['--standalone', '--seeds', is_sanitized ? '10' : '80'])
 test('simulate-witness', simulate, suite: is_sanitized ? ['simulator', 'long'] : 'simulator', timeout: 1800,
   priority: 1, args: ['--witness', '--first', '101', '--seeds', is_sanitized ? '150' : '60'])
 test('simulate-search', simulate, suite: 'simulator', timeout: 300,
@@ -71,3 +78,8 @@ endif
 # The injected bugs that few seeds find. The step `injected_bugs` of scripts/test seeks all of them.
 test('simulate-planted', simulate, suite: ['simulator', 'planted', 'full'], timeout: 600, priority: 1,
   args: ['--find-planted', '--cheap', '--once'])
+# Those of the gateway take about 200 seeds together. Any change shifts them, so each may take far more.
+if not is_sanitized
+  test('simulate-planted-gateway', simulate, suite: ['simulator', 'planted', 'full'], timeout: 600,
+    args: ['--standalone', '--find-planted', '--once', '--max-seeds', '1000'])
+endif

@@ -6,6 +6,7 @@
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
+#include "tests/simulator/shards/standalone.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
@@ -268,6 +269,7 @@ static void read_client(struct world *world, struct node *node, struct connectio
     if (connection->session == NULL) {
         connection->session =
             replica_client_open(node->replica, connection, node_moment(world, node));
+        standalone_begin(connection);
         if (clients_caches(world, connection->client))
             caching_begin(node->replica, connection->session);
         if (clients_follows_events(world, connection->client))

@@ -9,6 +9,7 @@
 #define IN_JOURNAL(BIT) .replica = JOURNAL_PLANTED_##BIT
 #define IN_SEARCH(BIT) .search = SEARCH_PLANTED_##BIT
 #define IN_SHARDS(BIT) .shards = SHARD_PLANTED_##BIT
+#define IN_GATEWAY(BIT) .gateway = GATEWAY_PLANTED_##BIT
 #define IN_WITNESS(BIT) .witness = WITNESS_PLANTED_##BIT, .needs_witnesses = true
 #define IN_WITNESS_CORE(BIT) .raft = RAFT_PLANTED_WITNESS_##BIT, .needs_witnesses = true
 
@@ -105,5 +106,13 @@ const struct planted_bug planted_bugs[] = {
     {"order-twice", "balancing", IN_SHARDS(ORDER_TWICE), .seeds_max = 20},
     {"stale-measures", "balancing", IN_SHARDS(STALE_MEASURES), .seeds_max = 60},
     {"drain-ends-early", "balancing", IN_SHARDS(DRAIN_ENDS_EARLY), .seeds_max = 300},
+    {"route-after-timeout", "gateway", IN_GATEWAY(ROUTE_AFTER_TIMEOUT), .seeds_max = 120},
+    {"replies-on-leader", "gateway", IN_GATEWAY(REPLIES_ON_LEADER), .seeds_max = 120},
+    {"write-overtakes", "gateway", IN_GATEWAY(WRITE_OVERTAKES), .seeds_max = 400},
+    {"run-behind-returned", "gateway", IN_GATEWAY(RUN_BEHIND_RETURNED), .seeds_max = 120},
+    {"stale-remote-read", "gateway", IN_GATEWAY(STALE_READ), .seeds_max = 600},
+    {"forget-remote-undo", "gateway", IN_GATEWAY(FORGET_UNDO), .seeds_max = 200},
+    {"key-survives-flush", "all keys", IN_GATEWAY(KEY_SURVIVES_FLUSH), .seeds_max = 400},
+    {"scan-ignores-epochs", "all keys", IN_GATEWAY(SCAN_IGNORES_EPOCHS), .seeds_max = 400},
 };
 const size_t planted_bug_count = COUNT_OF(planted_bugs);

@@ -15,6 +15,7 @@ struct planted_bug {
     uint32_t shards;  /* bits of enum shard_planted; these bugs are sought with several shards */
     uint32_t witness; /* bits of enum witness_planted */
     uint32_t search;  /* bits of enum search_planted; these bugs are sought with --search */
+    uint32_t gateway; /* bits of enum gateway_planted; these bugs are sought with --standalone */
     bool needs_witnesses; /* the other bugs are sought in seeds without them */
 };
 enum { PLANTED_CHEAP = 100 };

@@ -42,6 +42,7 @@ static void usage(void) {
             "       simulate --find-planted [--planted NAME | --cheap] [--once] [--max-seeds M]\n"
             "options: --nodes 1|3|5   instead of what the seed says\n"
             "         --shards        two or three Raft groups that move slots between them\n"
+            "         --standalone    the same, with clients that stay on one node\n"
             "         --search        clients also write indexed hashes and query them\n"
             "         --witness       every seed has witnesses, instead of one in eight\n"
             "         --planted NAME  switches a mistake on; NAME is one of:\n");
@@ -138,6 +139,7 @@ static bool is_counted(const struct options *options, const char *name) {
 #define FIGURE_NAME(name) #name,
     static const char *const only_with_shards[] = {SHARD_FIGURES(FIGURE_NAME)};
     static const char *const only_with_search[] = {SEARCH_FIGURES(FIGURE_NAME)};
+    static const char *const only_standalone[] = {STANDALONE_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
     static const char *const only_without[] = {
         "slot_refusals",         "transactions",           "messages_published",
@@ -146,8 +148,18 @@ static bool is_counted(const struct options *options, const char *name) {
         "halts_behind_a_peer",   "tolerances_checked",     "witness_promises",
         "successions",           "successions_priority_0", "successions_halted",
         "successions_restarted", "witness_copies_loaded",  "digests_diverged"};
+    static const char *const never_standalone[] = {"clusters_formed_by_claims",
+                                                   "claims_beaten_after_join",
+                                                   "shards_restored",
+                                                   "orders_accepted",
+                                                   "goals_reached",
+                                                   "shards_drained"};
     for (size_t i = 0; i < COUNT_OF(only_with_search); i++)
         if (strcmp(name, only_with_search[i]) == 0) return options->world.has_search;
+    for (size_t i = 0; i < COUNT_OF(only_standalone); i++)
+        if (strcmp(name, only_standalone[i]) == 0) return options->world.has_standalone;
+    for (size_t i = 0; i < COUNT_OF(never_standalone); i++)
+        if (strcmp(name, never_standalone[i]) == 0 && options->world.has_standalone) return false;
     bool has_shards = options->world.has_shards;
     size_t count = has_shards ? COUNT_OF(only_without) : COUNT_OF(only_with_shards);
     for (size_t i = 0; i < count; i++)
@@ -184,7 +196,7 @@ static uint64_t report(const struct options *options, const struct totals *total
     } rows[] = {
 #define FIGURE_ROW(name) {#name, figures->name, true},
         FIGURES(FIGURE_ROW) SHARD_FIGURES(FIGURE_ROW) WITNESS_FIGURES(FIGURE_ROW)
-            SEARCH_FIGURES(FIGURE_ROW)
+            SEARCH_FIGURES(FIGURE_ROW) STANDALONE_FIGURES(FIGURE_ROW)
 #undef FIGURE_ROW
 #define FAULT_ROW(name) {"faults: " #name, figures->faults[FAULT_##name], true},
                 FAULTS(FAULT_ROW)
@@ -231,7 +243,8 @@ static void complain(const struct options *options, uint64_t seed,
     printf("seed %llu: %s\n    again: scripts/simulate --seed %llu --trace",
            (unsigned long long)seed, result->violation, (unsigned long long)seed);
     if (options->world.nodes != 0) printf(" --nodes %u", options->world.nodes);
-    if (options->world.has_shards) printf(" --shards");
+    if (options->world.has_shards)
+        printf(options->world.has_standalone ? " --standalone" : " --shards");
     if (options->world.has_search) printf(" --search");
     if (options->world.witnesses == WITNESSES_ALWAYS) printf(" --witness");
     if (options->only != NULL) printf(" --planted %s", options->only);
@@ -362,7 +375,8 @@ static int run_one(const struct options *options) {
 
 /* The kind of seeds in which it is sought. */
 static void choose_seeds_for(struct world_options *world, const struct planted_bug *bug) {
-    world->has_shards |= bug->shards != 0;
+    world->has_standalone |= bug->gateway != 0;
+    world->has_shards |= bug->shards != 0 || bug->gateway != 0;
     world->has_search |= bug->search != 0;
     if (bug->needs_witnesses) world->witnesses = WITNESSES_ALWAYS;
     if (world->witnesses == WITNESSES_BY_SEED) world->witnesses = WITNESSES_NEVER;
@@ -374,6 +388,7 @@ static void plant(struct world_options *world, const struct planted_bug *bug) {
     world->planted_shards = bug->shards;
     world->planted_witness = bug->witness;
     world->planted_search = bug->search;
+    world->planted_gateway = bug->gateway;
 }
 
 static uint64_t seeds_max_of(const struct options *options, const struct planted_bug *bug) {
@@ -446,7 +461,8 @@ static int find_planted(const struct options *options) {
         const struct planted_bug *bug = &planted_bugs[i];
         if (options->only != NULL && strcmp(options->only, bug->name) != 0) continue;
         if (options->only_cheap && bug->seeds_max > PLANTED_CHEAP) continue;
-        if (options->world.has_shards && bug->shards == 0) continue;
+        uint32_t wanted = options->world.has_standalone ? bug->gateway : bug->shards;
+        if (options->world.has_shards && wanted == 0) continue;
         if (options->world.has_search && bug->search == 0) continue;
         if (options->only == NULL && options->world.witnesses == WITNESSES_ALWAYS &&
             !bug->needs_witnesses)
@@ -510,6 +526,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.witnesses = WITNESSES_ALWAYS;
         } else if (strcmp(name, "--shards") == 0) {
             options.world.has_shards = true;
+        } else if (strcmp(name, "--standalone") == 0) {
+            options.world.has_shards = options.world.has_standalone = true;
         } else if (strcmp(name, "--search") == 0) {
             options.world.has_search = true;
         } else if (strcmp(name, "--trace") == 0) {

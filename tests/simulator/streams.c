@@ -14,7 +14,7 @@
 
 #include "base/memory.h"
 #include "tests/simulator/dialogue.h"
-#include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/standalone.h"
 #include "tests/simulator/world.h"
 
 enum { CONSUMERS = 4, WORDS_SIZE = 160, RECENT = 16 };
@@ -215,6 +215,12 @@ static struct slot_time stream_time(const struct world *world) {
     return ownership_slot_time(world, key_slot(BYTES("stream")));
 }
 
+/* A standalone client's time-out runs in whichever shard has the slot. */
+static struct slot_time time_of(const struct world *world, uint32_t client) {
+    if (standalone_has_client(world, client)) return stream_time(world);
+    return (struct slot_time){world->log_ms, world->log_ms};
+}
+
 /* A new token, or a recent idempotent one again, whatever became of the first attempt. */
 static uint32_t token_to_add(struct world *world) {
     struct streams *streams = world->streams;
@@ -246,7 +252,7 @@ static uint64_t ask(struct world *world, uint32_t client, enum act act, bool is_
                           .client = client,
                           .timeout_ms = -1,
                           .asked_us = world->now_us,
-                          .log_ms = world->log_ms,
+                          .log_ms = time_of(world, client).low_ms,
                           .known = streams->known};
     if (act == ADD) {
         work->token = token_to_add(world);
@@ -364,16 +370,18 @@ static const struct reply_value *entries_of(const struct reply_value *value) {
     return fits ? &value->elements[0].elements[1] : NULL;
 }
 
-/* XREAD ends by the clock of its node, which may be some per cent fast. */
-static bool waited_long_enough(const struct world *world, const struct work *work) {
-    if (work->timeout_ms <= 0) return work->timeout_ms < 0;
-    return (world->now_us - work->asked_us) * 110 / 100 >= (uint64_t)work->timeout_ms * 1000;
-}
-
 /* XREADGROUP ends by the log's time. */
 static bool log_went_on(const struct world *world, const struct work *work) {
     if (work->timeout_ms <= 0) return work->timeout_ms < 0;
-    return world->log_ms - work->log_ms >= (uint64_t)work->timeout_ms;
+    return time_of(world, work->client).high_ms - work->log_ms >= (uint64_t)work->timeout_ms;
+}
+
+/* XREAD ends by the clock of its node, which may be some per cent fast. Through a gateway, it waits
+ * in the log. */
+static bool waited_long_enough(const struct world *world, const struct work *work) {
+    if (work->timeout_ms <= 0) return work->timeout_ms < 0;
+    if (standalone_has_client(world, work->client) && log_went_on(world, work)) return true;
+    return (world->now_us - work->asked_us) * 110 / 100 >= (uint64_t)work->timeout_ms * 1000;
 }
 
 static bool take_followed(struct world *world, struct work *work, const struct reply_value *value) {

@@ -238,6 +238,15 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(successions_restarted)                                                                       \
     X(witness_copies_loaded)                                                                       \
     X(digests_diverged)
+/* The same for runs with --standalone. */
+#define STANDALONE_FIGURES(X)                                                                      \
+    X(gentle_seeds)                                                                                \
+    X(standalone_replies)                                                                          \
+    X(origins_lost)                                                                                \
+    X(idle_checks)                                                                                 \
+    X(commands_ordered)                                                                            \
+    X(split_commands)                                                                              \
+    X(split_objects) X(scans_completed) X(cluster_flushes) X(database_transactions)
 /* The same for runs with --search. */
 #define SEARCH_FIGURES(X) X(queries_checked) X(queries_in_transactions) X(queries_waited)
 struct figures {
@@ -246,6 +255,7 @@ struct figures {
     SHARD_FIGURES(FIGURE)
     WITNESS_FIGURES(FIGURE)
     SEARCH_FIGURES(FIGURE)
+    STANDALONE_FIGURES(FIGURE)
 #undef FIGURE
     uint64_t faults[FAULT_COUNT];
     uint64_t ailments[AILMENT_COUNT];
@@ -260,10 +270,12 @@ struct world_options {
     uint32_t planted_shards;                /* enum shard_planted */
     uint32_t planted_witness;               /* enum witness_planted */
     uint32_t planted_search;                /* enum search_planted */
+    uint32_t planted_gateway;               /* enum gateway_planted */
     enum witness_choice witnesses;
-    bool has_search; /* searching.c */
-    bool has_shards; /* several Raft groups */
-    bool trace;      /* a line an event on standard output */
+    bool has_search;     /* searching.c */
+    bool has_shards;     /* several Raft groups */
+    bool has_standalone; /* and clients that do not follow slots: shards/standalone.h */
+    bool trace;          /* a line an event on standard output */
 };
 
 /* One run's outcome; plain memory, so that it can be shared between processes. */
@@ -665,6 +677,9 @@ void clients_output(struct world *world, struct session *session);
 bool clients_caches(const struct world *world, uint32_t client);
 bool clients_follows_events(const struct world *world, uint32_t client);
 uint32_t clients_node_of(const struct world *world, uint32_t client);
+bool clients_only_reads(const struct world *world,
+                        uint32_t client); /* and does not wait for replies */
+bool clients_may_be_standalone(const struct world *world, uint32_t client); /* by its role */
 /* Its client has not left it. */
 bool clients_has_connection(const struct connection *connection);
 /* The node has closed it. */

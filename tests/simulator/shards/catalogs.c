@@ -13,6 +13,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/shards/standalone.h"
 
 enum { MARKS_MAX = 64, LEVEL_BEFORE = LEVEL_OF_CATALOG - 1 };
 
@@ -64,7 +65,7 @@ bool catalogs_are_busy(const struct coordinator *coordinator) {
 }
 
 bool catalogs_begin_apart(const struct coordinator *coordinator) {
-    return dice_of(coordinator) < 9;
+    return dice_of(coordinator) < 9 && !standalone_choices(&coordinator->groups[0])->is_gentle;
 }
 
 struct catalogs *catalogs_create(struct world *world) {

@@ -11,11 +11,12 @@
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/shards/standalone.h"
 
 enum { MESSAGES_MAX = 512 };
 
 struct message {
-    uint32_t group;
+    uint32_t group;                    /* NO_GROUP: a gateway takes it to the slot's owner */
     uint64_t sent_at, acknowledged_at; /* moments; 0: not yet */
     bool is_refused;
     uint32_t heard_by; /* clients, as bits */
@@ -55,7 +56,7 @@ bool channels_are_wanted(struct world *world, uint32_t client) {
            routing_prefers(world, client, channel_slot());
 }
 
-uint64_t channels_publish(struct world *world, struct buffer *out) {
+uint64_t channels_publish(struct world *world, uint32_t client, struct buffer *out) {
     struct channels *channels = world->coordinator->channels;
     char text[HISTORY_TOKEN_SIZE], words[64];
     struct bytes token = history_token(channels->count, text);
@@ -63,7 +64,8 @@ uint64_t channels_publish(struct world *world, struct buffer *out) {
              token.data);
     dialogue_write(out, words);
     channels->messages[channels->count] =
-        (struct message){.group = world->group, .sent_at = clients_moment(world)};
+        (struct message){.group = standalone_has_client(world, client) ? NO_GROUP : world->group,
+                         .sent_at = clients_moment(world)};
     world->result->figures.operations++;
     return channels->count++;
 }
@@ -102,10 +104,15 @@ static void check_gaps(struct world *world, uint32_t client, uint64_t until) {
     }
 }
 
+static bool may_arrive(const struct world *world, uint32_t client, const struct message *message) {
+    return message->group == world->group || message->group == NO_GROUP ||
+           standalone_has_client(world, client);
+}
+
 static void hear_message(struct world *world, uint32_t client, int64_t number) {
     struct channels *channels = world->coordinator->channels;
     if (number < 0 || number >= channels->count || channels->messages[number].is_refused ||
-        channels->messages[number].group != world->group) {
+        !may_arrive(world, client, &channels->messages[number])) {
         world_violation(world, "c%u receives a message that was not published in its shard",
                         client);
         return;

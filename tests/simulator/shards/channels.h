@@ -8,7 +8,7 @@
 bool channels_are_used(const struct coordinator *coordinator); /* in this seed */
 struct channels *channels_create(void);
 bool channels_are_wanted(struct world *world, uint32_t client); /* now, at random: to publish */
-uint64_t channels_publish(struct world *world, struct buffer *out);
+uint64_t channels_publish(struct world *world, uint32_t client, struct buffer *out);
 bool channels_take(struct world *world, uint64_t number, const struct reply_value *value);
 
 /* The client has got the reply to its SSUBSCRIBE. */

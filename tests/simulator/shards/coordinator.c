@@ -10,6 +10,7 @@
 #include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/splitting.h"
+#include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/witnesses.h"
 
 enum { STEPS_MAX = 6000000, LOOK_US = 5000, SNAPSHOT_LOG_MIN = 3000 };
@@ -46,6 +47,7 @@ void coordinator_configure(struct world *world) {
     if (world_chance(world, 500)) config->give_up_wait_us = world_paced_us(world, 1000, 4);
     if (config->snapshot.log_min < SNAPSHOT_LOG_MIN) config->snapshot.log_min = SNAPSHOT_LOG_MIN;
     configure_shards(world, &config->shards);
+    standalone_configure(world);
     /* Log time starts at the wall clock, so the groups' log times differ as well. */
     int64_t skew_ms = (int64_t)world_below(world, 16u << world_below(world, 20));
     world->wall_skew_ms = world_chance(world, 500) ? skew_ms : -skew_ms;
@@ -87,6 +89,8 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     bool has_witnesses = roles_seed_has_witnesses(options);
     bool spares_nodes = random_below(&random, 100) < 70;
     struct world *first = &coordinator->groups[0];
+    coordinator->standalone = standalone_create(options);
+    coordinator->standalone_errors = standalone_errors_create();
     for (uint32_t group = 0; group < coordinator->group_count; group++) {
         struct world *world = &coordinator->groups[group];
         struct world_options *own = &coordinator->options[group];
@@ -107,6 +111,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         world->fault_gap_us *= coordinator->group_count;
         world->damaged_max = (world->node_count - 1) / 2;
         if (coordinator->favors_jobs && spares_nodes) keep_nodes_alive(world);
+        standalone_limit_faults(world);
     }
 
     if (claims_are_wanted(options)) coordinator->claims = claims_create(first);
@@ -138,6 +143,8 @@ static void tear_down(struct coordinator *coordinator) {
     dates_destroy(coordinator->dates);
     memory_release(coordinator->relay);
     backups_destroy(coordinator->backups);
+    standalone_destroy(coordinator->standalone);
+    memory_release(coordinator->standalone_errors);
 }
 
 /* --- faults --------------------------------------------------------------------------------- */
@@ -153,6 +160,7 @@ static void start_faults(struct coordinator *coordinator) {
 
 void coordinator_stall_follower(struct world *world) {
     uint32_t leader = world_leader(world), follower = clients_node_of_worker(world);
+    if (standalone_choices(world)->is_gentle) return;
     if (world->healed || world->is_calm || leader == 0 || follower == 0 || follower == leader)
         return;
     bool is_inbound = world_chance(world, 700);
@@ -267,6 +275,7 @@ static const char *unfinished(struct world *world) {
             return "a node has not noticed that its disk has space again";
         if (replica_inflight_batches(replica) > 0 || replica_inflight_bytes(replica) > 0)
             return "a node has writes in flight";
+        if (!standalone_gateway_rests(&world->nodes[id])) return "a gateway has writes in flight";
     }
     bool has_claims = world->coordinator->claims != NULL;
     const char *reason = has_claims ? claims_unfinished(world) : ownership_unfinished(world);
@@ -312,7 +321,8 @@ static void heal(struct coordinator *coordinator, bool leaves_ailments) {
     for (uint32_t group = 0; group < coordinator->group_count; group++) {
         struct world *world = &coordinator->groups[group];
         bool may_ail = world->node_count > 1 && !world->fault_on[FAULT_members] &&
-                       !damage_is_open(world) && !(world->is_calm && world->scapegoat == 0);
+                       !damage_is_open(world) && !(world->is_calm && world->scapegoat == 0) &&
+                       !standalone_choices(world)->is_gentle;
         faults_heal(world, leaves_ailments && may_ail);
         if (!leaves_ailments) clients_spread(world);
     }
@@ -327,8 +337,9 @@ static void judge(struct coordinator *coordinator) {
     granting_judge(first);
     limits_judge(first);
     channels_judge(first);
-    static void (*const judges[])(struct world *) = {clients_judge, counting_judge, caching_judge,
-                                                     jobs_judge, streams_judge};
+    static void (*const judges[])(struct world *) = {
+        clients_judge, counting_judge,  caching_judge,   jobs_judge,
+        streams_judge, appending_judge, standalone_judge};
     for (size_t i = 0; i < COUNT_OF(judges) && !first->result->violated; i++)
         judges[i](first);
 }
@@ -421,6 +432,18 @@ static void pursue_goal(struct coordinator *coordinator) {
         ownership_judge(&coordinator->groups[group]);
 }
 
+/* A gateway stops sending after one period of silence, and a shard closes its origin after another.
+ * That takes long, so it is checked only if the periods are short. */
+static void await_idle_gateways(struct coordinator *coordinator) {
+    enum { SILENCE_US_MAX = 600 * 1000 };
+    struct world *first = &coordinator->groups[0];
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (coordinator->groups[group].replica_config.silence_us > SILENCE_US_MAX) return;
+    first->result->figures.idle_checks++;
+    standalone_hurry_closing(coordinator);
+    (void)await(coordinator, standalone_origins_are_closed, "remote origins stay open");
+}
+
 static void live(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
     uint64_t election_us = coordinator->election_us;
@@ -444,6 +467,8 @@ static void live(struct coordinator *coordinator) {
     clients_ask_all(first);
     if (!await(coordinator, is_at_rest, "the last commands are not answered")) return;
     judge(coordinator);
+    if (!first->result->violated && first->options->has_standalone)
+        await_idle_gateways(coordinator);
     if (!first->result->violated && goals_are_wanted(coordinator) && world_chance(first, 750)) {
         pursue_goal(coordinator);
         return;

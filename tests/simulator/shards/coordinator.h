@@ -17,6 +17,7 @@
  *   limits.h       an oversized slot, and targets without memory
  *   claims.h       a run of another kind: groups form their cluster by claims
  *   splitting.h    partitioned groups remove each other with FORCE
+ *   standalone.h   clients that stay on one node, with --standalone
  *
  * Functions take the world of the group in which something happens. */
 #pragma once
@@ -57,6 +58,8 @@ struct coordinator {
     struct dates *dates;
     struct relay *relay;
     struct backups *backups;
+    struct standalone *standalone;
+    struct standalone_errors *standalone_errors;
 };
 
 /* coordinator.c */

@@ -13,6 +13,7 @@
 #include "base/table.h"
 #include "storages/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/shards/standalone.h"
 
 #define BALLAST_TAG "{ballast}"
 
@@ -50,6 +51,7 @@ struct limits *limits_create(struct world *world) {
     random_init(&random, random_mix(world->options->seed ^ 0x4c696d));
     if (random_below(&random, 100) < 10)
         limits->ballast_keys = 8 + (uint32_t)random_below(&random, 24);
+    if (standalone_choices(world)->has_one_workload) limits->ballast_keys = 0;
     limits->has_shortages = random_below(&random, 100) < 15;
     for (uint32_t group = 0; group < world->coordinator->group_count; group++) {
         if (!limits->has_shortages || world_defers(&world->coordinator->groups[group])) continue;

@@ -8,6 +8,7 @@
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
+#include "tests/simulator/shards/standalone.h"
 
 enum { HISTORY_SIZE = 128, DELAY_MIN_US = 50, DELAY_MAX_US = 1500 };
 
@@ -35,6 +36,7 @@ struct links {
 struct links *links_create(struct world *world) {
     struct links *links = memory_allocate_zeroed(sizeof(*links));
     links->faults = (uint32_t)world_below(world, 1u << LINK_FAULT_COUNT);
+    if (standalone_choices(world)->is_gentle) links->faults = 0;
     links->gap_us = world_paced_us(world, 500, 4);
     return links;
 }

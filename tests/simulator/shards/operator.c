@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "src/replica/shards/shards.h"
+#include "storages/generic/cluster_mode.h"
 #include "storages/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/catalogs.h"
@@ -13,6 +14,7 @@
 #include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/splitting.h"
+#include "tests/simulator/shards/standalone.h"
 
 struct meeting {
     uint32_t node; /* 0: there is none */
@@ -85,7 +87,11 @@ static bool write_setting(const struct world *world, const struct node *node, st
     const struct storages *storages = replica_storages(node->replica);
     char words[48];
     if (storages->settings.cluster_enabled == 0) {
-        cluster_mode_write_switch(out, true);
+        bool keeps_databases = standalone_choices(world)->database_clients != 0 &&
+                               storages_level(storages) >= LEVEL_OF_WHOLE_DATABASES;
+        snprintf(words, sizeof(words), "RAFT SET cluster-enabled %d",
+                 keeps_databases ? CLUSTER_ENABLED_WITH_DATABASES : 1);
+        dialogue_write(out, words);
         return true;
     }
     if (!world->coordinator->evicts || storages->settings.maxmemory_policy == EVICT_ALL_RANDOM)
@@ -224,6 +230,7 @@ static void choose_ranges(struct world *world, const struct shard_state *state, 
                           struct buffer *ranges) {
     for (uint32_t i = 0; i < count; i++) {
         uint16_t slot = choose_slot(world);
+        standalone_prefer_slot(world, &slot);
         catalogs_prefer_slot(world, &slot);
         limits_prefer_slot(world, &slot);
         if (!shard_state_owns(state, slot) && !world_chance(world, 20)) continue;
@@ -371,7 +378,8 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
     }
     if (write_setting(world, asked, out)) return true;
     if (world->coordinator->claims != NULL) return claims_ask(world, asked, out);
-    if (!ownership_is_member(world)) return meet(world, asked, out);
+    if (!ownership_is_member(world))
+        return !standalone_delays_meeting(world) && meet(world, asked, out);
     const struct shard_state *state = ownership_state(world);
     if (state == NULL) return false;
     bool has_loss = world->coordinator->lost != NO_GROUP;

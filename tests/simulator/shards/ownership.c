@@ -12,6 +12,7 @@
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
+#include "tests/simulator/shards/standalone.h"
 
 struct staged {
     uint64_t step;
@@ -246,6 +247,7 @@ void ownership_check(struct world *world, const struct node *node) {
         view->unheard |= ~replica_nodes_in_touch(node->replica);
     if (applied <= before) return;
     view->applied = applied;
+    standalone_observe(world, storages);
     view->has_state = state != NULL;
     if (state == NULL) return;
     bool is_member = note_membership(world, state);

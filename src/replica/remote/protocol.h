@@ -94,7 +94,7 @@ enum return_reason {
     RETURN_APART,         /* the two shards do not share a catalog */
     RETURN_NEEDS_LOG,     /* a read that has something to store, or has met a key that is due */
     RETURN_UNSUPPORTED,
-    RETURN_NO_OWNER,  /* never sent: the gateway knows none */
+    RETURN_NO_OWNER,  /* the slot is vacant, or the gateway knows no owner */
     RETURN_NO_SCRIPT, /* for an EVALSHA; see RECORD_SCRIPTS_SOUGHT */
     RETURN_REASONS,
 };

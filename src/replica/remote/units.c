@@ -67,7 +67,8 @@ static struct unit_return return_not_owned(const struct shard_state *shards, uin
     enum { REACH = 256 };
     struct unit_return returned = {.reason = RETURN_NOT_OWNED, .range = {slot, slot}};
     uint8_t owner = shards->owners[slot];
-    if (owner == SHARD_NOBODY || owner == SHARD_SELF) return returned;
+    if (owner == SHARD_SELF) return (struct unit_return){.reason = RETURN_NO_OWNER}; /* vacant */
+    if (owner == SHARD_NOBODY) return returned;
     returned.owner = shards->records[owner].id;
     returned.epoch = shards->epochs[slot];
     struct slot_range *range = &returned.range;

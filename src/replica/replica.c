@@ -76,13 +76,18 @@ static void on_elected(struct replica *replica) {
     remote_note_elected(replica);
 }
 
+static struct waiter_answer begin_answer(void *driver, const struct waiter_client *client) {
+    if (client->id != 0) return replica_begin_answer(driver, client);
+    return (struct waiter_answer){.reply.limit_bytes = results_answer_limit(driver)};
+}
+
 static const struct replica_callbacks callbacks = {
     .snapshot_installed = replica_snapshots_install,
     .snapshot_wanted = replica_receiver_want,
     .elected = on_elected,
     .members_changed = replica_note_members,
     .published = relay_published,
-    .begin_answer = replica_begin_answer,
+    .begin_answer = begin_answer,
     .admit_query = search_admit,
     .run_query = search_run,
     .gateway = &gateway_callbacks,

@@ -596,7 +596,13 @@ static void run_served(struct command_call *call) {
 static struct waiter_answer served_answer(const struct waiters *waiters,
                                           const struct waiter *waiter, struct buffer *text) {
     struct reply reply = answer_begin(waiters, waiter, text);
-    if (origin_is_remote(waiter->origin)) return (struct waiter_answer){reply, true};
+    if (origin_is_remote(waiter->origin)) {
+        const struct waiters_answers *answers = &waiters->answers;
+        if (answers->begin != NULL)
+            reply.limit_bytes =
+                answers->begin(answers->driver, &(struct waiter_client){0}).reply.limit_bytes;
+        return (struct waiter_answer){reply, true};
+    }
     if (reply_is_discarded(&reply) || waiters->answers.begin == NULL)
         return (struct waiter_answer){reply, waiter->is_deaf};
     struct waiter_client client = {waiter->client, waiter->protocol,
@@ -640,8 +646,8 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         answer_end(waiters, waiter, LETTER_UNDO, &undo);
         outbox_advance(outbox, letters_before++);
     }
+    if (reply_is_discarded(&answer.reply)) buffer_clear(&text);
     if (reply_is_discarded(&answer.reply) && undo.size > 0) {
-        buffer_clear(&text);
         answer_end(waiters, waiter, LETTER_UNDO, &undo);
     } else {
         buffer_clear(&undo);

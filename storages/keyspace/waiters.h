@@ -72,7 +72,7 @@ void waiters_set_home(struct waiters *waiters, uint64_t origin);
 /* Lets the driver keep the answers of the clients that are served, so that it can limit and free
  * them. Their LETTER_ANSWER then has no text. */
 struct waiter_client {
-    uint64_t id;
+    uint64_t id; /* 0: a remote one. Only the reply's limit counts; beyond it there is no text. */
     uint8_t protocol;
     bool pops; /* waiters_command_pops() */
 };

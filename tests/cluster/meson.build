@@ -254,6 +254,8 @@ test('shard_imports_nodes', find_program('test-shard-imports'), suite: ['cluster
 test('shard_catalog_nodes', find_program('test-shard-catalog'), suite: ['cluster', 'libraries', 'once'], timeout: 200,
   args: [hamok_server])
 test('gateway', find_program('test-gateway'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
+test('gateway_limits', find_program('test-gateway-limits'), suite: ['cluster', 'once'], timeout: 300,
+  args: [hamok_server])
 test('shard_indexes', find_program('test-shard-indexes'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('shard_balancing_nodes', find_program('test-shard-balancing'), suite: ['cluster', 'once'], timeout: 300,

@@ -12,6 +12,10 @@ struct apply_remote {
     struct reply_guard guard; /* first: the guard is cast to this struct */
     struct replica *replica;
     struct remote_origin *origin;
+    /* Of the client whose units are being applied. A reply beyond the limit ends its connection, so
+     * its later replies are discarded too. */
+    uint64_t client;
+    size_t reply_bytes_left;
     bool is_too_large;
     bool has_returned;
     uint64_t returned_client;
@@ -21,13 +25,14 @@ struct apply_remote {
 
 static bool grow_reply(struct reply_guard *guard, struct buffer *out, size_t more) {
     struct apply_remote *remote = (struct apply_remote *)guard;
-    remote->is_too_large = out->size + more > results_reply_limit(remote->replica);
+    remote->is_too_large = out->size + more > remote->reply_bytes_left;
     if (!remote->is_too_large) (void)buffer_reserve(out, more);
     return !remote->is_too_large;
 }
 
 struct reply apply_remote_reply(const struct apply *apply, uint8_t protocol) {
-    return (struct reply){.out = &apply->replica->remote->reply,
+    return (struct reply){.out =
+                              apply->remote->is_too_large ? NULL : &apply->replica->remote->reply,
                           .protocol = protocol,
                           .guard = &apply->remote->guard};
 }
@@ -38,9 +43,13 @@ static void add(const struct apply *apply, enum result_kind kind, struct bytes b
 
 static void add_reply(const struct apply *apply, enum result_kind kind) {
     enum { KEPT_BYTES = 64 << 10 };
+    struct apply_remote *remote = apply->remote;
     struct buffer *reply = &apply->replica->remote->reply;
-    add(apply, kind,
-        kind == RESULT_REPLY || kind == RESULT_PART ? buffer_bytes(reply) : (struct bytes){0});
+    remote->is_too_large |= reply->size > remote->reply_bytes_left;
+    if (remote->is_too_large || kind == RESULT_BLOCKED) reply->size = 0;
+    remote->reply_bytes_left -= reply->size;
+    add(apply, kind == RESULT_REPLY && remote->is_too_large ? RESULT_TOO_LARGE : kind,
+        buffer_bytes(reply));
     reply->size = 0;
     if (reply->capacity > KEPT_BYTES) buffer_clear(reply);
 }
@@ -98,8 +107,12 @@ static void apply_unit_of(struct apply *apply, struct ahead *ahead,
     struct apply_remote *remote = apply->remote;
     uint32_t end = apply->ordinal + unit->count;
     struct unit_return returned = check_unit(apply, unit);
-    if (returned.reason == RETURN_NONE) {
+    if (unit->first.client != remote->client || remote->client == 0) {
+        remote->client = unit->first.client;
+        remote->reply_bytes_left = results_client_limit(apply->replica);
         remote->is_too_large = false;
+    }
+    if (returned.reason == RETURN_NONE) {
         apply->apply_records(apply, ahead, unit->records);
         if (apply->admission == ADMISSION_DEFER) returned.reason = RETURN_NO_MEMORY;
         apply->admission = ADMISSION_RUN;
@@ -116,7 +129,7 @@ static void apply_unit_of(struct apply *apply, struct ahead *ahead,
         apply->blocked_client = 0;
         add_reply(apply, RESULT_BLOCKED);
     } else {
-        add_reply(apply, remote->is_too_large ? RESULT_TOO_LARGE : RESULT_REPLY);
+        add_reply(apply, RESULT_REPLY);
     }
 }
 

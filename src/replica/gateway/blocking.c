@@ -230,6 +230,6 @@ void blocking_take_letter(struct replica *replica, struct route *route,
     } else if (letter->kind == LETTER_ANSWER && unit != NULL) {
         end_wait(unit);
         buffer_append_bytes(&unit->reply, letter->text);
-        rounds_finish(replica, unit, OUTCOME_REPLY);
+        rounds_finish(replica, unit, letter->text.size == 0 ? OUTCOME_TOO_LARGE : OUTCOME_REPLY);
     }
 }

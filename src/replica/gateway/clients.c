@@ -41,7 +41,10 @@ bool client_take(struct replica *replica, struct session *session, const struct 
     enum { CLAIMED_BYTES_MIN = 64 << 10 };
     if (session->place == PLACE_LOCAL) return false;
     size_t size = session->parser.consumed + session->multi.size;
-    if (UNLIKELY(size >= CLAIMED_BYTES_MIN) && !client_memory_claim(session, size))
+    /* The unit, its message and, on the leader, the entry. An operator's limit sees only the unit.
+     */
+    size_t copies = replica->client_memory.limit.is_configured ? 1 : 3;
+    if (UNLIKELY(size >= CLAIMED_BYTES_MIN) && !client_memory_claim(session, copies * size))
         return true; /* The client was evicted. */
     if (request->command->id == ID_EXEC) return transactions_take_exec(replica, session, request);
     if (request->command->id == ID_WATCH) {

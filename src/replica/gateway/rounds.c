@@ -120,6 +120,7 @@ void rounds_finish(struct replica *replica, struct unit *unit, enum unit_outcome
         note_write(&client->writes, unit->route);
     leave_round(unit, UNIT_DONE);
     unit->outcome = (uint8_t)outcome;
+    unit->ends_connection |= outcome == OUTCOME_TOO_LARGE;
     if (outcome == OUTCOME_REPLY && !unit->is_part) client->stalled_us = 0;
     unit_recount(unit);
     deliver(replica, client);

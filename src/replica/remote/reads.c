@@ -105,14 +105,17 @@ static bool answer(struct reading *reading, const struct remote_unit *unit, bool
     size_t mark = result_begin(out, RESULT_REPLY);
     struct reply reply = {.out = out,
                           .protocol = request.protocol,
-                          .limit_bytes = out->size + results_reply_limit(replica)};
+                          .limit_bytes = out->size + results_read_limit(replica)};
     bool is_answered =
         only_reads(replica, &request) && (is_refused(reading, &request, has_valid_slots, &reply) ||
                                           run(reading, unit, &request, &reply));
     request_args_clear(&args);
     result_end(out, mark);
     if (!is_answered || reply.overflowed) out->size = before;
-    if (is_answered && reply.overflowed) result_put(out, RESULT_TOO_LARGE, (struct bytes){0});
+    if (is_answered && reply.overflowed) {
+        result_put(out, RESULT_TOO_LARGE, (struct bytes){0});
+        unit_reader_return(&reading->reader, unit); /* Its connection ends. */
+    }
     return is_answered;
 }
 

@@ -74,8 +74,11 @@ void results_add(struct replica *replica, struct remote_origin *origin, enum res
                  struct bytes body);
 /* The same for the remote origin with this id, if it is open. */
 void results_add_letter(struct replica *replica, uint64_t id, const struct letter *letter);
-/* The largest reply that this node has memory for. */
-size_t results_reply_limit(const struct replica *replica);
+/* The bytes that this node has memory for: of all replies to the next client of a batch, of one
+ * reply outside the log, and of the answer to the next blocked client. */
+size_t results_client_limit(const struct replica *replica);
+size_t results_read_limit(const struct replica *replica);
+size_t results_answer_limit(const struct replica *replica);
 /* Frees the results up to this index. Returns their size. */
 size_t results_acknowledge(struct replica *replica, struct remote_origin *origin, uint64_t index);
 /* The next blocks to send, which then count as sent. Sets `after` and `through`. */

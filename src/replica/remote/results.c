@@ -9,7 +9,8 @@
 enum {
     LIMIT_MIN_BYTES = 32 << 20,
     LIMIT_MAX_BYTES = 1 << 30,
-    REPLY_MIN_BYTES = 64 << 10, /* a reply of this size is kept even at the limit */
+    REPLY_MIN_BYTES = 64 << 10, /* a client's replies in one entry may have this size anyway */
+    ANSWER_MIN_BYTES = 1 << 10, /* the same for each blocked client */
     IN_TRANSIT_BYTES = 8 << 20, /* a connection between shards drops what exceeds twice this */
 };
 
@@ -17,16 +18,37 @@ static size_t kept_bytes(const struct remote_origin *origin) {
     return origin->blocks.size - origin->start;
 }
 
+/* A reply is copied from a buffer that grows by doubling into the results, and then into a message,
+ * so the process must be able to spare several times its size. */
 static uint64_t limit_of(const struct replica *replica) {
-    uint64_t limit = replica->client_memory.limit.total_bytes;
+    enum { COPIES = 4 };
+    const struct client_memory_limit *clients = &replica->client_memory.limit;
+    uint64_t limit = clients->total_bytes;
+    uint64_t share = (clients->tracked_bytes + clients->largest_bytes) / COPIES;
+    if (share != 0 && share < limit) limit = share;
     if (limit == 0 || limit > LIMIT_MAX_BYTES) return LIMIT_MAX_BYTES;
     return limit < LIMIT_MIN_BYTES ? LIMIT_MIN_BYTES : limit;
 }
 
-size_t results_reply_limit(const struct replica *replica) {
+/* A part of what is free stays for the other clients. */
+static size_t allowance(const struct replica *replica, uint64_t used_bytes, size_t least) {
     uint64_t limit = limit_of(replica);
-    return replica->remote_bytes + REPLY_MIN_BYTES > limit ? REPLY_MIN_BYTES
-                                                           : limit - replica->remote_bytes;
+    uint64_t allowed = used_bytes > limit ? 0 : (limit - used_bytes) / 4 * 3;
+    return allowed < least ? least : allowed;
+}
+
+size_t results_client_limit(const struct replica *replica) {
+    return allowance(replica, replica->remote_bytes, REPLY_MIN_BYTES);
+}
+
+size_t results_read_limit(const struct replica *replica) {
+    return allowance(replica, 0, REPLY_MIN_BYTES);
+}
+
+/* The answers to earlier clients are still in the outbox. */
+size_t results_answer_limit(const struct replica *replica) {
+    size_t undelivered = storages_outbox(replica->storages)->text.size;
+    return allowance(replica, replica->remote_bytes + undelivered, ANSWER_MIN_BYTES);
 }
 
 /* Of the first origin whose id is not below this one. */
@@ -144,7 +166,7 @@ static void end_result(struct replica *replica, struct remote_origin *origin, si
               (uint32_t)(blocks->size - origin->last - RESULT_BLOCK_HEAD));
     replica->remote_bytes += blocks->size - mark;
     uint64_t limit = limit_of(replica);
-    if (UNLIKELY(replica->remote_bytes > limit + limit / 4)) drop_largest(replica);
+    if (UNLIKELY(replica->remote_bytes > limit + limit / 2)) drop_largest(replica);
 }
 
 void results_add(struct replica *replica, struct remote_origin *origin, enum result_kind kind,

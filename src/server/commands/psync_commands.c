@@ -47,9 +47,8 @@ static const char *why_refused(const struct command_call *call,
     if (session->subscriptions > 0 || session->monitors || session->tracking != 0)
         return "ERR SYNC and PSYNC are not allowed with subscriptions, MONITOR or CLIENT TRACKING";
     if (appearance_hides_shards(call_server(call), call_client(call)))
-        return "ERR SYNC and PSYNC would copy only one shard: use CLUSTER BACKUP, or replicate "
-               "each "
-               "shard from its port for cluster clients";
+        return "ERR SYNC and PSYNC would copy only one shard: use CLUSTER BACKUP, or "
+               "replicate each shard from its port for cluster clients";
     if (request->is_failover)
         return source_is_followed(source) ? NULL : "ERR PSYNC FAILOVER can't be sent to a master.";
     if (link_of(call_client(call))->replconf.is_rdb_only)

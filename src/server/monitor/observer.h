@@ -16,7 +16,6 @@
 struct server;
 struct observer;
 struct precheck;
-struct server;
 
 struct observer *observer_create(void);
 void observer_destroy(struct observer *observer); /* NULL is allowed. */

@@ -62,17 +62,29 @@ bool client_take(struct replica *replica, struct session *session, const struct 
 
 /* --- writing its reply ------------------------------------------------------------------------ */
 
+/* CLIENT INFO in a transaction takes the number of its commands from `group_cases`. */
+static void present_group(struct session *session, const struct unit *unit) {
+    struct bytes rest = unit->records;
+    struct command_record group;
+    if (!command_record_take(&rest, &group)) return;
+    for (uint32_t i = (group.flags & RECORD_GUARDED) != 0; i < group.count; i++)
+        buffer_append_u64(&session->group_cases, 0);
+}
+
 /* The node-local commands of a transaction run now, when it is known that it has run. */
 static void write_reply(struct replica *replica, struct session *session, const struct unit *unit,
                         struct reply *reply) {
     struct bytes text = buffer_bytes(&unit->reply);
     size_t written = 0;
+    bool has_own = unit->cuts.size > 0 && session->own.size > 0;
+    if (has_own) present_group(session, unit);
     for (size_t at = 0; at < unit->cuts.size && session->own.size > 0; at += sizeof(uint32_t)) {
         size_t cut = load_u32(unit->cuts.data + at);
         reply_raw(reply, bytes_slice(text, written, cut - written));
         written = cut;
         session_run_own(replica, session, reply);
     }
+    if (has_own) buffer_clear(&session->group_cases);
     if (written == 0)
         reply_encoded(reply, text);
     else

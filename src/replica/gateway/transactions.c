@@ -135,7 +135,8 @@ bool transactions_note_watched(struct unit *unit, struct bytes body) {
     return true;
 }
 
-/* A WATCH that has failed stays open, so that EXEC replies nil. */
+/* A WATCH that has failed stays open, so that EXEC replies nil. One that was denied has no effect,
+ * as in Redis. */
 void transactions_end_watch(struct unit *unit) {
     struct gateway_client *client = unit->client;
     struct session *session = client->session;
@@ -151,6 +152,8 @@ void transactions_end_watch(struct unit *unit) {
         client->watch_shard = unit->route->id;
         client->watch_position = position;
         buffer_append_bytes(&session->remote_watches, wire.rest);
+    } else if (bytes_begin_with(buffer_bytes(&unit->reply), BYTES("-NOPERM"))) {
+        session->watches_open--;
     }
     unit->cuts.size = 0;
 }

@@ -66,7 +66,8 @@ void multi_refuse(struct replica *replica, struct session *session, const struct
                   struct verdict refusal, struct reply *reply) {
     const char *text = refusal.text;
     /* What it was to watch nobody does: its EXEC must not take that for "untouched". */
-    if (command->id == ID_WATCH && !session->in_multi && refusal.reason != REASON_ROUTING)
+    if (command->id == ID_WATCH && !session->in_multi && refusal.reason != REASON_ROUTING &&
+        refusal.reason != REASON_PERMISSION)
         session->watches_open++;
     if (command->id != ID_EXEC) {
         session->multi_failed = session->in_multi;

@@ -37,6 +37,7 @@ import scripting
 import search
 import servers
 import sharding
+import standalone
 import streaming
 import string_memory
 import vectors
@@ -271,6 +272,7 @@ PARTS = {
     "shards": sharding.measure_shards,
     "migration": sharding.measure_migration,
     "backup": sharding.measure_backup,
+    "standalone": standalone.measure_standalone,
     "http": scraping.measure_http,
     "replica": replicated.measure_replica,
     "tls": encrypted.measure_tls,
@@ -400,9 +402,10 @@ def parse_options(arguments):
     parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
-                        help="workloads, witness, peers, etcd, io-threads: the length of one run")
+                        help="workloads, witness, peers, etcd, io-threads, standalone: the length of one run")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
-                        help="peers, etcd, latency, io-threads, shards, migration, backup: the number of keys")
+                        help="peers, etcd, latency, io-threads, shards, migration, backup, standalone: "
+                             "the number of keys")
     parser.add_argument("--delay-us", type=positive(int), default=1000,
                         help="etcd, latency: the delay between nodes, in each direction")
     parser.add_argument("--latency-seconds", type=positive(float), default=20,

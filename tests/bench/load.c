@@ -7,6 +7,8 @@
  * at random times (a Poisson process, RATE per second) and use any idle client. Latency is counted
  * from the due time, so a stalled server is charged for the requests that it kept from being sent.
  *
+ * With PORT/FIRST-LAST in place of PORT, `set` and `get` use only keys in that range of hash slots.
+ *
  * `set` and `get` first send one pipeline per client, which is neither timed nor counted.
  * Prints one JSON object. A reply other than the expected one ends the program with status 1. */
 #include <math.h>
@@ -14,6 +16,7 @@
 #include <sys/timerfd.h>
 
 #include "base/random.h"
+#include "storages/slots/key_slot.h"
 #include "tests/bench/load_protocol.h"
 #include "tests/bench/tool.h"
 
@@ -32,6 +35,7 @@ struct load {
     const struct load_protocol *protocol;
     struct load_request request;
     bool fills;
+    struct slot_range slots;
     uint64_t client_count, pipeline, keys, rate;
     uint64_t end_ns, next_due_ns, issued;
     struct client *clients;
@@ -50,12 +54,18 @@ static void flush(struct client *client) {
     output->size = 0;
 }
 
+static bool is_in_slots(const struct load *load, struct bytes key) {
+    bool has_all = load->slots.first == 0 && load->slots.last == SLOT_COUNT - 1;
+    return has_all || slot_range_has(load->slots, key_slot(key));
+}
+
 static void issue(struct load *load, struct client *client, uint64_t due_ns) {
     client->due_ns = due_ns;
     while (client->awaited < load->pipeline && !(load->fills && load->issued == load->keys)) {
         char key[32];
         uint64_t number = load->fills ? load->issued : random_below(&load->random, load->keys);
         (void)snprintf(key, sizeof(key), "key:%012llu", (unsigned long long)number);
+        if (!load->fills && !is_in_slots(load, bytes_of(key, KEY_SIZE))) continue;
         load->protocol->append(&client->session, &load->request, bytes_of(key, KEY_SIZE));
         client->awaited += 1;
         load->issued += 1;
@@ -185,10 +195,24 @@ static void choose_load(struct load *load, const char *protocol, const char *kin
     if (load->protocol == NULL || (!load->request.writes && strcmp(kind, "get") != 0)) usage();
 }
 
+/* Cuts the range off `port`. Its first slot may be 0. */
+static struct slot_range take_slots(char *port) {
+    char *range = strchr(port, '/');
+    if (range == NULL) return (struct slot_range){0, SLOT_COUNT - 1};
+    *range++ = '\0';
+    char *last = strchr(range, '-');
+    if (last == NULL) usage();
+    *last++ = '\0';
+    uint64_t end = tool_number(last, SLOT_COUNT - 1);
+    uint64_t first = strcmp(range, "0") == 0 ? 0 : tool_number(range, end);
+    return (struct slot_range){(uint16_t)first, (uint16_t)end};
+}
+
 int main(int count, char **arguments) {
     if (count != 9 && count != 10) usage();
     static struct load load;
     choose_load(&load, arguments[1], arguments[2]);
+    load.slots = take_slots(arguments[3]);
     load.client_count = tool_number(arguments[4], 1000);
     load.pipeline = tool_number(arguments[5], PIPELINE_BYTES_MAX);
     load.keys = tool_number(arguments[6], UINT32_MAX);

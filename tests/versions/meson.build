@@ -27,6 +27,8 @@ test('versions_scripts', find_program('test-scripts'), suite: ['cluster', 'versi
   args: [hamok_server, meson.project_build_root() / 'released'])
 test('versions_joining', find_program('test-joining'), suite: ['cluster', 'versions', 'once', 'full'], timeout: 900,
   args: [hamok_server, meson.project_build_root() / 'released'])
+test('versions_shards', find_program('test-shards'), suite: ['cluster', 'versions', 'once', 'long'], timeout: 900,
+  args: [hamok_server, meson.project_build_root() / 'released'])
 test('versions_crashed_logs', find_program('test-crashed-logs'), suite: ['cluster', 'versions', 'once', 'full'],
   timeout: 900,
   args: [hamok_server, meson.project_build_root() / 'released'])

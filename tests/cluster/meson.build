@@ -190,6 +190,12 @@ foreach name, options : {'': [], '_thorough': ['--thorough'], '_valkey': ['--tho
     args: [hamok_server, meson.project_build_root() / 'npm'] + options)
 endforeach
 
+# Standalone clients and job queues while the shards change.
+test('standalone_clients', find_program('test-standalone-clients'), suite: ['cluster', 'libraries', 'once'],
+  timeout: 300, args: [hamok_server])
+test('standalone_clients_long', find_program('test-standalone-clients'), timeout: 1200,
+  suite: ['cluster', 'libraries', 'once', 'long'], args: [hamok_server, '--long', meson.project_build_root() / 'npm'])
+
 # scripts/move-in.
 test('move_in_cluster', find_program('test-move-in-cluster'), timeout: 400, suite: ['cluster', 'once', 'full'],
   args: [hamok_server])

@@ -155,7 +155,8 @@ static const struct return_rule {
                                              "different versions of the users: not executed"},
     [RETURN_APART] = {PATIENCE_SHORT, "ERR the shards do not share their users, so this node "
                                       "cannot serve this key: run CLUSTER UNIFY"},
-    [RETURN_NEEDS_LOG] = {PATIENCE_ENDLESS, NULL},
+    [RETURN_NEEDS_LOG] = {PATIENCE_LONG,
+                          "CLUSTERDOWN the shard of this key cannot expire it: not executed"},
     [RETURN_UNSUPPORTED] = {PATIENCE_NONE,
                             "ERR the shard of this key cannot run this command: not executed"},
     [RETURN_NO_OWNER] = {PATIENCE_SHORT, "CLUSTERDOWN Hash slot not served"},
@@ -165,6 +166,9 @@ static const struct return_rule {
 /* The commands that came together share the time limit. */
 static bool is_overdue(const struct replica *replica, const struct unit *unit, uint8_t reason) {
     enum patience patience = return_rules[reason].patience;
+    /* The gateway's own unit may have the only copy of a popped element. */
+    if (unit->client->session == NULL && (reason == RETURN_NO_DISK || reason == RETURN_FROZEN))
+        return false;
     if (patience == PATIENCE_NONE || patience == PATIENCE_ENDLESS) return patience == PATIENCE_NONE;
     uint64_t limit_us = patience == PATIENCE_SHORT ? replica->config.unsealed_wait_us
                                                    : replica->config.give_up_wait_us;
@@ -183,8 +187,11 @@ static void rest(const struct replica *replica, struct gateway_client *client, u
 
 void rounds_return(struct replica *replica, struct unit *unit, const struct unit_return *returned) {
     struct gateway_client *client = unit->client;
+    /* A read needs no disk space. If it has met a key that is due, it can wait for a tick. */
     uint8_t reason = returned->reason;
-    bool is_ready = reason == RETURN_BEHIND || (reason == RETURN_NEEDS_LOG && !unit->is_watch) ||
+    if (reason == RETURN_NO_DISK && !unit->is_logged) reason = RETURN_BEHIND;
+    bool goes_to_log = reason == RETURN_NEEDS_LOG && !unit->is_watch && !unit->route->is_full;
+    bool is_ready = reason == RETURN_BEHIND || goes_to_log ||
                     (reason == RETURN_NOT_OWNED && take_hint(replica, returned));
     if (client == NULL) {
         unit_destroy(replica, unit);
@@ -201,7 +208,7 @@ void rounds_return(struct replica *replica, struct unit *unit, const struct unit
         rounds_fail(replica, unit, OUTCOME_REFUSED, return_rules[reason].error);
         return;
     }
-    unit->is_logged |= reason == RETURN_NEEDS_LOG && !unit->is_watch;
+    unit->is_logged |= goes_to_log;
     unit->lacked_memory = reason == RETURN_NO_MEMORY;
     /* A fan-out decides anew where a part belongs, unless it only has to go the other way. */
     if (unit->is_part && reason != RETURN_NEEDS_LOG && reason != RETURN_NO_MEMORY) {

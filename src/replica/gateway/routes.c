@@ -17,6 +17,7 @@ enum {
 };
 
 static const char unreachable[] = "CLUSTERDOWN the shard of this key does not answer: not executed";
+static const char no_disk[] = GATEWAY_NO_DISK;
 static const char too_old[] = "ERR the shard of this key is too old to serve other nodes' clients: "
                               "upgrade it to 0.20 or later";
 
@@ -34,8 +35,9 @@ static void fail_units(struct replica *replica, struct unit *units, enum unit_ou
                        const char *error) {
     for (struct unit *next; units != NULL; units = next) {
         next = units->next_at_route;
-        if (outcome == OUTCOME_UNKNOWN &&
-            gateway_is_planted(replica, GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT))
+        bool is_spared = error == no_disk && !units->is_logged; /* a read between writes */
+        if (is_spared || (outcome == OUTCOME_UNKNOWN &&
+                          gateway_is_planted(replica, GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT)))
             rounds_return(replica, units, &(struct unit_return){.reason = RETURN_BEHIND});
         else
             rounds_fail(replica, units, outcome, error);
@@ -354,7 +356,7 @@ static void tend_writes(struct replica *replica, struct route *route, bool is_ti
         route->unusable_us = now_us;
     bool is_overdue = route->unusable_us != 0 && now_us - route->unusable_us >= limit_us;
     if (is_reachable && route->is_full)
-        fail_old_units(replica, &route->writes, &route->write_bytes, 0, GATEWAY_NO_DISK);
+        fail_old_units(replica, &route->writes, &route->write_bytes, 0, no_disk);
     else if (is_timed) /* It also frees the units of clients that have left. */
         fail_old_units(replica, &route->writes, &route->write_bytes,
                        is_overdue ? limit_us : UINT64_MAX, refusal_of(replica, route));
@@ -384,7 +386,7 @@ static void tend_origin(struct replica *replica, struct route *route) {
         route->blocked_count > 0 || route->is_kept)
         route->used_us = now_us;
     if (now_us - route->used_us < replica->config.silence_us) return;
-    route->is_active = false;
+    route->is_active = route->is_full = route->is_stalled = false;
     route->unusable_us = 0;
     renew_nonce(replica, route);
 }

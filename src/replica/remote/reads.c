@@ -65,7 +65,8 @@ static bool run(struct reading *reading, const struct remote_unit *unit,
         storages_run(&call);
     bool saw_due_key =
         call.deadline_met_ms != 0 && call.deadline_met_ms <= replica_read_present_ms(replica);
-    if (saw_due_key || call.to_be_logged) {
+    /* The cached result is optional. */
+    if (saw_due_key || (call.to_be_logged && replica_obstacle(replica) == OBSTACLE_NONE)) {
         replica->tick_wanted |= saw_due_key;
         outbox_take_back(storages_outbox(replica->storages), call.letters);
         return false;

@@ -8,6 +8,7 @@
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/remote/all_keys.h"
+#include "src/replica/remote/listening.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
@@ -113,7 +114,7 @@ static void apply_data(struct replica *replica, const struct entry_header *heade
         source_apply_entry(replica, header, body);
         break;
     case REPLICA_ENTRY_SHARD:
-        shards_apply_entry(replica, header, body);
+        backlog_apply_shard_entry(replica, header, body);
         break;
     case REPLICA_ENTRY_MEMORY:
         smallest_member_apply(replica, body);
@@ -145,6 +146,7 @@ static void apply_entry(struct replica *replica, const char *image) {
     replica->applied_hash = header.hash;
     replica->statistics.entries_applied++;
     advance_log_time(replica, header.stamp_ms);
+    if (UNLIKELY(replica->taps.is_state_new)) listening_begin_state(replica);
 
     if (header.type == ENTRY_DATA) {
         apply_data(replica, &header, image);

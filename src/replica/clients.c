@@ -1,6 +1,7 @@
 /* clients.c: the driver's calls for client connections: open, receive, send and close. */
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/gateway/listeners.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/session/client_memory.h"
 #include "storages/acl/users.h"
@@ -70,6 +71,7 @@ void replica_client_close(struct replica *replica, struct session *session) {
     session_clear_pending(replica, session);
     session_unwatch(replica, session);
     session_untrack(replica, session);
+    sharded_forget(replica, session);
     client_memory_close(session);
     session->closed = true;
     uint32_t position = table_find(replica->sessions, bytes_of(&session->id, sizeof(session->id)));
@@ -131,6 +133,7 @@ bool replica_session_unsubscribe(struct replica *replica, struct session *sessio
     session_push_write(replica, session, &(struct request){.args = &name, .silent = true});
     batch_append(replica_open_batch(replica), &fields, NULL, session);
     session_forget_plans(session);
+    sharded_forget(replica, session);
     return true;
 }
 
@@ -140,6 +143,7 @@ void replica_session_reset(struct replica *replica, struct session *session) {
     session_untrack(replica, session);
     if (session->subscriptions > 0) session_note_gone(replica, session);
     session_forget_plans(session);
+    sharded_forget(replica, session);
     session->protocol = 2;
     session->db = 0;
     session->no_touch = false;

@@ -1,6 +1,7 @@
 /* timers.c: ticks, the end of an event-loop iteration, and the time of the next tick. */
 #include "base/table.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/remote/listening.h"
 #include "src/replica/search/search.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/waiters.h"
@@ -153,6 +154,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         replica_tend_clock(replica);
         replica_tend_liveness(replica);
         shards_tend(replica);
+        if (UNLIKELY(replica->taps.backlog != NULL)) backlog_tend(replica);
         if (UNLIKELY(replica->shard_links != NULL)) cuts_tend(replica);
         tend_ticks(replica);
         replica_drain(replica);

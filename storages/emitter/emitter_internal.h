@@ -5,6 +5,7 @@
 
 #include "base/table.h"
 #include "storages/emitter/emitter.h"
+#include "storages/emitter/tap.h"
 
 extern const struct command_family emitter_family;
 
@@ -83,6 +84,7 @@ struct emitter {
     struct emitter_observer observer;
     struct origin_lookup origin_lookup;
     struct publish_relay relay;
+    struct emitter_tap tap;
     struct table *topics[TOPIC_KINDS]; /* by name */
     struct table *subscribers;
     struct topic **slots; /* each slot's list; node-local; NULL until there is a sharded channel */

@@ -94,6 +94,8 @@ static void run_publish(struct command_call *call) {
 }
 
 static void run_spublish(struct command_call *call) {
+    const struct emitter_tap *tap = &call->storages->emitter->tap;
+    if (UNLIKELY(tap->sharded != NULL)) tap->sharded(tap->context, call->args[1], call->args[2]);
     uint64_t count =
         emitter_publish_to(call->storages, TOPIC_SHARDED, call->args[1], call->args[2]);
     reply_integer(call->reply, (int64_t)count);
@@ -118,11 +120,12 @@ static void reply_names(struct command_call *call, enum topic_kind kind) {
 }
 
 /* Cluster clients add up the counts of all nodes. A script may store a count, so it gets the same
- * one on every node. A read in a transaction runs only on its client's node. */
+ * one on every node. A read in a transaction runs only on its client's node. A gateway asks
+ * one node for the whole shard. */
 static bool counts_own_subscribers(const struct command_call *call) {
     const struct storages_settings *settings = storages_settings(call->storages);
     return settings->cluster_enabled != 0 && settings->cluster_shard_wide_numsub == 0 &&
-           !call->in_script;
+           !call->in_script && !origin_is_remote(call->origin);
 }
 
 static uint32_t count_subscribers_of(const struct topic *topic, uint64_t origin) {

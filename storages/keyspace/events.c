@@ -2,7 +2,7 @@
 #include "storages/keyspace/events.h"
 
 #include "storages/cluster/shard_state.h"
-#include "storages/emitter/emitter.h"
+#include "storages/emitter/forwarding.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/publish.h"
 #include "storages/keyspace/storages.h"
@@ -114,27 +114,35 @@ static enum event_class class_of(const char *name) {
     return EVENT_GENERIC;
 }
 
+static bool has_subscribers(const struct storages *storages) {
+    return emitter_topics(storages->emitter, TOPIC_CHANNEL) > 0 ||
+           emitter_topics(storages->emitter, TOPIC_PATTERN) > 0;
+}
+
+/* The tap is node-local, so it costs no work. */
 static void publish(struct storages *storages, struct buffer *channel, const char *kind, uint8_t db,
-                    struct bytes name, struct bytes text) {
-    work_add(storages, COST_EVENT);
+                    struct bytes name, struct bytes text, bool is_tapped) {
     channel->size = 0;
     buffer_append_format(channel, "__%s@%u__:", kind, db);
     buffer_append_bytes(channel, name);
+    const struct emitter_tap *tap = emitter_tap(storages->emitter);
+    if (is_tapped && tap->event != NULL) tap->event(tap->context, buffer_bytes(channel), text);
+    if (!has_subscribers(storages)) return;
+    work_add(storages, COST_EVENT);
     (void)emitter_publish(storages, buffer_bytes(channel), text);
 }
 
 void events_publish(struct storages *storages, const char *kind, uint8_t db, struct bytes name,
                     struct bytes text) {
     struct buffer channel = {0};
-    publish(storages, &channel, kind, db, name, text);
+    publish(storages, &channel, kind, db, name, text, true);
     buffer_clear(&channel);
 }
 
 bool events_are_wanted(const struct storages *storages, const char *event) {
     if ((storages->settings.notify_keyspace_events & class_of(event)) == 0 || event[0] == 0)
         return false;
-    return emitter_topics(storages->emitter, TOPIC_CHANNEL) > 0 ||
-           emitter_topics(storages->emitter, TOPIC_PATTERN) > 0;
+    return has_subscribers(storages) || emitter_tap(storages->emitter)->event != NULL;
 }
 
 void events_tell(struct storages *storages, uint8_t db, struct bytes key, const char *event) {
@@ -142,8 +150,9 @@ void events_tell(struct storages *storages, uint8_t db, struct bytes key, const 
     int64_t wanted = storages->settings.notify_keyspace_events;
     struct buffer channel = {0};
     struct bytes name = bytes_of_text(event);
-    if (wanted & EVENTS_BY_KEY) publish(storages, &channel, "keyspace", db, key, name);
-    if (wanted & EVENTS_BY_NAME) publish(storages, &channel, "keyevent", db, name, key);
+    bool is_tapped = strcmp(event, "keymiss") != 0; /* Only one node may know of that one. */
+    if (wanted & EVENTS_BY_KEY) publish(storages, &channel, "keyspace", db, key, name, is_tapped);
+    if (wanted & EVENTS_BY_NAME) publish(storages, &channel, "keyevent", db, name, key, is_tapped);
     buffer_clear(&channel);
 }
 

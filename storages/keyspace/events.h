@@ -10,7 +10,7 @@
 
 /* `event` is the name in a row of events.c. Requires storages->listening. */
 void events_tell(struct storages *storages, uint8_t db, struct bytes key, const char *event);
-/* Whether the event's class is enabled and any client has a subscription. */
+/* Whether the event's class is enabled and there is any subscription or a tap. */
 bool events_are_wanted(const struct storages *storages, const char *event);
 /* Publishes `text` on the channel __<kind>@<db>__:<name>. */
 void events_publish(struct storages *storages, const char *kind, uint8_t db, struct bytes name,

@@ -2,12 +2,10 @@
 #include "storages/keyspace/work.h"
 
 #include "base/glob.h"
+#include "storages/emitter/forwarding.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
-
-/* Steps of glob_match_within() that a subscriber's pattern may take for one message. */
-enum { LINEAR_STEPS_MIN = 1 << 16, LINEAR_STEPS_PER_BYTE = 32 };
 
 struct work *storages_work(struct storages *storages) {
     return &storages->work;
@@ -57,7 +55,7 @@ bool work_match(struct command_call *call, struct bytes pattern, struct bytes te
 }
 
 bool work_match_linear(struct storages *storages, struct bytes pattern, struct bytes text) {
-    uint64_t allowed = LINEAR_STEPS_MIN + LINEAR_STEPS_PER_BYTE * (pattern.size + text.size);
+    uint64_t allowed = pattern_steps_allowed(pattern, text);
     if (storages->level < LEVEL_OF_LIMITS) allowed = UINT64_MAX;
     uint64_t left = allowed;
     bool matches = glob_match_within(pattern, text, false, &left);

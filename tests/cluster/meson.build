@@ -261,6 +261,8 @@ test('shard_imports_nodes', find_program('test-shard-imports'), suite: ['cluster
   args: [hamok_server])
 test('shard_catalog_nodes', find_program('test-shard-catalog'), suite: ['cluster', 'libraries', 'once'], timeout: 200,
   args: [hamok_server])
+test('gateway_listeners', find_program('test-gateway-listeners'), suite: ['cluster', 'once'], timeout: 300,
+  args: [hamok_server])
 test('gateway', find_program('test-gateway'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('gateway_limits', find_program('test-gateway-limits'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server])

@@ -5,7 +5,7 @@
  * only on the replicated state. */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/apply/lookahead.h"
-#include "src/replica/remote/remote_internal.h"
+#include "src/replica/remote/listening.h"
 #include "storages/keyspace/waiters.h"
 
 struct apply_remote {
@@ -112,7 +112,10 @@ static void apply_unit_of(struct apply *apply, struct ahead *ahead,
         remote->reply_bytes_left = results_client_limit(apply->replica);
         remote->is_too_large = false;
     }
-    if (returned.reason == RETURN_NONE) {
+    if (returned.reason == RETURN_NONE && unit->first.id == RECORD_LISTEN) {
+        listening_apply(apply->replica, remote->origin,
+                        bytes_of(unit->first.bytes, load_u32(unit->first.sizes)));
+    } else if (returned.reason == RETURN_NONE) {
         apply->apply_records(apply, ahead, unit->records);
         if (apply->admission == ADMISSION_DEFER) returned.reason = RETURN_NO_MEMORY;
         apply->admission = ADMISSION_RUN;

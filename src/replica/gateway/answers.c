@@ -1,7 +1,7 @@
 /* answers.c: what a shard sends to the gateway: statuses with the results of log entries, the
  * results of reads, and redirections. */
 #include "base/memory.h"
-#include "src/replica/gateway/gateway_internal.h"
+#include "src/replica/gateway/listeners.h"
 
 /* So many bytes of results are acknowledged at once, so that the leader sends more. */
 enum { ACKNOWLEDGED_BYTES = 1 << 20 };
@@ -19,6 +19,8 @@ static struct unit *take_unit(struct results *results) {
     struct unit *unit = results->flight->units;
     results->flight->units = unit->next_at_route;
     unit->index = results->index;
+    if (UNLIKELY(results->replica->gateway->listeners != NULL) && unit->client_id != 0)
+        caches_note_result(results->replica, results->route, results->index);
     return unit;
 }
 
@@ -93,7 +95,7 @@ static bool take_results(struct results *results, struct bytes bytes) {
             wire_require(&wire, take_letter(results, body));
         else if (kind == RESULT_BATCH)
             wire_require(&wire, begin_batch(results, body));
-        else
+        else if (kind != RESULT_NOTICE)
             wire_require(&wire, take_unit_result(results, kind, body));
     }
     return !wire.is_malformed && (results->flight == NULL || results->flight->units == NULL);
@@ -107,6 +109,8 @@ static bool take_blocks(struct replica *replica, struct route *route, struct byt
         if (wire.is_malformed || results.index <= route->received) continue;
         route->result_index = results.index;
         if (!take_results(&results, block)) return false;
+        if (UNLIKELY(replica->gateway->listeners != NULL))
+            listeners_take_results(replica, route, block);
         route->received = results.index;
         route->unacknowledged_bytes += block.size;
         if (results.flight == NULL) continue;
@@ -186,6 +190,7 @@ static bool receive_status(struct replica *replica, struct route *route,
             return false;
         }
         if (status.through > route->received) route->received = status.through;
+        if (replica->gateway->listeners != NULL) listeners_note_status(replica, route, &status);
     } else if (status.rewinds == route->rewinds) {
         route->rewinds++;
         route->hello_us = 0;

@@ -2,6 +2,7 @@
  * reply queue, and they are in the same order. */
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
+#include "src/replica/gateway/listeners.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/state/request_record.h"
@@ -31,7 +32,10 @@ void client_take_unit(struct replica *replica, struct session *session, struct u
     pending->is_tracked = request->is_tracked;
     if (!unit->is_logged) read_window_enter(replica, session, pending, request);
     /* Its client's later commands must not overtake one that blocks. */
-    if (unit->may_block || request->command->waits) session_wait_for_last(session);
+    if (unit->may_block || request->command->waits ||
+        command_is_sharded_subscription(request->command))
+        session_wait_for_last(session);
+    if (UNLIKELY(session->tracking != 0)) caches_begin_unit(replica, unit);
     unit->place = session->place;
     client_append(replica, client_of(session), unit);
     replica->gateway->figures.commands++;
@@ -139,6 +143,8 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     struct reply_extent added = reply_since(&reply, before);
     session_end_reply(replica, session, &reply);
     session_mark_dirty(replica, session);
+    if (UNLIKELY(session->tracking != 0))
+        caches_end_unit(replica, session, unit, first->is_tracked);
     replica->statistics.error_replies += reply.errors;
     if (session->ending != SESSION_ENDS_NOW) buffer_clear(&unit->undo);
     observe(replica, session, unit, first->name_case, added);

@@ -20,6 +20,8 @@ static bool is_split(struct replica *replica, const struct request *request,
 
 static const struct fanout_row rows[] = {
     {is_split, split_create, true},
+    {sharded_applies, sharded_create, true},
+    {channel_counts_apply, channel_counts_create, false},
     {walk_applies, walk_create, true},
     {script_cache_applies, script_command_create, true},
     {script_load_applies, script_command_create, false}, /* The other shards get it on demand. */

@@ -70,3 +70,13 @@ bool script_cache_applies(struct replica *replica, const struct request *request
 struct fanout *script_command_create(struct replica *replica, const struct request *request);
 /* A preparation for a unit that got RETURN_NO_SCRIPT. */
 struct fanout *script_supply_create(const struct unit *unit);
+
+/* sharded.c */
+bool sharded_applies(struct replica *replica, const struct request *request,
+                     bool has_several_slots);
+struct fanout *sharded_create(struct replica *replica, const struct request *request);
+
+/* channel_counts.c */
+bool channel_counts_apply(struct replica *replica, const struct request *request,
+                          bool has_several_slots);
+struct fanout *channel_counts_create(struct replica *replica, const struct request *request);

@@ -2,6 +2,7 @@
  * work in each event-loop iteration. */
 #include "base/memory.h"
 #include "src/replica/gateway/gateway_internal.h"
+#include "src/replica/remote/listening.h"
 
 const struct gateway_callbacks gateway_callbacks = {
     .admit = gateway_admit,
@@ -10,7 +11,11 @@ const struct gateway_callbacks gateway_callbacks = {
     .drop = client_drop,
     .unblock = blocking_unblock,
     .take_over = blocking_take_over,
-    .keep_letter = results_add_letter,
+    .keep_letter = listening_keep_letter,
+    .keep_change = listening_keep_change,
+    .note_change = caches_note_own_change,
+    .intercept = sharded_intercept,
+    .adopt_listeners = listeners_adopt,
     .receive = gateway_receive_from_shard,
     .forget_results = results_forget_all,
 };
@@ -69,6 +74,7 @@ void gateway_tend(struct replica *replica) {
             gateway->due_us = replica->now.now_us + replica->config.shards.retry_us;
             return;
         }
+        if (UNLIKELY(gateway->listeners != NULL)) listeners_tend(replica);
         rounds_tend(replica);
         routes_tend(replica);
         if (!receive_loopback(replica)) break;
@@ -82,6 +88,8 @@ uint64_t gateway_deadline_us(const struct replica *replica) {
     if (gateway == NULL) return due_us;
     if (gateway->due_us < due_us) due_us = gateway->due_us;
     if (replica->is_unloaded) return due_us;
+    if (gateway->listeners != NULL && listeners_deadline_us(replica) < due_us)
+        due_us = listeners_deadline_us(replica);
     if (gateway->ready != NULL || gateway->has_work || gateway->has_resumed) return 0;
     return gateway->resting != NULL && gateway->resting_due_us < due_us ? gateway->resting_due_us
                                                                         : due_us;
@@ -120,6 +128,7 @@ void gateway_destroy(struct replica *replica) {
         fail_routes(replica);
         gateway->resting_due_us = 0;
         rounds_tend(replica); /* No client has a unit, so this only empties the lists. */
+        listeners_destroy(replica);
         for (uint32_t i = 0; i < gateway->route_count; i++)
             memory_release(gateway->routes[i]);
         memory_release(gateway->hints);
@@ -127,6 +136,7 @@ void gateway_destroy(struct replica *replica) {
         replica->gateway = NULL;
     }
     remote_destroy(replica);
+    backlog_destroy(replica);
 }
 
 struct gateway_writes session_gateway_writes(const struct session *session) {

@@ -14,6 +14,7 @@
     "executed"
 
 struct fanout;
+struct listeners;
 struct route;
 
 /* Where a command has to run. A *place* is a slot, or one of these. */
@@ -55,14 +56,16 @@ struct unit {
     bool is_logged; /* it cannot run as a read */
     bool may_block, is_watch, has_watch_guard, is_part, is_optional;
     bool lacked_memory, ends_connection;
+    bool is_listening; /* RECORD_LISTEN */
     uint32_t user;
     uint64_t client_id, parsed_us;
-    uint64_t index;       /* of the owner's log, at which its reply was made */
-    struct buffer reply;  /* with `cuts` */
-    struct buffer cuts;   /* u32 offsets at which the replies of node-local commands belong */
-    struct buffer undo;   /* RESULT_UNDO, until the client has got its element */
-    size_t charged_bytes; /* to its session */
-    struct bytes records; /* they follow this struct */
+    uint64_t changes_before; /* caches.c: the serial number at its parse; 0: tracking was off */
+    uint64_t index;          /* of the owner's log, at which its reply was made */
+    struct buffer reply;     /* with `cuts` */
+    struct buffer cuts;      /* u32 offsets at which the replies of node-local commands belong */
+    struct buffer undo;      /* RESULT_UNDO, until the client has got its element */
+    size_t charged_bytes;    /* to its session */
+    struct bytes records;    /* they follow this struct */
 };
 
 struct unit_queue {
@@ -141,6 +144,7 @@ struct gateway {
     bool has_resumed; /* a paused session may go on */
     uint64_t due_us;  /* of the routes' next look at the time */
     uint64_t next_read;
+    struct listeners *listeners; /* NULL until they are needed */
     struct gateway_figures figures;
 };
 
@@ -237,6 +241,8 @@ void route_lose_origin(struct replica *replica, struct route *route, const char 
 /* The same, and its other units are refused with this error. */
 void route_fail(struct replica *replica, struct route *route, const char *reason,
                 const char *refusal);
+/* The error for a command that the shard has not taken in time. */
+const char *route_refusal(const struct replica *replica, const struct route *route);
 bool route_is_unreachable(const struct replica *replica, const struct route *route);
 void routes_tend(struct replica *replica);
 
@@ -263,6 +269,18 @@ bool blocking_unblock(struct replica *replica, struct session *session,
                       enum command_unblocking how);
 void blocking_take_over(struct replica *replica, struct session *session,
                         const struct letter *moved);
+
+/* --- the modules of listeners.h, as far as gateway.c calls them ------------------------------- */
+
+void listeners_destroy(struct replica *replica);
+/* These two require gateway->listeners. */
+void listeners_tend(struct replica *replica);
+uint64_t listeners_deadline_us(const struct replica *replica);
+/* gateway_callbacks */
+void listeners_adopt(struct replica *replica);
+bool sharded_intercept(struct replica *replica, struct session *session,
+                       const struct letter *letter);
+bool caches_note_own_change(struct replica *replica, const struct letter *change);
 
 /* --- transactions.c --------------------------------------------------------------------------- */
 

@@ -3,6 +3,7 @@
  * A command or transaction needs one slot even if all its keys happen to be on one shard, because a
  * rebalance must not break a program. */
 #include "src/replica/gateway/fanout.h"
+#include "src/replica/gateway/listeners.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/request_record.h"
@@ -116,7 +117,8 @@ static struct verdict check_order(const struct session *session, const struct co
 static bool keeps_ordinary_checks(const struct replica *replica, const struct command *command) {
     return storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS ||
            replica->state != REPLICA_RUNNING || replica->is_unloaded ||
-           (command->flags & COMMAND_SUBSCRIBES) != 0 ||
+           ((command->flags & COMMAND_SUBSCRIBES) != 0 &&
+            !command_is_sharded_subscription(command)) ||
            (command_is_node_local(command) && command->key_flags != NULL &&
             command->id != ID_EXEC && (command->flags & COMMAND_WRITE) == 0);
 }
@@ -126,6 +128,7 @@ struct verdict gateway_admit(struct replica *replica, struct session *session,
     const struct command *command = request->command;
     session->place = PLACE_LOCAL;
     if (!replica_is_in_cluster_mode(replica)) return check_order(session, command);
+    if (listeners_delay(replica, session, request)) return verdict_wait(REASON_STALE_STATE);
     if (keeps_ordinary_checks(replica, command)) {
         struct verdict verdict = check_order(session, command);
         return verdict.kind == VERDICT_RUN ? check_slots_in_cluster_mode(replica, session, request)

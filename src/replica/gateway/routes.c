@@ -4,6 +4,7 @@
  * until its results arrive, and nothing else shows what became of it. Reads may simply fail. */
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
+#include "src/replica/gateway/listeners.h"
 #include "src/replica/remote/all_keys.h"
 #include "storages/acl/users.h"
 
@@ -53,6 +54,7 @@ static void fail_flight(struct replica *replica, struct flight **at, enum unit_o
 }
 
 static void renew_nonce(struct replica *replica, struct route *route) {
+    if (replica->gateway->listeners != NULL) listeners_lose_origin(replica, route);
     route->nonce = random_next(&replica->random) ^ replica->nonce;
     route->origin = route->received = route->hello_us = 0;
     route->rewinds = 0;
@@ -311,7 +313,7 @@ static void keep_in_touch(struct replica *replica, struct route *route) {
 
 /* --- time limits ------------------------------------------------------------------------------ */
 
-static const char *refusal_of(const struct replica *replica, const struct route *route) {
+const char *route_refusal(const struct replica *replica, const struct route *route) {
     const struct shard_record *record = record_of(replica, route);
     bool is_old = record != NULL && route->shard != SHARD_SELF && record->status.is_known &&
                   record->status.level < LEVEL_OF_REMOTE_ORIGINS;
@@ -359,17 +361,17 @@ static void tend_writes(struct replica *replica, struct route *route, bool is_ti
         fail_old_units(replica, &route->writes, &route->write_bytes, 0, no_disk);
     else if (is_timed) /* It also frees the units of clients that have left. */
         fail_old_units(replica, &route->writes, &route->write_bytes,
-                       is_overdue ? limit_us : UINT64_MAX, refusal_of(replica, route));
+                       is_overdue ? limit_us : UINT64_MAX, route_refusal(replica, route));
 }
 
 static void tend_reads(struct replica *replica, struct route *route) {
     uint64_t limit_us = replica->config.unsealed_wait_us;
     if (silence_us(replica, route) >= limit_us)
-        fail_old_units(replica, &route->reads, NULL, limit_us, refusal_of(replica, route));
+        fail_old_units(replica, &route->reads, NULL, limit_us, route_refusal(replica, route));
     send_reads(replica, route);
     while (route->read_flights != NULL &&
            replica->now.now_us - route->read_flights->began_us >= limit_us)
-        fail_flight(replica, &route->read_flights, OUTCOME_REFUSED, refusal_of(replica, route));
+        fail_flight(replica, &route->read_flights, OUTCOME_REFUSED, route_refusal(replica, route));
 }
 
 static void tend_origin(struct replica *replica, struct route *route) {

@@ -1,6 +1,7 @@
 /* units.c: the memory of units. */
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
+#include "src/replica/gateway/listeners.h"
 
 struct unit *unit_create(const struct replica *replica, size_t size) {
     struct unit *unit = memory_allocate(sizeof(*unit) + size);
@@ -44,6 +45,7 @@ void unit_recount(struct unit *unit) {
 
 void unit_destroy(struct replica *replica, struct unit *unit) {
     charge(unit, 0);
+    if (UNLIKELY(unit->is_listening)) listeners_end_request(replica, unit);
     if (UNLIKELY(unit->undo.size > 0))
         blocking_give_back(replica, unit->route, buffer_bytes(&unit->undo));
     if (UNLIKELY(unit->fanout != NULL)) unit->fanout->release(unit->fanout);

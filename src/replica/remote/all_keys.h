@@ -13,7 +13,7 @@
 #include "src/replica/remote/protocol.h"
 
 /* In a request, without arguments: the next unit runs even if this shard lacks its scripts. */
-enum { RECORD_SCRIPTS_SOUGHT = 0xfff8 };
+enum { RECORD_SCRIPTS_SOUGHT = RECORD_LISTEN + 1 };
 
 /* Of rows in src/lua/script_commands.c. */
 enum {

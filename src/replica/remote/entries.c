@@ -1,6 +1,6 @@
 /* entries.c: the entries of the kind REPLICA_ENTRY_REMOTE. The body is an operation (1) and its
  * numbers (8 each). */
-#include "src/replica/remote/remote_internal.h"
+#include "src/replica/remote/listening.h"
 #include "storages/keyspace/waiters.h"
 
 enum remote_operation {
@@ -69,6 +69,7 @@ static void apply_to_origin(struct replica *replica, uint8_t operation, struct w
     storages_remove_origin(replica->storages, id);
     origins_close(&replica->origins, id);
     results_forget(replica, id);
+    listening_update_taps(replica);
 }
 
 void remote_apply_entry(struct replica *replica, const struct entry_header *header,

@@ -40,7 +40,7 @@ enum remote_status_flag {
     STATUS_LOST = 1 << 0,    /* the origin is closed, or some of its results are gone */
     STATUS_FULL = 1 << 1,    /* no member has disk space for writes */
     STATUS_RESEND = 1 << 2,  /* a batch was dropped, and would be accepted now */
-    STATUS_CURRENT = 1 << 3, /* the sender has applied all that was committed when it sent this */
+    STATUS_CURRENT = 1 << 3, /* `through` is the last entry that was committed when this was sent */
     STATUS_STALLED = 1 << 4, /* a batch would not be committed for now, because disks hang */
 };
 
@@ -79,6 +79,7 @@ enum result_kind {
     RESULT_BATCH,  /* its number (8); the results of its units follow in the same block */
     RESULT_REST,   /* RESULT_RETURNED for all remaining units */
     RESULT_LETTER, /* its kind (1), origin (8), client (8), and sized pattern, channel and text */
+    RESULT_NOTICE, /* struct notice (listening.h) */
 };
 
 /* The numbers are on the wire and in the log. */

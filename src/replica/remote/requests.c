@@ -49,7 +49,8 @@ static void send_status(struct replica *replica, const struct remote_peer *to,
     count_copies(replica, status);
     if (replica_write_refusal(replica) != NULL) status->flags |= STATUS_FULL;
     if (replica_obstacle(replica) == OBSTACLE_STALLED) status->flags |= STATUS_STALLED;
-    if (is_current(replica)) status->flags |= STATUS_CURRENT;
+    if (status->through == replica->applied_index && is_current(replica))
+        status->flags |= STATUS_CURRENT;
     struct remote_message message = remote_begin_message(replica, to);
     remote_status_put(status, message.out);
     buffer_append_bytes(message.out, status->blocks);

@@ -31,7 +31,7 @@ bool unit_take(struct bytes *rest, struct remote_unit *unit) {
 bool unit_record_is_remote(const struct command_registry *registry,
                            const struct command_record *record) {
     if ((record->flags & (RECORD_GROUP | RECORD_IN_GROUP)) != 0) return false;
-    if (record->id == RECORD_RETURNED) return record->count == 1;
+    if (record->id == RECORD_RETURNED || record->id == RECORD_LISTEN) return record->count == 1;
     const struct command *command = command_by_id(registry, record->id);
     struct command_record grouped = *record;
     grouped.flags |= RECORD_IN_GROUP;

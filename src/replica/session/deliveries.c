@@ -16,10 +16,8 @@ static void hurry(struct replica *replica, uint64_t receiver) {
         replica->notify_nodes |= 1u << origin->node;
 }
 
-static void deliver(struct replica *replica, const struct letter *letter) {
-    struct session *session =
-        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
-    if (session == NULL) return;
+void session_deliver(struct replica *replica, struct session *session,
+                     const struct letter *letter) {
     bool is_slow = session->output.size > 0;
     if (is_slow && (replica->config.planted & REPLICA_PLANTED_DROP_NEWS)) return;
     struct reply reply = session_begin_reply(replica, session, session->protocol, false);
@@ -27,6 +25,15 @@ static void deliver(struct replica *replica, const struct letter *letter) {
     session_end_reply(replica, session, &reply);
     session_mark_dirty(replica, session);
     if (letter->kind == LETTER_SHARDED_END) session_unplan_sharded(session, letter->channel);
+}
+
+static void deliver(struct replica *replica, const struct letter *letter) {
+    struct session *session = replica_find_session(replica, letter->client);
+    if (session == NULL) return;
+    bool is_sharded = letter->kind == LETTER_SHARDED_MESSAGE || letter->kind == LETTER_SHARDED_END;
+    if (!is_sharded || !session->is_standalone ||
+        !replica->callbacks->gateway->intercept(replica, session, letter))
+        session_deliver(replica, session, letter);
 }
 
 /* Of a client that has gone nobody knows any more whose script it was. */
@@ -68,6 +75,8 @@ void replica_deliver(struct replica *replica) {
             if (!users_are_noted) replica_note_users(replica);
             users_are_noted = true;
         } else if (letter.kind >= LETTER_CHANGED) {
+            if (UNLIKELY(replica->taps.has_changes) && letter.kind != LETTER_READ)
+                replica->callbacks->gateway->keep_change(replica, &letter);
             replica_take_news(replica, &letter);
         } else if (letter.origin == replica->origin || letter.origin == 0) {
             take_letter(replica, &letter);

@@ -3,10 +3,15 @@
  * Each list that contains a session and each of its writes in a batch holds a reference, so a
  * closed session stays in memory until the last of them is released. */
 #include "base/memory.h"
+#include "base/table.h"
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/session_internal.h"
 
 /* --- references ------------------------------------------------------------------------------- */
+
+struct session *replica_find_session(const struct replica *replica, uint64_t id) {
+    return table_get(replica->sessions, bytes_of(&id, sizeof(id)));
+}
 
 void session_let_go(struct session *session) {
     CHECK(session->references > 0);

@@ -25,6 +25,15 @@ struct gateway_callbacks {
     void (*take_over)(struct replica *replica, struct session *session, const struct letter *moved);
     /* Keeps a letter for the gateway of a remote origin. */
     void (*keep_letter)(struct replica *replica, uint64_t origin, const struct letter *letter);
+    /* Keeps a change for the gateways that tap this shard. */
+    void (*keep_change)(struct replica *replica, const struct letter *change);
+    /* For the caches of this node's standalone clients. True if its gateway made the change. */
+    bool (*note_change)(struct replica *replica, const struct letter *change);
+    /* A sharded letter for a standalone client. False if it is delivered as usual. */
+    bool (*intercept)(struct replica *replica, struct session *session,
+                      const struct letter *letter);
+    /* Standalone clients that subscribe or track have other shards from now on. */
+    void (*adopt_listeners)(struct replica *replica);
     /* MESSAGE_REMOTE. False if it is malformed. */
     bool (*receive)(struct replica *replica, const struct shard_envelope *envelope);
     /* The replicated state was replaced. */
@@ -149,6 +158,13 @@ bool session_tracks(const struct session *session);
 bool session_choose_tracking(struct session *session, const struct command *command);
 /* CHANGED, FLUSHED or READ. */
 void replica_take_news(struct replica *replica, const struct letter *letter);
+/* For the gateway. A key of another shard was changed, by this client of this node unless 0. */
+void replica_take_foreign_change(struct replica *replica, struct bytes key, uint64_t client);
+void replica_invalidate_slots(struct replica *replica, struct slot_range range);
+void replica_invalidate_standalone(struct replica *replica, bool only_broadcasts);
+/* The reply that shows the key has been written. */
+void session_note_shown(struct replica *replica, struct session *session, struct bytes key,
+                        bool may_be_stale);
 /* The state is another one: nobody can tell what has changed. */
 void replica_lose_tracked(struct replica *replica);
 /* Before reads are asked for. */
@@ -165,6 +181,8 @@ static inline void session_hold(struct session *session) {
     session->references++;
 }
 
+/* NULL if its client has left. */
+struct session *replica_find_session(const struct replica *replica, uint64_t id);
 void session_let_go(struct session *session);
 void session_list_add(struct session_list *list, struct session *session);
 void session_list_clear(struct session_list *list);
@@ -397,6 +415,16 @@ static inline uint8_t request_touch_flag(const struct request *request) {
 /* --- subscriptions.c -------------------------------------------------------------------------- */
 /* SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. */
 bool command_begins_subscription(const struct command *command);
+/* SSUBSCRIBE or SUNSUBSCRIBE. */
+static inline bool command_is_sharded_subscription(const struct command *command) {
+    return UNLIKELY((command->flags & COMMAND_SUBSCRIBES) != 0) &&
+           emitter_subscribing(command).kind == TOPIC_SHARDED;
+}
+
+/* `index` is below session_subscriptions(). The name is lent until the plans change. */
+struct bytes session_planned_topic(const struct session *session, enum topic_kind kind,
+                                   uint32_t index);
+bool session_has_planned(const struct session *session, enum topic_kind kind, struct bytes name);
 /* Notes what the client will be subscribed to when this command is done. */
 void session_plan_topics(struct replica *replica, struct session *session,
                          const struct request *request);
@@ -478,6 +506,8 @@ void replica_renew_origin(struct replica *replica);
 /* --- deliveries.c ----------------------------------------------------------------------------- */
 /* An atomic unit has ended: its letters go to this node's clients. */
 void replica_deliver(struct replica *replica);
+/* Writes a message for a subscriber. */
+void session_deliver(struct replica *replica, struct session *session, const struct letter *letter);
 /* LETTER_LINE */
 void replica_write_line(struct replica *replica, const struct letter *letter);
 

@@ -75,6 +75,16 @@ uint32_t session_subscriptions(const struct session *session, enum topic_kind ki
     return plans == NULL ? 0 : table_size(plans);
 }
 
+struct bytes session_planned_topic(const struct session *session, enum topic_kind kind,
+                                   uint32_t index) {
+    return planned_key(table_at(session->topics_planned[kind], index));
+}
+
+bool session_has_planned(const struct session *session, enum topic_kind kind, struct bytes name) {
+    const struct table *plans = session->topics_planned[kind];
+    return plans != NULL && table_get(plans, name) != NULL;
+}
+
 bool session_may_hear_all(const struct session *session, const struct user *user) {
     for (int kind = 0; kind < TOPIC_KINDS; kind++) {
         const struct table *plans = session->topics_planned[kind];

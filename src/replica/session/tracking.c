@@ -16,10 +16,6 @@ enum {
     MOVED_KEYS_MAX = 1 << 16, /* that one step invalidates by name */
 };
 
-static struct session *find_session(const struct replica *replica, uint64_t id) {
-    return table_get(replica->sessions, bytes_of(&id, sizeof(id)));
-}
-
 /* --- messages -----------------------------------------------------------------------------------
  */
 
@@ -45,7 +41,7 @@ static void invalidate_in_turn(struct replica *replica, struct session *session,
                                bool waits_for_read) {
     bool is_redirected = session->tracking_target != 0;
     struct session *target =
-        is_redirected ? find_session(replica, session->tracking_target) : session;
+        is_redirected ? replica_find_session(replica, session->tracking_target) : session;
     if (target == NULL) {
         tell_broken(replica, session);
         return;
@@ -90,11 +86,26 @@ static struct bytes one_key(struct replica *replica, struct bytes key) {
 }
 
 static void invalidate_all(struct replica *replica) {
+    if (UNLIKELY(replica->gateway != NULL))
+        (void)replica->callbacks->gateway->note_change(replica,
+                                                       &(struct letter){.kind = LETTER_FLUSHED});
     tracked_keys_drop(&replica->tracking.keys);
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         struct session *session = table_at(replica->sessions, i);
         if (session->tracking != 0) invalidate(replica, session, (struct bytes){0});
     }
+}
+
+void replica_invalidate_standalone(struct replica *replica, bool only_broadcasts) {
+    uint8_t flags = only_broadcasts ? TRACKING_BROADCAST : TRACKING_ON;
+    uint32_t left = replica->tracking.clients;
+    for (uint32_t i = 0; left > 0 && i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (!session->is_standalone || (session->tracking & flags) == 0) continue;
+        invalidate(replica, session, (struct bytes){0});
+        left--;
+    }
+    if (left == 0) tracked_keys_drop(&replica->tracking.keys);
 }
 
 void replica_lose_tracked(struct replica *replica) {
@@ -174,9 +185,10 @@ static bool hears_of(const struct replica *replica, const struct session *sessio
 }
 
 /* Cut off, a node shows what may be out of date (raft-read-mode local): nobody is to keep that. */
-static void note_shown(struct replica *replica, struct session *session, struct bytes key) {
+void session_note_shown(struct replica *replica, struct session *session, struct bytes key,
+                        bool may_be_stale) {
     bool broadcasts = (session->tracking & TRACKING_BROADCAST) != 0;
-    if (is_cut_off(replica)) {
+    if (may_be_stale || is_cut_off(replica)) {
         if (!broadcasts || hears_of(replica, session, key))
             invalidate(replica, session, one_key(replica, key));
     } else if (!broadcasts) {
@@ -195,7 +207,7 @@ static void note_shown(struct replica *replica, struct session *session, struct 
 static void tell_clients(struct replica *replica, const struct tracked_key *key, uint64_t changer) {
     struct bytes text = one_key(replica, tracked_key_name(key));
     for (uint32_t i = 0; i < key->count; i++) {
-        struct session *session = find_session(replica, key->clients[i]);
+        struct session *session = replica_find_session(replica, key->clients[i]);
         /* It may have turned tracking off since, or to broadcasts. */
         if (session == NULL || session->tracking == 0 || session->tracking & TRACKING_BROADCAST)
             continue;
@@ -204,24 +216,29 @@ static void tell_clients(struct replica *replica, const struct tracked_key *key,
     }
 }
 
-static void take_change(struct replica *replica, struct bytes name, uint64_t changer) {
-    struct tracking *tracking = &replica->tracking;
-    if (tracking->broadcasts.count > 0) broadcasts_note(&tracking->broadcasts, name, changer);
-    struct tracked_key *key = tracked_keys_take(&tracking->keys, name);
+static void invalidate_key(struct replica *replica, struct bytes name, uint64_t changer) {
+    struct tracked_key *key = tracked_keys_take(&replica->tracking.keys, name);
     if (key == NULL) return;
     tell_clients(replica, key, changer);
     memory_release(key);
 }
 
+static void take_change(struct replica *replica, struct bytes name, uint64_t changer) {
+    struct tracking *tracking = &replica->tracking;
+    if (tracking->broadcasts.count > 0) broadcasts_note(&tracking->broadcasts, name, changer);
+    invalidate_key(replica, name, changer);
+}
+
+void replica_take_foreign_change(struct replica *replica, struct bytes key, uint64_t client) {
+    struct tracking *tracking = &replica->tracking;
+    if (tracking->broadcasts.count > 0) broadcasts_note_foreign(&tracking->broadcasts, key, client);
+    invalidate_key(replica, key, client);
+}
+
 /* Keys that existed have come as changes. The keys that are left were absent when they were read,
  * and this node would not learn that another shard creates them. */
-static void take_moved_slots(struct replica *replica, struct bytes slots) {
+void replica_invalidate_slots(struct replica *replica, struct slot_range range) {
     struct tracking *tracking = &replica->tracking;
-    const struct shard_state *shards = storages_shards(replica->storages);
-    struct slot_range range;
-    CHECK(slots.size == sizeof(range));
-    memcpy(&range, slots.data, sizeof(range));
-    if (shards != NULL && !shard_state_owns(shards, range.first)) tracking->has_lost_slots = true;
     uint32_t count = tracked_keys_count_slots(&tracking->keys, range);
     if (count > MOVED_KEYS_MAX) {
         invalidate_all(replica);
@@ -234,6 +251,16 @@ static void take_moved_slots(struct replica *replica, struct bytes slots) {
     }
 }
 
+static void take_moved_slots(struct replica *replica, struct bytes slots) {
+    const struct shard_state *shards = storages_shards(replica->storages);
+    struct slot_range range;
+    CHECK(slots.size == sizeof(range));
+    memcpy(&range, slots.data, sizeof(range));
+    if (shards != NULL && !shard_state_owns(shards, range.first))
+        replica->tracking.has_lost_slots = true;
+    replica_invalidate_slots(replica, range);
+}
+
 static uint64_t changer_of(const struct replica *replica, const struct letter *letter) {
     if (letter->origin == 0) return BY_TIME;
     return letter->origin == replica->origin ? letter->client : BY_ANYBODY;
@@ -241,51 +268,65 @@ static uint64_t changer_of(const struct replica *replica, const struct letter *l
 
 void replica_take_news(struct replica *replica, const struct letter *letter) {
     if (replica->tracking.clients == 0 || replica->state != REPLICA_RUNNING) return;
+    bool is_own = UNLIKELY(replica->gateway != NULL) && letter->kind != LETTER_READ &&
+                  replica->callbacks->gateway->note_change(replica, letter);
     if (letter->kind == LETTER_FLUSHED) {
         invalidate_all(replica);
     } else if (letter->kind == LETTER_CHANGED) {
-        take_change(replica, letter->channel, changer_of(replica, letter));
+        take_change(replica, letter->channel,
+                    is_own ? letter->client : changer_of(replica, letter));
     } else if (letter->kind == LETTER_SLOTS) {
         take_moved_slots(replica, letter->channel);
     } else {
-        struct session *session = find_session(replica, letter->client);
+        struct session *session = replica_find_session(replica, letter->client);
         if (session != NULL && session->tracking != 0)
-            note_shown(replica, session, letter->channel);
+            session_note_shown(replica, session, letter->channel, false);
     }
 }
 
 /* --- at the turn's end --------------------------------------------------------------------------
  */
 
-/* Without those that `without` alone has changed, unless it is 0. False: there is none. */
-static bool write_keys(struct changed_key *const *keys, uint32_t count, uint64_t without,
-                       struct buffer *text) {
+/* A cluster client gets the changes of another shard on its connection to that shard. */
+static bool concerns(const struct changed_key *key, const struct session *session) {
+    if (key->is_foreign && !session->is_standalone) return false;
+    return (session->tracking & TRACKING_NOLOOP) == 0 || key->client != session->id;
+}
+
+/* Returns false if no key concerns the session. */
+static bool write_keys(struct changed_key *const *keys, uint32_t count,
+                       const struct session *session, struct buffer *text) {
     uint32_t left = 0;
     for (uint32_t i = 0; i < count; i++)
-        left += without == 0 || keys[i]->client != without;
+        left += concerns(keys[i], session);
     struct reply reply = {.out = text, .protocol = 2};
     text->size = 0;
     reply_array(&reply, left);
     for (uint32_t i = 0; i < count; i++)
-        if (without == 0 || keys[i]->client != without)
-            reply_bulk(&reply, changed_key_name(keys[i]));
+        if (concerns(keys[i], session)) reply_bulk(&reply, changed_key_name(keys[i]));
     return left > 0;
 }
 
 static void tell_audience(struct replica *replica, const struct audience *audience,
                           struct changed_key *const *keys, uint32_t count) {
-    struct buffer all = {0}, others = {0};
-    (void)write_keys(keys, count, 0, &all);
+    struct buffer shared[2] = {{0}}, own = {0}; /* shared: by `is_standalone` */
+    bool has_keys[2] = {false, false};
     for (uint32_t i = 0; i < audience->count; i++) {
-        struct session *session = find_session(replica, audience->clients[i]);
+        struct session *session = replica_find_session(replica, audience->clients[i]);
         CHECK(session != NULL);
-        if (!(session->tracking & TRACKING_NOLOOP))
-            invalidate(replica, session, buffer_bytes(&all));
-        else if (write_keys(keys, count, session->id, &others))
-            invalidate(replica, session, buffer_bytes(&others));
+        if (session->tracking & TRACKING_NOLOOP) {
+            if (write_keys(keys, count, session, &own))
+                invalidate(replica, session, buffer_bytes(&own));
+            continue;
+        }
+        bool kind = session->is_standalone;
+        if (shared[kind].size == 0)
+            has_keys[kind] = write_keys(keys, count, session, &shared[kind]);
+        if (has_keys[kind]) invalidate(replica, session, buffer_bytes(&shared[kind]));
     }
-    buffer_clear(&all);
-    buffer_clear(&others);
+    buffer_clear(&shared[0]);
+    buffer_clear(&shared[1]);
+    buffer_clear(&own);
 }
 
 /* Of keys in order: the first that is not before the prefix. */
@@ -385,7 +426,7 @@ void session_untrack(struct replica *replica, struct session *session) {
     session->tracking_target = 0;
     session->memory.prefix_bytes = 0;
     if (--tracking->clients > 0) return;
-    storages_tell_changes(replica->storages, false);
+    storages_tell_changes(replica->storages, replica->taps.has_changes);
     tracking->has_lost_slots = false;
     tracked_keys_drop(&tracking->keys);
     broadcasts_clear(&tracking->broadcasts);

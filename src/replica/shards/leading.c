@@ -147,11 +147,21 @@ static void end_subscribers_if_forgotten(struct replica *replica, const struct s
         session_end_subscriber(replica, table_at(replica->sessions, i));
 }
 
+static void adopt_listeners(struct replica *replica, const struct shard_state *state) {
+    struct shard_links *links = replica->shard_links;
+    bool had_gateways = links->had_gateways;
+    links->had_gateways =
+        state != NULL && storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
+    if (links->had_gateways && !had_gateways) replica->callbacks->gateway->adopt_listeners(replica);
+}
+
 void shards_tend(struct replica *replica) {
     const struct shard_state *state = state_to_tend(replica);
     if (UNLIKELY(replica->shard_relay != NULL)) relay_tend(replica);
-    if (LIKELY(state == NULL)) return;
+    if (LIKELY(state == NULL && replica->shard_links == NULL)) return;
     struct shard_links *links = shards_links(replica);
+    adopt_listeners(replica, state);
+    if (state == NULL) return;
     shards_note_term(replica);
     settling_tend(replica);
     end_subscribers_if_forgotten(replica, state);

@@ -88,19 +88,29 @@ static bool is_heard(const struct broadcasts *broadcasts, struct bytes key) {
     return false;
 }
 
-void broadcasts_note(struct broadcasts *broadcasts, struct bytes key, uint64_t client) {
+static void note(struct broadcasts *broadcasts, struct bytes key, uint64_t client,
+                 bool is_foreign) {
     if (!is_heard(broadcasts, key)) return;
     if (broadcasts->changed == NULL)
         broadcasts->changed = table_create(changed_key_name, broadcasts->hash_seed);
     struct changed_key *changed = table_get(broadcasts->changed, key);
     if (changed != NULL) {
         if (changed->client != client) changed->client = 0;
+        changed->is_foreign &= is_foreign;
         return;
     }
     changed = memory_allocate(sizeof(*changed) + key.size);
-    *changed = (struct changed_key){.client = client, .size = key.size};
+    *changed = (struct changed_key){.client = client, .is_foreign = is_foreign, .size = key.size};
     if (key.size > 0) memcpy(changed->name, key.data, key.size);
     (void)table_add(broadcasts->changed, changed);
+}
+
+void broadcasts_note(struct broadcasts *broadcasts, struct bytes key, uint64_t client) {
+    note(broadcasts, key, client, false);
+}
+
+void broadcasts_note_foreign(struct broadcasts *broadcasts, struct bytes key, uint64_t client) {
+    note(broadcasts, key, client, true);
 }
 
 static int by_name(const void *a, const void *b) {

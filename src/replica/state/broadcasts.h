@@ -16,6 +16,7 @@ struct audience { /* who listens to one prefix */
 
 struct changed_key {
     uint64_t client; /* who alone has changed it; 0: others have */
+    bool is_foreign; /* it was changed only in other shards */
     size_t size;
     char name[];
 };
@@ -36,5 +37,6 @@ bool bytes_begin_with(struct bytes bytes, struct bytes prefix);
 
 /* Keeps the key until it is told, if anybody listens. */
 void broadcasts_note(struct broadcasts *broadcasts, struct bytes key, uint64_t client);
+void broadcasts_note_foreign(struct broadcasts *broadcasts, struct bytes key, uint64_t client);
 /* What changed, by name, rising, for the caller to release; NULL: nothing did. */
 struct changed_key **broadcasts_take(struct broadcasts *broadcasts, uint32_t *count);

@@ -143,6 +143,7 @@ uint64_t origins_digest(const struct origins *origins, uint64_t chain) {
         chain = hash_chain(chain, origin->nonce);
         chain = hash_chain(chain, origin->last);
         chain = hash_chain(chain, origin_node_field(origin));
+        if (origin->taps != 0) chain = hash_chain(chain, origin->taps);
     }
     return chain;
 }

@@ -474,6 +474,13 @@ struct tracking {
     struct buffer text;         /* scratch */
 };
 
+/* What the apply reports to the gateways of other shards (remote/listening.h). */
+struct taps {
+    bool has_changes;        /* some origin gets the names of changed keys */
+    bool is_state_new;       /* the storages were replaced, and have not been told yet */
+    struct backlog *backlog; /* owned; NULL unless slots have just arrived */
+};
+
 /* What this node knows of its own memory limit (deferral.h); not replicated. */
 struct deferral {
     bool is_limited; /* the driver has reported a maxmemory */
@@ -721,6 +728,7 @@ struct replica {
     struct gateway *gateway; /* takes the commands of standalone clients to their shards */
     struct remote *remote;   /* serves the gateways of all shards */
     uint64_t remote_bytes;   /* of the results that `remote` keeps */
+    struct taps taps;
     char redirection_text[SLOT_REDIRECTION_SIZE]; /* the last MOVED */
     const struct shard_member *successor;         /* replica_redirect_clients(), or NULL */
 

@@ -151,6 +151,7 @@ static uint32_t planted_in_storages(const struct shard_config *config) {
 
 void replica_set_storages(struct replica *replica, struct storages *storages) {
     replica->storages = storages;
+    replica->taps.is_state_new = true;
     if (replica->config.witness_users.size > 0)
         CHECK(storages_restore_users(storages, replica->config.witness_users));
     storages_lend_region(storages, replica->config.script_region);

@@ -63,7 +63,7 @@ static void put_origins(struct buffer *out, const struct origins *origins) {
         /* A remote origin has no uuid. */
         buffer_append_u64(out,
                           origin_is_remote(origin->id) ? origin->last_result : origin->uuid[0]);
-        buffer_append_u64(out, origin->uuid[1]);
+        buffer_append_u64(out, origin_is_remote(origin->id) ? origin->taps : origin->uuid[1]);
         buffer_append_u64(out, origin->nonce);
         buffer_append_u64(out, origin->last);
         buffer_append_u32(out, origin_node_field(origin));
@@ -199,8 +199,10 @@ static bool take_origins(struct bytes body, uint64_t index, struct origins *orig
         bool fits = opened >= 1 && opened <= index;
         if (origin_is_remote(origin.id)) {
             origin.last_result = origin.uuid[0];
-            origin.uuid[0] = 0;
-            fits = fits && node_field == 0 && origin.uuid[1] == 0 && origin.last_result <= index;
+            origin.taps = (uint8_t)origin.uuid[1];
+            fits = fits && node_field == 0 && origin.uuid[1] == origin.taps &&
+                   origin.last_result <= index;
+            origin.uuid[0] = origin.uuid[1] = 0;
         } else {
             fits = fits && origin_read_node_field(&origin, node_field);
         }

@@ -1,0 +1,304 @@
+/* listeners.c: see listeners.h. This file has the taps, and the requests to each shard. */
+#include "src/replica/gateway/listeners.h"
+
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/state/request_record.h"
+
+struct listeners *listeners_of(struct replica *replica) {
+    struct gateway *gateway = gateway_of(replica);
+    if (gateway->listeners == NULL)
+        gateway->listeners = memory_allocate_zeroed(sizeof(struct listeners));
+    return gateway->listeners;
+}
+
+void listeners_destroy(struct replica *replica) {
+    struct listeners *listeners = replica->gateway->listeners;
+    if (listeners == NULL) return;
+    listeners->wanted = 0;
+    caches_follow_wish(listeners);
+    sharded_destroy(listeners);
+    memory_release(listeners);
+    replica->gateway->listeners = NULL;
+}
+
+/* --- which taps are wanted -------------------------------------------------------------------- */
+
+static uint8_t taps_of_sessions(const struct replica *replica) {
+    uint8_t taps = 0;
+    for (uint32_t i = 0; i < table_size(replica->sessions) && taps != TAPS_ALL; i++) {
+        const struct session *session = table_at(replica->sessions, i);
+        if (!session->is_standalone) continue;
+        if (session->tracking != 0) taps |= TAP_CHANGES;
+        if ((taps & TAP_EVENTS) == 0 && events_are_subscribed(session)) taps |= TAP_EVENTS;
+    }
+    return taps;
+}
+
+/* This node's own log has its shard's events and changes. */
+static bool is_tapped(const struct shard_state *shards, uint32_t index) {
+    if (shards == NULL || index == SHARD_SELF || index >= shards->record_count) return false;
+    const struct shard_record *record = &shards->records[index];
+    bool is_old = record->status.is_known && record->status.level < LEVEL_OF_REMOTE_ORIGINS;
+    return !is_old && record->standing != STANDING_LOST &&
+           shard_state_is_listed(shards, (uint8_t)index);
+}
+
+static void update_wanted(struct replica *replica, uint32_t index) {
+    struct listeners *listeners = replica->gateway->listeners;
+    struct listened_shard *shard = &listeners->shards[index];
+    uint8_t wanted = is_tapped(storages_shards(replica->storages), index) ? listeners->wanted : 0;
+    if ((wanted & ~shard->wanted) != 0) {
+        shard->wanted_us = replica->now.now_us;
+        listeners->has_work = true;
+    }
+    shard->wanted = wanted;
+}
+
+void listeners_want(struct replica *replica, uint8_t taps) {
+    struct listeners *listeners = listeners_of(replica);
+    if ((taps & ~listeners->wanted) == 0) return;
+    listeners->wanted |= taps;
+    listeners->review_us = replica->now.now_us + replica->config.silence_us;
+    listeners->has_work = true;
+    caches_follow_wish(listeners);
+}
+
+void listeners_adopt(struct replica *replica) {
+    uint8_t taps = taps_of_sessions(replica);
+    if (taps != 0) listeners_want(replica, taps);
+}
+
+/* Taps outlast their clients, so that one that reconnects costs no log entries. */
+static void review_wishes(struct replica *replica, struct listeners *listeners) {
+    if (listeners->wanted == 0 || replica->now.now_us < listeners->review_us) return;
+    listeners->review_us = replica->now.now_us + replica->config.silence_us;
+    listeners->wanted &= taps_of_sessions(replica);
+    caches_follow_wish(listeners);
+}
+
+/* --- commands that need taps ------------------------------------------------------------------ */
+
+static uint8_t taps_of_request(const struct request *request) {
+    if (events_are_requested(request)) return TAP_EVENTS;
+    return caches_are_requested(request) ? TAP_CHANGES : 0;
+}
+
+static bool may_need_taps(const struct command *command) {
+    return (command->flags & COMMAND_SUBSCRIBES) != 0 || command->place == COMMAND_SESSION;
+}
+
+static uint8_t taps_of_transaction(const struct replica *replica, const struct session *session) {
+    uint8_t taps = 0;
+    struct bytes rest = buffer_bytes(&session->multi);
+    for (struct command_record record; command_record_take(&rest, &record);) {
+        const struct command *command = command_by_id(replica->config.registry, record.id);
+        if (!may_need_taps(command)) continue;
+        struct request_args args;
+        struct request request =
+            request_of_record(command, &record, request_args_init(&args, &record));
+        taps |= taps_of_request(&request);
+        request_args_clear(&args);
+    }
+    return taps;
+}
+
+/* The time limit belongs to the shard, so that a shard that is down delays only the first clients.
+ * Caches are safe without a tap, and so are subscribers while no events are enabled. */
+static bool is_awaited(struct replica *replica, uint32_t index, uint8_t taps) {
+    const struct listened_shard *shard = &replica->gateway->listeners->shards[index];
+    const struct route *route = replica->gateway->routes[index];
+    uint8_t ready = shard->is_asking ? shard->granted & shard->asked : shard->granted;
+    if (!shard->is_covered) ready &= (uint8_t)~TAP_CHANGES;
+    uint8_t missing = taps & shard->wanted & (uint8_t)~ready;
+    if (missing == 0 ||
+        replica->now.now_us - shard->wanted_us >= replica->config.unsealed_wait_us / 2)
+        return false;
+    bool is_needed = (missing & TAP_EVENTS) != 0 && events_are_enabled(replica);
+    return is_needed || route == NULL || !route_is_unreachable(replica, route);
+}
+
+bool listeners_delay(struct replica *replica, const struct session *session,
+                     const struct request *request) {
+    const struct shard_state *shards = storages_shards(replica->storages);
+    if (LIKELY(!may_need_taps(request->command)) || shards == NULL ||
+        !listeners_are_served(replica) || replica->state != REPLICA_RUNNING)
+        return false;
+    uint8_t taps = session->in_multi ? 0 : taps_of_request(request);
+    if (session_executes_transaction(session, request->command))
+        taps = taps_of_transaction(replica, session);
+    if (taps == 0) return false;
+    listeners_want(replica, taps);
+    struct listeners *listeners = replica->gateway->listeners;
+    /* The session does not show yet that it needs them. */
+    listeners->review_us = replica->now.now_us + replica->config.silence_us;
+    bool waits = false;
+    for (uint32_t i = 0; i < shards->record_count; i++) {
+        update_wanted(replica, i);
+        waits |= is_awaited(replica, i, taps);
+    }
+    return waits;
+}
+
+/* --- requests --------------------------------------------------------------------------------- */
+
+static void send_request(struct replica *replica, struct route *route,
+                         struct listened_shard *shard) {
+    struct buffer notices = {0};
+    if (shard->wanted != shard->granted)
+        notice_put(&(struct notice){.kind = NOTICE_TAPS, .taps = shard->wanted}, &notices);
+    if (shard->has_requests) sharded_put_requests(replica, route->shard, &notices);
+    struct bytes argument = buffer_bytes(&notices);
+    struct command_record fields = {
+        .id = RECORD_LISTEN, .flags = 2, .user = RECORD_OF_NOBODY, .count = 1};
+    struct unit *unit = unit_create(replica, command_record_size(&argument, 1));
+    command_record_write(unit_room(unit), &fields, &argument);
+    buffer_clear(&notices);
+    unit->place = PLACE_SHARD;
+    unit->shard = route->shard;
+    unit->is_logged = unit->is_listening = true;
+    shard->is_asking = true;
+    shard->asked = shard->wanted;
+    client_append(replica, &route->own, unit);
+}
+
+void listeners_end_request(struct replica *replica, const struct unit *unit) {
+    struct listeners *listeners = replica->gateway->listeners;
+    struct listened_shard *shard = &listeners->shards[unit->shard];
+    shard->is_asking = false;
+    if (unit->state != UNIT_DONE || unit->outcome != OUTCOME_REPLY)
+        shard->ask_us = replica->now.now_us + replica->config.shards.retry_us;
+    listeners->has_work = true;
+}
+
+/* --- answers ---------------------------------------------------------------------------------- */
+
+static void take_notice(struct replica *replica, const struct route *route, struct bytes body) {
+    struct wire wire = {.rest = body};
+    struct notice notice;
+    if (!notice_take(&wire, &notice)) return;
+    if (notice.kind == NOTICE_TAPS) {
+        struct listened_shard *shard = &replica->gateway->listeners->shards[route->shard];
+        shard->granted = notice.taps;
+        caches_check_shard(replica, shard);
+        replica->gateway->has_resumed = true;
+    } else {
+        sharded_take_notice(replica, route->shard, &notice);
+    }
+    replica->gateway->listeners->has_work = true;
+}
+
+static void take_letter(struct replica *replica, const struct route *route, struct bytes body) {
+    struct letter letter;
+    if (!letter_read(body, &letter)) return;
+    if (letter.kind == LETTER_SHARDED_MESSAGE)
+        sharded_deliver(replica, &letter);
+    else if (letter.kind == LETTER_MESSAGE)
+        events_deliver(replica, &letter);
+    else if (letter.kind >= LETTER_CHANGED)
+        caches_take_change(replica, route, &letter);
+}
+
+void listeners_take_results(struct replica *replica, const struct route *route,
+                            struct bytes results) {
+    for (struct wire wire = {.rest = results}; wire.rest.size > 0 && !wire.is_malformed;) {
+        uint8_t kind = wire_u8(&wire);
+        struct bytes body = wire_sized(&wire);
+        if (kind == RESULT_NOTICE) take_notice(replica, route, body);
+        if (kind == RESULT_LETTER) take_letter(replica, route, body);
+    }
+}
+
+static bool has_to_ask(const struct listened_shard *shard) {
+    return !shard->is_asking && (shard->wanted != shard->granted || shard->has_requests);
+}
+
+void listeners_note_status(struct replica *replica, const struct route *route,
+                           const struct remote_status *status) {
+    struct listeners *listeners = replica->gateway->listeners;
+    struct listened_shard *shard = &listeners->shards[route->shard];
+    shard->is_given_up = false;
+    if ((status->flags & STATUS_CURRENT) != 0 && status->echo_us > shard->current_us &&
+        status->echo_us <= replica->now.now_us)
+        shard->current_us = status->echo_us;
+    caches_check_shard(replica, shard);
+    listeners->has_work |= has_to_ask(shard);
+}
+
+/* --- failures --------------------------------------------------------------------------------- */
+
+static void end_subscribers(struct replica *replica, uint8_t index, bool is_origin_lost) {
+    const struct listened_shard *shard = &replica->gateway->listeners->shards[index];
+    if ((shard->granted & shard->wanted & TAP_EVENTS) != 0) events_end_subscribers(replica);
+    if (shard->channels > 0) sharded_end_subscribers(replica, index, is_origin_lost);
+}
+
+void listeners_lose_origin(struct replica *replica, const struct route *route) {
+    struct listeners *listeners = replica->gateway->listeners;
+    struct listened_shard *shard = &listeners->shards[route->shard];
+    end_subscribers(replica, route->shard, true);
+    if (shard->granted != 0) shard->wanted_us = replica->now.now_us;
+    shard->granted = 0;
+    caches_check_shard(replica, shard);
+}
+
+/* By then the shard has closed the origin, if it is running. */
+static void check_silence(struct replica *replica, const struct route *route,
+                          struct listened_shard *shard) {
+    if (shard->is_given_up || route->unanswered_us == 0 ||
+        replica->now.now_us - route->unanswered_us < replica->config.silence_us)
+        return;
+    shard->is_given_up = true;
+    end_subscribers(replica, route->shard, false);
+}
+
+/* --- the turn --------------------------------------------------------------------------------- */
+
+/* Returns whether the shard is needed. A tap is dropped with its origin when the route is idle, but
+ * a busy route keeps its origin. */
+static bool tend_shard(struct replica *replica, uint8_t index) {
+    struct listened_shard *shard = &replica->gateway->listeners->shards[index];
+    update_wanted(replica, index);
+    caches_check_shard(replica, shard);
+    bool is_needed = shard->wanted != 0 || shard->channels > 0 || shard->has_requests;
+    struct route *route = replica->gateway->routes[index];
+    bool begins = is_needed && (route == NULL || !route->is_kept || !route->is_active);
+    if (begins) route = route_to(replica, index);
+    if (route == NULL) return is_needed;
+    route->is_kept = is_needed;
+    if (begins) {
+        route_activate(replica, route);
+        if (route->origin == 0) route->hello_us = 0;
+    }
+    if (!route->is_active || route->origin == 0) return is_needed;
+    check_silence(replica, route, shard);
+    if (has_to_ask(shard) && replica->now.now_us >= shard->ask_us &&
+        !route_is_unreachable(replica, route))
+        send_request(replica, route, shard);
+    return is_needed || shard->granted != 0;
+}
+
+void listeners_tend(struct replica *replica) {
+    struct gateway *gateway = replica->gateway;
+    struct listeners *listeners = gateway->listeners;
+    if (!listeners->has_work && replica->now.now_us < listeners->due_us) return;
+    listeners->due_us = UINT64_MAX;
+    bool is_busy = replica->is_removed || replica_is_halted(replica); /* Its routes have failed. */
+    if (!is_busy) {
+        review_wishes(replica, listeners);
+        sharded_tend(replica);
+        caches_tend(replica);
+        const struct shard_state *shards = storages_shards(replica->storages);
+        uint32_t count = shards == NULL ? 1 : shards->record_count;
+        for (uint32_t i = 0; i < count || i < gateway->route_count; i++)
+            is_busy |= tend_shard(replica, (uint8_t)i);
+    }
+    listeners->has_work = false;
+    if (is_busy || listeners->wanted != 0 || listeners->unsettled != NULL)
+        listeners_wake_at(listeners, replica->now.now_us + replica->config.shards.retry_us);
+}
+
+uint64_t listeners_deadline_us(const struct replica *replica) {
+    const struct listeners *listeners = replica->gateway->listeners;
+    return listeners->has_work ? 0 : listeners->due_us;
+}

@@ -389,6 +389,17 @@ foreach name, options : {'': [], '_long': ['--pipelines', '3000'],
     suite: ['corpus'] + (name == '' ? [] : ['once', 'long']), timeout: 900)
 endforeach
 
+# The same on the standalone port of three shards, while slots move.
+test('random_pipelines_shards', find_program('test-random-pipelines'), suite: ['corpus', 'once'], timeout: 300,
+  args: [hamok_server, '--shards', '0', '--pipelines', '20'])
+foreach database : ['0', '1']
+  foreach order : ['connection', 'slot']
+    test('random_pipelines_shards_@0@_@1@'.format(database, order), find_program('test-random-pipelines'),
+      suite: ['corpus', 'once', 'long'], timeout: 1200,
+      args: [hamok_server, '--shards', database, '--pipelines', '500', '--', '--standalone-pipeline-order', order])
+  endforeach
+endforeach
+
 # Append-only files of Debian's redis-server: the corpus and random commands, errors, permissions.
 test('aof_import', find_program('test-aof-import'), suite: ['corpus', 'once', 'full'], timeout: 300,
   args: [hamok_server], priority: 1)

@@ -348,7 +348,7 @@ bool clients_only_reads(const struct world *world, uint32_t client) {
 }
 
 bool clients_may_be_standalone(const struct world *world, uint32_t client) {
-    return !world->clients->at[client].caches && !world->clients->at[client].subscribes;
+    return !world->clients->at[client].subscribes || !world->coordinator->publishes;
 }
 
 bool clients_has_connection(const struct connection *connection) {

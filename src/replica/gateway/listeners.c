@@ -122,8 +122,12 @@ bool listeners_delay(struct replica *replica, const struct session *session,
                      const struct request *request) {
     const struct shard_state *shards = storages_shards(replica->storages);
     if (LIKELY(!may_need_taps(request->command)) || shards == NULL ||
-        !listeners_are_served(replica) || replica->state != REPLICA_RUNNING)
+        !listeners_are_served(replica))
         return false;
+    /* Subscribers are accepted while the node loads, but its gateway does not run yet. */
+    if (replica->state != REPLICA_RUNNING)
+        return replica->state < REPLICA_RUNNING &&
+               (command_is_sharded_subscription(request->command) || events_are_requested(request));
     uint8_t taps = session->in_multi ? 0 : taps_of_request(request);
     if (session_executes_transaction(session, request->command))
         taps = taps_of_transaction(replica, session);

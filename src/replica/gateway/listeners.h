@@ -57,7 +57,7 @@ static inline bool listeners_are_served(const struct replica *replica) {
 /* Creates them if necessary. */
 struct listeners *listeners_of(struct replica *replica);
 void listeners_want(struct replica *replica, uint8_t taps);
-/* Whether a command has to wait until the other shards have the taps that it needs. */
+/* Whether a command has to wait for the taps that it needs, or for the node to start. */
 bool listeners_delay(struct replica *replica, const struct session *session,
                      const struct request *request);
 static inline void listeners_wake_at(struct listeners *listeners, uint64_t at_us) {

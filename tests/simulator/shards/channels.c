@@ -2,7 +2,8 @@
  *
  * Only the slot's owner has subscriptions. A subscriber gets each message once, in real-time order
  * and without gaps, until it gets `sunsubscribe` or its connection ends. It is therefore never left
- * waiting at a shard that has given the slot away. */
+ * waiting at a shard that has given the slot away. A standalone client never gets `sunsubscribe`,
+ * and SPUBLISH may not count it while its subscription follows the slot. */
 #include "tests/simulator/shards/channels.h"
 
 #include <stdio.h>
@@ -20,6 +21,7 @@ struct message {
     uint64_t sent_at, acknowledged_at; /* moments; 0: not yet */
     bool is_refused;
     uint32_t heard_by; /* clients, as bits */
+    uint32_t counted;  /* how many of them are cluster clients */
     int64_t receivers; /* according to the reply */
 };
 
@@ -71,8 +73,7 @@ uint64_t channels_publish(struct world *world, uint32_t client, struct buffer *o
 }
 
 static bool has_enough_receivers(const struct message *message) {
-    return message->acknowledged_at == 0 ||
-           __builtin_popcount(message->heard_by) <= message->receivers;
+    return message->acknowledged_at == 0 || (int64_t)message->counted <= message->receivers;
 }
 
 bool channels_take(struct world *world, uint64_t number, const struct reply_value *value) {
@@ -126,6 +127,7 @@ static void hear_message(struct world *world, uint32_t client, int64_t number) {
         world_violation(world, "c%u receives sharded message %lld out of order", client,
                         (long long)number);
     message->heard_by |= 1u << client;
+    message->counted += !standalone_has_client(world, client);
     if (!has_enough_receivers(message))
         world_violation(world, "SPUBLISH has not counted c%u for message %lld", client,
                         (long long)number);
@@ -141,6 +143,8 @@ bool channels_hear(struct world *world, uint32_t client, const struct reply_valu
     if (subscriber->connection == NULL || value->count != 3) {
         world_violation(world, "c%u receives something although it is not subscribed", client);
     } else if (bytes_equal(value->elements[0].text, BYTES("sunsubscribe"))) {
+        if (standalone_has_client(world, client))
+            world_violation(world, "c%u is a standalone client, and is unsubscribed", client);
         subscriber->connection = NULL;
         world->result->figures.subscriptions_moved++;
     } else {
@@ -163,7 +167,8 @@ void channels_judge(struct world *world) {
             world->coordinator->channels->subscribers[client].connection;
         if (connection == NULL || !connection->open || !clients_has_connection(connection))
             continue;
-        if (connection->world != ownership_owner(world, channel_slot()))
+        if (!standalone_has_client(world, client) &&
+            connection->world != ownership_owner(world, channel_slot()))
             world_violation(world, "c%u still waits for messages at g%u", client,
                             connection->world->group);
         check_gaps(world, client, UINT64_MAX);

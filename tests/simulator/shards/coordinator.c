@@ -432,6 +432,16 @@ static void pursue_goal(struct coordinator *coordinator) {
         ownership_judge(&coordinator->groups[group]);
 }
 
+/* Its caches and subscribers keep a gateway's origins open. */
+static bool may_have_standalone_listeners(const struct coordinator *coordinator) {
+    const struct world *first = &coordinator->groups[0];
+    for (uint32_t client = 0; client < CLIENTS_MAX; client++)
+        if (standalone_has_client(first, client) &&
+            (clients_caches(first, client) || channels_are_used(coordinator)))
+            return true;
+    return false;
+}
+
 /* A gateway stops sending after one period of silence, and a shard closes its origin after another.
  * That takes long, so it is checked only if the periods are short. */
 static void await_idle_gateways(struct coordinator *coordinator) {
@@ -439,6 +449,7 @@ static void await_idle_gateways(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
     for (uint32_t group = 0; group < coordinator->group_count; group++)
         if (coordinator->groups[group].replica_config.silence_us > SILENCE_US_MAX) return;
+    if (may_have_standalone_listeners(coordinator)) return;
     first->result->figures.idle_checks++;
     standalone_hurry_closing(coordinator);
     (void)await(coordinator, standalone_origins_are_closed, "remote origins stay open");

@@ -263,6 +263,8 @@ test('shard_catalog_nodes', find_program('test-shard-catalog'), suite: ['cluster
   args: [hamok_server])
 test('gateway_listeners', find_program('test-gateway-listeners'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server])
+test('gateway_listener_libraries', find_program('test-gateway-listeners'), suite: libraries_too + ['once'],
+  timeout: 300, args: [hamok_server, '--libraries', meson.project_build_root() / 'npm'])
 test('gateway', find_program('test-gateway'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('gateway_limits', find_program('test-gateway-limits'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server])

@@ -1,6 +1,6 @@
 // node-redis or ioredis between two nodes: it caches, watches and waits. See README.md.
 //
-// usage: node sessions.mjs redis|ioredis PORT OTHER_PORT
+// usage: node sessions.mjs redis|ioredis PORT OTHER_PORT [CHECK]
 import assert from "node:assert/strict";
 
 const [library, port, otherPort] = [process.argv[2], Number(process.argv[3]), Number(process.argv[4])];
@@ -151,6 +151,7 @@ async function waits() {
 }
 
 for (const check of [caches, watches, waits]) {
+  if (check.name !== (process.argv[5] ?? check.name)) continue;
   try {
     await check();
     console.log(`ok ${check.name}`);

@@ -268,6 +268,8 @@ test('gateway_listener_libraries', find_program('test-gateway-listeners'), suite
 test('gateway', find_program('test-gateway'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('gateway_limits', find_program('test-gateway-limits'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server])
+test('gateway_limits_long', find_program('test-gateway-limits'), suite: ['cluster', 'once', 'long'], timeout: 300,
+  args: [hamok_server, '--long'])
 test('shard_indexes', find_program('test-shard-indexes'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('shard_balancing_nodes', find_program('test-shard-balancing'), suite: ['cluster', 'once'], timeout: 300,

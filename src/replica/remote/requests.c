@@ -226,6 +226,14 @@ static void tend_origin(struct replica *replica, const struct origin *open,
         remote_propose_close(replica, origin);
 }
 
+/* After a stall of this node, the gateway's messages are still unread, or it has to reconnect. */
+static void excuse_stall(const struct replica *replica, struct remote_origin *origin,
+                         uint64_t late_us) {
+    uint64_t now_us = replica->now.now_us, half_us = replica->config.silence_us / 2;
+    if (late_us >= half_us && now_us - origin->heard_us > half_us)
+        origin->heard_us = now_us - half_us;
+}
+
 static bool is_heard(const struct replica *replica, const struct remote_origin *origin) {
     return origin->is_heard && replica->now.now_us - origin->heard_us <=
                                    SILENT_HELLOS * replica->config.shards.retry_us;
@@ -247,6 +255,8 @@ void remote_tend(struct replica *replica) {
     if (remote->reads != NULL) remote_tend_reads(replica);
     if (remote->openings != NULL) tend_openings(replica);
     if (!remote->has_news && replica->now.now_us < remote->due_us) return;
+    uint64_t late_us =
+        replica->now.now_us > remote->due_us ? replica->now.now_us - remote->due_us : 0;
     remote->has_news = false;
     remote->due_us = UINT64_MAX;
     const struct waiters *waiters = storages_waiters(replica->storages);
@@ -257,6 +267,7 @@ void remote_tend(struct replica *replica) {
         wake_at(remote, replica->now.now_us + replica->config.shards.retry_us / 2);
         if (!shards_are_led(replica)) return;
         struct remote_origin *origin = led_origin(replica, open);
+        excuse_stall(replica, origin, late_us);
         tend_origin(replica, open, origin);
         bool is_skipped = waiters_is_silent(waiters, open->id);
         differs |=

@@ -45,6 +45,7 @@ static void put_guard(struct buffer *out, struct session *session,
 /* Frees `records`. */
 static struct unit *unit_of_records(const struct replica *replica, const struct session *session,
                                     struct buffer *records) {
+    CHECK(records->data != NULL); /* Every caller has put a record. */
     struct unit *unit = unit_create(replica, records->size);
     memcpy(unit_room(unit), records->data, records->size);
     buffer_clear(records);

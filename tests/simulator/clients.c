@@ -170,6 +170,8 @@ static void create_shard_clients(struct world *world) {
     bool has_work = jobs_have_workers(world) || streams_have_workers(world);
     clients->count = groups + (uint32_t)world_between(world, 4, 7);
     if (world_chance(world, 600)) clients->script_per_mille = 0; /* Starting Lua is expensive. */
+    /* A script may be refused for lack of memory while the rest of its transaction runs. */
+    if (standalone_choices(world)->refuses_writes) clients->script_per_mille = 0;
     for (uint32_t i = 0; i < clients->count; i++) {
         struct client *client = &clients->at[i];
         bool may_have_role =

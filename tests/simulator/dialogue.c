@@ -144,7 +144,8 @@ bool dialogue_certainly_not(const struct reply_value *value) {
     return dialogue_is_redirection(value) || is_of_other_version(value) ||
            dialogue_is_error(value, "CLUSTERDOWN") || dialogue_is_error(value, "LOADING") ||
            is_above_level(value) || dialogue_is_error(value, "MISCONF") ||
-           dialogue_is_error(value, "EXECABORT") || dialogue_is_error(value, "CROSSSLOT");
+           dialogue_is_error(value, "EXECABORT") || dialogue_is_error(value, "CROSSSLOT") ||
+           dialogue_is_error(value, "OOM");
 }
 
 bool dialogue_is_null(const struct reply_value *value) {

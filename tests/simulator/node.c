@@ -507,7 +507,8 @@ static void report_memory(struct world *world, struct node *node) {
     if (!world_defers(world)) return;
     struct replica_memory memory = {.room_bytes = world_chance(world, 100) ? -(1 << 20) : 0,
                                     .overshoot_bytes = 1 << 30,
-                                    .evicts = true};
+                                    .evicts = world->healed ||
+                                              !standalone_choices(world)->refuses_writes};
     /* A shard without any room would refuse every migration. */
     bool has_room = world->coordinator != NULL && memory.room_bytes == 0 &&
                     (world->healed || world_chance(world, 700));

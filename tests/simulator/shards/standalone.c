@@ -39,7 +39,8 @@ static void choose(struct standalone_choices *choices, struct random *random) {
         choices->database_clients = IN_DATABASE;
     choices->clients |= choices->database_clients;
     choices->is_impatient = !choices->is_gentle && by_chance(random, 35);
-    choices->runs_scripts = by_chance(random, 25);
+    choices->refuses_writes = !choices->is_gentle && by_chance(random, 20);
+    choices->runs_scripts = by_chance(random, 25) && !choices->refuses_writes;
 }
 
 struct standalone *standalone_create(const struct world_options *options) {

@@ -16,6 +16,7 @@ struct standalone_choices {
     bool is_gentle;            /* the only faults are the end of a process and leader transfers */
     bool lacks_snapshots;
     bool is_impatient;     /* time limits are so short that outages reach them */
+    bool refuses_writes;   /* a node above maxmemory does, instead of evicting */
     bool runs_scripts;     /* in ordering.c; starting Lua is expensive */
     bool has_one_workload; /* ordering.c or all_keys.c, with busy clients */
     bool flushes;          /* all_keys.c sends FLUSHALL, so no other check may rely on a key */

@@ -163,7 +163,7 @@ enum excuse {
     EXCUSE_ALWAYS,
     EXCUSE_LOST_ORIGIN,
     EXCUSE_TIME_LIMIT,
-    EXCUSE_UNMET,  /* the node had not applied its group's first MEET, and so used no gateway */
+    EXCUSE_UNMET,  /* the node was loading, or had not applied its group's first MEET */
     EXCUSE_FAULTS, /* mostly of commands without keys, which do not use the gateway */
 };
 
@@ -205,6 +205,8 @@ static bool is_overdue(struct world *world, uint32_t client, uint64_t sent_us) {
 static bool is_excused(struct world *world, const struct connection *connection, uint64_t sent_us,
                        enum excuse excuse) {
     const struct seen_node *seen = seen_of(world, connection->node);
+    bool was_unwell =
+        seen->unwell_us >= sent_us || seen->boot != boot_of(&world->nodes[connection->node]);
     switch (excuse) {
     case EXCUSE_NONE:
         return false;
@@ -215,10 +217,9 @@ static bool is_excused(struct world *world, const struct connection *connection,
     case EXCUSE_TIME_LIMIT:
         return is_overdue(world, connection->client, sent_us);
     case EXCUSE_UNMET:
-        return seen->unmet_us >= sent_us;
+        return seen->unmet_us >= sent_us || was_unwell;
     case EXCUSE_FAULTS:
-        return !standalone_choices(world)->is_gentle || seen->unwell_us >= sent_us ||
-               seen->boot != boot_of(&world->nodes[connection->node]);
+        return !standalone_choices(world)->is_gentle || was_unwell;
     }
     return false;
 }

@@ -13,6 +13,8 @@ fuzz_targets = {
     'storages/keyspace/databases.c', 'storages/keyspace/item.c', 'storages/generic/keys.c', 'storages/map/map_commands.c',
     'storages/queue/queue_commands.c', 'storages/record/record.c', 'storages/keyspace/scan.c', 'storages/set/set_commands.c',
     'storages/sorted_set/sorted_set_commands.c', 'storages/sorted_set/sorted_set_ranges.c']],
+  'gateway': [replica, ['src/replica/remote/protocol.c', 'src/replica/remote/requests.c', 'src/replica/remote/entries.c',
+    'src/replica/remote/results.c', 'src/replica/gateway/answers.c', 'src/replica/gateway/transactions.c']],
   'graph_file': [storages, ['storages/vector/graph_restorer.c']],
   'journal': [raft, ['raft/journal/sector_stamps.c', 'raft/journal/journal_reader.c', 'raft/journal/journal_recovery.c', 'raft/journal/record.c',
     'raft/journal/segment.c']],
@@ -84,6 +86,7 @@ fuzz_targets = {
 }
 # What a target has besides its own file.
 fuzz_sources = {
+  'gateway': ['../unit/shard_box.c', '../unit/replica_box.c', '../simulator/disk.c'],
   'journal': ['../simulator/disk.c'],
   'lua_bit': ['lua_program.c'],
   'lua_json': ['lua_program.c'],

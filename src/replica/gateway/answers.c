@@ -193,7 +193,8 @@ static bool receive_status(struct replica *replica, struct route *route,
         if (replica->gateway->listeners != NULL) listeners_note_status(replica, route, &status);
     } else if (status.rewinds == route->rewinds) {
         route->rewinds++;
-        route->hello_us = 0;
+        /* This node itself may be the leader, and answer with the same gap at once. */
+        if (route->hello_us != replica->now.now_us) route->hello_us = 0;
     }
     if (route->unacknowledged_bytes >= ACKNOWLEDGED_BYTES) route->hello_us = 0;
     send_again(replica, route, &status, is_new_leader);

@@ -23,7 +23,8 @@ enum {
     PROGRESS_SECONDS = 60,
     FEW_SEEDS = 500, /* not each ailment comes in so few */
     FEW_WITNESS_SEEDS = 15,
-    FEW_SHARD_SEEDS = 200, /* these runs are short, so fewer miss many events */
+    FEW_STANDALONE_SEEDS = 1000, /* many of these leave out the other workloads and faults */
+    FEW_SHARD_SEEDS = 200,       /* these runs are short, so fewer miss many events */
 };
 
 struct options {
@@ -217,6 +218,7 @@ static uint64_t report(const struct options *options, const struct totals *total
         bool is_rare = lacks_witness_seeds(totals, rows[i].name) ||
                        (is_seldom && totals->seeds < FEW_SEEDS) ||
                        (options->world.has_shards && totals->seeds < FEW_SHARD_SEEDS) ||
+                       (options->world.has_standalone && totals->seeds < FEW_STANDALONE_SEEDS) ||
                        (options->world.has_search && totals->seeds < FEW_SEEDS &&
                         strncmp(rows[i].name, "queries_", 8) != 0);
         bool may_be_none = is_rare || strcmp(rows[i].name, "undecided") == 0 ||

@@ -247,6 +247,7 @@ static void check_import(struct world *world, const struct shard_record *record)
     if (!is_short(world) || record->standing == STANDING_LOST) return;
     if (has_keys && import->step == shortage->late_steps[source])
         world_violation(world, "it stages the keys of g%u without memory for them", source);
+    if (standalone_choices(world)->flushes) return; /* A flushed step is taken without its keys. */
     if (stuck != 0 && (import->taken_size > 0 || record->closed_step >= stuck))
         world_violation(world, "it takes the keys of g%u without memory for them", source);
 }

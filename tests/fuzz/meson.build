@@ -33,6 +33,7 @@ fuzz_targets = {
   'json_regex': [storages, ['storages/json/json_regex.c', 'storages/json/json_regex_characters.c',
     'storages/json/json_regex_program.c']],
   'libraries': [storages, ['storages/scripts/libraries.c', 'storages/rdb/rdb_dump.c']],
+  'listening': [replica, ['src/replica/remote/listening.c']],
   'lua_bit': [lua, ['src/lua/lib/library_bit.c']],
   'lua_json': [lua, ['src/lua/lib/library_json_decode.c', 'src/lua/lib/library_json_encode.c']],
   'lua_msgpack': [lua, ['src/lua/lib/library_cmsgpack.c']],
@@ -88,6 +89,7 @@ fuzz_targets = {
 fuzz_sources = {
   'gateway': ['../unit/shard_box.c', '../unit/replica_box.c', '../simulator/disk.c'],
   'journal': ['../simulator/disk.c'],
+  'listening': ['../unit/shard_box.c', '../unit/replica_box.c', '../simulator/disk.c'],
   'lua_bit': ['lua_program.c'],
   'lua_json': ['lua_program.c'],
   'lua_msgpack': ['lua_program.c'],

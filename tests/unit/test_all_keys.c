@@ -41,11 +41,11 @@ static struct box_client *connect_to(uint32_t group) {
 
 static void send_lines(uint32_t group, struct box_client *client, const char *lines) {
     char text[LINE_SIZE];
-    (void)snprintf(text, sizeof(text), "%s\r\nPUBSUB NUMSUB END\r\n", lines);
+    (void)snprintf(text, sizeof(text), "%s\r\nEND\r\n", lines);
     box_client_send(&box.groups[group], client, text);
 }
 
-#define LAST_REPLY "*2\r\n$3\r\nEND\r\n:0\r\n"
+#define LAST_REPLY "-ERR unknown command 'END', with args beginning with: \r\n"
 
 static bool has_replies(const struct box_client *client) {
     struct bytes replies = buffer_bytes(&client->replies), last = BYTES(LAST_REPLY);
@@ -146,18 +146,26 @@ Test(all_keys, replies_are_those_of_one_database) {
     run_exchanges(cases, COUNT_OF(cases));
 }
 
-Test(all_keys, a_node_without_a_leader_does_not_answer_for_its_group_alone) {
+static void expect_refusal_without_leader(const char *line) {
     shard_box_begin(&box, 2, 3);
     struct replica_box *joining = &box.groups[1];
     struct box_client *client = connect_to(1);
     joining->cut[client->node] = true;
     AWAIT(replica_data_leader(joining->replicas[client->node]) == 0);
     cr_assert_str_eq(shard_box_meet(&box, 1, 0), "+OK");
-    box_client_send(joining, client, "DBSIZE\r\n");
+    box_client_send(joining, client, line);
     joining->cut[client->node] = false;
     AWAIT(client->replies.size > 0);
     expect_prefix(shard_box_take(&box, client), "-CLUSTERDOWN this node cannot run");
     box_client_close(joining, client);
+}
+
+Test(all_keys, a_node_without_a_leader_does_not_answer_for_its_group_alone) {
+    expect_refusal_without_leader("DBSIZE\r\n");
+}
+
+Test(all_keys, a_node_without_a_leader_does_not_flush_its_group_alone) {
+    expect_refusal_without_leader("FLUSHALL\r\n");
 }
 
 Test(all_keys, a_key_that_is_due_is_not_listed) {

@@ -38,8 +38,8 @@ static bool refuses(struct replica *replica, struct session *session, const stru
     if (LIKELY((has_slots | request->command->module) == 0)) return false;
     if (replica_module_refuses(replica, request->command, reply)) return true;
     if (!has_slots) return false;
-    if (UNLIKELY(session->is_standalone))
-        return replica_slots_refuse_standalone(replica, session, request, reply);
+    if (UNLIKELY(session->is_standalone) && standalone_span_flag(replica, request) != 0)
+        return replica_slots_refuse_spanning(replica, session, request, reply);
     return replica_slots_refuse(replica, session, request, reply);
 }
 

@@ -222,8 +222,7 @@ void session_write(struct replica *replica, struct session *session,
         .count = request->count - 1,
     };
     fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
-    if (UNLIKELY(request->command->keys.last == -1))
-        fields.flags |= session_span_flag(replica, session, request);
+    if (UNLIKELY(session->is_standalone)) fields.flags |= standalone_span_flag(replica, request);
 
     session_push_write(replica, session, request);
     if (UNLIKELY(request->is_tracked)) session_track_last(session);

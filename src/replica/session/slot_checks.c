@@ -8,6 +8,7 @@
 #include "storages/cluster/slot_rules.h"
 #include "storages/cluster/split_commands.h"
 #include "storages/keyspace/whole_databases.h"
+#include "storages/shards/cluster_flush.h"
 #include "storages/shards/slot_walk.h"
 
 static enum slot_verdict check(const struct replica *replica, const struct request *request,
@@ -294,40 +295,39 @@ static bool may_span_slots(const struct replica *replica, const struct request *
            storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
 }
 
-uint8_t session_span_flag(const struct replica *replica, const struct session *session,
-                          const struct request *request) {
-    bool is_allowed = session->is_standalone && !replica->config.shards.gateway.refuses_splits;
-    return is_allowed && may_span_slots(replica, request) ? RECORD_MAY_SPAN_SLOTS : 0;
+static bool spans_all_slots(const struct replica *replica, const struct request *request) {
+    bool walks = request->db == 0 && slot_walk_is_command(request->command);
+    return (walks || cluster_flush_is_command(request->command, request->db)) &&
+           !request->in_group && storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
+}
+
+static bool refuse_elsewhere(struct replica *replica, struct session *session,
+                             const struct request *request, uint16_t slot, struct reply *reply) {
+    replica_observe_refusal(replica, session, request->command);
+    reply_error(reply, redirection(replica, session, slot));
+    return true;
+}
+
+uint8_t standalone_span_flag(const struct replica *replica, const struct request *request) {
+    bool splits =
+        !replica->config.shards.gateway.refuses_splits && may_span_slots(replica, request);
+    return splits || spans_all_slots(replica, request) ? RECORD_MAY_SPAN_SLOTS : 0;
 }
 
 bool replica_slots_refuse_spanning(struct replica *replica, struct session *session,
                                    const struct request *request, struct reply *reply) {
+    const struct shard_state *shards = storages_shards(replica->storages);
+    if (shards != NULL && spans_all_slots(replica, request))
+        return refuse_elsewhere(replica, session, request, 0, reply);
     if (!may_span_slots(replica, request))
         return replica_slots_refuse(replica, session, request, reply);
-    const struct shard_state *shards = storages_shards(replica->storages);
     uint32_t step = (uint32_t)request->command->keys.step;
     for (uint32_t i = 1; shards != NULL && i < request->count; i += step) {
         uint16_t slot = key_slot(request->args[i]);
-        if (shard_state_owns(shards, slot)) continue;
-        replica_observe_refusal(replica, session, request->command);
-        reply_error(reply, redirection(replica, session, slot));
-        return true;
+        if (!shard_state_owns(shards, slot))
+            return refuse_elsewhere(replica, session, request, slot, reply);
     }
     return false;
-}
-
-bool replica_slots_refuse_standalone(struct replica *replica, struct session *session,
-                                     const struct request *request, struct reply *reply) {
-    if (session_span_flag(replica, session, request) != 0)
-        return replica_slots_refuse_spanning(replica, session, request, reply);
-    /* The group has met another one since the admission, so the reply would lack keys. */
-    bool is_partial = slot_walk_is_command(request->command) && request->db == 0 &&
-                      !request->in_group && storages_shards(replica->storages) != NULL &&
-                      storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
-    if (!is_partial) return replica_slots_refuse(replica, session, request, reply);
-    replica_observe_refusal(replica, session, request->command);
-    reply_error(reply, redirection(replica, session, 0));
-    return true;
 }
 
 bool replica_slots_drop_owed(const struct replica *replica, const struct request *request) {

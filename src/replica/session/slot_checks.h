@@ -34,10 +34,10 @@ static inline struct verdict check_slots(struct replica *replica, struct session
 
 /* A standalone client may send MSET and the like (split_commands.h) with keys of several slots. One
  * that takes the ordinary path, because cluster mode is off, must still run if the mode is turned
- * on before its apply. Its record has this flag, whose bit otherwise only scripts have. */
+ * on before its apply. SCAN, FLUSHALL and the like must not run if the group has met another one by
+ * then. Their records have this flag, whose bit otherwise only scripts have. */
 enum { RECORD_MAY_SPAN_SLOTS = RECORD_OUT_OF_MEMORY };
-uint8_t session_span_flag(const struct replica *replica, const struct session *session,
-                          const struct request *request);
+uint8_t standalone_span_flag(const struct replica *replica, const struct request *request);
 
 /* The functions below require cluster mode. */
 
@@ -49,10 +49,6 @@ bool replica_slots_refuse(struct replica *replica, struct session *session,
 /* The same, but the keys of a command that a gateway would split may be in several slots. */
 bool replica_slots_refuse_spanning(struct replica *replica, struct session *session,
                                    const struct request *request, struct reply *reply);
-
-/* The same for a standalone client's read that has not taken the gateway. */
-bool replica_slots_refuse_standalone(struct replica *replica, struct session *session,
-                                     const struct request *request, struct reply *reply);
 
 /* The same for a whole transaction in the apply, before any of it runs. `records` begins with the
  * `count` records of its group. */

@@ -12,9 +12,6 @@
 
 #include "src/replica/remote/protocol.h"
 
-/* In a request, without arguments: the next unit runs even if this shard lacks its scripts. */
-enum { RECORD_SCRIPTS_SOUGHT = RECORD_LISTEN + 1 };
-
 /* Of rows in src/lua/script_commands.c. */
 enum {
     ID_SCRIPT_SHOW = 869,

@@ -75,6 +75,8 @@ enum command_record_id {
     RECORD_RETURNED = 0xfff6, /* in place of a command that does not run; its argument says why */
     RECORD_USER = 0xfff7,     /* in a request: its argument names the user of the next records */
     RECORD_LISTEN = 0xfff8,   /* its argument has the notices of remote/listening.h */
+    /* In a request, without arguments: the next unit runs even if this shard lacks its scripts. */
+    RECORD_SCRIPTS_SOUGHT = 0xfff9,
 };
 
 /* The one argument of RECORD_ALLOWANCE: i64 ceiling, i64 overshoot, u8 enum allowance_kind. */

@@ -18,7 +18,8 @@ from figures import Void, expect
 import shards
 
 GOAL_CPU = 1.6
-CLIENTS, PIPELINE, MGET_KEYS = 54, 16, 100  # The clients are divided evenly among 1, 3 or 9 ports.
+CLIENTS, MANY_CLIENTS = 54, 540  # They are divided evenly among 1, 3 or 9 ports.
+PIPELINE, MGET_KEYS = 16, 100
 DELAY_US, SAMPLES = 10_000, 9
 ORDERS = ("connection", "slot")
 
@@ -32,10 +33,10 @@ class Layout:
     def cpu_s(self):
         return sum(each.cpu_s() for each in (*self.clusters, *([self.proxy] if self.proxy else ())))
 
-    def load(self, options, kind, pipeline, ports=None):
+    def load(self, options, kind, clients, pipeline, ports=None):
         """Returns the number of requests, and their rate."""
         ports = ports or self.ports
-        commands = [[options.load, "resp", kind, port, CLIENTS // len(ports), pipeline, options.keys,
+        commands = [[options.load, "resp", kind, port, clients // len(ports), pipeline, options.keys,
                      contenders.VALUE_SIZE, max(1, round(options.run_seconds * 1000))] for port in ports]
         with concurrent.futures.ThreadPoolExecutor(len(ports)) as pool:
             results = list(pool.map(lambda words: contenders.run_load(list(map(str, words)), options.run_seconds),
@@ -43,20 +44,20 @@ class Layout:
         return sum(each["requests"] for each in results), sum(each["requests"] / each["seconds"] for each in results)
 
     def fill(self, options):
-        self.load(options, "fill", PIPELINE, self.ports[:1])
+        self.load(options, "fill", CLIENTS, PIPELINE, self.ports[:1])
         self.check(options)
 
     def check(self, options):
         expect("the number of keys", sum(each.leader().ask("DBSIZE") for each in self.clusters), options.keys)
 
-    def run(self, options, kind, pipeline):
+    def run(self, options, kind, clients, pipeline):
         set_order(self.clusters, self.order)
         before_s = self.cpu_s()
-        requests, rate = self.load(options, kind, pipeline)
+        requests, rate = self.load(options, kind, clients, pipeline)
         for cluster in self.clusters:
             contenders.await_idle(cluster)
         # The program `load` does not count the first pipeline of each client.
-        return contenders.Run(rate, (self.cpu_s() - before_s) * 1e6 / (requests + CLIENTS * pipeline))
+        return contenders.Run(rate, (self.cpu_s() - before_s) * 1e6 / (requests + clients * pipeline))
 
 
 def nodes_of(clusters):
@@ -98,7 +99,7 @@ def nutcracker(clusters):
 
 @contextlib.contextmanager
 def layouts(options, size):
-    """Yields the layouts for unpipelined commands, and those for pipelines. The first of each is the cluster client."""
+    """Yields the layouts to compare, by the number of clients and the pipeline. The first is the cluster client."""
     with contextlib.ExitStack() as stack:
         groups = stack.enter_context(sharding.started(options, 3, size, sharding.MODE))
         shards.spread_slots(groups)
@@ -119,7 +120,8 @@ def layouts(options, size):
         for layout in (ordered[1], proxied):
             set_order(layout.clusters, layout.order)
             layout.fill(options)
-        yield {1: [direct, *plain, proxied], PIPELINE: [direct, *ordered, proxied]}
+        yield {(CLIENTS, 1): [direct, *plain, proxied], (MANY_CLIENTS, 1): [direct, *plain, proxied],
+               (CLIENTS, PIPELINE): [direct, *ordered, proxied]}
         for layout in (direct, proxied):
             layout.check(options)
 
@@ -127,20 +129,21 @@ def layouts(options, size):
 def measure_cpu(options, report):
     rows = []
     for size in options.nodes:
-        with layouts(options, size) as by_pipeline:
-            for (pipeline, compared), kind in itertools.product(by_pipeline.items(), ("get", "set")):
-                runs = contenders.alternate(options, compared, lambda layout: layout.run(options, kind, pipeline))
+        with layouts(options, size) as by_load:
+            for ((clients, pipeline), compared), kind in itertools.product(by_load.items(), ("get", "set")):
+                runs = contenders.alternate(options, compared,
+                                            lambda layout: layout.run(options, kind, clients, pipeline))
                 for layout in compared:
                     ratio = contenders.ratio(runs[layout], runs[compared[0]], "cpu_us")
-                    rows.append([str(size), kind.upper(), str(pipeline), layout.name,
+                    rows.append([str(size), kind.upper(), str(clients), str(pipeline), layout.name,
                                  contenders.thousands(runs[layout]),
                                  f"{contenders.median(runs[layout], 'cpu_us'):.2f}", ratio.text()])
                     print("standalone: " + "  ".join(rows[-1]), flush=True)
                     if pipeline == 1 and layout.order:
-                        report.judge(f"{kind.upper()}, {layout.name}, shards of {size}: CPU", f"at most {GOAL_CPU}",
-                                     f"{ratio.median:.2f}", ratio.median <= GOAL_CPU)
+                        report.judge(f"{kind.upper()}, {layout.name}, {clients} clients, shards of {size}: CPU",
+                                     f"at most {GOAL_CPU}", f"{ratio.median:.2f}", ratio.median <= GOAL_CPU)
     report.table("The standalone port of three shards: CPU time of all servers",
-                 ["nodes per shard", "command", "P", "clients", "req/s", "µs per command", "ratio"], rows)
+                 ["nodes per shard", "command", "clients", "P", "access", "req/s", "µs per command", "ratio"], rows)
 
 
 @contextlib.contextmanager

@@ -66,7 +66,8 @@ test('simulate', simulate, suite: 'simulator', timeout: 300, priority: 1,
 test('simulate-shards', simulate, suite: 'simulator', timeout: 300, priority: 1,
   args: ['--shards', '--seeds', is_sanitized ? '20' : '250', '--regressions', files('shards/regressions.txt')])
 test('simulate-standalone', simulate, suite: 'simulator', timeout: 300,
-  args: ['--standalone', '--seeds', is_sanitized ? '10' : '80'])
+  args: ['--standalone', '--seeds', is_sanitized ? '10' : '80',
+         '--regressions', files('shards/standalone-regressions.txt')])
 test('simulate-witness', simulate, suite: is_sanitized ? ['simulator', 'long'] : 'simulator', timeout: 1800,
   priority: 1, args: ['--witness', '--first', '101', '--seeds', is_sanitized ? '150' : '60'])
 test('simulate-search', simulate, suite: 'simulator', timeout: 300,

@@ -178,7 +178,9 @@ static bool receive_status(struct replica *replica, struct route *route,
     if (!remote_status_read(message, &status)) return false;
     bool is_new_leader = note_leader(replica, route, from, &status);
     if ((status.flags & STATUS_LOST) != 0) {
-        route_lose_origin(replica, route, "its shard no longer has the reply");
+        /* The leader may have heard only a request that was sent before these results arrived. */
+        if (status.through == 0 || status.through > route->received)
+            route_lose_origin(replica, route, "its shard no longer has the reply");
         return true;
     }
     if (route->origin == 0) route->origin = status.origin;

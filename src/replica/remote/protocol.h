@@ -37,7 +37,7 @@ struct remote_request {
 };
 
 enum remote_status_flag {
-    STATUS_LOST = 1 << 0,    /* the origin is closed, or some of its results are gone */
+    STATUS_LOST = 1 << 0,    /* the origin is closed, or results up to `through` are gone */
     STATUS_FULL = 1 << 1,    /* no member has disk space for writes */
     STATUS_RESEND = 1 << 2,  /* a batch was dropped, and would be accepted now */
     STATUS_CURRENT = 1 << 3, /* `through` is the last entry that was committed when this was sent */

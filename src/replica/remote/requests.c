@@ -73,10 +73,12 @@ static void send_results(struct replica *replica, const struct origin *open,
                                    .echo_us = origin->echo_us,
                                    .rewinds = origin->rewinds};
     origin->owes_status = false;
-    if (origin->received < origin->lost_through)
+    if (origin->received < origin->lost_through) {
         status.flags |= STATUS_LOST;
-    else
+        status.through = origin->lost_through;
+    } else {
         status.blocks = results_take_unsent(replica, origin, &status);
+    }
     send_status(replica, &origin->peer, &status);
 }
 

@@ -65,8 +65,8 @@ static bool may_lose_origin(const struct world *world, const struct node *node,
     if (node->stopping || coordinator->lost != NO_GROUP || coordinator->split.has_begun)
         return true;
     if (standalone_choices(world)->is_gentle) return false;
-    return node->replica->is_removed || node->replica->state != REPLICA_RUNNING ||
-           is_closed(owner, route->origin) ||
+    return node->replica->is_removed || replica_is_halted(node->replica) ||
+           node->replica->state != REPLICA_RUNNING || is_closed(owner, route->origin) ||
            (route->began_us != 0 &&
             node_clock_us(world, node) - route->began_us >= world->replica_config.sealed_wait_us);
 }

@@ -146,7 +146,8 @@ Test(all_keys, replies_are_those_of_one_database) {
     run_exchanges(cases, COUNT_OF(cases));
 }
 
-static void expect_refusal_without_leader(const char *line) {
+/* The client's node has no leader while its group meets another one. */
+static struct box_client *ask_without_leader(const char *line) {
     shard_box_begin(&box, 2, 3);
     struct replica_box *joining = &box.groups[1];
     struct box_client *client = connect_to(1);
@@ -156,8 +157,21 @@ static void expect_refusal_without_leader(const char *line) {
     box_client_send(joining, client, line);
     joining->cut[client->node] = false;
     AWAIT(client->replies.size > 0);
+    return client;
+}
+
+static void expect_refusal_without_leader(const char *line) {
+    struct box_client *client = ask_without_leader(line);
     expect_prefix(shard_box_take(&box, client), "-CLUSTERDOWN this node cannot run");
-    box_client_close(joining, client);
+    box_client_close(&box.groups[B], client);
+}
+
+Test(all_keys, a_watch_from_before_the_first_meeting_aborts_its_transaction) {
+    struct box_client *client = ask_without_leader("WATCH k\r\n");
+    (void)shard_box_take(&box, client);
+    EXPECT(ask(A, "SET k 1"), "+OK");
+    send_lines(B, client, "MULTI\r\nSET k 2\r\nEXEC\r\nGET k");
+    EXPECT(await_replies(B, client), "+OK +QUEUED *-1 $1 1");
 }
 
 Test(all_keys, a_node_without_a_leader_does_not_answer_for_its_group_alone) {

@@ -25,6 +25,20 @@ static bool refuses_unloaded(const struct replica *replica, const struct command
     return verdict.kind == VERDICT_REFUSE;
 }
 
+/* For a command that has not taken the gateway. If the group has met another one since the
+ * admission of a WATCH, a refusal would let its EXEC run unwatched on the key's shard. */
+static bool refuses_standalone(struct replica *replica, struct session *session,
+                               const struct request *request, struct reply *reply) {
+    if (request->command->id == ID_WATCH && storages_shards(replica->storages) != NULL &&
+        storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS) {
+        session->watch_is_hit = true;
+        return false;
+    }
+    if (standalone_span_flag(replica, request) != 0)
+        return replica_slots_refuse_spanning(replica, session, request, reply);
+    return replica_slots_refuse(replica, session, request, reply);
+}
+
 /* Permissions, modules and slots are replicated state, and may have changed since the admission. */
 static bool refuses(struct replica *replica, struct session *session, const struct request *request,
                     struct reply *reply) {
@@ -38,8 +52,8 @@ static bool refuses(struct replica *replica, struct session *session, const stru
     if (LIKELY((has_slots | request->command->module) == 0)) return false;
     if (replica_module_refuses(replica, request->command, reply)) return true;
     if (!has_slots) return false;
-    if (UNLIKELY(session->is_standalone) && standalone_span_flag(replica, request) != 0)
-        return replica_slots_refuse_spanning(replica, session, request, reply);
+    if (UNLIKELY(session->is_standalone))
+        return refuses_standalone(replica, session, request, reply);
     return replica_slots_refuse(replica, session, request, reply);
 }
 

@@ -103,6 +103,7 @@ struct flight {
 struct route {
     uint8_t shard; /* the index of its record */
     struct shard_id id;
+    bool is_used;   /* at the last look */
     bool is_active; /* it sends hellos */
     bool is_kept;   /* it needs an origin even without commands */
     uint64_t used_us;

@@ -384,9 +384,10 @@ static void tend_origin(struct replica *replica, struct route *route) {
     if (silence_us(replica, route) >= replica->config.silence_us)
         blocking_release(replica, route,
                          "UNBLOCKED the shard of this key has not answered for too long");
-    if (route->batches != NULL || route->read_flights != NULL || route->writes.first != NULL ||
-        route->blocked_count > 0 || route->is_kept)
-        route->used_us = now_us;
+    bool was_used = route->is_used; /* until now, even if this node has been stalled since */
+    route->is_used = route->batches != NULL || route->read_flights != NULL ||
+                     route->writes.first != NULL || route->blocked_count > 0 || route->is_kept;
+    if (was_used || route->is_used) route->used_us = now_us;
     if (now_us - route->used_us < replica->config.silence_us) return;
     route->is_active = route->is_full = route->is_stalled = false;
     route->unusable_us = 0;

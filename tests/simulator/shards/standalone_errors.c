@@ -181,7 +181,8 @@ static const struct {
     {"CLUSTERDOWN this node and the shard", EXCUSE_TIME_LIMIT},
     {"CLUSTERDOWN Hash slot", EXCUSE_TIME_LIMIT},
     {"CLUSTERDOWN this node cannot run", EXCUSE_UNMET},
-    {"CLUSTERDOWN a shard is unreachable", EXCUSE_ALWAYS}, /* A flush does not wait for it. */
+    {"CLUSTERDOWN a shard is unreachable", EXCUSE_ALWAYS},     /* A flush does not wait for it. */
+    {"CLUSTERDOWN the shard that owns slot 0", EXCUSE_ALWAYS}, /* Nor does a change of users. */
     {"UNBLOCKED", EXCUSE_FAULTS},
     {"UNKNOWN", EXCUSE_FAULTS},
     {"CLUSTERDOWN", EXCUSE_FAULTS},

@@ -181,7 +181,9 @@ static bool has_remote_origins(const struct replica *replica) {
 
 /* A gateway may have died with the former leader, and its clients must not be served. */
 void remote_note_elected(struct replica *replica) {
-    if (has_remote_origins(replica)) remote_propose_heard(replica, (struct bytes){0});
+    if (!has_remote_origins(replica)) return;
+    remote_propose_heard(replica, (struct bytes){0});
+    replica->remote->has_news = true; /* With a full disk, no entry starts the timers. */
 }
 
 /* A request whose entry was lost is dropped after a while, and its repeat proposes another one. */

@@ -14,7 +14,7 @@
 #include "resp/reply.h"
 
 /* This bit is set in the id of a remote origin (docs/internals/gateway.md). Its clients are on a
- * node that does not apply this log, so every node keeps what they are told. */
+ * node that does not apply this log, so every node keeps their messages. */
 static const uint64_t ORIGIN_REMOTE = UINT64_C(1) << 62;
 
 static inline bool origin_is_remote(uint64_t origin) {

@@ -34,7 +34,7 @@ static void deliver(void *replica, const struct letter *letter) {
 }
 
 void events_deliver(struct replica *replica, const struct letter *event) {
-    if (replica->is_unloaded) { /* It does not know the subscriptions for now. */
+    if (replica->is_unloaded) { /* It has no subscriptions while it reloads. */
         events_end_subscribers(replica);
         return;
     }

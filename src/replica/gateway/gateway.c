@@ -70,7 +70,7 @@ void gateway_tend(struct replica *replica) {
             gateway->has_resumed = false;
             replica_resume_paused(replica);
         }
-        if (replica->is_unloaded) { /* It has neither users nor a slot map for now. */
+        if (replica->is_unloaded) { /* It has no users or slot map while it reloads. */
             gateway->due_us = replica->now.now_us + replica->config.shards.retry_us;
             return;
         }

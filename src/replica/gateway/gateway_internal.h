@@ -256,7 +256,7 @@ bool answers_receive(struct replica *replica, const struct remote_peer *from, st
 
 /* After RESULT_BLOCKED. */
 void blocking_begin(struct replica *replica, struct unit *unit);
-/* Its client leaves: the shard is told. */
+/* Notifies the shard that the client has disconnected. */
 void blocking_abandon(struct replica *replica, struct unit *unit);
 /* LETTER_ANSWER, LETTER_UNDO or LETTER_MOVED. */
 void blocking_take_letter(struct replica *replica, struct route *route,

@@ -41,7 +41,7 @@ enum remote_status_flag {
     STATUS_FULL = 1 << 1,    /* no member has disk space for writes */
     STATUS_RESEND = 1 << 2,  /* a batch was dropped, and would be accepted now */
     STATUS_CURRENT = 1 << 3, /* `through` is the last entry that was committed when this was sent */
-    STATUS_STALLED = 1 << 4, /* a batch would not be committed for now, because disks hang */
+    STATUS_STALLED = 1 << 4, /* no batch can be committed, because disks hang */
 };
 
 struct remote_status {

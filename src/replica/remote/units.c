@@ -205,7 +205,7 @@ bool unit_reader_next(const struct replica *replica, struct unit_reader *reader,
 }
 
 /* The gateway has logged its clients in, and names their users. With other users than this shard's,
- * a revoked password could still be valid there, or a name could mean somebody else. */
+ * a revoked password could still be valid there, or a name could refer to another user. */
 static enum return_reason check_catalog(const struct replica *replica,
                                         const struct unit_reader *reader) {
     if (reader->from->node != 0) return RETURN_NONE;

@@ -319,10 +319,13 @@ Test(operations, settings_of_a_node_and_of_the_cluster_change_together_or_not, .
     cluster = cluster_create_running(
         3, OPTIONS("--raft-give-up-timeout", "300", "--raft-election-timeout", "2000"));
     int node = (cluster_leader(cluster) + 1) % 3;
-    redisContext *client = connect_confirmed(node);
+    /* With this timeout, a slow disk can make the node give up the other writes too. */
+    redisContext *client = node_connect(cluster, node);
+    AWAIT(ask_is(client, "OK", "SET key before"));
+    long long given_up = node_info(cluster, node, "raft_batches_given_up");
     begin_unheard(node);
     send_on(client, "CONFIG SET hz 20 maxmemory-policy allkeys-lru timeout 99");
-    AWAIT(node_info(cluster, node, "raft_batches_given_up") == 1);
+    AWAIT(node_info(cluster, node, "raft_batches_given_up") == given_up + 1);
     redisContext *other = node_connect(cluster, node);
     cr_expect(ask_is(other, "OK", "CONFIG SET timeout 77"), "somebody else's change");
     end_unheard(node);
@@ -333,7 +336,7 @@ Test(operations, settings_of_a_node_and_of_the_cluster_change_together_or_not, .
     cr_expect(has_setting(node, "hz", "10"), "none was changed");
     cr_expect(has_setting(node, "maxmemory-policy", "noeviction"));
     cr_expect(has_setting(node, "timeout", "77"), "what came later stays");
-    cr_expect(ask_is(client, "OK", "CONFIG SET hz 20 maxmemory-policy allkeys-lru"));
+    AWAIT(ask_is(client, "OK", "CONFIG SET hz 20 maxmemory-policy allkeys-lru"));
     cr_expect(has_setting(node, "hz", "20"));
     cr_expect(has_setting(node, "maxmemory-policy", "allkeys-lru"));
     redisFree(other);

@@ -192,21 +192,24 @@ Test(three, a_node_alone_says_so_in_time_and_recovers) {
     cluster_destroy(cluster);
 }
 
-/* The batch lies in the socket of a leader that never reads it. */
+/* The batch lies in the socket of a leader that never reads it. With this timeout, a slow disk can
+ * make the node give up the other writes too. */
 Test(three, a_write_that_never_arrived_is_given_up_and_the_connection_stays) {
     const char *const options[] = {"--raft-give-up-timeout", "300", "--raft-election-timeout",
                                    "2000", NULL};
     struct cluster *cluster = cluster_create_running(3, options);
     int leader = cluster_leader(cluster), origin = (leader + 1) % 3, third = (leader + 2) % 3;
     redisContext *client = node_connect(cluster, origin);
-    cr_expect(ask_is(client, "OK", "SET key before"));
+    AWAIT(ask_is(client, "OK", "SET key before"));
+    long long given_up = node_info(cluster, origin, "raft_batches_given_up");
+    long long revoked = node_info(cluster, origin, "raft_batches_revoked");
     (void)node_signal(cluster, leader, SIGSTOP);
     (void)node_signal(cluster, third, SIGSTOP);
     redisAppendCommand(client, "SET key lost");
     int written = 0;
     while (!written)
         (void)redisBufferWrite(client, &written);
-    AWAIT(node_info(cluster, origin, "raft_batches_given_up") == 1);
+    AWAIT(node_info(cluster, origin, "raft_batches_given_up") == given_up + 1);
     (void)node_signal(cluster, leader, SIGKILL);
     (void)node_signal(cluster, third, SIGCONT);
     redisReply *reply = NULL;
@@ -215,8 +218,8 @@ Test(three, a_write_that_never_arrived_is_given_up_and_the_connection_stays) {
                                  "executed");
     freeReplyObject(reply);
     cr_expect(ask_is(client, "before", "GET key"));
-    cr_expect(ask_is(client, "OK", "SET key after"));
-    cr_expect_eq(node_info(cluster, origin, "raft_batches_revoked"), 1);
+    cr_expect_eq(node_info(cluster, origin, "raft_batches_revoked"), revoked + 1);
+    AWAIT(ask_is(client, "OK", "SET key after"));
     node_start(cluster, leader);
     cluster_await_serving(cluster);
     cluster_expect_equal(cluster);

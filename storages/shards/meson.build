@@ -3,6 +3,7 @@ storages_sources += files(
   'catalog_changes.c',
   'catalog_content.c',
   'catalog_copies.c',
+  'catalog_invitations.c',
   'catalog_repeats.c',
   'cut_entry.c',
   'claim_commands.c',

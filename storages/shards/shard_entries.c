@@ -7,6 +7,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/search_schema/schema_set.h"
 #include "storages/shards/catalog_copies.h"
+#include "storages/shards/catalog_invitations.h"
 #include "storages/shards/claim_steps.h"
 #include "storages/shards/cut_entry.h"
 #include "storages/shards/shard_disputes.h"
@@ -73,6 +74,14 @@ static void apply_share(const struct shard_apply *apply, struct wire *wire) {
     if (wire_is_complete(wire)) catalog_begin_sharing(apply->storages, apply->registry, hash);
 }
 
+static void apply_invite(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    uint8_t index = read_shard(state, wire);
+    uint64_t invitation = wire_u64(wire);
+    wire_require(wire, apply->storages->level >= LEVEL_OF_INVITATIONS);
+    if (wire_is_complete(wire) && index != SHARD_NOBODY) catalog_invite(state, index, invitation);
+}
+
 static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
     struct shard_state *state = apply->storages->shards;
     uint8_t index = read_shard(state, wire);
@@ -108,6 +117,7 @@ static void (*const appliers[])(const struct shard_apply *, struct wire *) = {
     [SHARD_ENTRY_DROP] = shard_step_drop,
     [SHARD_ENTRY_STATUS] = apply_status,
     [SHARD_ENTRY_SHARE] = apply_share,
+    [SHARD_ENTRY_INVITE] = apply_invite,
     [SHARD_ENTRY_GOAL] = balance_apply_goal,
     [SHARD_ENTRY_ORDER] = balance_apply_order,
     [SHARD_ENTRY_RECALL] = balance_apply_recall,

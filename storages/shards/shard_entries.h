@@ -29,6 +29,7 @@ enum shard_entry_kind {
     SHARD_ENTRY_RELAY = 16, /* relay_entry.h; not for shard_entry_apply() */
     SHARD_ENTRY_STATUS,     /* a shard's id, and shard_status.h with a size (4) */
     SHARD_ENTRY_SHARE,      /* the hash for catalog_begin_sharing() (8) */
+    SHARD_ENTRY_INVITE,     /* a shard's id, and its invitation for catalog_invite() (8) */
 
     /* claim_steps.h */
     SHARD_ENTRY_CLAIM = 20,    /* in the holder's log: the claimer's id, and ranges */

@@ -400,6 +400,46 @@ Test(catalog, an_older_group_joins_and_keeps_its_own) {
     cr_expect(are_all_equal());
 }
 
+/* C is older when it joins, and B does not hear from it after that. */
+static void begin_with_a_stale_status(void) {
+    shard_box_begin_older(&box, 3, 1, C);
+    shard_box_meet_all(&box);
+    AWAIT(record_of(C, B)->status.is_known);
+    box.unreachable[C] = 1u << B;
+}
+
+Test(catalog, a_change_waits_for_a_shard_that_has_adopted_it_unnoticed) {
+    begin_with_a_stale_status();
+    upgrade(C);
+    AWAIT(catalog_version_is_set(head_of(C)->version));
+    box.is_cut[C] = true;
+    expect_prefix(ask(B, USER "ann allchannels on"), LAGS);
+}
+
+Test(catalog, a_change_does_not_wait_for_a_shard_that_has_changed_since_its_invitation) {
+    begin_with_a_stale_status();
+    uint64_t counter = head_of(A)->version.counter;
+    upgrade(C);
+    box.unreachable[A] = 1u << C;
+    AWAIT(head_of(A)->version.counter > counter);
+    EXPECT(ask(C, USER "cid allchannels on"), "+OK");
+    box.unreachable[A] = 0;
+    EXPECT(ask(A, USER "ann allchannels on"), "+OK");
+    EXPECT(ask(B, USER "bob allchannels on"), "+OK");
+    cr_expect(user_of(C, "cid") != NULL && user_of(C, "ann") == NULL);
+}
+
+Test(catalog, an_invitation_outlasts_a_change) {
+    begin_with_a_stale_status();
+    uint64_t counter = head_of(A)->version.counter;
+    upgrade(C);
+    box.unreachable[A] = 1u << C;
+    AWAIT(head_of(A)->version.counter > counter);
+    expect_prefix(ask(A, USER "ann allchannels on"), LAGS);
+    box.unreachable[A] = 0;
+    AWAIT(are_all_equal());
+}
+
 /* Its own status is logged too, and is still the one from before the sharing. */
 Test(catalog, stays_shared_if_the_home_changes_it_right_after_its_first_version) {
     shard_box_begin(&box, 2, 1);

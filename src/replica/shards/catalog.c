@@ -12,6 +12,7 @@
 #include "storages/scripts/libraries.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/catalog_copies.h"
+#include "storages/shards/catalog_invitations.h"
 #include "storages/shards/cluster_flush.h"
 #include "storages/shards/shard_commands.h"
 
@@ -94,6 +95,33 @@ static void share_if_all_are_equal(struct replica *replica) {
             shard_state_is_listed(state, (uint8_t)i))
             return;
     catalog_propose_sharing(replica, hash);
+}
+
+/* Whether a shard with this status loses nothing by adopting the catalog, or has to adopt it. */
+static bool may_adopt(struct replica *replica, const struct shard_status *status) {
+    return !catalog_is_apart(&catalog_of(replica)->head, status) ||
+           (status->catalog_hash != 0 && status->catalog_hash == catalog_own_hash(replica));
+}
+
+/* An invitation is withdrawn when the shard's content changes, and stays once it is accepted. */
+static void tend_invitations(struct replica *replica) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    struct catalog_leading *leading = &replica->shard_links->catalog;
+    for (uint32_t i = 1; i < state->record_count; i++) {
+        const struct shard_status *status = &shards_link(replica, (uint8_t)i)->status;
+        if (leading->share_index > replica->applied_index || status->level < LEVEL_OF_CATALOG ||
+            catalog_version_is_set(status->catalog) || state->records[i].standing == STANDING_LOST)
+            continue;
+        uint64_t invitation = catalog_invitation(state, (uint8_t)i);
+        if (invitation == catalog_invitation_for(status)) continue;
+        bool is_welcome = may_adopt(replica, status);
+        if (!is_welcome && invitation == 0) continue;
+        struct buffer entry = {0};
+        wire_put_u8(&entry, SHARD_ENTRY_INVITE);
+        buffer_append(&entry, &state->records[i].id, sizeof(struct shard_id));
+        buffer_append_u64(&entry, is_welcome ? catalog_invitation_for(status) : 0);
+        leading->share_index = shards_propose_buffer(replica, &entry);
+    }
 }
 
 /* --- requests --------------------------------------------------------------------------------- */
@@ -209,6 +237,18 @@ static void fetch(struct replica *replica) {
     buffer_append_u64(out, hash);
 }
 
+/* A home that is apart cannot be invited. */
+static bool may_have_copy(struct replica *replica, uint8_t shard,
+                          const struct shard_status *status) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    if (catalog_version_is_set(status->catalog_content) ||
+        catalog_invitation(state, shard) == catalog_invitation_for(status))
+        return true;
+    return (storages_level(replica->storages) < LEVEL_OF_INVITATIONS ||
+            shard == state->owners[0]) &&
+           may_adopt(replica, status);
+}
+
 static bool receive_fetch(struct replica *replica, const struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct wire wire = {.rest = envelope->body};
@@ -216,9 +256,7 @@ static bool receive_fetch(struct replica *replica, const struct shard_envelope *
     asker.catalog_content = catalog_version_take(&wire);
     asker.catalog_hash = wire_u64(&wire);
     if (wire.is_malformed || !shard_state_shares_catalog(state)) return !wire.is_malformed;
-    if (catalog_is_apart(&state->catalog.head, &asker) &&
-        (asker.catalog_hash == 0 || asker.catalog_hash != catalog_own_hash(replica)))
-        return true;
+    if (!may_have_copy(replica, envelope->sender, &asker)) return true;
     struct buffer *out = shards_answer(replica, envelope, MESSAGE_CATALOG);
     buffer_append_u64(out, asker.catalog_hash);
     catalog_copy_write(replica->storages, replica->config.registry, asker.catalog_content, out);
@@ -254,6 +292,9 @@ void catalog_tend(struct replica *replica) {
     if (!is_active(replica)) return;
     if (shard_state_is_home(state) && !shard_state_shares_catalog(state))
         share_if_all_are_equal(replica);
+    else if (shard_state_is_home(state) &&
+             storages_level(replica->storages) >= LEVEL_OF_INVITATIONS)
+        tend_invitations(replica);
     fetch(replica);
     send_requests(replica);
 }

@@ -6,6 +6,7 @@
 #include "src/replica/shards/shards_internal.h"
 #include "src/replica/state/task.h"
 #include "storages/shards/catalog_changes.h"
+#include "storages/shards/catalog_invitations.h"
 #include "storages/shards/shard_commands.h"
 
 struct catalog_wait {
@@ -40,15 +41,21 @@ static void take_reply(struct catalog_wait *wait, const struct shard_state *stat
     wait->serial = 0;
 }
 
+/* An invited shard may have adopted the catalog, although its last status shows it apart. */
+static bool lacks(const struct shard_state *state, uint32_t index, struct catalog_version content) {
+    const struct shard_status *status = &state->records[index].status;
+    if (catalog_version_compare(status->catalog_content, content) >= 0) return false;
+    return !catalog_is_apart(&state->catalog.head, status) ||
+           catalog_invitation(state, (uint8_t)index) != 0;
+}
+
 static const struct shard_record *find_lagging(const struct catalog_wait *wait,
                                                const struct shard_state *state) {
     if (state == NULL || is_error(&wait->reply) ||
         shards_are_planted(wait->replica, SHARD_PLANTED_EARLY_REPLY))
         return NULL;
     for (uint32_t i = 1; i < state->record_count; i++)
-        if (catalog_is_lacked(&state->catalog.head, &state->records[i].status, wait->content) &&
-            is_member(state, i))
-            return &state->records[i];
+        if (lacks(state, i, wait->content) && is_member(state, i)) return &state->records[i];
     return NULL;
 }
 

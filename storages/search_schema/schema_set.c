@@ -112,11 +112,7 @@ static struct schema_set *open_set(struct storages *storages) {
     return storages->schemas;
 }
 
-const char *schemas_add(struct storages *storages, const struct schema *schema) {
-    /* Also on the only shard, because a group that it has welcomed may join at any time. */
-    if (storages->shards != NULL)
-        return "ERR search indexes are not available in a cluster of several shards. If this is "
-               "the only shard, CONFIG SET cluster-enabled no and then yes resets it";
+static const char *add_definition(struct storages *storages, const struct schema *schema) {
     struct schema_set *set = open_set(storages);
     struct bytes printed = schema_printed(schema);
     if (schemas_find_index(storages, schema->name) != NULL) return REPLY_INDEX_EXISTS;
@@ -129,6 +125,14 @@ const char *schemas_add(struct storages *storages, const struct schema *schema) 
     set->size += printed.size;
     note_change(storages, INDEX_ADDED, printed);
     return NULL;
+}
+
+const char *schemas_add(struct storages *storages, const struct schema *schema) {
+    /* Also on the only shard, because a group that it has welcomed may join at any time. */
+    if (storages->shards != NULL)
+        return "ERR search indexes are not available in a cluster of several shards. If this is "
+               "the only shard, CONFIG SET cluster-enabled no and then yes resets it";
+    return add_definition(storages, schema);
 }
 
 const char *schemas_add_alias(struct storages *storages, struct bytes name,
@@ -227,12 +231,14 @@ void schemas_save(const struct storages *storages, struct buffer *out) {
     }
 }
 
+/* A group that is bootstrapped with a claim and from a dump has both a shard state and indexes. It
+ * joins no cluster until they are dropped. */
 static bool load_definition(struct storages *storages, struct bytes *rest, struct buffer *words) {
     if (!word_list_take(rest, words)) return false;
     struct buffer error = {0};
     const struct schema *schema = schema_parse(words_of(words), words_count(words), &error);
     bool is_valid =
-        schema != NULL && schemas_add(storages, schema) == NULL && word_list_take(rest, words);
+        schema != NULL && add_definition(storages, schema) == NULL && word_list_take(rest, words);
     for (uint32_t i = 0; is_valid && i < words_count(words); i++)
         is_valid = schemas_add_alias(storages, words_of(words)[i], schema) == NULL;
     schema_release(schema);

@@ -62,6 +62,15 @@ Test(claim_entries, the_directives_apply_only_before_the_settings) {
         {"C CLAIM initial 0-9", "-ERR the bootstrap is over"});
 }
 
+/* The index comes from an imported dump. Each line also loads a snapshot of the waiting group. */
+Test(claim_entries, a_group_with_an_index_waits_and_has_valid_snapshots) {
+    RUN(upgraded, {"A raft set cluster-enabled 0", ""}, {"A ft.create i schema t tag", ""},
+        {"A CLAIM initial 0-16383", "joining claimed=16384"},
+        {"A CLAIM first same", "-ERR this group has a search index"},
+        {"A ft.create j schema t tag", "-ERR search indexes are not available"},
+        {"A ft.dropindex i", ""}, {"A CLAIM first same", "joined"});
+}
+
 Test(claim_entries, join_needs_all_claimed_slots_to_be_vacant) {
     RUN(formed, {"B CLAIM 4999-9999", "joining"},
         {"B JOIN A", "-ERR this group claims slot 4999, which is not vacant"},

@@ -25,25 +25,16 @@ static bool add_candidate(struct matched_terms *terms, struct bytes text,
     return true;
 }
 
-static text_mask stemmed_fields(const struct schema *schema) {
-    text_mask fields = 0;
-    for (uint32_t i = 0; i < schema->field_count; i++)
-        if (schema->fields[i].type == SCHEMA_TEXT && !(schema->fields[i].options & SCHEMA_NOSTEM))
-            fields |= (text_mask)1 << schema->fields[i].text_number;
-    return fields;
-}
-
 /* A word that matches by its stem is reported as the query has it. */
 static void add_term(struct matched_terms *terms, const struct query_term *term, text_mask fields) {
     struct evaluation *evaluation = terms->evaluation;
     const struct search_index *index = evaluation->index;
-    if (!guard_spend(evaluation->guard, 3 * (uint64_t)COST_OF_LOOKUP +
-                                            evaluation->schema->field_count +
-                                            term->text.size * COST_OF_STEMMED_BYTE))
+    if (!guard_spend(evaluation->guard,
+                     3 * (uint64_t)COST_OF_LOOKUP + term->text.size * COST_OF_STEMMED_BYTE))
         return;
     add_candidate(terms, term->text, index_find_term(index, term->dictionary, term->text), fields);
-    fields &= stemmed_fields(evaluation->schema);
-    if (!term->is_stemmed || fields == 0 || term->text.size == 0) return;
+    fields = term->stemmed_fields;
+    if (fields == 0) return;
     struct bytes stem = analyzer_stem(index_analyzer(index), terms->request->language, term->text);
     add_candidate(terms, term->text, index_find_term(index, DICTIONARY_STEMS, stem), fields);
     add_candidate(terms, term->text, index_find_term(index, DICTIONARY_WORDS, stem), fields);

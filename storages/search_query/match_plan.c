@@ -21,8 +21,6 @@ struct planner {
     struct distances *distances;
     enum language language;
     uint64_t document_count;
-    text_mask stemmed_fields; /* see stemmed_fields() */
-    bool has_stemmed_fields;
     struct buffer lists; /* of an expansion */
 };
 
@@ -128,18 +126,6 @@ static void plan_lists(struct planner *planner, struct match_node *node,
     finish_union(planner, node);
 }
 
-/* The TEXT fields without NOSTEM. */
-static text_mask stemmed_fields(struct planner *planner) {
-    const struct schema *schema = planner->evaluation->schema;
-    for (uint32_t i = 0; i < schema->field_count && !planner->has_stemmed_fields; i++) {
-        const struct schema_field *field = &schema->fields[i];
-        if (field->type == SCHEMA_TEXT && !(field->options & SCHEMA_NOSTEM))
-            planner->stemmed_fields |= (text_mask)1 << field->text_number;
-    }
-    planner->has_stemmed_fields = true;
-    return planner->stemmed_fields;
-}
-
 struct term_lists {
     const struct postings *at[STEM_LISTS_MAX];
     text_mask fields[STEM_LISTS_MAX];
@@ -160,8 +146,7 @@ static void plan_term(struct planner *planner, struct match_node *node,
     struct evaluation *evaluation = planner->evaluation;
     struct term_lists lists = {.count = 0};
     add_list(planner, &lists, term->dictionary, term->text, term->fields);
-    bool has_stem = term->is_stemmed && term->dictionary == DICTIONARY_WORDS && term->text.size > 0;
-    text_mask fields = has_stem ? term->fields & stemmed_fields(planner) : 0;
+    text_mask fields = term->stemmed_fields;
     if (fields != 0 && guard_spend(evaluation->guard, term->text.size * COST_OF_STEMMED_BYTE)) {
         struct bytes stem =
             analyzer_stem(index_analyzer(evaluation->index), planner->language, term->text);

@@ -30,11 +30,11 @@ enum query_kind {
 };
 
 struct query_term {
-    struct bytes text;     /* folded, unless it is a tag of a case-sensitive field */
-    uint32_t dictionary;   /* a TAG field, or DICTIONARY_WORDS */
-    text_mask fields;      /* for words */
-    bool is_stemmed;       /* QUERY_TERM: other words with its stem match too */
-    uint8_t edit_distance; /* QUERY_FUZZY */
+    struct bytes text;        /* folded, unless it is a tag of a case-sensitive field */
+    text_mask fields;         /* for words */
+    text_mask stemmed_fields; /* QUERY_TERM: those in which other words with its stem match too */
+    uint32_t dictionary;      /* a TAG field, or DICTIONARY_WORDS */
+    uint8_t edit_distance;    /* QUERY_FUZZY */
 };
 
 struct query_vector {

@@ -121,7 +121,8 @@ static void print_term(struct buffer *out, const struct schema *schema,
     if (term->dictionary != DICTIONARY_WORDS) print_field(out, schema, term->dictionary);
     for (uint32_t i = 0; i < 3 && term->fields != ~(text_mask)0; i++)
         if ((term->fields >> i & 1) != 0) print_field(out, schema, i);
-    if (node->kind == QUERY_TERM && term->dictionary == DICTIONARY_WORDS && !term->is_stemmed)
+    if (node->kind == QUERY_TERM && term->dictionary == DICTIONARY_WORDS &&
+        term->stemmed_fields == 0)
         buffer_append_byte(out, '\'');
     if (node->kind == QUERY_FUZZY) buffer_append_format(out, "%%%d", term->edit_distance);
     if (node->kind == QUERY_WILDCARD) buffer_append_byte(out, 'w');

@@ -42,7 +42,7 @@ static void answer(struct pipeline *pipeline, struct query_access *access) {
 
 static void run_aggregate(struct command_call *call) {
     struct query_access access;
-    if (!query_begin(&access, call, MISSING_NO_SUCH_INDEX)) return;
+    if (!query_begin(&access, call)) return;
     struct evaluation evaluation;
     evaluation_init(&evaluation, call, &access);
     struct pipeline pipeline = {.evaluation = &evaluation};
@@ -103,7 +103,7 @@ static void run_cursor(struct command_call *call) {
                                  "DEL index id");
         return;
     }
-    const struct schema *schema = query_find_schema(call, call->args[2], MISSING_NO_SUCH_INDEX);
+    const struct schema *schema = query_find_schema(call, call->args[2]);
     if (schema == NULL || (is_read && reply_is_discarded(call->reply))) return;
     uint64_t id;
     cursors_review(cursors_of(call->storages), call->storages);

@@ -52,16 +52,13 @@ static bool defer(struct query_access *access, struct command_call *call) {
 
 /* --- beginning -------------------------------------------------------------------------------- */
 
-const struct schema *query_find_schema(struct command_call *call, struct bytes name,
-                                       enum missing_index_error missing_error) {
+const struct schema *query_find_schema(struct command_call *call, struct bytes name) {
     const struct schema *schema = schemas_find(call->storages, name);
     if (schema != NULL && call->db == 0) return schema;
     if (schema != NULL)
         reply_error(call->reply, "ERR search indexes exist only in database 0: use SELECT 0");
-    else if (missing_error == MISSING_NO_SUCH_INDEX)
-        reply_error_format(call->reply, "%.*s: no such index", shown_size(name), name.data);
     else
-        reply_error(call->reply, "Unknown index name");
+        reply_error_format(call->reply, "%.*s: no such index", shown_size(name), name.data);
     return NULL;
 }
 
@@ -97,12 +94,11 @@ static void start_guard(struct query_access *access, struct command_call *call) 
     query_set_timeout(access, settings->search_timeout_ms);
 }
 
-static bool open_index(struct query_access *access, struct command_call *call,
-                       enum missing_index_error missing_error) {
+static bool open_index(struct query_access *access, struct command_call *call) {
     /* A script in the log runs on every node (src/lua/caller.c). */
     CHECK(!call->in_script || call->only_reads);
     struct storages *storages = call->storages;
-    *access = (struct query_access){.schema = query_find_schema(call, call->args[1], missing_error),
+    *access = (struct query_access){.schema = query_find_schema(call, call->args[1]),
                                     .work_before = storages->work.done,
                                     .errors_before = call->reply->errors};
     if (access->schema == NULL || reply_is_discarded(call->reply)) return false;
@@ -128,14 +124,15 @@ static bool open_index(struct query_access *access, struct command_call *call,
     return true;
 }
 
-bool query_begin(struct query_access *access, struct command_call *call,
-                 enum missing_index_error missing_error) {
-    if (!open_index(access, call, missing_error)) return false;
+bool query_begin(struct query_access *access, struct command_call *call) {
+    if (!open_index(access, call)) return false;
     return access->state == INDEX_READY || refuse(access, call);
 }
 
 bool query_begin_describing(struct query_access *access, struct command_call *call) {
-    return open_index(access, call, MISSING_UNKNOWN_INDEX_NAME);
+    if (schemas_find(call->storages, call->args[1]) != NULL) return open_index(access, call);
+    reply_error(call->reply, REPLY_UNKNOWN_INDEX);
+    return false;
 }
 
 void query_set_timeout(struct query_access *access, int64_t timeout_ms) {

@@ -23,13 +23,10 @@ struct query_access {
 
 /* Opens the index args[1]. Returns false if the command is finished: it has got an error, its reply
  * would be discarded, or it is deferred (call->has_failed, without a reply). After true, the caller
- * must call query_end(). `missing_error` says which error an unknown name gets. */
-enum missing_index_error { MISSING_NO_SUCH_INDEX, MISSING_UNKNOWN_INDEX_NAME };
-bool query_begin(struct query_access *access, struct command_call *call,
-                 enum missing_index_error missing_error) MUST_USE;
+ * must call query_end(). */
+bool query_begin(struct query_access *access, struct command_call *call) MUST_USE;
 /* Only finds the definition. Returns NULL after an error reply. */
-const struct schema *query_find_schema(struct command_call *call, struct bytes name,
-                                       enum missing_index_error missing_error);
+const struct schema *query_find_schema(struct command_call *call, struct bytes name);
 /* For FT.INFO: it also returns true for an index that is out of memory or disabled. */
 bool query_begin_describing(struct query_access *access, struct command_call *call) MUST_USE;
 /* Applies a query's TIMEOUT, as far as the largest `search-timeout` allows. */

@@ -116,7 +116,7 @@ static void answer(struct evaluation *evaluation, const struct search_request *r
 
 static void run_search(struct command_call *call) {
     struct query_access access;
-    if (!query_begin(&access, call, MISSING_NO_SUCH_INDEX)) return;
+    if (!query_begin(&access, call)) return;
     struct query_environment environment = {.schema = access.schema,
                                             .analyzer = index_analyzer(access.index),
                                             .settings = storages_settings(call->storages),
@@ -167,7 +167,7 @@ static void reply_tags(struct command_call *call, struct query_access *access, u
 
 static void run_tagvals(struct command_call *call) {
     struct query_access access;
-    if (!query_begin(&access, call, MISSING_NO_SUCH_INDEX)) return;
+    if (!query_begin(&access, call)) return;
     uint32_t field = schema_find_field(access.schema, call->args[2]);
     if (field == SCHEMA_NO_FIELD)
         reply_error(call->reply, "No such field");

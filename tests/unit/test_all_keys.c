@@ -182,6 +182,12 @@ Test(all_keys, a_node_without_a_leader_does_not_flush_its_group_alone) {
     expect_refusal_without_leader("FLUSHALL\r\n");
 }
 
+Test(all_keys, a_transaction_from_before_the_first_meeting_does_not_flush_one_shard) {
+    struct box_client *client = ask_without_leader("MULTI\r\nFLUSHALL\r\nEXEC\r\n");
+    send_lines(B, client, "DBSIZE");
+    expect_prefix(await_replies(B, client), "+OK +QUEUED -CLUSTERDOWN this node cannot run");
+}
+
 Test(all_keys, a_key_that_is_due_is_not_listed) {
     begin(3, 1);
     EXPECT(ask(A, "SET " ON_B "k 1 PX 1\r\nSET " ON_C "k 1"), "+OK +OK");

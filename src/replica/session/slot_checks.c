@@ -56,6 +56,13 @@ static const char *refusal_text(struct replica *replica, const struct session *s
                                      : slot_verdict_text(verdict);
 }
 
+static bool spans_all_slots(const struct replica *replica, const struct command *command,
+                            uint8_t db) {
+    bool walks = db == 0 && slot_walk_is_command(command);
+    return (walks || cluster_flush_is_command(command, db)) &&
+           storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
+}
+
 static bool is_allowed_where_run(const struct replica *replica, enum slot_verdict verdict) {
     return LIKELY(verdict == SLOT_ALLOWED) ||
            (verdict == SLOT_NOT_OWNED &&
@@ -79,6 +86,9 @@ bool session_parse_database(const struct replica *replica, const struct session 
 static enum slot_verdict check_record(const struct replica *replica, const struct command *command,
                                       const struct command_record *record,
                                       struct slot_scope *scope) {
+    if (UNLIKELY((record->flags & RECORD_MAY_SPAN_SLOTS) != 0) &&
+        storages_shards(replica->storages) != NULL && spans_all_slots(replica, command, record->db))
+        return SLOT_NOT_OWNED;
     struct request_args args;
     struct request request = request_of_record(command, record, request_args_init(&args, record));
     enum slot_verdict verdict = check(replica, &request, record->db, scope);
@@ -295,12 +305,6 @@ static bool may_span_slots(const struct replica *replica, const struct request *
            storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
 }
 
-static bool spans_all_slots(const struct replica *replica, const struct request *request) {
-    bool walks = request->db == 0 && slot_walk_is_command(request->command);
-    return (walks || cluster_flush_is_command(request->command, request->db)) &&
-           !request->in_group && storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
-}
-
 static bool refuse_elsewhere(struct replica *replica, struct session *session,
                              const struct request *request, uint16_t slot, struct reply *reply) {
     replica_observe_refusal(replica, session, request->command);
@@ -311,13 +315,14 @@ static bool refuse_elsewhere(struct replica *replica, struct session *session,
 uint8_t standalone_span_flag(const struct replica *replica, const struct request *request) {
     bool splits =
         !replica->config.shards.gateway.refuses_splits && may_span_slots(replica, request);
-    return splits || spans_all_slots(replica, request) ? RECORD_MAY_SPAN_SLOTS : 0;
+    return splits || spans_all_slots(replica, request->command, request->db) ? RECORD_MAY_SPAN_SLOTS
+                                                                             : 0;
 }
 
 bool replica_slots_refuse_spanning(struct replica *replica, struct session *session,
                                    const struct request *request, struct reply *reply) {
     const struct shard_state *shards = storages_shards(replica->storages);
-    if (shards != NULL && spans_all_slots(replica, request))
+    if (shards != NULL && spans_all_slots(replica, request->command, request->db))
         return refuse_elsewhere(replica, session, request, 0, reply);
     if (!may_span_slots(replica, request))
         return replica_slots_refuse(replica, session, request, reply);

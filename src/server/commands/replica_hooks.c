@@ -10,6 +10,7 @@
 #include "src/server/control/witness.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/state/process_memory.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/shards/shard_commands.h"
@@ -30,6 +31,13 @@ bool commands_turn_is_long(const struct session *session) {
 /* PFCOUNT may store something, and can do without. */
 static bool needs_log(const struct command *command) {
     return command->place == COMMAND_LOG && (command->flags & COMMAND_READONLY) == 0;
+}
+
+/* The shard of the key then decides whether it has disk space. */
+static bool may_be_forwarded(const struct session *session, const struct command *command) {
+    const struct server *server = session->server;
+    return session->is_standalone && command->key_flags != NULL &&
+           storages_shards(replica_storages(server->replica)) != NULL;
 }
 
 static struct verdict hold_back(const struct server *server, const struct session *session) {
@@ -116,7 +124,8 @@ struct verdict commands_admit(struct session *session, const struct command *com
         return not_allowed("ERR Replica can't interact with the keyspace");
     if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
         return verdict_refuse(REASON_OUT_OF_MEMORY, REPLY_NO_MEMORY);
-    if (UNLIKELY(server->write_refusal != NULL) && needs_log(command))
+    if (UNLIKELY(server->write_refusal != NULL) && needs_log(command) &&
+        !may_be_forwarded(session, command))
         return verdict_refuse(REASON_UNAVAILABLE, server->write_refusal);
     bool sets = command->id == COMMAND_ID_RAFT_SET && client != NULL;
     if (UNLIKELY(sets) && cluster_settings_are_held_back(server))

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/session/tracking.h"
-#include "src/replica/state/request_record.h"
 #include "storages/cluster/slot_rules.h"
 
 enum { KEY_BUCKETS = 1 << 16, MISSED_HELLOS_MIN = 3 };

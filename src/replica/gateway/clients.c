@@ -5,7 +5,6 @@
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
-#include "src/replica/state/request_record.h"
 
 /* --- taking a command ------------------------------------------------------------------------- */
 

@@ -2,7 +2,6 @@
 #include "src/replica/gateway/fanout.h"
 
 #include "src/replica/session/rights.h"
-#include "src/replica/state/request_record.h"
 #include "storages/cluster/split_commands.h"
 
 struct fanout_row {

@@ -8,6 +8,7 @@
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/state/request_record.h"
 
 #define GATEWAY_NO_DISK                                                                            \
     "MISCONF Errors writing to the log: no space left on the disks of the shard of this key: not " \
@@ -284,6 +285,16 @@ bool sharded_intercept(struct replica *replica, struct session *session,
 bool caches_note_own_change(struct replica *replica, const struct letter *change);
 
 /* --- transactions.c --------------------------------------------------------------------------- */
+
+/* Walks over the commands that a session has queued. Set `rest` and `db`, and walk to the end. */
+struct queued_walk {
+    struct bytes rest;
+    uint8_t db; /* in which the present command will run */
+    struct request request;
+    struct request_args args;
+};
+bool queued_next(const struct replica *replica, const struct session *session,
+                 struct queued_walk *walk);
 
 /* Returns false if the ordinary path has to answer, because the transaction cannot run. */
 bool transactions_take_exec(struct replica *replica, struct session *session,

@@ -3,7 +3,6 @@
 
 #include "base/memory.h"
 #include "base/table.h"
-#include "src/replica/state/request_record.h"
 
 struct listeners *listeners_of(struct replica *replica) {
     struct gateway *gateway = gateway_of(replica);
@@ -90,16 +89,9 @@ static bool may_need_taps(const struct command *command) {
 
 static uint8_t taps_of_transaction(const struct replica *replica, const struct session *session) {
     uint8_t taps = 0;
-    struct bytes rest = buffer_bytes(&session->multi);
-    for (struct command_record record; command_record_take(&rest, &record);) {
-        const struct command *command = command_by_id(replica->config.registry, record.id);
-        if (!may_need_taps(command)) continue;
-        struct request_args args;
-        struct request request =
-            request_of_record(command, &record, request_args_init(&args, &record));
-        taps |= taps_of_request(&request);
-        request_args_clear(&args);
-    }
+    struct queued_walk walk = {.rest = buffer_bytes(&session->multi), .db = session->db};
+    while (queued_next(replica, session, &walk))
+        if (may_need_taps(walk.request.command)) taps |= taps_of_request(&walk.request);
     return taps;
 }
 

@@ -6,7 +6,6 @@
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/slot_checks.h"
-#include "src/replica/state/request_record.h"
 #include "storages/cluster/slot_rules.h"
 
 static const char several_slots[] =
@@ -62,18 +61,11 @@ static struct finding place_of_queued(struct replica *replica, const struct requ
 static struct finding place_of_transaction(struct replica *replica, const struct session *session,
                                            const struct request *exec) {
     struct finding finding = join(watched_place(session), place_of_keys(replica, exec, exec->db));
-    uint8_t db = exec->db;
     bool subscribes = false;
-    struct bytes rest = buffer_bytes(&session->multi);
-    for (struct command_record record; command_record_take(&rest, &record);) {
-        struct request_args args;
-        struct request request =
-            request_of_record(command_by_id(replica->config.registry, record.id), &record,
-                              request_args_init(&args, &record));
-        finding = join(finding, place_of_queued(replica, &request, db));
-        subscribes |= (request.command->flags & COMMAND_SUBSCRIBES) != 0;
-        (void)multi_plan_database(replica, session, &request, &db);
-        request_args_clear(&args);
+    struct queued_walk walk = {.rest = buffer_bytes(&session->multi), .db = exec->db};
+    while (queued_next(replica, session, &walk)) {
+        finding = join(finding, place_of_queued(replica, &walk.request, walk.db));
+        subscribes |= (walk.request.command->flags & COMMAND_SUBSCRIBES) != 0;
     }
     if (subscribes && finding.place != PLACE_LOCAL && storages_shards(replica->storages) != NULL)
         finding.refusal = subscribes_with_keys;

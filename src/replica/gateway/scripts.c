@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/remote/all_keys.h"
-#include "src/replica/state/request_record.h"
 
 /* --- asking the shards ------------------------------------------------------------------------ */
 

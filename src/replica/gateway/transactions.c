@@ -6,7 +6,6 @@
  */
 #include "base/memory.h"
 #include "src/replica/gateway/gateway_internal.h"
-#include "src/replica/state/request_record.h"
 
 static void put_record(struct buffer *out, const struct command_record *fields,
                        const struct bytes *args) {
@@ -56,27 +55,34 @@ static struct unit *unit_of_records(const struct replica *replica, const struct 
 
 /* --- EXEC ------------------------------------------------------------------------------------- */
 
+bool queued_next(const struct replica *replica, const struct session *session,
+                 struct queued_walk *walk) {
+    if (walk->request.command != NULL) {
+        (void)multi_plan_database(replica, session, &walk->request, &walk->db);
+        request_args_clear(&walk->args);
+    }
+    struct command_record record;
+    if (!command_record_take(&walk->rest, &record)) return false;
+    walk->request = request_of_record(command_by_id(replica->config.registry, record.id), &record,
+                                      request_args_init(&walk->args, &record));
+    walk->request.name_case = record.client;
+    return true;
+}
+
 static void put_queued(struct replica *replica, struct session *session, struct buffer *out) {
-    uint8_t db = session->db;
-    struct bytes rest = buffer_bytes(&session->multi);
-    for (struct command_record record; command_record_take(&rest, &record);) {
-        struct request_args args;
-        struct request request =
-            request_of_record(command_by_id(replica->config.registry, record.id), &record,
-                              request_args_init(&args, &record));
-        request.name_case = record.client;
+    struct queued_walk walk = {.rest = buffer_bytes(&session->multi), .db = session->db};
+    while (queued_next(replica, session, &walk)) {
+        const struct request *request = &walk.request;
         struct command_record fields = fields_of(session, RECORD_OWN, RECORD_IN_GROUP);
-        fields.db = db;
-        if (command_is_node_local(request.command)) {
-            session_keep_own(session, &request);
-            (void)multi_plan_database(replica, session, &request, &db);
+        fields.db = walk.db;
+        if (command_is_node_local(request->command)) {
+            session_keep_own(session, request);
         } else {
-            fields.id = record.id;
-            fields.count = record.count;
+            fields.id = request->command->id;
+            fields.count = request->count - 1;
             if (session->no_touch) fields.flags |= RECORD_NO_TOUCH;
         }
-        put_record(out, &fields, request.args + 1);
-        request_args_clear(&args);
+        put_record(out, &fields, request->args + 1);
     }
 }
 

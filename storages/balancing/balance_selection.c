@@ -195,12 +195,6 @@ void balance_select(const struct balance_offer *offer, struct buffer *ranges) {
             selection->is_taken[slot] = is_movable(offer, slot);
     else
         take_budget(selection);
-    struct slot_range range = {0};
-    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-        if (!selection->is_taken[slot]) continue;
-        if (slot == 0 || !selection->is_taken[slot - 1]) range.first = (uint16_t)slot;
-        range.last = (uint16_t)slot;
-        if (slot + 1 == SLOT_COUNT || !selection->is_taken[slot + 1]) slot_range_put(range, ranges);
-    }
+    slot_mask_put(selection->is_taken, ranges);
     memory_release(selection);
 }

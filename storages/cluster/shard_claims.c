@@ -85,10 +85,5 @@ void shard_claims_take(struct wire *wire, uint32_t record_count, struct shard_cl
     claims->backup = wire_u64(wire);
     for (uint32_t i = 0; i < record_count; i++)
         claims->leaves_vacant[i] = wire_u8(wire) != 0;
-    struct bytes problem = wire_sized(wire);
-    wire_require(wire, problem.size < CLAIM_PROBLEM_SIZE);
-    for (size_t i = 0; i < problem.size && !wire->is_malformed; i++) {
-        wire_require(wire, problem.data[i] >= ' ' && problem.data[i] <= '~');
-        claims->problem[i] = problem.data[i];
-    }
+    wire_take_printable(wire, claims->problem, sizeof(claims->problem));
 }

@@ -256,12 +256,14 @@ static void run_copy(struct command_call *call) {
     struct item *item = keyspace_find(call, call->args[1]);
     bool copies = item != NULL && (replace || keyspace_find(&there, call->args[2]) == NULL);
     if (copies) {
+        bool is_filter = storages_module_of(call->storages, item) == MODULE_BLOOM;
         if (!allowance_require(call, keyspace_logical_size(call->storages, item))) return;
+        if (is_filter && !rdb_effect_require_room(call, item, true)) return;
         enum item_type before = events_type_before(call->storages, db, call->args[2]);
         keyspace_copy(call, item, db, call->args[2]);
         keyspace_changed(&there, call->args[2], "copy_to", 0);
         events_tell_overwritten(call->storages, db, call->args[2], before, item_type(item));
-        if (storages_module_of(call->storages, item) == MODULE_BLOOM) emit_copy_as_restore(there);
+        if (is_filter) emit_copy_as_restore(there);
     }
     reply_integer(call->reply, copies);
 }

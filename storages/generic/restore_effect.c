@@ -14,7 +14,8 @@ uint64_t restore_effect_commands(const struct storages *storages, const struct i
 
 bool restore_effect_is_affordable(struct command_call *call, const struct item *item) {
     uint64_t commands = restore_effect_commands(call->storages, item);
-    return commands == 0 || effects_are_affordable(call, commands, call->args[1].size);
+    if (commands == 0) return rdb_effect_require_room(call, item, true);
+    return effects_are_affordable(call, commands, call->args[1].size);
 }
 
 static bool has_option(const struct command_call *call, const char *word) {

@@ -1,12 +1,21 @@
 /* rdb_effect.c: see rdb_effect.h. */
 #include "storages/rdb/rdb_effect.h"
 
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_dump.h"
 #include "storages/rdb/rdb_format.h"
+
+bool rdb_effect_require_room(struct command_call *call, const struct item *item, bool is_new) {
+    enum { PAYLOAD_COPIES = 2 }; /* Its buffer doubles as it grows. */
+    if (!effects_are_on(call->storages) || !command_has_level(call, LEVEL_OF_LIMITED_COPIES))
+        return true;
+    uint64_t size = keyspace_logical_size(call->storages, item);
+    return allowance_require_scratch(call, size * (PAYLOAD_COPIES + is_new));
+}
 
 void rdb_effect_payload(struct storages *storages, const struct item *item, struct buffer *out) {
     int64_t compatibility = storages->settings.redis_compatibility;

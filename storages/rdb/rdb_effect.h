@@ -4,6 +4,14 @@
 
 #include "storages/keyspace/keyspace.h"
 
+/* From this level on, the smallest member's memory also limits these payloads. */
+#define LEVEL_OF_LIMITED_COPIES ((enum storages_level)20)
+
+/* Call before a change whose effect is a payload of this item. `is_new`: the command also adds a
+ * value of that size. False after an -OOM reply. */
+bool rdb_effect_require_room(struct command_call *call, const struct item *item,
+                             bool is_new) MUST_USE;
+
 /* Fills the empty `out`, in RDB 10 where possible. That lacks the active times of consumers, which
  * are not replicated. */
 void rdb_effect_payload(struct storages *storages, const struct item *item, struct buffer *out);

@@ -374,9 +374,13 @@ static void run_xsetid(struct command_call *call) {
         reply_error(call->reply, "ERR The entries_added specified in XSETID is smaller than the "
                                  "target stream length");
     } else {
+        bool redis_8_refuses = stream_id_compare(wanted.last, stream->max_deleted) < 0;
+        if (redis_8_refuses &&
+            !rdb_effect_require_room(
+                call, keyspace_physical(call->storages, call->db, call->args[1]), false))
+            return;
         if (stream_id_compare(wanted.last, stream->last) < 0)
             stream_groups_forget_deleted(stream->groups);
-        bool redis_8_refuses = stream_id_compare(wanted.last, stream->max_deleted) < 0;
         stream->last = wanted.last;
         if (wanted.entries_added >= 0) stream->entries_added = (uint64_t)wanted.entries_added;
         if (!stream_id_equal(wanted.max_deleted, stream_id_min))

@@ -14,6 +14,7 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_dump.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/storages_fixture.h"
@@ -265,6 +266,54 @@ Test(filters, reserved_memory_counts_without_maxmemory) {
     cr_expect(item_of(&box, "a") != NULL && item_of(&box, "b") != NULL);
     cr_expect_null(item_of(&box, "c"));
     box_destroy(&box);
+}
+
+static const char *restore(struct box *box, const char *key, const struct buffer *payload) {
+    const struct bytes args[] = {BYTES("restore"), bytes_of_text(key), BYTES("0"),
+                                 buffer_bytes(payload)};
+    return run_args(box, args, COUNT_OF(args));
+}
+
+static struct buffer payload_of(const struct box *box, const char *key) {
+    struct buffer payload = {0};
+    rdb_write_value(box->storages, item_of(box, key), &payload);
+    dump_seal(&payload);
+    return payload;
+}
+
+/* Each value takes 2 or 3 MB, which fits once, but not together with a payload for Redis replicas.
+ */
+Test(filters, a_payload_for_replicas_needs_room) {
+    static const struct {
+        uint32_t level;
+        bool has_effects, is_refused;
+    } cases[] = {{LEVEL_NEWEST, true, true}, {LEVEL_NEWEST, false, false}, {19, true, false}};
+    static const char zeros[3 << 20];
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct box box = box_create();
+        box.storages->level = cases[i].level;
+        run(&box, "cms.initbydim sketch 524288 1");
+        run(&box, "setrange string 2097152 x");
+        const struct bytes add[] = {BYTES("xadd"), BYTES("stream"), BYTES("1"), BYTES("f"),
+                                    bytes_of(zeros, sizeof(zeros))};
+        run_args(&box, add, COUNT_OF(add));
+        run(&box, "xadd stream 9 f v");
+        run(&box, "xdel stream 9");
+        struct buffer payload = payload_of(&box, "string");
+        if (cases[i].has_effects) cr_assert_str_eq(run(&box, "raft effects on 0 1000"), "+OK\r\n");
+        box.storages->meter.limit = (struct memory_limit){.node = 1, .growth = 5 << 20};
+
+        bool is_refused = cases[i].is_refused;
+        cr_expect_eq(strncmp(restore(&box, "a", &payload), "-OOM", 4) == 0, is_refused, "%zu", i);
+        cr_expect_eq(item_of(&box, "a") == NULL, is_refused, "%zu", i);
+        cr_expect_eq(strncmp(run(&box, "xsetid stream 2"), "-OOM", 4) == 0, is_refused, "%zu", i);
+        cr_expect_str_eq(run(&box, "xsetid stream 10"), "+OK\r\n");
+        cr_expect_str_eq(run(&box, "copy string b"), ":1\r\n");
+        cr_expect_eq(strncmp(run(&box, "copy sketch c"), "-OOM", 4) == 0, is_refused, "%zu", i);
+        cr_expect_eq(item_of(&box, "c") == NULL, is_refused, "%zu", i);
+        buffer_clear(&payload);
+        box_destroy(&box);
+    }
 }
 
 Test(filters, missing_blocks_are_reserved_and_freed_in_pieces) {

@@ -3,7 +3,9 @@
 
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
+#include "storages/rdb/rdb_effect.h"
 
 bool filter_refuse(struct command_call *call, const char *text) {
     reply_error(call->reply, text);
@@ -51,6 +53,14 @@ bool filter_afford(struct command_call *call, uint64_t bytes) {
         return false;
     if (bytes > FILTER_LARGE_SIZE) allowance_note_reserved(call, bytes);
     return true;
+}
+
+void filter_note_copy(struct command_call *call, const struct item *item) {
+    if (storages_module_of(call->storages, item) != MODULE_BLOOM ||
+        !command_has_level(call, LEVEL_OF_LIMITED_COPIES))
+        return;
+    uint64_t bytes = filter_logical_size(item_value(item));
+    if (bytes > FILTER_LARGE_SIZE) allowance_note_reserved(call, bytes);
 }
 
 bool filter_try_work(struct command_call *call, uint64_t count, uint64_t units) {

@@ -6,6 +6,7 @@
 
 #include "base/number.h"
 #include "storages/cluster/slot_rules.h"
+#include "storages/filter/filter_access.h"
 #include "storages/generic/object_encoding.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
@@ -260,6 +261,7 @@ static void run_copy(struct command_call *call) {
         if (!allowance_require(call, keyspace_logical_size(call->storages, item))) return;
         if (is_filter && !rdb_effect_require_room(call, item, true)) return;
         enum item_type before = events_type_before(call->storages, db, call->args[2]);
+        filter_note_copy(call, item);
         keyspace_copy(call, item, db, call->args[2]);
         keyspace_changed(&there, call->args[2], "copy_to", 0);
         events_tell_overwritten(call->storages, db, call->args[2], before, item_type(item));

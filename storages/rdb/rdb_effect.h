@@ -4,7 +4,8 @@
 
 #include "storages/keyspace/keyspace.h"
 
-/* From this level on, the smallest member's memory also limits these payloads. */
+/* From this level on, the smallest member's memory also limits these payloads, and the sum of the
+ * filters that COPY and RESTORE create. */
 #define LEVEL_OF_LIMITED_COPIES ((enum storages_level)20)
 
 /* Call before a change whose effect is a payload of this item. `is_new`: the command also adds a

@@ -15,6 +15,7 @@
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_dump.h"
+#include "storages/rdb/rdb_effect.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/storages_fixture.h"
@@ -281,13 +282,32 @@ static struct buffer payload_of(const struct box *box, const char *key) {
     return payload;
 }
 
+Test(filters, reserved_memory_of_copies_counts_without_maxmemory) {
+    for (uint32_t level = LEVEL_OF_LIMITED_COPIES - 1; level <= LEVEL_OF_LIMITED_COPIES; level++) {
+        struct box box = box_create();
+        box.storages->level = level;
+        run(&box, "cms.initbydim a 1500000 1");
+        struct buffer payload = payload_of(&box, "a");
+        box.storages->meter.limit = (struct memory_limit){.node = 1, .growth = 22 << 20};
+        cr_expect_str_eq(restore(&box, "b", &payload), "+OK\r\n");
+        cr_expect_str_eq(run(&box, "copy a c"), ":1\r\n");
+        cr_expect_str_eq(run(&box, "copy a d"), ":1\r\n");
+        run(&box, "copy a e");
+        cr_expect_eq(item_of(&box, "e") == NULL, level == LEVEL_OF_LIMITED_COPIES);
+        buffer_clear(&payload);
+        box_destroy(&box);
+    }
+}
+
 /* Each value takes 2 or 3 MB, which fits once, but not together with a payload for Redis replicas.
  */
 Test(filters, a_payload_for_replicas_needs_room) {
     static const struct {
         uint32_t level;
         bool has_effects, is_refused;
-    } cases[] = {{LEVEL_NEWEST, true, true}, {LEVEL_NEWEST, false, false}, {19, true, false}};
+    } cases[] = {{LEVEL_NEWEST, true, true},
+                 {LEVEL_NEWEST, false, false},
+                 {LEVEL_OF_LIMITED_COPIES - 1, true, false}};
     static const char zeros[3 << 20];
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct box box = box_create();

@@ -13,6 +13,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/rdb/rdb_effect.h"
 
 enum {
     PATH_LIMIT_BASE = 40 * 1000 * 1000, /* about 0.1 s */
@@ -194,10 +195,18 @@ bool json_integer_argument(struct json_call *json, uint32_t at, int64_t *value) 
            json_fail(json, "Couldn't parse as integer");
 }
 
+/* The buffer may be in memory twice while it grows, and a document is then built from it. */
+static size_t values_max(const struct json_call *json) {
+    if (!command_has_level(json->call, LEVEL_OF_LIMITED_COPIES)) return 0;
+    uint64_t half = allowance_scratch_room(json->call) / 2;
+    return half > ALLOWANCE_MINIMUM_BYTES ? half : ALLOWANCE_MINIMUM_BYTES;
+}
+
 bool json_parse_value(struct json_call *json, struct bytes text, struct json_given *value) {
     size_t at = json->values.size, size_max = json_size_max(json);
     struct json_parse_options options = {at < size_max ? size_max - at : 0,
-                                         storages_hash_seed(json->call->storages)};
+                                         storages_hash_seed(json->call->storages),
+                                         values_max(json)};
     if (!work_allows(json->call, text.size)) return json_pay(json, text.size);
     if (text.size > ALLOWANCE_MINIMUM_BYTES) {
         uint64_t room = allowance_scratch_room(json->call);
@@ -208,6 +217,8 @@ bool json_parse_value(struct json_call *json, struct bytes text, struct json_giv
     size_t size = json->values.size - at;
     if (!json_pay(json, parsed.work)) return false;
     if (parsed.status == JSON_NOT_UTF8) return json_fail(json, "Couldn't parse as UTF-8 string");
+    if (parsed.status == JSON_NO_ROOM)
+        return json_require(json, allowance_require_scratch, 2 * (options.buffer_max + 1));
     if (parsed.status == JSON_TOO_LARGE && at + options.size_max < size_max)
         return json_require(json, allowance_require_scratch, at + options.size_max + 1);
     if (parsed.status == JSON_TOO_LARGE) return json_fail(json, JSON_TOO_LARGE_ERROR);

@@ -9,6 +9,7 @@
 #include "storages/keyspace/item.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/rdb/rdb_effect.h"
 
 void json_touch(struct json_call *json, struct json_value value) {
     if (!json->is_touched || value.offset < json->touched_from) json->touched_from = value.offset;
@@ -144,6 +145,15 @@ static bool admit_growth(struct json_call *json, struct json_totals totals, uint
            json_require(json, allowance_accept, after - before);
 }
 
+/* What is in memory together with the new text: the growth, and the values that the text is made
+ * from, unless it is such a value itself. */
+static uint64_t held_with_new_text(const struct json_call *json, uint64_t size) {
+    if (size <= json->root.size || !command_has_level(json->call, LEVEL_OF_LIMITED_COPIES))
+        return 0;
+    bool replaces_root = json_edits_splice(&json->edits, 0).offset == 0;
+    return size - json->root.size + (replaces_root ? 0 : json->values.size);
+}
+
 bool json_admit(struct json_call *json, const struct json_effect *effect, uint64_t *size) {
     json_edits_settle(&json->edits, 0);
     if (json->budget.work == 0) return false;
@@ -162,6 +172,7 @@ bool json_admit(struct json_call *json, const struct json_effect *effect, uint64
     if (!admit_growth(json, totals, overhead)) return false;
     /* The new text, and the pages that are built from it before the old ones are freed. */
     uint64_t scratch = built + (rebuilds ? *size - totals.inserted : 0);
+    scratch += held_with_new_text(json, *size);
     if (rebuilds && overhead > 0) scratch += overhead * (*size - totals.inserted) / json->root.size;
     if (effects_are_on(json->call->storages) && json->is_touched)
         scratch += totals.inserted + old_text_in_effect(json, effect, totals.removed);

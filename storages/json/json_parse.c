@@ -117,13 +117,23 @@ static inline bool parse_string(struct parser *parser) {
     return true;
 }
 
-/* Restores the room for the rest of the input. */
-static bool make_room(struct parser *parser) {
-    if (!check_size(parser)) return false;
-    size_t size = output_size(parser);
-    parser->out->size += size;
-    parser->put = buffer_reserve(parser->out, (size_t)(parser->end - parser->at) + SLACK);
-    parser->out->size -= size;
+/* Makes room for the rest of the input after `size` bytes of output. A large buffer does not
+ * double, because it would take three times its size while it moves. */
+static bool reserve_rest(struct parser *parser, size_t size) {
+    enum { DOUBLES_BELOW = 64 << 10 };
+    struct buffer *out = parser->out;
+    size_t needed = out->size + size + (size_t)(parser->end - parser->at) + SLACK;
+    if (parser->options.buffer_max != 0 && needed > parser->options.buffer_max) {
+        parser->result.status = JSON_NO_ROOM;
+        return false;
+    }
+    if (needed < DOUBLES_BELOW) {
+        (void)buffer_reserve(out, needed - out->size);
+    } else if (needed > out->capacity) {
+        out->capacity = needed + out->capacity / 8;
+        out->data = memory_resize(out->data, out->capacity);
+    }
+    parser->put = output_start(parser) + size;
     return true;
 }
 
@@ -134,7 +144,8 @@ static bool parse_number(struct parser *parser) {
     parser->at += scan.taken;
     parser->put += scan.size;
     if (scan.was_converted) parser->result.work += COST_OF_CONVERSION;
-    return LIKELY(scan.size <= scan.taken) || make_room(parser);
+    return LIKELY(scan.size <= scan.taken) ||
+           (check_size(parser) && reserve_rest(parser, output_size(parser)));
 }
 
 static bool parse_word(struct parser *parser, struct bytes word) {
@@ -308,14 +319,13 @@ struct json_parsed json_parse(struct bytes text, struct json_parse_options optio
     struct member first_members[FIRST_MEMBERS];
     struct parser parser = {.at = text.data,
                             .end = text.data + text.size,
-                            .put = buffer_reserve(out, text.size + SLACK),
                             .out = out,
                             .options = options,
                             .result = {.work = text.size},
                             .members = first_members,
                             .member_capacity = FIRST_MEMBERS,
                             .first_members = first_members};
-    if (parse_whole(&parser))
+    if (reserve_rest(&parser, 0) && parse_whole(&parser))
         out->size += output_size(&parser);
     else if (!json_is_utf8(text))
         parser.result.status = JSON_NOT_UTF8;

@@ -9,9 +9,10 @@
 struct json_parse_options {
     size_t size_max;    /* of the canonical text; at most JSON_SIZE_MAX */
     uint64_t hash_seed; /* affects only the time that it takes */
+    size_t buffer_max;  /* of `out` with room for the rest of the input; 0: no limit */
 };
 
-enum json_parse_status { JSON_PARSED, JSON_MALFORMED, JSON_NOT_UTF8, JSON_TOO_LARGE };
+enum json_parse_status { JSON_PARSED, JSON_MALFORMED, JSON_NOT_UTF8, JSON_TOO_LARGE, JSON_NO_ROOM };
 
 struct json_parsed {
     enum json_parse_status status;

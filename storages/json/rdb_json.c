@@ -7,8 +7,10 @@
 #include "storages/json/json_document.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_effect.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/rdb/rdb_text.h"
 
@@ -16,11 +18,19 @@
 
 static const char is_corrupt[] = "a JSON document is corrupt";
 
+/* RESTORE can hold a document four times: unpacked, as text, as canonical text and as a tree. */
+static uint64_t copy_size_max(const struct rdb_loader *loader) {
+    bool is_restore = loader->input->is_limited && !loader->literal;
+    if (!is_restore || loader->source.level < LEVEL_OF_LIMITED_COPIES) return UINT64_MAX;
+    return meter_unit_room(storages_meter(loader->storages)) / 4;
+}
+
 /* Numbers and CBOR can be several times larger as text. */
-static size_t text_size_max(const struct rdb_input *input, size_t string_size) {
-    uint64_t room = input->is_limited ? input->unpack_room : UINT64_MAX;
-    return room < JSON_SIZE_MAX && room + string_size < JSON_SIZE_MAX ? room + string_size
-                                                                      : JSON_SIZE_MAX;
+static size_t text_size_max(const struct rdb_loader *loader, size_t string_size) {
+    uint64_t room = loader->input->is_limited ? loader->input->unpack_room : UINT64_MAX;
+    uint64_t size = room < JSON_SIZE_MAX ? room + string_size : JSON_SIZE_MAX;
+    if (size > copy_size_max(loader)) size = copy_size_max(loader);
+    return size < JSON_SIZE_MAX ? size : JSON_SIZE_MAX;
 }
 
 static enum rdb_progress fail_by_size(struct rdb_input *input, size_t size_max) {
@@ -38,11 +48,13 @@ static bool has_room_for_nodes(const struct rdb_loader *loader, struct bytes tex
 }
 
 static enum rdb_progress load_text(struct rdb_loader *loader, struct bytes text, size_t size_max) {
-    struct json_parse_options options = {size_max, storages_hash_seed(loader->storages)};
+    struct json_parse_options options = {size_max, storages_hash_seed(loader->storages),
+                                         copy_size_max(loader)};
     struct buffer *canonical = &loader->name;
     canonical->size = 0;
     enum json_parse_status status = json_parse(text, options, canonical).status;
     if (status == JSON_TOO_LARGE) return fail_by_size(loader->input, size_max);
+    if (status == JSON_NO_ROOM) return fail_by_size(loader->input, 0);
     if (status != JSON_PARSED) return rdb_malformed(loader->input, is_corrupt);
     if (!has_room_for_nodes(loader, buffer_bytes(canonical))) return fail_by_size(loader->input, 0);
     loader->value = json_document_create(buffer_bytes(canonical), options.hash_seed);
@@ -76,7 +88,7 @@ static enum rdb_progress read_text(struct rdb_loader *loader) {
     enum rdb_progress progress = rdb_module_read_string(loader->input, &text);
     if (progress != RDB_GO_ON) return progress;
     loader->step = loader->form->module.encoding == 2 ? read_has_index : read_end;
-    return load_text(loader, text, text_size_max(loader->input, text.size));
+    return load_text(loader, text, text_size_max(loader, text.size));
 }
 
 static enum rdb_progress read_cbor(struct rdb_loader *loader) {
@@ -85,7 +97,7 @@ static enum rdb_progress read_cbor(struct rdb_loader *loader) {
     if (progress != RDB_GO_ON) return progress;
     loader->step = read_end;
     struct buffer text = {0};
-    size_t size_max = text_size_max(loader->input, cbor.size);
+    size_t size_max = text_size_max(loader, cbor.size);
     enum json_cbor_result result = json_cbor_to_text(cbor, size_max, &text);
     if (result == JSON_CBOR_DONE)
         progress = load_text(loader, buffer_bytes(&text), size_max);

@@ -10,6 +10,9 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_effect.h"
+#include "storages/rdb/rdb_format.h"
 
 #define TOO_MUCH_WORK "-ERR the path needs too much work"
 #define NO_BUDGET "-ERR the command was refused: it needs more work than command-budget"
@@ -383,4 +386,43 @@ Test(json_limits, short_pages_are_joined) {
     expect_little_overhead("before_long");
     expect_little_overhead("replaced");
     expect_little_overhead("shrunk");
+}
+
+/* A command may take 400 KB here. Each result is smaller, but not together with its copies. */
+Test(json_limits, the_copies_of_a_document_count_together) {
+    static const char *const lines[] = {
+        "json.set new $ '<250000 x>'",
+        "json.set new $ [<13000 1e15,>0]",
+        "json.mset a $ [<6500 1e15,>0] b $ [<6500 1e15,>0]",
+        "json.set k $[0] '<150000 x>'",
+        "json.set k $[*] '<60 x>'",
+    };
+    exhaust_smallest_member();
+    box.storages->meter.scratch_bytes -= 300000;
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
+        expect("json.set k $ [<4000 0,>0]", "+OK");
+        box.storages->level = LEVEL_OF_LIMITED_COPIES;
+        expect(lines[i], NO_ROOM);
+        box.storages->level--;
+        expect(lines[i], "+OK");
+    }
+    box.storages->level++;
+    expect("json.set new $ '<190000 x>'", "+OK");
+}
+
+Test(json_limits, restore_needs_room_for_its_copies) {
+    expect("json.set k $ '<1200000 x>'", "+OK");
+    struct buffer payload = {0};
+    rdb_write_value(box.storages, keyspace_physical(box.storages, 0, BYTES("k")), &payload);
+    box.storages->meter.limit = (struct memory_limit){.node = 1};
+    for (uint32_t level = LEVEL_OF_LIMITED_COPIES - 1; level <= LEVEL_OF_LIMITED_COPIES; level++) {
+        bool is_too_large;
+        struct item *item =
+            rdb_read_value_within(box.storages, (struct rdb_source){RDB_VERSION, level}, BYTES("k"),
+                                  buffer_bytes(&payload), MEMBER_MINIMUM_BYTES, &is_too_large);
+        cr_expect_eq(is_too_large, level == LEVEL_OF_LIMITED_COPIES);
+        cr_expect_eq(item == NULL, is_too_large);
+        if (item != NULL) keyspace_release(box.storages, item);
+    }
+    buffer_clear(&payload);
 }

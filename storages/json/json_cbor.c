@@ -7,6 +7,7 @@
 #include <math.h>
 
 #include "storages/json/json_number.h"
+#include "storages/json/json_text.h"
 
 /* Limits the recursion. The JSON parser enforces the exact limit of a document. */
 enum { DEPTH_MAX = 128 };
@@ -95,11 +96,8 @@ static bool put_unsigned(struct reader *reader, uint64_t value) {
 }
 
 static bool put_escape(struct reader *reader, uint8_t byte) {
-    static const char letters[] = {['\b'] = 'b', ['\t'] = 't', ['\n'] = 'n', ['\f'] = 'f',
-                                   ['\r'] = 'r', ['"'] = '"',  ['\\'] = '\\'};
-    static const char hex[] = "0123456789abcdef";
-    if (letters[byte] != 0) return put(reader, bytes_of((char[]){'\\', letters[byte]}, 2));
-    return put(reader, bytes_of((char[]){'\\', 'u', '0', '0', hex[byte >> 4], hex[byte & 15]}, 6));
+    char text[JSON_ESCAPE_MAX];
+    return put(reader, bytes_of(text, json_put_character(text, byte)));
 }
 
 static bool read_string(struct reader *reader, uint64_t size) {

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "storages/json/json_regex_program.h"
+#include "storages/json/json_text.h"
 
 enum { PREFIX_MAX = 64, NO_CHARACTER = REGEX_CODE_MAX + 1 };
 
@@ -46,7 +47,7 @@ static void find_prefix(struct json_regex *regex) {
     at += regex->is_anchored;
     for (; at->operation == REGEX_CHARACTER && at->codes[0] == at->codes[1]; at++) {
         if (regex->prefix_size + 4 > PREFIX_MAX) return;
-        regex->prefix_size += regex_encode(at->codes[0], regex->prefix + regex->prefix_size);
+        regex->prefix_size += json_put_utf8(regex->prefix + regex->prefix_size, at->codes[0]);
     }
     regex->literal_ends_text = at->operation == REGEX_TEXT_END;
     regex->is_literal = at[regex->literal_ends_text].operation == REGEX_MATCH;
@@ -101,7 +102,7 @@ static bool skip_to_prefix(const struct json_regex *regex, struct bytes text, si
 static inline size_t character_at(struct bytes text, size_t at, uint32_t *code) {
     *code = at == text.size ? NO_CHARACTER : (uint8_t)text.data[at];
     if (*code < REGEX_ASCII_END || at == text.size) return 1;
-    size_t size = regex_decode(bytes_slice(text, at, SIZE_MAX), code);
+    size_t size = json_read_utf8(bytes_slice(text, at, SIZE_MAX), code);
     if (size == 0) *code = NO_CHARACTER;
     return size > 0 ? size : 1;
 }

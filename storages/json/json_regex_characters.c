@@ -1,4 +1,4 @@
-/* json_regex_characters.c: named sets, letter case and UTF-8. */
+/* json_regex_characters.c: named sets and letter case. */
 #include "storages/json/json_regex_characters.h"
 
 #define SET(...)                                                                                   \
@@ -90,30 +90,4 @@ uint32_t regex_next_case(uint32_t code) {
 
 bool regex_is_character(uint32_t code) {
     return code <= REGEX_CODE_MAX && (code < 0xd800 || code > 0xdfff);
-}
-
-static size_t encoded_size(uint32_t code) {
-    return code < REGEX_ASCII_END ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-}
-
-size_t regex_decode(struct bytes text, uint32_t *code) {
-    uint8_t first = (uint8_t)text.data[0];
-    *code = first;
-    if (first < REGEX_ASCII_END) return 1;
-    size_t size = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-    if (first < 0xc0 || first >= 0xf8 || size > text.size) return 0;
-    *code = first & (0x7fu >> size);
-    for (size_t i = 1; i < size; i++) {
-        if ((text.data[i] & 0xc0) != 0x80) return 0;
-        *code = *code << 6 | (text.data[i] & 0x3f);
-    }
-    return regex_is_character(*code) && encoded_size(*code) == size ? size : 0;
-}
-
-size_t regex_encode(uint32_t code, char out[static 4]) {
-    size_t size = encoded_size(code);
-    for (size_t i = size - 1; i > 0; i--, code >>= 6)
-        out[i] = (char)(0x80 | (code & 0x3f));
-    out[0] = (char)(size == 1 ? code : 0xff00u >> size | code);
-    return size;
 }

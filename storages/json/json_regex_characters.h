@@ -30,8 +30,3 @@ uint32_t regex_next_case(uint32_t code);
 
 /* Whether UTF-8 can encode it. */
 bool regex_is_character(uint32_t code);
-
-/* Reads the first character of a text that is not empty. Returns its size, or 0 if it is invalid.
- */
-size_t regex_decode(struct bytes text, uint32_t *code);
-size_t regex_encode(uint32_t code, char out[static 4]);

@@ -4,6 +4,8 @@
  * A search only reports whether there is a match, so greedy and lazy forms get the same code. */
 #include "storages/json/json_regex_program.h"
 
+#include "storages/json/json_text.h"
+
 enum { UNLIMITED = JSON_REGEX_COUNT_MAX + 1 };
 enum { IGNORE_CASE = 1, DOT_MATCHES_NEWLINE = 2, MULTILINE = 4 };
 
@@ -80,7 +82,7 @@ static bool take_character(struct compiler *compiler, uint32_t *code) {
     static const char controls[REGEX_ASCII_END] = {
         ['a'] = '\a', ['f'] = '\f', ['n'] = '\n', ['r'] = '\r', ['t'] = '\t', ['v'] = '\v'};
     bool is_escape = take(compiler, "\\");
-    size_t size = compiler->rest.size == 0 ? 0 : regex_decode(compiler->rest, code);
+    size_t size = compiler->rest.size == 0 ? 0 : json_read_utf8(compiler->rest, code);
     if (size == 0) return false;
     skip(compiler, size);
     if (!is_escape) return true;

@@ -176,9 +176,9 @@ size_t json_escaped_prefix(struct bytes escaped, size_t size_max) {
     return size_max;
 }
 
-static size_t put_utf8(char *out, uint32_t character) {
+size_t json_put_utf8(char out[static 4], uint32_t character) {
     static const uint8_t first_bits[] = {[2] = 0xc0, [3] = 0xe0, [4] = 0xf0};
-    size_t size = 2 + (character >= 0x800) + (character >= 0x10000);
+    size_t size = 1 + (character >= 0x80) + (character >= 0x800) + (character >= 0x10000);
     for (size_t i = size - 1; i > 0; i--, character >>= 6)
         out[i] = (char)(0x80 | (character & 0x3f));
     out[0] = (char)(first_bits[size] | character);
@@ -186,7 +186,7 @@ static size_t put_utf8(char *out, uint32_t character) {
 }
 
 size_t json_put_character(char out[static JSON_ESCAPE_MAX], uint32_t character) {
-    if (character >= 0x80) return put_utf8(out, character);
+    if (character >= 0x80) return json_put_utf8(out, character);
     if (character >= ' ' && character != '"' && character != '\\') {
         out[0] = (char)character;
         return 1;
@@ -219,19 +219,24 @@ void json_quote(struct bytes text, struct buffer *out) {
 
 enum { HIGH_SURROGATE = 0xd800, LOW_SURROGATE = 0xdc00, AFTER_SURROGATES = 0xe000 };
 
-size_t json_utf8_size(const char *at, const char *end) {
+size_t json_read_utf8(struct bytes text, uint32_t *character) {
     static const uint32_t least[] = {[2] = 0x80, [3] = 0x800, [4] = 0x10000};
-    uint8_t first = (uint8_t)*at;
-    if (first < 0x80) return 1;
-    size_t size = 2 + (first >= 0xe0) + (first >= 0xf0);
-    if (first < 0xc0 || first >= 0xf8 || (size_t)(end - at) < size) return 0;
-    uint32_t character = first & (0x7fu >> size);
+    uint32_t code = *character = (uint8_t)text.data[0];
+    if (code < 0x80) return 1;
+    size_t size = 2 + (code >= 0xe0) + (code >= 0xf0);
+    if (code < 0xc0 || code >= 0xf8 || text.size < size) return 0;
+    code &= 0x7fu >> size;
     for (size_t i = 1; i < size; i++) {
-        if ((at[i] & 0xc0) != 0x80) return 0;
-        character = character << 6 | (at[i] & 0x3f);
+        if ((text.data[i] & 0xc0) != 0x80) return 0;
+        code = code << 6 | (text.data[i] & 0x3f);
     }
-    bool is_surrogate = character >= HIGH_SURROGATE && character < AFTER_SURROGATES;
-    return character < least[size] || character > 0x10ffff || is_surrogate ? 0 : size;
+    *character = code;
+    bool is_surrogate = code >= HIGH_SURROGATE && code < AFTER_SURROGATES;
+    return code < least[size] || code > 0x10ffff || is_surrogate ? 0 : size;
+}
+
+size_t json_utf8_size(const char *at, const char *end) {
+    return json_read_utf8(bytes_of(at, (size_t)(end - at)), &(uint32_t){0});
 }
 
 bool json_is_utf8(struct bytes text) {

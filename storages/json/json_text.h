@@ -41,12 +41,16 @@ size_t json_escaped_prefix(struct bytes escaped, size_t size_max);
 
 /* Writes a Unicode scalar value as it appears in a canonical string, and returns its size. */
 size_t json_put_character(char out[static JSON_ESCAPE_MAX], uint32_t character);
+/* The same without any escape. */
+size_t json_put_utf8(char out[static 4], uint32_t character);
 /* Appends a canonical string with its quotes. Requires valid UTF-8. */
 void json_quote(struct bytes text, struct buffer *out);
 
 /* --- for parsers, whose input is not trusted -------------------------------------------------- */
 
-/* The size of the UTF-8 sequence at `at`, which is before `end`; 0 if it is invalid. */
+/* Reads the first character of a text that is not empty. Returns its size; 0 if it is invalid. */
+size_t json_read_utf8(struct bytes text, uint32_t *character);
+/* That size alone. Requires at < end. */
 size_t json_utf8_size(const char *at, const char *end);
 bool json_is_utf8(struct bytes text);
 

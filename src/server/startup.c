@@ -163,6 +163,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.driver = server;
     wanted.admit = commands_admit;
     wanted.look_at_memory = commands_look_at_memory;
+    wanted.measure_process = server_measure_process;
     wanted.turn_is_long = commands_turn_is_long;
     wanted.apply_clock_us = clock_us;
     wanted.write_line = commands_write_line;

@@ -130,6 +130,22 @@ static void pause_writes(void) {
     exchange(admin, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
 }
 
+static void measure_small_process(void *driver, struct replica_process *process) {
+    (void)driver;
+    *process = (struct replica_process){.process_bytes = 16 << 20, .capacity = 8 << 20};
+}
+
+static void queue_large_command(void) {
+    enum { KEY_BYTES = 5 << 20 };
+    struct buffer request = {0};
+    buffer_append_format(&request, "*3\r\n$5\r\nPROBE\r\n$1\r\na\r\n$%d\r\n{a}%*s\r\n", KEY_BYTES,
+                         KEY_BYTES - 3, "");
+    buffer_append_byte(&request, '\0');
+    exchange(client, request.data, "+QUEUED\r\n");
+    buffer_clear(&request);
+    replica->config.measure_process = measure_small_process;
+}
+
 static void fill_pipeline(void) {
     replica->config.inflight_bytes_max = 0;
 }
@@ -173,6 +189,8 @@ static const struct reason exec_reasons[] = {
     {"maxmemory", exhaust_memory, DIRECTLY, ABORTED "OOM "},
     {"loading", unload, DIRECTLY, ABORTED "LOADING "},
     {"pause", pause_writes, LAST_THROUGH_LOG, WAITS},
+    {"size", queue_large_command, THROUGH_LOG,
+     ABORTED "OOM command not allowed when its arguments"},
 };
 
 /* A full node answers only those refusals that it can decide without the command's arguments. */

@@ -59,19 +59,29 @@ static void announce_capacity(struct replica *replica, uint64_t capacity) {
         smallest_member_send_capacity(replica, members->at[i].id);
 }
 
-void replica_report_process(struct replica *replica, const struct replica_process *process,
-                            struct replica_moment moment) {
+static bool holds_data(const struct replica *replica) {
+    return replica->state == REPLICA_RUNNING && !replica->is_unloaded &&
+           !replica->config.is_witness;
+}
+
+static struct member_memory note_process(struct replica *replica,
+                                         const struct replica_process *process) {
     CHECK(process->capacity <= (uint64_t)ALLOWANCE_BYTES_MAX);
     CHECK(process->data_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX);
-    if (replica->state != REPLICA_RUNNING || replica->is_unloaded || replica->config.is_witness)
-        return;
-    replica_begin_event(replica, moment);
     struct cluster_memory *memory = &replica->memory;
     struct member_memory own = {process->process_bytes, process->capacity, process->local_bytes,
                                 process->arriving_bytes};
     memory->members[replica->config.raft.id] = own;
     memory->data_bytes = process->data_bytes;
     memory->growth = storages_meter(replica->storages)->growth;
+    return own;
+}
+
+void replica_report_process(struct replica *replica, const struct replica_process *process,
+                            struct replica_moment moment) {
+    if (!holds_data(replica)) return;
+    replica_begin_event(replica, moment);
+    struct member_memory own = note_process(replica, process);
     announce_capacity(replica, free_capacity(own, own.arriving_bytes));
     smallest_member_update_log(replica);
 }
@@ -92,13 +102,14 @@ static struct member_memory memory_of(const struct replica *replica, uint32_t no
 }
 
 /* Zeroed until this node has measured its memory. */
-static struct memory_limit present_limit(const struct replica *replica) {
+static struct memory_limit present_limit(const struct replica *replica, uint64_t ignored_bytes) {
     struct memory_limit limit = {0};
     if (replica->memory.members[replica->config.raft.id].process_bytes == 0) return limit;
     const struct members *members = raft_members(replica->raft);
     uint64_t arriving_bytes = 0;
     for (uint32_t i = 0; i < members->count; i++)
         arriving_bytes += memory_of(replica, members->at[i].id).arriving_bytes;
+    arriving_bytes -= ignored_bytes < arriving_bytes ? ignored_bytes : arriving_bytes;
     for (uint32_t i = 0; i < members->count; i++) {
         uint32_t node = members->at[i].id;
         struct member_memory member = memory_of(replica, node);
@@ -112,15 +123,24 @@ static struct memory_limit present_limit(const struct replica *replica) {
 }
 
 uint64_t replica_entry_room(const struct replica *replica) {
-    struct memory_limit limit = present_limit(replica);
+    struct memory_limit limit = present_limit(replica, 0);
     if (limit.node == 0) return UINT64_MAX;
     int64_t room = limit.growth - storages_meter(replica->storages)->growth;
     return room > 0 ? (uint64_t)room : 0;
 }
 
+struct memory_limit smallest_member_measure(struct replica *replica, uint64_t ignored_bytes) {
+    if (replica->config.measure_process == NULL || !holds_data(replica))
+        return (struct memory_limit){0};
+    struct replica_process process;
+    replica->config.measure_process(replica->config.driver, &process);
+    (void)note_process(replica, &process);
+    return present_limit(replica, ignored_bytes);
+}
+
 /* Growth is counted in logical sizes, and a value can take almost half as much again. */
 static struct memory_limit limit_for_log(const struct replica *replica) {
-    struct memory_limit limit = present_limit(replica);
+    struct memory_limit limit = present_limit(replica, 0);
     if (limit.growth > replica->memory.growth)
         limit.growth -= (limit.growth - replica->memory.growth) / 3;
     return limit;

@@ -77,6 +77,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_slots(replica, session, request);
     if (passes(verdict)) verdict = check_queued_commands(replica, session, command);
     if (passes(verdict)) verdict = check_client_pause(replica, session, request);
+    if (passes(verdict)) verdict = check_request_size(replica, session, request);
     if (passes(verdict)) verdict = check_queries(replica, session, request);
     if (passes(verdict) || verdict.kind == VERDICT_WAIT || command->module == 0) return verdict;
     return prefer_unknown_command(replica, session, command, verdict);

@@ -37,14 +37,17 @@ void arrival_begin(struct session *session, size_t capacity) {
     session->input_consumed = 0;
 }
 
-void arrival_end(struct session *session) {
-    struct buffer rest = {0};
+void arrival_move(struct session *session, struct buffer rest) {
     buffer_append(&rest, session->input.data + session->input_consumed,
                   session->input.size - session->input_consumed);
     chunk_release(session->arrival);
     session->arrival = NULL;
     session->input = rest;
     session->input_consumed = 0;
+}
+
+void arrival_end(struct session *session) {
+    arrival_move(session, (struct buffer){0});
 }
 
 static uint32_t largest_of(const struct bytes *args, uint32_t count) {

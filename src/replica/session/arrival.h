@@ -19,6 +19,8 @@ size_t arrival_capacity(const struct session *session);
 void arrival_begin(struct session *session, size_t capacity);
 /* What is not yet consumed becomes an ordinary query buffer. */
 void arrival_end(struct session *session);
+/* The same with memory that the caller has allocated. The session owns the empty buffer `rest`. */
+void arrival_move(struct session *session, struct buffer rest);
 /* The write, with its arguments (count from fields) in the query buffer, becomes the batch's next
  * record, and the chunk the batch's own; or false: nothing was done. The query buffer is an
  * ordinary one afterwards. */

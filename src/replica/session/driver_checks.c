@@ -1,7 +1,12 @@
 /* driver_checks.c: see driver_checks.h. */
 #include "src/replica/session/driver_checks.h"
 
+#include <stdio.h>
+
+#include "src/replica/consensus/smallest_member.h"
+#include "src/replica/state/request_record.h"
 #include "storages/cluster/shard_state.h"
+#include "storages/keyspace/forecast.h"
 
 /* The default user may need no password by now. */
 static struct verdict confirm_no_login(struct replica *replica, struct session *session,
@@ -42,4 +47,57 @@ struct verdict session_note_memory(struct replica *replica, struct session *sess
     struct verdict verdict = check_driver(replica, session, &needs_memory);
     session->is_out_of_memory = verdict.reason == REASON_OUT_OF_MEMORY;
     return verdict.kind == VERDICT_WAIT ? verdict : verdict_run();
+}
+
+/* --- large requests --------------------------------------------------------------------------- */
+
+struct request_size {
+    uint64_t entry_bytes;
+    uint64_t applied_bytes; /* of the copy that the apply makes: a value, a message or a reply */
+};
+
+static void add_command(struct request_size *size, const struct command *command, uint64_t bytes,
+                        uint32_t count) {
+    bool stores = demand_of(command) == DEMAND_MEMORY;
+    size->entry_bytes += bytes;
+    size->applied_bytes += stores ? forecast_of_arguments(bytes, count) : bytes;
+}
+
+static struct request_size size_of(const struct replica *replica, const struct session *session,
+                                   const struct request *request) {
+    struct request_size size = {0};
+    add_command(&size, request->command, command_record_size(request->args + 1, request->count - 1),
+                request->count - 1);
+    if (!session_executes_transaction(session, request->command)) return size;
+    struct bytes rest = buffer_bytes(&session->multi);
+    for (struct command_record record; command_record_take(&rest, &record);)
+        add_command(&size, command_by_id(replica->config.registry, record.id), record.size,
+                    record.count);
+    return size;
+}
+
+/* A follower holds its own batch and the entry that the leader makes of it. Any other node may
+ * receive the entry twice. */
+static uint64_t peak_bytes(const struct replica *replica, struct request_size size) {
+    uint64_t entries = raft_members(replica->raft)->count == 1 ? 1 : 2;
+    return entries * memory_round_up(size.entry_bytes) + memory_round_up(size.applied_bytes);
+}
+
+struct verdict check_large_request(struct replica *replica, struct session *session,
+                                   const struct request *request) {
+    struct request_size size = size_of(replica, session, request);
+    if (size.entry_bytes <= MEMBER_MINIMUM_BYTES || session->owner == NULL) return verdict_run();
+    /* A chunk in which the request has arrived becomes its entry, or is freed before the apply. */
+    struct memory_limit limit = smallest_member_measure(replica, session->memory.arriving_bytes);
+    int64_t room = limit.growth - storages_meter(replica->storages)->growth;
+    if (limit.node == 0 || (int64_t)peak_bytes(replica, size) <= room ||
+        size.entry_bytes <= limit.process_bytes / 64)
+        return verdict_run();
+    /* Earlier commands may have deleted data. */
+    if (storages_free_some(replica->storages, 0) || session_is_outdated(replica, session))
+        return verdict_wait(REASON_STALE_STATE);
+    snprintf(replica->refusal_text, sizeof(replica->refusal_text),
+             "OOM command not allowed when its arguments would exceed %s.",
+             memory_limit_name(&limit).text);
+    return verdict_refuse(REASON_OUT_OF_MEMORY, replica->refusal_text);
 }

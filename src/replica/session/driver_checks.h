@@ -3,6 +3,7 @@
 #pragma once
 
 #include "src/replica/session/session_internal.h"
+#include "storages/keyspace/allowance.h"
 
 /* Holds back a refusal for lack of a login or of memory while its cause may be gone already. */
 struct verdict confirm_driver_verdict(struct replica *replica, struct session *session,
@@ -24,4 +25,16 @@ static inline struct verdict check_script_memory(struct replica *replica, struct
                                                  const struct command *command) {
     if (LIKELY((command->flags & COMMAND_SCRIPTED) == 0)) return verdict_run();
     return session_note_memory(replica, session);
+}
+
+struct verdict check_large_request(struct replica *replica, struct session *session,
+                                   const struct request *request);
+
+/* Refuses a request that is too large for the memory of some member. That cannot be left to the
+ * apply: every member has to hold the entry first. */
+static inline struct verdict check_request_size(struct replica *replica, struct session *session,
+                                                const struct request *request) {
+    if (LIKELY(session->parser.consumed + session->multi.size <= MEMBER_MINIMUM_BYTES))
+        return verdict_run();
+    return check_large_request(replica, session, request);
 }

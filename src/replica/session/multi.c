@@ -253,6 +253,7 @@ static void append_group(struct replica *replica, struct session *session,
     session_keep_group_cases(replica, session);
     if (UNLIKELY(exec->is_tracked)) session_track_last(session);
     batch_append(replica_open_batch(replica), &group, NULL, session);
+    batch_reserve(replica->open, session->multi.size);
     if (is_guarded) {
         append_guarded(replica, session, exec);
         return;

@@ -1,6 +1,7 @@
 /* query_buffer.c: see query_buffer.h. */
 #include "src/replica/session/query_buffer.h"
 
+#include "base/memory.h"
 #include "src/replica/session/client_memory.h"
 
 /* The buffer grows to the full size of an argument that lacks more than LARGE_ARGUMENT_BYTES. */
@@ -14,14 +15,32 @@ static void drop_consumed(struct session *session) {
     session->input_consumed = 0;
 }
 
+/* A configured limit may be above what the system grants, and a chunk must not fail. The ordinary
+ * buffer that is used instead evicts its client. */
+static bool may_create_chunk(struct session *session, size_t capacity) {
+    if (!client_memory_claim(session, capacity)) return false;
+    if (!session->memory.replica->client_memory.limit.is_configured) return true;
+    void *trial = memory_try_resize(NULL, sizeof(struct chunk) + capacity);
+    bool is_granted = trial != NULL;
+    memory_release(trial);
+    return is_granted;
+}
+
+/* For a second large argument. The first one is copied, unless that evicts the client. */
+static void outgrow_arrival(struct session *session) {
+    struct buffer grown = {0};
+    if (client_memory_grow(session, &grown, session->input.size + session->parser.wanted))
+        arrival_move(session, grown);
+}
+
 char *session_input_room(struct session *session, size_t *size) {
     drop_consumed(session);
 
     size_t large = arrival_capacity(session);
-    if (UNLIKELY(large > 0) && client_memory_claim(session, large)) arrival_begin(session, large);
+    if (UNLIKELY(large > 0) && may_create_chunk(session, large)) arrival_begin(session, large);
     size_t left = session->input.capacity - session->input.size;
     bool suffices = left > 0 && *size <= left && session->parser.wanted <= left;
-    if (session->arrival != NULL && !suffices) arrival_end(session); /* a second large argument */
+    if (session->arrival != NULL && !suffices) outgrow_arrival(session);
     if (session->arrival != NULL) {
         *size = left;
         return session->input.data + session->input.size;

@@ -218,9 +218,10 @@ void batch_destroy(struct batch *batch) {
 
 static void batch_grow(struct batch *batch, size_t more) {
     size_t body = batch->body_size + more;
-    /* As much room again as what is moved, so that little is moved twice; none beside one large
-     * value. */
-    size_t capacity = ENTRY_HEADER_SIZE + body + batch->body_size;
+    /* As much room again as what is moved, so that little is moved twice. A large record gets only
+     * a margin, so that a small one after it does not double the batch. */
+    size_t margin = more > CHUNK_SIZE ? CHUNK_SIZE / 16 : 0;
+    size_t capacity = ENTRY_HEADER_SIZE + body + batch->body_size + margin;
     if (capacity < CHUNK_CAPACITY && !batch->is_apart) capacity = CHUNK_CAPACITY;
     CHECK(body <= UINT32_MAX);
     struct chunk *chunk = chunk_create(capacity);

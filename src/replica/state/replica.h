@@ -30,6 +30,7 @@
 #include "storages/structures/source_state.h"
 
 struct command_registry;
+struct replica_process;
 struct vector_kernels;
 
 struct replica_moment {
@@ -221,6 +222,8 @@ struct replica_config {
     struct verdict (*admit)(struct session *session, const struct command *command);
     /* Measures memory again before REASON_OUT_OF_MEMORY reaches a client. May be NULL. */
     void (*look_at_memory)(const struct session *session);
+    /* Measures the process before a large request is admitted. NULL: all are admitted. */
+    void (*measure_process)(void *driver, struct replica_process *process);
     /* Asked between two commands of a client: the turn has lasted so long that the rest of what it
      * sent is to wait for the next one, since the peers have to hear something (SAFETY 16). It only
      * decides when commands run. NULL: never. */

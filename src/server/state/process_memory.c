@@ -245,7 +245,7 @@ void server_look_at_memory(struct server *server) {
         (struct growth_watch){.make_room = make_room, .driver = server};
 }
 
-void process_memory_report(struct server *server) {
+static struct replica_process describe_process(const struct server *server) {
     struct memory_plan plan = process_memory_plan(server);
     struct replica_process process = {.process_bytes = plan.process_bytes,
                                       .capacity = memory_plan_capacity(&plan),
@@ -256,5 +256,15 @@ void process_memory_report(struct server *server) {
     process.local_bytes =
         difference(server->footprint,
                    process.data_bytes + process.arriving_bytes + smaller(clients, clients_share));
+    return process;
+}
+
+void process_memory_report(struct server *server) {
+    struct replica_process process = describe_process(server);
     replica_report_process(server->replica, &process, server_moment(server));
+}
+
+void server_measure_process(void *driver, struct replica_process *process) {
+    process_memory_measure(driver);
+    *process = describe_process(driver);
 }

@@ -8,6 +8,7 @@
 #include "src/replica/state/memory_plan.h"
 
 struct client_memory_limit;
+struct replica_process;
 struct server;
 
 /* Reads the limit again. RLIMIT_DATA may be changed while the process runs. */
@@ -44,5 +45,7 @@ uint64_t server_backlog_share(const struct server *server);
 /* Passes the last look on to the replica (src/replica/consensus/smallest_member.h). Call it outside
  * the replica's work. */
 void process_memory_report(struct server *server);
+/* replica_config.measure_process */
+void server_measure_process(void *driver, struct replica_process *process);
 /* replica_config.clients_grew */
 void server_note_client_growth(void *driver, struct client_memory_limit *limit);

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/server/client/appearance.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
@@ -705,8 +706,9 @@ static bool read_failover(struct command_call *call, struct failover *failover) 
 }
 
 /* Redis's words for what can't be done; NULL: *node is to lead, 0: whoever can best. */
-static const char *failover_problem(const struct server *server, const struct failover *failover,
-                                    uint32_t *node) {
+static const char *failover_problem(const struct command_call *call,
+                                    const struct failover *failover, uint32_t *node) {
+    const struct server *server = call_server(call);
     struct node_figures nodes[RAFT_NODES_MAX];
     uint32_t count = node_figures_list(server, nodes), connected = 0;
     const struct node_figures *target = NULL;
@@ -714,8 +716,10 @@ static const char *failover_problem(const struct server *server, const struct fa
         const struct node_figures *one = &nodes[i];
         if (one->is_self || one->standing != RAFT_VOTER) continue;
         connected += one->is_available && !one->is_witness;
-        bool is_named = failover->has_target && one->member.port == failover->port &&
-                        bytes_equal(failover->host, bytes_of_text(one->member.host));
+        bool is_named =
+            failover->has_target &&
+            appearance_is_member_port(server, call_client(call), &one->member, failover->port) &&
+            bytes_equal(failover->host, bytes_of_text(one->member.host));
         if (is_named && one->is_witness) return "ERR FAILOVER target HOST and PORT is a witness.";
         if (is_named) target = one;
     }
@@ -771,7 +775,7 @@ static void run_failover(struct command_call *call) {
     uint32_t node = 0;
     const char *problem = failover.abort ? "ERR No failover in progress."
                           : is_under_way ? "ERR FAILOVER already in progress."
-                          : leads        ? failover_problem(server, &failover, &node)
+                          : leads        ? failover_problem(call, &failover, &node)
                                          : "ERR FAILOVER is not valid when server is a replica.";
     if (problem != NULL) {
         reply_error(call->reply, problem);

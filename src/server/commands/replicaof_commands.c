@@ -1,4 +1,5 @@
 /* replicaof_commands.c: REPLICAOF and SLAVEOF. The log's part is in storages/source/. */
+#include "src/server/client/appearance.h"
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/replication/promotion.h"
@@ -18,10 +19,12 @@ static bool is_same_host(struct bytes host, const char *other) {
 }
 
 /* After a promotion, a Sentinel tells the other nodes to follow the promoted one. */
-static bool is_member(const struct server *server, struct source_address address) {
+static bool is_member(const struct command_call *call, struct source_address address) {
+    const struct server *server = call_server(call);
     const struct members *members = replica_members(server->replica);
     for (uint32_t i = 0; members != NULL && i < members->count; i++)
-        if (members->at[i].port == address.port && is_same_host(address.host, members->at[i].host))
+        if (is_same_host(address.host, members->at[i].host) &&
+            appearance_is_member_port(server, call_client(call), &members->at[i], address.port))
             return true;
     return is_loopback(address.host) &&
            client_ports_to_own(&server->config, address.port) == config_own_port(&server->config);
@@ -67,7 +70,7 @@ static void run_replicaof(struct command_call *call) {
         reply_error(call->reply, problem);
     else if (request.is_no_one)
         promote(call);
-    else if (is_member(call_server(call), request.address))
+    else if (is_member(call, request.address))
         reply_ok(call->reply);
     else
         follow(call);

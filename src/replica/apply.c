@@ -290,7 +290,7 @@ static void complete_call(struct apply *apply, const struct command_record *reco
     call->seed = apply_seed(apply);
     call->origin = apply->header.origin;
     call->in_group = in_transaction;
-    call->is_out_of_memory = (record->flags & RECORD_OUT_OF_MEMORY) != 0 ||
+    call->is_out_of_memory = record_is_out_of_memory(record, call->command) ||
                              apply->admission == ADMISSION_RUN_OUT_OF_MEMORY;
 }
 

@@ -3,6 +3,7 @@
 #include "src/replica/session/module_checks.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/slot_checks.h"
+#include "src/replica/state/request_record.h"
 
 /* No leader accepts a malformed batch, so this is corruption or a bug. */
 void apply_fail_malformed(struct apply *apply) {
@@ -57,7 +58,7 @@ static bool refuses_slots(struct apply *apply, const struct command_record *reco
     struct replica *replica = apply->replica;
     /* An element that is given back would be lost if its database were refused. */
     bool is_refused = (record->flags & RECORD_OWED) != 0 ? replica_slots_drop_owed(replica, request)
-                      : (record->flags & RECORD_MAY_SPAN_SLOTS) != 0
+                      : record_may_span_slots(record, request->command)
                           ? replica_slots_refuse_spanning(replica, session, request, reply)
                           : replica_slots_refuse(replica, session, request, reply);
     if (!is_refused) return false;

@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
-#include "storages/cluster/split_commands.h"
 #include "storages/keyspace/forecast.h"
 
 /* NULL: the record is no command. */
@@ -17,10 +16,7 @@ static const struct command *command_of(const struct replica *replica,
 static enum demand demand_of_record(const struct command_record *record,
                                     const struct command *command) {
     if (command == NULL || (record->flags & RECORD_OWED) != 0) return DEMAND_NONE;
-    /* For a split command, this bit is RECORD_MAY_SPAN_SLOTS. */
-    bool is_exempt =
-        (record->flags & RECORD_OUT_OF_MEMORY) != 0 && split_command_of(command) == NULL;
-    return is_exempt ? DEMAND_NONE : demand_of(command);
+    return record_is_out_of_memory(record, command) ? DEMAND_NONE : demand_of(command);
 }
 
 static uint64_t stored_bytes(const struct command_record *record, enum demand demand) {

@@ -39,6 +39,9 @@ enum command_record_flag {
     RECORD_OWED = 1 << 5,
     /* CLIENT NO-TOUCH. It shares a bit: only commands have it, and only EXEC has a guard. */
     RECORD_NO_TOUCH = RECORD_GUARDED,
+    /* From a standalone client (session/slot_checks.h). It shares a bit too: a script never has it,
+     * and only scripts are out of memory. request_record.h tells the two apart. */
+    RECORD_MAY_SPAN_SLOTS = RECORD_OUT_OF_MEMORY,
 };
 
 /* What a data entry is to the replica: the low byte of the header's flags. */

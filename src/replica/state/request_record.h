@@ -29,6 +29,16 @@ static inline struct request request_of_record(const struct command *command,
                             .no_touch = (record->flags & RECORD_NO_TOUCH) != 0};
 }
 
+/* These two flags are one bit, whose meaning depends on the record's command. */
+static inline bool record_is_out_of_memory(const struct command_record *record,
+                                           const struct command *command) {
+    return (record->flags & RECORD_OUT_OF_MEMORY) != 0 && (command->flags & COMMAND_SCRIPTED) != 0;
+}
+static inline bool record_may_span_slots(const struct command_record *record,
+                                         const struct command *command) {
+    return (record->flags & RECORD_MAY_SPAN_SLOTS) != 0 && (command->flags & COMMAND_SCRIPTED) == 0;
+}
+
 /* An argument array for code that may run inside the apply, which holds replica_args(). Only long
  * commands allocate. */
 struct request_args {

@@ -226,7 +226,7 @@ static void begin_proposals(struct server *server) {
     startup_gate_begin(server);
 }
 
-bool server_open(struct server *server, struct buffer *error) {
+static bool open_process(struct server *server, struct buffer *error) {
     server->started_us = server->turn_began_us = clock_us();
     server->wall_ms = server->started_wall_ms = wall_clock_ms();
     server->log.role = 'X';
@@ -246,21 +246,30 @@ bool server_open(struct server *server, struct buffer *error) {
         return false;
     log_start_thread(&server->log);
     server->history = history_create(server);
-    /* Before the identity: a start that fails at a command's name, at its users, at a certificate
-     * or at a busy port must not found a cluster of one. */
+    return true;
+}
+
+/* Before the identity: a start that fails at a command's name, at its users, at a certificate or at
+ * a busy port must not bootstrap a cluster of one. */
+static bool open_configured_parts(struct server *server, struct buffer *error) {
     server->registry = command_registry_create();
     registry_fill(server->registry);
     if (!registry_rename(server->registry, &server->config, error)) return false;
     if (!initial_users_open(server, error)) return false;
     bootstrap_open(server);
     resolve_bind(server);
-    if (!open_credentials(server, error) || !listeners_open(server, error)) return false;
-    if (!sentinel_open(server, error)) return false;
-    if (!http_open(server, error)) return false;
-    if (!script_memory_open(server, error)) return false;
+    return open_credentials(server, error) && listeners_open(server, error) &&
+           sentinel_open(server, error) && http_open(server, error) &&
+           script_memory_open(server, error);
+}
+
+static bool open_identity(struct server *server, struct buffer *error) {
     if (!startup_open_identity(server, error)) return false;
     config_settle(&server->config, is_alone(server));
-    if (!unsynced_begin(server, error)) return false;
+    return unsynced_begin(server, error);
+}
+
+static void create_parts_before_replica(struct server *server) {
     server->membership = membership_create();
     server->admission = admission_create();
     server->readiness = readiness_create();
@@ -280,6 +289,9 @@ bool server_open(struct server *server, struct buffer *error) {
     server->elections = elections_create();
     server->login_log = login_log_create();
     process_memory_read_limit(server);
+}
+
+static bool open_replica(struct server *server, bool *is_unfounded, struct buffer *error) {
     struct replica_config described = describe_replica(server);
     if (!described.is_unfounded && !probe_check(server, &described.foreign_script_index, error))
         return false;
@@ -287,6 +299,11 @@ bool server_open(struct server *server, struct buffer *error) {
     marker_file_configure(server, &described);
     commands_allow_crash(CONFIG_NUMBER(&server->config, ENABLE_DEBUG_COMMAND) != 0);
     server->replica = replica_create(&described, server_moment(server));
+    *is_unfounded = described.is_unfounded;
+    return true;
+}
+
+static void create_parts_after_replica(struct server *server) {
     server->saver = saver_create(server);
     server->evictor = evictor_create(server);
     server->source = source_driver_create(server);
@@ -294,29 +311,50 @@ bool server_open(struct server *server, struct buffer *error) {
     server->graph_files = graph_files_create(server);
     psync_open(server);
     event_loop_start(server);
-    if (!bootstrap_resume(server, error)) return false;
-    if (!startup_import_data(server, error)) return false;
+}
+
+/* The node has got its cluster, or its initial data, since the replica was created. */
+static bool bootstrap_replica(struct server *server, struct buffer *error) {
+    if (!bootstrap_resume(server, error) || !startup_begin_with_data(server, error)) return false;
+    if (server->stopping) return true;
+    if (!marker_file_open(server, error)) return false;
+    struct replica_config described = describe_replica(server);
+    marker_file_configure(server, &described);
+    if (!probe_check(server, &described.foreign_script_index, error)) return false;
+    replica_found(server->replica, &described);
+    return true;
+}
+
+/* Each step may run the event loop, and so see a signal to stop. */
+static bool find_cluster(struct server *server, bool is_unfounded, struct buffer *error) {
+    if (!bootstrap_resume(server, error) || !startup_import_data(server, error)) return false;
     if (server->stopping) return true;
     if (!open_cluster(server, error)) return false;
-    if (server->stopping) return true;
-    if (described.is_unfounded && identity_is_founded(&server->identity)) {
-        if (!bootstrap_resume(server, error)) return false;
-        if (!startup_begin_with_data(server, error)) return false;
-        if (server->stopping) return true;
-        if (!marker_file_open(server, error)) return false;
-        described = describe_replica(server);
-        marker_file_configure(server, &described);
-        if (!probe_check(server, &described.foreign_script_index, error)) return false;
-        replica_found(server->replica, &described);
-    }
+    if (server->stopping || !is_unfounded || !identity_is_founded(&server->identity)) return true;
+    return bootstrap_replica(server, error);
+}
+
+static void begin_serving(struct server *server) {
     if (server->peers != NULL) cluster_start(server);
-    if (described.is_witness)
+    if (config_is_witness(&server->config))
         auth_cache_mark_witness(server);
     else
         begin_proposals(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);
+}
+
+bool server_open(struct server *server, struct buffer *error) {
+    if (!open_process(server, error) || !open_configured_parts(server, error) ||
+        !open_identity(server, error))
+        return false;
+    create_parts_before_replica(server);
+    bool is_unfounded;
+    if (!open_replica(server, &is_unfounded, error)) return false;
+    create_parts_after_replica(server);
+    if (!find_cluster(server, is_unfounded, error)) return false;
+    if (!server->stopping) begin_serving(server);
     return true;
 }
 

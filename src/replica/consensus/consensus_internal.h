@@ -10,8 +10,6 @@ enum raft_refusal replica_raft_step(struct replica *replica, struct raft_event *
 void replica_note_leadership(struct replica *replica);
 /* Heartbeat interval and election time-out as the settings say; the core is told of a change. */
 void replica_note_timing(struct replica *replica);
-/* Before these entries are sent to a peer: the decisions about them go first. */
-void replica_send_skips(struct replica *replica, const struct raft_message *append);
 
 /* --- disk_full.c ------------------------------------------------------------------------------ */
 /* Informs the core if the reasons why this node should not lead have changed. */
@@ -42,8 +40,6 @@ void replica_expire_unsynced(struct replica *replica, uint32_t peer);
 bool replica_is_full(const struct replica *replica);
 /* The error for a write that found no room on the leader's disk. */
 const char *replica_no_room_text(const struct replica *replica);
-/* Of the header of a batch that is sealed now. */
-uint32_t replica_batch_flags(const struct replica *replica);
 struct batch *replica_open_batch(struct replica *replica);
 bool replica_can_seal(const struct replica *replica);
 /* For so long that clients are told. */

@@ -254,13 +254,9 @@ void replica_seal(struct replica *replica) {
     replica_seal_batch(replica, batch);
 }
 
-uint32_t replica_batch_flags(const struct replica *replica) {
-    return REPLICA_ENTRY_BATCH | (storages_pause(replica->storages)->count & 0xff) << 8;
-}
-
 void replica_seal_batch(struct replica *replica, struct batch *batch) {
     release_attachments(batch);
-    uint32_t flags = replica_batch_flags(replica);
+    uint32_t flags = REPLICA_ENTRY_BATCH | (storages_pause(replica->storages)->count & 0xff) << 8;
     if (replica->window_count > 0 && storages_level(replica->storages) >= LEVEL_OF_LIMITS)
         flags |= BATCH_FOLLOWS;
     batch_seal(batch, replica->origin, replica->next_number++, flags, replica->now.now_us);

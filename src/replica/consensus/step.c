@@ -4,7 +4,8 @@
 #include "base/memory.h"
 #include "src/replica/consensus/consensus_internal.h"
 
-void replica_send_skips(struct replica *replica, const struct raft_message *append) {
+/* Before these entries are sent to a peer: the decisions about them go first. */
+static void send_skips(struct replica *replica, const struct raft_message *append) {
     const struct skips *skips = &replica->halt.skips;
     uint64_t first = entry_index(append->entries[0].image), end = first + append->entry_count;
     struct replica_packet *packet = NULL;
@@ -36,7 +37,7 @@ static void encode_offer(const struct replica *replica, struct raft_message offe
 
 static void send_message(struct replica *replica, const struct raft_message *message) {
     if (UNLIKELY(replica->halt.skips.count > 0) && message->entry_count > 0)
-        replica_send_skips(replica, message);
+        send_skips(replica, message);
     struct replica_packet *packet = packet_create(message->to, message->bulk, PACKET_RAFT);
     if (UNLIKELY(message->type == RAFT_SNAPSHOT))
         encode_offer(replica, *message, &packet->head);

@@ -52,8 +52,7 @@ static void note_answer(struct replica *replica, struct session *session, uint32
 
 struct waiter_answer replica_begin_answer(void *driver, const struct waiter_client *client) {
     struct replica *replica = driver;
-    struct session *session =
-        table_get(replica->sessions, bytes_of(&client->id, sizeof(client->id)));
+    struct session *session = replica_find_session(replica, client->id);
     struct waiter_answer answer = {.reply = {.protocol = client->protocol}};
     if (session == NULL || !session->is_parked) return answer;
     answer.needs_undo = session->ending == SESSION_ENDS_NOW;
@@ -85,8 +84,7 @@ static void write_answer(struct replica *replica, struct session *session, struc
 }
 
 void replica_answer_parked(struct replica *replica, const struct letter *letter) {
-    struct session *session =
-        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
+    struct session *session = replica_find_session(replica, letter->client);
     if (session == NULL || !session->is_parked) return;
     const struct pending *pending = &session->pending[session->pending_first];
     struct reply reply = session_begin_reply(replica, session, session->protocol, pending->silent);
@@ -149,7 +147,7 @@ void replica_release_followers(struct replica *replica) {
 
 bool replica_unblock(struct replica *replica, uint64_t client, enum command_unblocking how) {
     if (waiters_unblock(storages_followers(replica->storages), 0, client, how)) return true;
-    struct session *session = table_get(replica->sessions, bytes_of(&client, sizeof(client)));
+    struct session *session = replica_find_session(replica, client);
     if (session != NULL && session->is_blocked_remotely)
         return replica->callbacks->gateway->unblock(replica, session, how);
     struct task *task = session == NULL ? NULL : session->task;

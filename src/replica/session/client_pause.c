@@ -9,7 +9,6 @@
  * A client's commands must keep their order. So the node seals nothing until all those batches are
  * back, and only then divides their commands, followed by those of the open batch. From then on,
  * a client's postponed commands are later than any of its commands that are open or in flight. */
-#include "base/table.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
 #include "storages/acl/users.h"
@@ -163,8 +162,7 @@ static bool resets_postponed_client(const struct replica *replica, struct bytes 
     enum error error = command_record_read(body, &record);
     CHECK(error == ERROR_NONE);
     if (record.id != RECORD_CLIENT_GONE) return false;
-    const struct session *session =
-        table_get(replica->sessions, bytes_of(&record.client, sizeof(record.client)));
+    const struct session *session = replica_find_session(replica, record.client);
     return session != NULL && session->is_postponed;
 }
 

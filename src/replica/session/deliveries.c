@@ -38,16 +38,14 @@ static void deliver(struct replica *replica, const struct letter *letter) {
 
 /* Of a client that has gone nobody knows any more whose script it was. */
 void replica_write_line(struct replica *replica, const struct letter *letter) {
-    const struct session *session =
-        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
+    const struct session *session = replica_find_session(replica, letter->client);
     if (session != NULL && replica->config.write_line != NULL)
         replica->config.write_line(session, letter->channel.data[0] - '0', letter->text);
 }
 
 /* A cluster client gets the MOVED of the next letter instead. */
 static void hand_over(struct replica *replica, const struct letter *letter) {
-    struct session *session =
-        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
+    struct session *session = replica_find_session(replica, letter->client);
     if (session != NULL && session->is_parked && session->is_standalone)
         replica->callbacks->gateway->take_over(replica, session, letter);
 }

@@ -165,8 +165,7 @@ void subscriptions_run_early(struct replica *replica, struct command_call *call,
     storages_run(call);
     struct letter letter;
     while (outbox_take(storages_outbox(replica->early), &letter)) {
-        struct session *session =
-            table_get(replica->sessions, bytes_of(&letter.client, sizeof(letter.client)));
+        struct session *session = replica_find_session(replica, letter.client);
         CHECK(session != NULL); /* Who goes is forgotten. */
         struct reply reply = {.out = letter.client == call->client ? own : &session->output,
                               .protocol = session->protocol};

@@ -31,7 +31,7 @@ struct info_facts {
     struct witness_status witness;
     struct gateway_figures gateway;
     uint64_t now_us;
-    uint64_t standalone_clients, pubsub_clients, blocked_clients, blocked_writers;
+    uint64_t standalone_clients, pubsub_clients, blocked_clients;
     bool leads, is_witness;
 };
 

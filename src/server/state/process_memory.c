@@ -218,11 +218,6 @@ bool process_memory_look_is_due(const struct server *server, uint64_t now_us) {
            growth > server->growth_at_look + ROOM_PER_INTERVAL;
 }
 
-bool process_memory_can_evict(const struct server *server) {
-    const struct storages *storages = replica_storages(server->replica);
-    return eviction_is_enabled(storages) && eviction_has_candidate(storages);
-}
-
 void server_look_at_memory(struct server *server) {
     uint64_t max = maxmemory_of(server);
     process_memory_measure(server);

@@ -27,8 +27,6 @@ struct transient_limits server_transient_limits(const struct server *server);
 void server_look_at_memory(struct server *server);
 /* Only the measurement of that. It may be called inside the replica's work. */
 void process_memory_measure(struct server *server);
-/* Whether the eviction policy allows some key to be evicted. */
-bool process_memory_can_evict(const struct server *server);
 /* For a node with maxmemory: whether memory_looked_us is too long ago. */
 bool process_memory_look_is_due(const struct server *server, uint64_t now_us);
 /* Part of that. Call it also when a snapshot or a digest has begun to read the state. */

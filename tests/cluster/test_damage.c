@@ -435,7 +435,10 @@ Test(damage, is_named_and_cut_out_when_another_node_needs_what_was_damaged) {
     node_await_log(cluster, leader, text);
     write_some(cluster, leader);
     count += WRITES;
-    AWAIT(cluster_leader(cluster) != leader);
+    node_await_log(cluster, leader, ": its Raft log is corrupt");
+    /* With slow votes, it may have repaired its log in time to be elected again. */
+    AWAIT(cluster_leader(cluster) != leader ||
+          node_logged(cluster, leader, "compaction has replaced the corrupt entries"));
     cr_expect_geq(node_info(cluster, leader, "raft_fetches_failed"), 1);
     /* Where a segment begins within an entry the log can't: entries that are large beside the
      * segments (as in builds with tiny limits) need smaller ones and another snapshot behind them.

@@ -165,6 +165,34 @@ Test(volume, a_value_that_is_larger_than_the_volume_is_refused_and_blocks_nothin
     redisFree(client);
 }
 
+/* The node may give up spare log files, which makes room again. */
+static bool fails_a_snapshot_after_filling(FILE *filler, redisContext *client) {
+    static const char block[VALUE_SIZE];
+    while (fwrite(block, sizeof(block), 1, filler) == 1)
+        continue;
+    redisReply *reply = ask(client, "RAFT SNAPSHOT");
+    bool has_failed = reply->type == REDIS_REPLY_ERROR;
+    freeReplyObject(reply);
+    return has_failed;
+}
+
+Test(volume, a_failed_snapshot_is_retried_although_the_log_is_short) {
+    enum { DATA_MB = 10 };
+    begin(1, 400);
+    write_megabytes(0, DATA_MB, DATA_MB);
+    char filler[2 * CLUSTER_PATH_MAX];
+    snprintf(filler, sizeof(filler), "%s/filler", cluster->nodes[0].directory);
+    FILE *file = fopen(filler, "w");
+    cr_assert_not_null(file);
+    redisContext *client = node_connect(cluster, 0);
+    AWAIT(fails_a_snapshot_after_filling(file, client));
+    cr_expect(has_persistence(0, "rdb_last_bgsave_status", "err"));
+    (void)fclose(file);
+    cr_assert_eq(unlink(filler), 0);
+    AWAIT(has_persistence(0, "rdb_last_bgsave_status", "ok"));
+    redisFree(client);
+}
+
 Test(volume, one_that_is_too_small_refuses_writes_until_it_is_enlarged) {
     enum { DATA_MB = 60 };
     begin(1, 40);

@@ -201,6 +201,10 @@ void disk_space_snapshot_failed(struct replica *replica) {
         replica->snapshots.retry_us = replica->now.now_us + RETRY_US;
 }
 
+bool replica_disk_is_cramped(const struct replica *replica) {
+    return replica->disk_space.budget.is_cramped;
+}
+
 bool disk_space_is_reserved_for_transfer(const struct replica *replica) {
     return replica->receiver.file.size > replica->disk_space.budget.snapshot_after;
 }

@@ -532,6 +532,8 @@ struct snapshot_writer *replica_snapshot_begin(struct replica *replica,
 bool replica_snapshot_may_begin(const struct replica *replica);
 /* While it is written the log grows: so much that somebody should see to it. */
 bool replica_snapshot_is_late(const struct replica *replica);
+/* By the last measurement, the volume has too little room for the next snapshot. */
+bool replica_disk_is_cramped(const struct replica *replica);
 /* The one under way is not written on: another one is due at once. */
 void replica_snapshot_put_off(struct replica *replica);
 /* The same after one request was cancelled: another one follows only if it has another reason. */

@@ -39,6 +39,8 @@ struct saver {
     uint64_t counted_us; /* since when the save directive counts */
     uint64_t failed_us;  /* when the last save failed; its points pause */
     unsigned failures;   /* in a row */
+    uint64_t snapshot_failed_us;
+    unsigned retries; /* of failed snapshots, by saver_cron(), since the last good one */
     struct saver_figures figures;
 };
 
@@ -160,12 +162,14 @@ static void tell_end(struct saver *saver, const struct replica_snapshot_status *
     if (!saver->is_for_save) figures->began_ms = 0;
     figures->last_error = good ? ERROR_NONE : status->last_error;
     if (!good) {
+        saver->snapshot_failed_us = clock_us();
         log_line(log, LOG_LEVEL_WARNING,
                  "Snapshot not saved: %s. The Raft log is not compacted; retrying later",
                  error_text(status->last_error));
         if (saver->is_for_save) end_save(saver, status->last_error);
         return;
     }
+    saver->retries = 0;
     log_line(log, LOG_LEVEL_NOTICE,
              "Background saving terminated with success: " SNAPSHOT_NAME
              " up to index %llu: %llu keys, %llu MiB (after %llu ms; starting it blocked the event "
@@ -298,18 +302,29 @@ enum saver_cancellation saver_cancel(struct saver *saver) {
 }
 
 /* After a failure Redis's pause; after several longer ones, since each takes a whole snapshot. */
-static bool has_paused(const struct saver *saver) {
+static bool has_paused(uint64_t failed_us, unsigned earlier_failures) {
     enum { PAUSE_S = 5, DOUBLED_MAX = 9 };
-    if (saver->failures == 0) return true;
-    unsigned doubled = saver->failures - 1 < DOUBLED_MAX ? saver->failures - 1 : DOUBLED_MAX;
-    return clock_us() - saver->failed_us >= (PAUSE_S * 1000 * 1000ull) << doubled;
+    unsigned doubled = earlier_failures < DOUBLED_MAX ? earlier_failures : DOUBLED_MAX;
+    return clock_us() - failed_us >= (PAUSE_S * 1000 * 1000ull) << doubled;
+}
+
+/* The reason for a snapshot can pass, as when a full disk is enlarged. Without another attempt, the
+ * node would report the failure until its log has grown. */
+static void retry_failed_snapshot(struct saver *saver) {
+    if (saver->figures.last_error == ERROR_NONE ||
+        replica_disk_is_cramped(saver->server->replica) ||
+        !has_paused(saver->snapshot_failed_us, saver->retries))
+        return;
+    saver->retries++;
+    replica_snapshot_ask(saver->server->replica);
 }
 
 /* save SECONDS CHANGES …: as Redis does it. */
 void saver_cron(struct saver *saver) {
     const struct server *server = saver->server;
     if (saver_is_busy(saver) || !replica_snapshot_may_begin(server->replica)) return;
-    if (!has_paused(saver)) return;
+    retry_failed_snapshot(saver);
+    if (saver->failures > 0 && !has_paused(saver->failed_us, saver->failures - 1)) return;
     uint64_t waited_s = (clock_us() - saver->counted_us) / 1000000;
     uint64_t changes =
         replica_statistics(server->replica)->commands_changing - saver->figures.changes_at_save;

@@ -165,7 +165,20 @@ void memory_give_back_in_background(bool on) {
     (void)on;
 }
 
-/* A sanitizer's allocator does not tell; the kernel does. */
+#ifdef __SANITIZE_ADDRESS__
+/* GCC has no header for it. */
+size_t sanitizer_allocated_bytes(void) __asm__("__sanitizer_get_current_allocated_bytes");
+
+/* The resident set would include the quarantine, so that eviction could never lower it. */
+static uint64_t read_allocated(void) {
+    return sanitizer_allocated_bytes();
+}
+#else
+static uint64_t read_allocated(void) {
+    return read_resident_set();
+}
+#endif
+
 void memory_trim(uint64_t expected_bytes) {
     (void)expected_bytes;
 }
@@ -177,7 +190,7 @@ static uint64_t memory_of_transient_threads(void) {
 }
 
 uint64_t memory_used(void) {
-    return read_resident_set() + (uint64_t)reserved_bytes;
+    return read_allocated() + (uint64_t)reserved_bytes;
 }
 
 uint64_t memory_unused_in_slabs(void) {
@@ -185,7 +198,7 @@ uint64_t memory_unused_in_slabs(void) {
 }
 
 static void read_allocator(struct memory_usage *usage) {
-    usage->allocated = usage->active = usage->resident = read_resident_set();
+    usage->allocated = usage->active = usage->resident = read_allocated();
 }
 
 void memory_give_back(void) {}

@@ -93,7 +93,8 @@ static const struct vector_kernels *choose_kernels(void) {
 }
 
 struct search_config search_setup(const struct config *config) {
-    bool is_debug_allowed = CONFIG_NUMBER(config, ENABLE_DEBUG_COMMAND) != 0;
+    /* Not with `local`, because any client may create an index. */
+    bool is_debug_allowed = CONFIG_NUMBER(config, ENABLE_DEBUG_COMMAND) == 1;
     return (struct search_config){.kernels = choose_kernels(),
                                   .has_room = has_room,
                                   .may_grow = may_grow,

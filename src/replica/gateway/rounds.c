@@ -160,6 +160,8 @@ static const struct return_rule {
     [RETURN_UNSUPPORTED] = {PATIENCE_NONE,
                             "ERR the shard of this key cannot run this command: not executed"},
     [RETURN_NO_OWNER] = {PATIENCE_SHORT, "CLUSTERDOWN Hash slot not served"},
+    [RETURN_TOO_LARGE] = {PATIENCE_NONE, "OOM command not allowed when its arguments would exceed "
+                                         "the memory of the shard of its key."},
     [RETURN_NO_SCRIPT] = {PATIENCE_NONE, "NOSCRIPT No matching script. Please use EVAL."},
 };
 

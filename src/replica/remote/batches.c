@@ -4,6 +4,7 @@
  * adds what only this shard knows: the users' numbers and the memory allowance. It also leaves out
  * the units that cannot run, which keeps their retries small. */
 #include "src/replica/remote/remote_internal.h"
+#include "src/replica/session/driver_checks.h"
 #include "src/replica/state/request_record.h"
 
 static void append_returned(struct batch *batch, const struct remote_unit *unit,
@@ -19,6 +20,7 @@ static void append_returned(struct batch *batch, const struct remote_unit *unit,
 
 static void append_unit(struct batch *batch, const struct remote_unit *unit, uint32_t user) {
     struct bytes rest = unit->records;
+    batch_reserve(batch, rest.size);
     for (uint32_t i = 0; i < unit->count; i++) {
         struct bytes record = bytes_slice(rest, 0, load_u32(rest.data));
         rest = bytes_slice(rest, record.size, SIZE_MAX);
@@ -28,15 +30,32 @@ static void append_unit(struct batch *batch, const struct remote_unit *unit, uin
     }
 }
 
+/* For a batch that does not fit as a whole. It gets at most one large unit, because it would be
+ * copied as it grows. An element that is put back would be lost if it were returned. */
+static enum return_reason check_memory(struct replica *replica,
+                                       const struct remote_request *request,
+                                       const struct batch *batch, const struct remote_unit *unit) {
+    if ((unit->first.flags & RECORD_OWED) != 0) return RETURN_NONE;
+    if (batch->body_size > MEMBER_MINIMUM_BYTES) return RETURN_BEHIND;
+    if (forwarded_records_fit(replica, unit->records)) return RETURN_NONE;
+    /* Earlier commands may have deleted data. A retry comes after their apply. */
+    bool is_final =
+        (request->flags & REQUEST_RETRIES) != 0 && !storages_free_some(replica->storages, 0);
+    return is_final ? RETURN_TOO_LARGE : RETURN_NO_MEMORY;
+}
+
 static bool append_units(struct replica *replica, const struct remote_origin *origin,
                          const struct remote_request *request, struct batch *batch) {
     struct unit_reader reader = {.from = &origin->peer, .request = request};
     reader.rest = request->records;
-    batch_reserve(batch, request->records.size + 2 * (size_t)COMMAND_RECORD_SIZE);
+    bool fits = forwarded_records_fit(replica, request->records);
+    if (fits) batch_reserve(batch, request->records.size + 2 * (size_t)COMMAND_RECORD_SIZE);
     deferral_open_batch(replica, batch);
     for (struct remote_unit unit; unit_reader_next(replica, &reader, &unit);) {
         bool has_valid_slots;
         struct unit_return returned = unit_reader_check(replica, &reader, &unit, &has_valid_slots);
+        if (returned.reason == RETURN_NONE && !fits)
+            returned.reason = check_memory(replica, request, batch, &unit);
         if (returned.reason == RETURN_NONE) {
             append_unit(batch, &unit, reader.user);
             continue;

@@ -97,6 +97,7 @@ enum return_reason {
     RETURN_UNSUPPORTED,
     RETURN_NO_OWNER,  /* the slot is vacant, or the gateway knows no owner */
     RETURN_NO_SCRIPT, /* for an EVALSHA; see RECORD_SCRIPTS_SOUGHT */
+    RETURN_TOO_LARGE, /* for the memory of some member */
     RETURN_REASONS,
 };
 

@@ -56,43 +56,51 @@ struct request_size {
     uint64_t applied_bytes; /* of the copy that the apply makes: a value, a message or a reply */
 };
 
+/* `command` is NULL for a record that is no command. */
 static void add_command(struct request_size *size, const struct command *command, uint64_t bytes,
                         uint32_t count) {
-    bool stores = demand_of(command) == DEMAND_MEMORY;
+    bool stores = command != NULL && demand_of(command) == DEMAND_MEMORY;
     size->entry_bytes += bytes;
     size->applied_bytes += stores ? forecast_of_arguments(bytes, count) : bytes;
 }
 
-static struct request_size size_of(const struct replica *replica, const struct session *session,
-                                   const struct request *request) {
-    struct request_size size = {0};
-    add_command(&size, request->command, command_record_size(request->args + 1, request->count - 1),
-                request->count - 1);
-    if (!session_executes_transaction(session, request->command)) return size;
-    struct bytes rest = buffer_bytes(&session->multi);
-    for (struct command_record record; command_record_take(&rest, &record);)
-        add_command(&size, command_by_id(replica->config.registry, record.id), record.size,
+static void add_records(const struct replica *replica, struct request_size *size,
+                        struct bytes records) {
+    for (struct command_record record; command_record_take(&records, &record);)
+        add_command(size, command_by_id(replica->config.registry, record.id), record.size,
                     record.count);
-    return size;
 }
 
 /* A follower holds its own batch and the entry that the leader makes of it. Any other node may
  * receive the entry twice. */
-static uint64_t peak_bytes(const struct replica *replica, struct request_size size) {
+static bool fits(const struct replica *replica, struct request_size size,
+                 const struct memory_limit *limit) {
     uint64_t entries = raft_members(replica->raft)->count == 1 ? 1 : 2;
-    return entries * memory_round_up(size.entry_bytes) + memory_round_up(size.applied_bytes);
+    uint64_t peak =
+        entries * memory_round_up(size.entry_bytes) + memory_round_up(size.applied_bytes);
+    return limit->node == 0 || size.entry_bytes <= limit->process_bytes / 64 ||
+           (int64_t)peak <= limit->growth - storages_meter(replica->storages)->growth;
+}
+
+bool forwarded_records_fit(struct replica *replica, struct bytes records) {
+    if (records.size <= MEMBER_MINIMUM_BYTES) return true;
+    struct request_size size = {0};
+    add_records(replica, &size, records);
+    struct memory_limit limit = smallest_member_measure(replica, 0);
+    return fits(replica, size, &limit);
 }
 
 struct verdict check_large_request(struct replica *replica, struct session *session,
                                    const struct request *request) {
-    struct request_size size = size_of(replica, session, request);
+    struct request_size size = {0};
+    add_command(&size, request->command, command_record_size(request->args + 1, request->count - 1),
+                request->count - 1);
+    if (session_executes_transaction(session, request->command))
+        add_records(replica, &size, buffer_bytes(&session->multi));
     if (size.entry_bytes <= MEMBER_MINIMUM_BYTES || session->owner == NULL) return verdict_run();
     /* A chunk in which the request has arrived becomes its entry, or is freed before the apply. */
     struct memory_limit limit = smallest_member_measure(replica, session->memory.arriving_bytes);
-    int64_t room = limit.growth - storages_meter(replica->storages)->growth;
-    if (limit.node == 0 || (int64_t)peak_bytes(replica, size) <= room ||
-        size.entry_bytes <= limit.process_bytes / 64)
-        return verdict_run();
+    if (fits(replica, size, &limit)) return verdict_run();
     /* Earlier commands may have deleted data. */
     if (storages_free_some(replica->storages, 0) || session_is_outdated(replica, session))
         return verdict_wait(REASON_STALE_STATE);

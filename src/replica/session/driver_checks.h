@@ -30,6 +30,9 @@ static inline struct verdict check_script_memory(struct replica *replica, struct
 struct verdict check_large_request(struct replica *replica, struct session *session,
                                    const struct request *request);
 
+/* On the leader: whether every member has room for these commands of a gateway. */
+bool forwarded_records_fit(struct replica *replica, struct bytes records);
+
 /* Refuses a request that is too large for the memory of some member. That cannot be left to the
  * apply: every member has to hold the entry first. */
 static inline struct verdict check_request_size(struct replica *replica, struct session *session,

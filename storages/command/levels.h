@@ -55,7 +55,9 @@ enum storages_level {
     LEVEL_OF_BALANCING = 19,      /* CLUSTER REBALANCE and DRAIN */
     LEVEL_OF_REMOTE_ORIGINS = 20, /* nodes of other shards send batches: the standalone port */
     LEVEL_OF_WHOLE_DATABASES =
-        20,                      /* in cluster mode, the owner of slot 0 has the other databases */
-    LEVEL_OF_CLUSTER_FLUSH = 20, /* a flush of all shards through the catalog */
+        20,                       /* in cluster mode, the owner of slot 0 has the other databases */
+    LEVEL_OF_CLUSTER_FLUSH = 20,  /* a flush of all shards through the catalog */
+    LEVEL_OF_INVITATIONS = 20,    /* the catalog names the shards that may have adopted it */
+    LEVEL_OF_LIMITED_COPIES = 20, /* memory limits cover copies of JSON, filters and effects */
     LEVEL_NEWEST = LEVEL_OF_REMOTE_ORIGINS,
 };

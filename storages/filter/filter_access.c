@@ -5,7 +5,6 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
-#include "storages/rdb/rdb_effect.h"
 
 bool filter_refuse(struct command_call *call, const char *text) {
     reply_error(call->reply, text);

@@ -13,7 +13,6 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
-#include "storages/rdb/rdb_effect.h"
 
 enum {
     PATH_LIMIT_BASE = 40 * 1000 * 1000, /* about 0.1 s */

@@ -9,7 +9,6 @@
 #include "storages/keyspace/item.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
-#include "storages/rdb/rdb_effect.h"
 
 void json_touch(struct json_call *json, struct json_value value) {
     if (!json->is_touched || value.offset < json->touched_from) json->touched_from = value.offset;

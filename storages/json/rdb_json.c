@@ -10,7 +10,6 @@
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_effect.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/rdb/rdb_text.h"
 

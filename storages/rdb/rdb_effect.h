@@ -4,10 +4,6 @@
 
 #include "storages/keyspace/keyspace.h"
 
-/* From this level on, the smallest member's memory also limits these payloads, the sum of the
- * filters that COPY and RESTORE create, and all temporary copies of a JSON document together. */
-#define LEVEL_OF_LIMITED_COPIES ((enum storages_level)20)
-
 /* Call before a change whose effect is a payload of this item. `is_new`: the command also adds a
  * value of that size. False after an -OOM reply. */
 bool rdb_effect_require_room(struct command_call *call, const struct item *item,

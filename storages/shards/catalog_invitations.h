@@ -7,9 +7,6 @@
 #pragma once
 
 #include "storages/cluster/shard_state.h"
-#include "storages/command/levels.h"
-
-enum { LEVEL_OF_INVITATIONS = LEVEL_OF_REMOTE_ORIGINS };
 
 /* An invitation is for one content of the invited shard, and this is its value. It is never 0. */
 static inline uint64_t catalog_invitation_for(const struct shard_status *status) {

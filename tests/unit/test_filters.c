@@ -15,7 +15,6 @@
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_dump.h"
-#include "storages/rdb/rdb_effect.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/storages_fixture.h"

@@ -11,7 +11,6 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_effect.h"
 #include "storages/rdb/rdb_format.h"
 
 #define TOO_MUCH_WORK "-ERR the path needs too much work"

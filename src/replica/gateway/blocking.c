@@ -216,8 +216,7 @@ void blocking_take_over(struct replica *replica, struct session *session,
 
 void blocking_take_letter(struct replica *replica, struct route *route,
                           const struct letter *letter) {
-    struct unit *unit = blocked_unit(
-        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client))));
+    struct unit *unit = blocked_unit(replica_find_session(replica, letter->client));
     if (unit != NULL && unit->route != route) unit = NULL;
     if (letter->kind == LETTER_UNDO && letter->channel.size == 1) {
         struct buffer undo = {0}, *to = unit == NULL ? &undo : &unit->undo;

@@ -9,10 +9,6 @@
 
 #include "src/replica/state/replica.h"
 
-/* Neither this version nor a later one sends a larger message, except with a large PUBLISH,
- * catalog, command or reply. */
-enum { SHARD_MESSAGE_USUAL_MAX = 4 << 20 };
-
 struct shard_message {
     struct shard_message *next;
     struct shard_address to;

@@ -122,6 +122,10 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL &&
         client->session->monitors)
         return not_allowed("ERR Replica can't interact with the keyspace");
+    /* Before the memory, whose refusal is overruled for a command that may be forwarded. */
+    if (UNLIKELY(server->stopping) && needs_log(command))
+        return verdict_refuse(REASON_UNAVAILABLE,
+                              "CLUSTERDOWN this node is shutting down: not executed");
     if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
         return verdict_refuse(REASON_OUT_OF_MEMORY, REPLY_NO_MEMORY);
     if (UNLIKELY(server->write_refusal != NULL) && needs_log(command) &&
@@ -130,9 +134,6 @@ struct verdict commands_admit(struct session *session, const struct command *com
     bool sets = command->id == COMMAND_ID_RAFT_SET && client != NULL;
     if (UNLIKELY(sets) && cluster_settings_are_held_back(server))
         return verdict_refuse(REASON_FEATURE_LEVEL, cluster_settings_older);
-    if (UNLIKELY(server->stopping) && needs_log(command))
-        return verdict_refuse(REASON_UNAVAILABLE,
-                              "CLUSTERDOWN this node is shutting down: not executed");
     return verdict_run();
 }
 

@@ -374,7 +374,7 @@ static const char *try_disk(struct place *place) {
 }
 
 struct lab *lab_create(int count, const char **lacks) {
-    CHECK(count <= TORTURE_NODES_MAX);
+    CHECK(count <= LAB_PLACES_MAX);
     *lacks = geteuid() == 0 ? NULL : "root's rights";
     if (*lacks == NULL && unshare(CLONE_NEWNS) != 0) *lacks = "mount namespaces (unshare)";
     if (*lacks == NULL && mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0)

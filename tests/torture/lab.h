@@ -17,7 +17,7 @@
 
 #include "tests/torture/common.h"
 
-enum { LAB_HOSTS_MAX = TORTURE_NODES_MAX + 1 };
+enum { LAB_PLACES_MAX = 9, LAB_HOSTS_MAX = LAB_PLACES_MAX + 1 };
 
 struct place {
     int namespace;    /* of the network */
@@ -34,7 +34,7 @@ struct place {
 
 struct lab {
     int count;
-    struct place places[TORTURE_NODES_MAX];
+    struct place places[LAB_PLACES_MAX];
     struct place clients; /* the network alone */
     char root[TORTURE_PATH_MAX];
     int owner; /* the locked file that says that the root is in use */

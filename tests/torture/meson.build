@@ -6,6 +6,7 @@ if get_option('b_sanitize') == 'none'
     [
       'common.c',
       'faults.c',
+      'installations.c',
       'lab.c',
       'ledger.c',
       'mix.c',
@@ -23,9 +24,14 @@ if get_option('b_sanitize') == 'none'
     ],
     include_directories: root,
     c_args: ['-DHAMOK_SERVER_BUILT="@0@"'.format(hamok_server.full_path()),
+      '-DHAMOK_INSTALLATIONS="@0@"'.format(meson.current_source_dir() / 'installations/run'),
+      '-DHAMOK_RELEASED="@0@"'.format(meson.project_build_root() / 'released'),
       '-DHAMOK_SHIM="@0@"'.format(shim.full_path())],
     dependencies: [base, raft, resp, generator, hiredis, dependency('threads')])
 
   test('torture', torture, args: ['--minutes', '1'], suite: ['torture', 'full'], timeout: 600,
     is_parallel: false, depends: [hamok_server, shim])
+  # Three nodes in cluster mode, with all ports, TLS, eviction, modules, indexes and feeds.
+  test('torture_installation', torture, args: ['--installations', '1', '--seed', '7'], suite: 'torture',
+    timeout: 900, is_parallel: false, depends: [hamok_server])
 endif

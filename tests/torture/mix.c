@@ -187,7 +187,7 @@ static void report(struct mix *mix, uint64_t seed, bool passed) {
 
 bool mix_run(struct lab *lab, uint64_t seed, uint64_t length_us) {
     struct nodes_settings settings = {
-        .count = NODES, .disk_mebibytes = DISK_MEBIBYTES, .options = options};
+        .count = NODES, .disk_mebibytes = DISK_MEBIBYTES, .options = options, .omits_shim = true};
     struct mix mix = {.nodes = nodes_create(lab, &settings)};
     random_init(&mix.random, seed);
     mix.clients = mix_clients_create(mix.nodes, random_next(&mix.random));

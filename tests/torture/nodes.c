@@ -41,6 +41,7 @@ struct nodes *nodes_create(struct lab *lab, const struct nodes_settings *setting
     struct nodes *nodes = memory_allocate_zeroed(sizeof(*nodes));
     nodes->lab = lab;
     nodes->count = settings->count;
+    nodes->has_shim = !settings->omits_shim;
     nodes->data_count = settings->count - settings->witnesses;
     for (int i = 0; settings->options != NULL && settings->options[i] != NULL; i++) {
         CHECK(i + 1 < NODES_OPTIONS_MAX);
@@ -77,13 +78,14 @@ void nodes_destroy(struct nodes *nodes) {
 
 /* --- processes ------------------------------------------------------------------------------- */
 
-static const char *server_path(void) {
+const char *nodes_server_path(void) {
     const char *path = getenv("HAMOK_SERVER");
     return path != NULL && path[0] != '\0' ? path : HAMOK_SERVER_BUILT;
 }
 
 /* Runs in the child. */
-_Noreturn static void become_server(const struct node *node, pid_t parent, char **arguments) {
+_Noreturn static void become_server(const struct node *node, bool has_shim, pid_t parent,
+                                    char **arguments) {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent || !place_enter(node->place)) _exit(126);
     int fd = open(node->log, O_WRONLY | O_CREAT | O_APPEND, 0644);
@@ -93,7 +95,7 @@ _Noreturn static void become_server(const struct node *node, pid_t parent, char 
     (void)dup2(fd, STDOUT_FILENO);
     (void)dup2(fd, STDERR_FILENO);
     setenv(SHIM_VARIABLE, node->board_path, 1);
-    setenv("LD_PRELOAD", HAMOK_SHIM, 1);
+    if (has_shim) setenv("LD_PRELOAD", HAMOK_SHIM, 1);
     execv(arguments[0], arguments);
     _exit(127);
 }
@@ -103,7 +105,7 @@ void node_start(struct nodes *nodes, int number) {
     CHECK(node->pid == 0 && node->place->mounted);
     memset(node->board, 0, sizeof(*node->board));
     atomic_store(&node->board->cache_is_volatile, node->cache_is_volatile);
-    const char *all[ARGUMENTS_MAX] = {server_path(),
+    const char *all[ARGUMENTS_MAX] = {nodes_server_path(),
                                       "--port",
                                       "6379",
                                       "--bind",
@@ -132,7 +134,7 @@ void node_start(struct nodes *nodes, int number) {
     pid_t parent = getpid();
     node->log_from = node_log_end(nodes, number);
     node->pid = fork();
-    if (node->pid == 0) become_server(node, parent, (char **)(uintptr_t)all);
+    if (node->pid == 0) become_server(node, nodes->has_shim, parent, (char **)(uintptr_t)all);
     if (node->pid < 0) give_up("fork: %s", strerror(errno));
     node->paused = false;
 }

@@ -26,6 +26,7 @@ struct nodes {
     struct lab *lab;
     int count;
     int data_count; /* The data nodes come first, and the others are witnesses. */
+    bool has_shim;
     struct node at[TORTURE_NODES_MAX];
     char list[TORTURE_PATH_MAX];            /* as --cluster takes it */
     const char *options[NODES_OPTIONS_MAX]; /* for every node, NULL at the end */
@@ -37,7 +38,11 @@ struct nodes_settings {
     uint32_t disk_mebibytes;
     const char *const *options;                  /* NULL at the end */
     bool caches_are_volatile[TORTURE_NODES_MAX]; /* shim.h */
+    bool omits_shim; /* A server with a sanitizer does not start with it. */
 };
+
+/* HAMOK_SERVER, or else the server of this build. */
+const char *nodes_server_path(void);
 
 /* New file systems, and nothing that runs yet. */
 struct nodes *nodes_create(struct lab *lab, const struct nodes_settings *settings);

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "tests/torture/faults.h"
+#include "tests/torture/installations.h"
 #include "tests/torture/mix.h"
 #include "tests/torture/scenarios.h"
 #include "tests/torture/workload.h"
@@ -21,7 +22,7 @@ enum {
     ROUND_MS = 45000,       /* of faults */
     ROUND_LEAST_MS = 10000, /* a shorter one shows little */
     ROUND_REST_MS = 10000,  /* founding, healing and judging of a round */
-    MIX_SHARE = 10,         /* the command mix gets a tenth of the time of the rounds */
+    MIX_SHARE = 10,         /* the command mix gets a tenth of --minutes */
     GAPS_SHOWN = 3,
     SOUND_MS = 5000, /* in which a sound majority has to take a write */
     STATUS_SKIPPED = 77,
@@ -31,8 +32,9 @@ enum {
 struct options {
     double minutes;
     uint64_t seed;
-    int nodes;    /* 0: the seed chooses */
-    bool witness; /* in the rounds: 2 + 1 or 3 + 2 */
+    int nodes;         /* 0: the seed chooses */
+    bool witness;      /* in the rounds: 2 + 1 or 3 + 2 */
+    int installations; /* only so many of them; 0: not given */
     bool verbose, rounds_only, scenarios_only, mix_only;
 };
 
@@ -278,7 +280,7 @@ static void run_rounds(struct lab *lab, const struct options *options, uint64_t 
 _Noreturn static void usage(void) {
     fprintf(stderr,
             "usage: torture [--minutes N] [--seed S] [--nodes 3|5] [--witness] [--verbose]\n"
-            "               [--scenarios | --mix | --rounds]\n");
+            "               [--scenarios | --mix | --installations N | --rounds]\n");
     exit(2);
 }
 
@@ -291,6 +293,7 @@ static struct options read_options(int argc, char **argv) {
                                           {"scenarios", no_argument, NULL, 'o'},
                                           {"mix", no_argument, NULL, 'x'},
                                           {"witness", no_argument, NULL, 'w'},
+                                          {"installations", required_argument, NULL, 'i'},
                                           {0}};
     struct options options = {.minutes = 1, .seed = random_mix(clock_us()) % 1000000000};
     int letter;
@@ -298,6 +301,7 @@ static struct options read_options(int argc, char **argv) {
         if (letter == 'm') options.minutes = strtod(optarg, NULL);
         if (letter == 's') options.seed = strtoull(optarg, NULL, 10);
         if (letter == 'n') options.nodes = atoi(optarg);
+        if (letter == 'i') options.installations = atoi(optarg);
         options.witness |= letter == 'w';
         options.verbose |= letter == 'v';
         options.rounds_only |= letter == 'r';
@@ -305,8 +309,8 @@ static struct options read_options(int argc, char **argv) {
         options.mix_only |= letter == 'x';
         if (letter == '?') usage();
     }
-    bool sound =
-        options.minutes > 0 && (options.nodes == 0 || options.nodes == 3 || options.nodes == 5);
+    bool sound = options.minutes > 0 && options.installations >= 0 &&
+                 (options.nodes == 0 || options.nodes == 3 || options.nodes == 5);
     if (!sound || optind != argc) usage();
     return options;
 }
@@ -325,14 +329,18 @@ int main(int argc, char **argv) {
     setvbuf(stdout, NULL, _IOLBF, 0); /* What was said is known even if a check ends us. */
     struct options options = read_options(argc, argv);
     const char *lacks;
-    struct lab *lab = lab_create(TORTURE_NODES_MAX, &lacks);
+    struct lab *lab = lab_create(LAB_PLACES_MAX, &lacks);
     if (lab == NULL) return lacking(lacks);
     struct tally tally = {0};
-    bool runs_all = !options.scenarios_only && !options.mix_only && !options.rounds_only;
+    bool runs_all = !options.scenarios_only && !options.mix_only && !options.rounds_only &&
+                    options.installations == 0;
     uint64_t length_us = (uint64_t)(options.minutes * 60e6);
     if (runs_all || options.scenarios_only) run_scenarios(lab, &tally);
     if (runs_all || options.mix_only)
-        count(&tally, mix_run(lab, options.seed, runs_all ? length_us / MIX_SHARE : length_us));
+        count(&tally, mix_run(lab, options.seed, length_us / MIX_SHARE));
+    if ((options.mix_only || options.installations > 0) && !lab->keep)
+        count(&tally, installations_run(lab, options.seed, length_us - length_us / MIX_SHARE,
+                                        options.installations, options.verbose));
     if (runs_all || options.rounds_only) run_rounds(lab, &options, clock_us() + length_us, &tally);
     lab_destroy(lab);
     printf("%u passed, %u failed\n", tally.passed, tally.failed);

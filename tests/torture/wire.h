@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { WIRE_HOSTS_MAX = 8 };
+enum { WIRE_HOSTS_MAX = 10 };
 
 struct wire_host {
     int device;       /* of /dev/net/tun, not blocking, without packet information */

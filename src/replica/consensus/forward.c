@@ -11,6 +11,7 @@
  * so whichever is applied decides for good. All batches behind it are given up with it: a client's
  * later writes shall not take effect without its earlier ones. */
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/state/request_record.h"
 
 enum {
     ORIGIN_RETRY_US = 200 * 1000,
@@ -254,7 +255,22 @@ void replica_seal(struct replica *replica) {
     replica_seal_batch(replica, batch);
 }
 
+/* An older member would take that flag for RECORD_OUT_OF_MEMORY. */
+static void remove_span_flags(const struct replica *replica, struct batch *batch) {
+    char *at = batch->image + ENTRY_HEADER_SIZE;
+    struct bytes rest = bytes_of(at, batch->body_size);
+    for (struct command_record record; command_record_take(&rest, &record); at += record.size) {
+        if (LIKELY((record.flags & RECORD_MAY_SPAN_SLOTS) == 0)) continue;
+        const struct command *command = command_by_id(replica->config.registry, record.id);
+        if (command != NULL && record_may_span_slots(&record, command))
+            at[RECORD_FLAGS_OFFSET] = (char)(record.flags & ~RECORD_MAY_SPAN_SLOTS);
+    }
+}
+
+/* The node has applied the entry that opened its origin, so it knows the feature level. */
 void replica_seal_batch(struct replica *replica, struct batch *batch) {
+    if (UNLIKELY(storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS))
+        remove_span_flags(replica, batch);
     release_attachments(batch);
     uint32_t flags = REPLICA_ENTRY_BATCH | (storages_pause(replica->storages)->count & 0xff) << 8;
     if (replica->window_count > 0 && storages_level(replica->storages) >= LEVEL_OF_LIMITS)

@@ -109,8 +109,6 @@ struct unit_return {
     struct shard_id owner;
 };
 
-enum { RECORD_FLAGS_OFFSET = 7, RECORD_USER_OFFSET = 16 }; /* batch.h */
-
 /* A node of this group, or of another shard. */
 struct remote_peer {
     uint32_t node; /* 0: of another shard */

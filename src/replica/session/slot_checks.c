@@ -56,10 +56,13 @@ static const char *refusal_text(struct replica *replica, const struct session *s
                                      : slot_verdict_text(verdict);
 }
 
+static bool covers_all_slots(const struct command *command, uint8_t db) {
+    return (db == 0 && slot_walk_is_command(command)) || cluster_flush_is_command(command, db);
+}
+
 static bool spans_all_slots(const struct replica *replica, const struct command *command,
                             uint8_t db) {
-    bool walks = db == 0 && slot_walk_is_command(command);
-    return (walks || cluster_flush_is_command(command, db)) &&
+    return covers_all_slots(command, db) &&
            storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
 }
 
@@ -299,10 +302,9 @@ bool replica_slots_refuse(struct replica *replica, struct session *session,
     return true;
 }
 
-static bool may_span_slots(const struct replica *replica, const struct request *request) {
+static bool may_be_split(const struct request *request) {
     return request->count > 2 && request->db == 0 && !request->in_group &&
-           split_command_of(request->command) != NULL &&
-           storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
+           split_command_of(request->command) != NULL;
 }
 
 static bool refuse_elsewhere(struct replica *replica, struct session *session,
@@ -313,10 +315,8 @@ static bool refuse_elsewhere(struct replica *replica, struct session *session,
 }
 
 uint8_t standalone_span_flag(const struct replica *replica, const struct request *request) {
-    bool splits =
-        !replica->config.shards.gateway.refuses_splits && may_span_slots(replica, request);
-    return splits || spans_all_slots(replica, request->command, request->db) ? RECORD_MAY_SPAN_SLOTS
-                                                                             : 0;
+    bool splits = !replica->config.shards.gateway.refuses_splits && may_be_split(request);
+    return splits || covers_all_slots(request->command, request->db) ? RECORD_MAY_SPAN_SLOTS : 0;
 }
 
 bool replica_slots_refuse_spanning(struct replica *replica, struct session *session,
@@ -324,7 +324,7 @@ bool replica_slots_refuse_spanning(struct replica *replica, struct session *sess
     const struct shard_state *shards = storages_shards(replica->storages);
     if (shards != NULL && spans_all_slots(replica, request->command, request->db))
         return refuse_elsewhere(replica, session, request, 0, reply);
-    if (!may_span_slots(replica, request))
+    if (!may_be_split(request) || storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS)
         return replica_slots_refuse(replica, session, request, reply);
     uint32_t step = (uint32_t)request->command->keys.step;
     for (uint32_t i = 1; shards != NULL && i < request->count; i += step) {

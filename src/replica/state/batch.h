@@ -27,6 +27,8 @@
 
 enum { COMMAND_RECORD_SIZE = 24 };
 
+enum { RECORD_FLAGS_OFFSET = 7, RECORD_USER_OFFSET = 16 };
+
 enum command_record_flag {
     RECORD_PROTOCOL = 3,           /* mask */
     RECORD_GROUP = 1 << 2,         /* EXEC: an atomic group of records follows */

@@ -298,6 +298,9 @@ static void tend_job(struct replica *replica, const struct shard_job *job) {
         export->obstacle[0] = '\0';
         cool_down(replica);
     }
+    uint64_t counted_us = export->job_tended_us > export->job_progress_us ? export->job_tended_us
+                                                                          : export->job_progress_us;
+    export->job_tended_us = now_us;
     uint8_t target = shard_state_find(state, &job->target);
     struct slot_range next;
     if (target == SHARD_NOBODY || target == SHARD_SELF || !shard_job_next_range(job, &next)) {
@@ -306,7 +309,8 @@ static void tend_job(struct replica *replica, const struct shard_job *job) {
         propose_with_obstacle(replica, SHARD_ENTRY_FAIL, job->number);
     } else if (storages_pause(replica->storages)->mode != PAUSE_NONE) {
         note_obstacle(replica, "clients are paused");
-        export->job_progress_us = now_us;
+        /* A pause stops the job's clock. Frequent backups must not keep resetting it. */
+        export->job_progress_us += now_us - counted_us;
     } else if (now_us - export->job_progress_us >= replica->config.shards.job_timeout_us) {
         if (export->obstacle[0] == '\0') note_obstacle(replica, "%s", job->reason);
         propose_with_obstacle(replica, SHARD_ENTRY_FAIL, job->number);

@@ -105,7 +105,7 @@ struct shard_link {
 /* export.c: the leader's side of the open job. */
 struct shard_export {
     uint64_t entry_index; /* of the last entry that it proposed */
-    uint64_t job, job_progress_us;
+    uint64_t job, job_progress_us, job_tended_us;
     /* Before the first step and after a failed one, the target and the nodes have to answer. */
     bool is_warm, is_target_willing;
     uint64_t cold_index;

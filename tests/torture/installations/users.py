@@ -2,6 +2,8 @@
 import asyncio
 import contextlib
 import itertools
+import socket
+import struct
 
 from client import CLOSED, PASSWORD, Workload, encode, has_failed, is_open, require
 
@@ -98,6 +100,9 @@ class Generated(Workload):
         client = self.new_client(user="generated", setup=self.installation.random.choice(((), [("HELLO", 3)])))
         with contextlib.suppress(*CLOSED), contextlib.closing(client):
             connection = await client.connect()
+            # Close with a reset. After a FIN, a node takes a client in WAIT for half-closed until tcp-keepalive fails.
+            if not connection.is_closed and (raw := connection.writer.get_extra_info("socket")) is not None:
+                raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             connection.writer.write(requests + encode([("QUIT",)]))
             while True:
                 reply = await asyncio.wait_for(connection.read(), 0.3)  # It may be blocked.

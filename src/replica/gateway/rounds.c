@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/session/client_memory.h"
+#include "src/replica/session/slot_checks.h"
 #include "storages/cluster/slot_rules.h"
 #include "storages/keyspace/allowance.h"
 
@@ -200,6 +201,10 @@ void rounds_return(struct replica *replica, struct unit *unit, const struct unit
         return;
     }
     replica->gateway->figures.returned += reason != RETURN_NO_OWNER;
+    if (reason == RETURN_OTHER_CATALOG && replica_shard_is_removed(replica)) {
+        rounds_fail(replica, unit, OUTCOME_REFUSED, REPLY_SHARD_REMOVED);
+        return;
+    }
     if (reason == RETURN_NO_SCRIPT && !unit->is_part && unit->sought_for != unit->route) {
         unit->fanout = script_supply_create(unit);
         is_ready = true;

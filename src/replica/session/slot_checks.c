@@ -236,12 +236,15 @@ static bool uses_own_slot(const struct replica *replica, const struct session *s
            check_queued(replica, session, request, scope) == SLOT_ALLOWED && scope->has_slot;
 }
 
-/* A forgotten shard gets no messages from the others. SSUBSCRIBE is redirected like a key. */
+bool replica_shard_is_removed(const struct replica *replica) {
+    const struct shard_state *shards = storages_shards(replica->storages);
+    return shards != NULL && shard_is_forgotten(&shards->records[SHARD_SELF]);
+}
+
+/* SSUBSCRIBE is redirected like a key. */
 static bool subscribes_in_vain(const struct replica *replica, const struct command *command) {
     if (LIKELY((command->flags & COMMAND_SUBSCRIBES) == 0)) return false;
-    const struct shard_state *shards = storages_shards(replica->storages);
-    return shards != NULL && shard_is_forgotten(&shards->records[SHARD_SELF]) &&
-           command_begins_subscription(command) &&
+    return replica_shard_is_removed(replica) && command_begins_subscription(command) &&
            emitter_subscribing(command).kind != TOPIC_SHARDED;
 }
 
@@ -261,8 +264,7 @@ struct verdict check_slots_in_cluster_mode(struct replica *replica, struct sessi
     }
     if (subscribes_in_vain(replica, command)) {
         if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
-        return verdict_refuse(REASON_UNAVAILABLE,
-                              "CLUSTERDOWN this shard was removed from its cluster: not executed");
+        return verdict_refuse(REASON_UNAVAILABLE, REPLY_SHARD_REMOVED);
     }
     if (is_checked_later(replica, session, command)) return verdict_run();
     struct slot_scope scope = {0};

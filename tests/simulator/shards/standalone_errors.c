@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "src/replica/gateway/gateway_internal.h"
+#include "src/replica/session/slot_checks.h"
 #include "tests/simulator/dialogue.h"
 
 /* A route after its node's last step. */
@@ -19,6 +20,7 @@ struct seen_node {
     bool has_started;
     uint64_t loaded_index; /* of the last snapshot that this process has loaded */
     uint64_t unwell_us;    /* when it last was starting, stopping or loading a snapshot */
+    uint64_t removed_us;   /* when its shard was last forgotten */
     uint64_t unmet_us;     /* when it last had no shard state */
     uint64_t lost_us;      /* when its gateway last gave up an origin */
     struct seen_route routes[GROUPS_MAX];
@@ -115,6 +117,7 @@ void standalone_errors_note_node(struct world *world, const struct node *node) {
     note_snapshots(world, node, seen);
     if (node->stopping || replica_is_unloaded(node->replica)) seen->unwell_us = world->now_us;
     if (storages_shards(node->replica->storages) == NULL) seen->unmet_us = world->now_us;
+    if (replica_shard_is_removed(node->replica)) seen->removed_us = world->now_us;
     const struct gateway *gateway = node->replica->gateway;
     for (uint32_t i = 0; gateway != NULL && i < gateway->route_count; i++) {
         CHECK(i < GROUPS_MAX);
@@ -163,6 +166,7 @@ enum excuse {
     EXCUSE_ALWAYS,
     EXCUSE_LOST_ORIGIN,
     EXCUSE_TIME_LIMIT,
+    EXCUSE_REMOVED,
     EXCUSE_UNMET,  /* the node was loading, or had not applied its group's first MEET */
     EXCUSE_FAULTS, /* mostly of commands without keys, which do not use the gateway */
 };
@@ -180,6 +184,7 @@ static const struct {
     {"CLUSTERDOWN no shard serves", EXCUSE_TIME_LIMIT},
     {"CLUSTERDOWN this node and the shard", EXCUSE_TIME_LIMIT},
     {"CLUSTERDOWN Hash slot", EXCUSE_TIME_LIMIT},
+    {"CLUSTERDOWN this shard was removed", EXCUSE_REMOVED},
     {"CLUSTERDOWN this node cannot run", EXCUSE_UNMET},
     {"CLUSTERDOWN a shard is unreachable", EXCUSE_ALWAYS},     /* A flush does not wait for it. */
     {"CLUSTERDOWN the shard that owns slot 0", EXCUSE_ALWAYS}, /* Nor does a change of users. */
@@ -217,6 +222,8 @@ static bool is_excused(struct world *world, const struct connection *connection,
         return seen->lost_us >= sent_us;
     case EXCUSE_TIME_LIMIT:
         return is_overdue(world, connection->client, sent_us);
+    case EXCUSE_REMOVED:
+        return seen->removed_us >= sent_us;
     case EXCUSE_UNMET:
         return seen->unmet_us >= sent_us || was_unwell;
     case EXCUSE_FAULTS:

@@ -31,6 +31,7 @@ RELEASES = (
     ("54bfd935932473c5ec8c0088260ef65ad95ad35a", 17),
     ("21d60b57028ffe39bbcf4e33b626a621cf89ab95", 18),
     ("c6d4864af52c24682466155d0258a9e1188f14c5", 19),
+    ("15937f8d938c7419ef590316afa42a32a59eb63a", 20),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

@@ -65,7 +65,8 @@ bool appearance_is_member_port(const struct server *server, const struct client 
     if (port == member->port || port == appearance_member_port(server, client, member)) return true;
     struct profile profile;
     return port != 0 && profiles_find(server, member, &profile) &&
-           (port == profile.standalone_port || port == profile.standalone_tls_port);
+           (port == profile.port || port == profile.tls_port || port == profile.standalone_port ||
+            port == profile.standalone_tls_port);
 }
 
 uint16_t appearance_cluster_port(const struct server *server, const struct client *client) {

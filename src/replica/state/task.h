@@ -20,6 +20,7 @@ struct task {
     bool (*poll)(struct task *task, struct command_call *call);
     /* Called exactly once, whether or not the task has finished. Frees the task. */
     void (*release)(struct task *task);
+    bool may_never_end;                /* if so, it is dropped after its client's end of input */
     bool is_unblockable;               /* CLIENT UNBLOCK applies to it */
     enum command_unblocking unblocked; /* if so, the next poll has to reply */
 };

@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "src/replica/session/prefetch.h"
 #include "src/replica/session/tracking.h"
+#include "src/replica/state/task.h"
 #include "src/replica/state/watches.h"
 #include "src/server/acl/logins.h"
 #include "src/server/client/release.h"
@@ -912,12 +913,15 @@ void client_note_authentication(struct client *client) {
 
 /* --- from time to time ----------------------------------------------------------------------- */
 
-/* As in Redis, a reply counts as activity. That of a dirty session is about to be sent. */
+/* As in Redis, a reply counts as activity. */
+static uint64_t last_activity_us(const struct client *client) {
+    return client->replied_us > client->active_us ? client->replied_us : client->active_us;
+}
+
+/* The reply of a dirty session is about to be sent. */
 static bool is_timed_out(const struct client *client, uint64_t now_us) {
     const struct config *config = &client->server->config;
-    uint64_t last_us =
-        client->replied_us > client->active_us ? client->replied_us : client->active_us;
-    uint64_t idle_s = (now_us - last_us) / 1000000;
+    uint64_t idle_s = (now_us - last_activity_us(client)) / 1000000;
     uint64_t timeout_s = (uint64_t)CONFIG_NUMBER(config, TIMEOUT);
     uint64_t unauthenticated_s = (uint64_t)CONFIG_NUMBER(config, UNAUTHENTICATED_TIMEOUT);
     bool waits = client->session->monitors || client_class(client) != CONFIG_CLASS_NORMAL ||
@@ -928,8 +932,13 @@ static bool is_timed_out(const struct client *client, uint64_t now_us) {
            (now_us - client->opened_us) / 1000000 >= unauthenticated_s;
 }
 
-/* Nobody hears from a client that is gone while it waits, as behind WAIT. */
-static bool is_gone(const struct client *client) {
+/* After its end of input, a client may still be reading. A reset shows that it is not. Without one,
+ * it has a second for a command that may never end, such as WAIT without a timeout. */
+static bool is_gone(struct client *client, uint64_t now_us) {
+    const struct session *session = client->session;
+    if (session->task != NULL && session->task->may_never_end && session->output.size == 0 &&
+        !client_is_sending(client) && now_us - last_activity_us(client) > 1000000)
+        return true;
     struct pollfd poller = {.fd = client->stream.fd};
     return poll(&poller, 1, 0) > 0 && (poller.revents & (POLLERR | POLLHUP)) != 0;
 }
@@ -937,7 +946,7 @@ static bool is_gone(const struct client *client) {
 static void look_at(struct client *client, uint64_t now_us) {
     struct session *session = client->session;
     if (client->closing) return;
-    if (client->input_ended && (is_answered(client) || is_gone(client))) {
+    if (client->input_ended && (is_answered(client) || is_gone(client, now_us))) {
         client_close_later(client);
     } else if (is_timed_out(client, now_us)) {
         log_line(&client->server->log, LOG_LEVEL_VERBOSE, "Closing idle client");

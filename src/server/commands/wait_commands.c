@@ -44,7 +44,10 @@ static void start_wait(struct command_call *call, struct wait_arguments wanted,
                        bool (*poll)(struct task *task, struct command_call *call)) {
     struct wait_task *wait = memory_allocate(sizeof(*wait));
     *wait = (struct wait_task){
-        .task = {.poll = poll, .release = task_free, .is_unblockable = true},
+        .task = {.poll = poll,
+                 .release = task_free,
+                 .may_never_end = wanted.timeout_ms == 0,
+                 .is_unblockable = true},
         .wanted = wanted,
         .forwarded = session_gateway_writes(call_session(call)),
         .index = replica_applied_index(call_server(call)->replica),

@@ -100,7 +100,7 @@ class Generated(Workload):
         client = self.new_client(user="generated", setup=self.installation.random.choice(((), [("HELLO", 3)])))
         with contextlib.suppress(*CLOSED), contextlib.closing(client):
             connection = await client.connect()
-            # Close with a reset. After a FIN, a node takes a client in WAIT for half-closed until tcp-keepalive fails.
+            # Close with a reset. After a FIN, a node would still answer a WAIT, whose timeout may be days.
             if not connection.is_closed and (raw := connection.writer.get_extra_info("socket")) is not None:
                 raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             connection.writer.write(requests + encode([("QUIT",)]))

@@ -156,7 +156,8 @@ Test(shown, tells_of_memory, .init = begin, .fini = end) {
     double pages = (double)sysconf(_SC_PHYS_PAGES), page = (double)sysconf(_SC_PAGESIZE);
     cr_expect_eq(number("total_system_memory"), pages * page);
 
-    /* Parts of each other. */
+    /* Parts of each other. A sanitizer's quarantine and shadow memory are resident too. */
+    bool exact = strncmp(text_of(0, "mem_allocator"), "jemalloc", 8) == 0;
     cr_expect_eq(number("used_memory_overhead"), startup);
     cr_expect_gt(number("used_memory_dataset_perc"), 50);
     static const struct {
@@ -166,12 +167,11 @@ Test(shown, tells_of_memory, .init = begin, .fini = end) {
                  {"rss_overhead_ratio", "rss_overhead_bytes"}};
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
         double ratio = number(parts[i].ratio), bytes = number(parts[i].bytes);
-        cr_expect(ratio > 0.5 && ratio < 3, "%s %g", parts[i].ratio, ratio);
+        cr_expect(ratio > 0.5 && (ratio < 3 || !exact), "%s %g", parts[i].ratio, ratio);
         cr_expect_lt(bytes < 0 ? -bytes : bytes, number("used_memory_rss"), "%s", parts[i].bytes);
     }
 
     double peak = number("used_memory_peak_perc");
-    bool exact = strncmp(text_of(0, "mem_allocator"), "jemalloc", 8) == 0;
     cr_assert(ask_is(client, "OK", "FLUSHALL"));
     if (!exact) return; /* a sanitizer gives nothing back */
     AWAIT(number("used_memory_peak_perc") < peak / 2);

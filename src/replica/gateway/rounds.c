@@ -170,7 +170,8 @@ static const struct return_rule {
 static bool is_overdue(const struct replica *replica, const struct unit *unit, uint8_t reason) {
     enum patience patience = return_rules[reason].patience;
     /* The gateway's own unit may have the only copy of a popped element. */
-    if (unit->client->session == NULL && (reason == RETURN_NO_DISK || reason == RETURN_FROZEN))
+    if (unit->client->session == NULL &&
+        (reason == RETURN_NO_DISK || reason == RETURN_FROZEN || reason == RETURN_NOT_OWNED))
         return false;
     if (patience == PATIENCE_NONE || patience == PATIENCE_ENDLESS) return patience == PATIENCE_NONE;
     uint64_t limit_us = patience == PATIENCE_SHORT ? replica->config.unsealed_wait_us

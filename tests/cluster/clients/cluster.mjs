@@ -15,9 +15,10 @@ async function ioredisActivities() {
   const { Cluster } = await import(library);
   const connect = (options) => new Cluster(seeds, options).on("error", ignore);
   const client = connect(), replicas = connect({ scaleReads: "slave" });
-  // A client that only subscribes gets no MOVED. Without a periodic refresh, it may know only a removed shard's nodes.
-  const subscriber = connect(process.env.SHARDS_ARE_REMOVED ? { slotsRefreshInterval: 1000 } : {});
-  const shardSubscriber = connect({ shardedSubscribers: true });
+  // A client that only subscribes gets no MOVED. Without a periodic refresh, it may know only a removed shard's nodes,
+  // and version 5 does not follow a sharded channel that moves.
+  const refresh = process.env.SHARDS_ARE_REMOVED ? { slotsRefreshInterval: 1000 } : {};
+  const subscriber = connect(refresh), shardSubscriber = connect({ shardedSubscribers: true, ...refresh });
   const execute = async (batch) => {
     for (const [error] of await batch.exec()) if (error) throw error;
   };

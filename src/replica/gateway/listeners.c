@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/session/slot_checks.h"
 
 struct listeners *listeners_of(struct replica *replica) {
     struct gateway *gateway = gateway_of(replica);
@@ -34,9 +35,11 @@ static uint8_t taps_of_sessions(const struct replica *replica) {
     return taps;
 }
 
-/* This node's own log has its shard's events and changes. */
+/* This node's own log has its shard's events and changes. A forgotten shard taps none, because its
+ * users may have been deleted since. */
 static bool is_tapped(const struct shard_state *shards, uint32_t index) {
     if (shards == NULL || index == SHARD_SELF || index >= shards->record_count) return false;
+    if (shard_is_forgotten(&shards->records[SHARD_SELF])) return false;
     const struct shard_record *record = &shards->records[index];
     bool is_old = record->status.is_known && record->status.level < LEVEL_OF_REMOTE_ORIGINS;
     return !is_old && record->standing != STANDING_LOST &&
@@ -186,7 +189,7 @@ static void take_notice(struct replica *replica, const struct route *route, stru
 
 static void take_letter(struct replica *replica, const struct route *route, struct bytes body) {
     struct letter letter;
-    if (!letter_read(body, &letter)) return;
+    if (!letter_read(body, &letter) || replica_shard_is_removed(replica)) return;
     if (letter.kind == LETTER_SHARDED_MESSAGE)
         sharded_deliver(replica, &letter);
     else if (letter.kind == LETTER_MESSAGE)

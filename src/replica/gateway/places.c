@@ -7,6 +7,7 @@
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/slot_checks.h"
 #include "storages/cluster/slot_rules.h"
+#include "storages/shards/cluster_flush.h"
 
 static const char several_slots[] =
     "CROSSSLOT Keys in request don't hash to the same slot: give them the same hash tag, as in "
@@ -115,6 +116,15 @@ static bool keeps_ordinary_checks(const struct replica *replica, const struct co
             command->id != ID_EXEC && (command->flags & COMMAND_WRITE) == 0);
 }
 
+/* The owner of a channel does not check the gateway's users. A flush could not be confirmed, and
+ * whoever sends it to a removed shard hardly means the whole cluster. */
+static bool is_refused_after_removal(const struct replica *replica, const struct request *request) {
+    const struct command *command = request->command;
+    return (command_begins_subscription(command) ||
+            cluster_flush_is_command(command, request->db)) &&
+           replica_shard_is_removed(replica);
+}
+
 struct verdict gateway_admit(struct replica *replica, struct session *session,
                              const struct request *request) {
     const struct command *command = request->command;
@@ -134,6 +144,8 @@ struct verdict gateway_admit(struct replica *replica, struct session *session,
             return verdict_wait(REASON_STALE_STATE);
         return verdict_refuse(REASON_ROUTING, finding.refusal);
     }
+    if (UNLIKELY(finding.place == PLACE_FANOUT) && is_refused_after_removal(replica, request))
+        return verdict_refuse(REASON_UNAVAILABLE, REPLY_SHARD_REMOVED);
     /* No redirection would show that the group has become a shard since. */
     if (storages_shards(replica->storages) == NULL && walk_is_command(request) &&
         !session->in_multi && session_is_outdated(replica, session))

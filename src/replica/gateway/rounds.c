@@ -202,7 +202,8 @@ void rounds_return(struct replica *replica, struct unit *unit, const struct unit
         return;
     }
     replica->gateway->figures.returned += reason != RETURN_NO_OWNER;
-    if (reason == RETURN_OTHER_CATALOG && replica_shard_is_removed(replica)) {
+    if ((reason == RETURN_OTHER_CATALOG || reason == RETURN_APART) &&
+        replica_shard_is_removed(replica)) {
         rounds_fail(replica, unit, OUTCOME_REFUSED, REPLY_SHARD_REMOVED);
         return;
     }

@@ -114,7 +114,20 @@ void blocking_abandon(struct replica *replica, struct unit *unit) {
     tell_gone(replica, unit->route, unit->client_id);
 }
 
+void blocking_deliver(struct replica *replica) {
+    struct buffer served = replica->gateway->served;
+    replica->gateway->served = (struct buffer){0};
+    for (struct wire ids = {.rest = buffer_bytes(&served)}; ids.rest.size > 0;) {
+        struct unit *unit = blocked_unit(replica_find_session(replica, wire_u64(&ids)));
+        if (unit == NULL || !unit->is_served) continue;
+        end_wait(unit);
+        rounds_finish(replica, unit, OUTCOME_REPLY);
+    }
+    buffer_clear(&served);
+}
+
 void blocking_release(struct replica *replica, struct route *route, const char *error) {
+    blocking_deliver(replica);
     for (uint32_t i = 0; route->blocked_count > 0 && i < table_size(replica->sessions); i++) {
         struct unit *unit = blocked_unit(table_at(replica->sessions, i));
         if (unit == NULL || unit->route != route) continue;
@@ -214,10 +227,21 @@ void blocking_take_over(struct replica *replica, struct session *session,
 
 /* --- letters ---------------------------------------------------------------------------------- */
 
+static void take_answer(struct replica *replica, struct unit *unit, struct bytes answer) {
+    buffer_append_bytes(&unit->reply, answer);
+    if (unit->undo.size > 0 && answer.size > 0) {
+        unit->is_served = replica->gateway->has_work = true;
+        buffer_append_u64(&replica->gateway->served, unit->client->session->id);
+        return;
+    }
+    end_wait(unit);
+    rounds_finish(replica, unit, answer.size == 0 ? OUTCOME_TOO_LARGE : OUTCOME_REPLY);
+}
+
 void blocking_take_letter(struct replica *replica, struct route *route,
                           const struct letter *letter) {
     struct unit *unit = blocked_unit(replica_find_session(replica, letter->client));
-    if (unit != NULL && unit->route != route) unit = NULL;
+    if (unit != NULL && (unit->route != route || unit->is_served)) unit = NULL;
     if (letter->kind == LETTER_UNDO && letter->channel.size == 1) {
         struct buffer undo = {0}, *to = unit == NULL ? &undo : &unit->undo;
         buffer_append_bytes(to, letter->channel);
@@ -227,8 +251,6 @@ void blocking_take_letter(struct replica *replica, struct route *route,
     } else if (letter->kind == LETTER_MOVED && unit != NULL) {
         block_elsewhere(replica, unit, letter);
     } else if (letter->kind == LETTER_ANSWER && unit != NULL) {
-        end_wait(unit);
-        buffer_append_bytes(&unit->reply, letter->text);
-        rounds_finish(replica, unit, letter->text.size == 0 ? OUTCOME_TOO_LARGE : OUTCOME_REPLY);
+        take_answer(replica, unit, letter->text);
     }
 }

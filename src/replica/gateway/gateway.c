@@ -66,6 +66,7 @@ void gateway_tend(struct replica *replica) {
     remote_tend(replica);
     (void)receive_loopback(replica);
     for (uint32_t pass = 0; gateway != NULL && pass < PASSES_MAX; pass++) {
+        if (gateway->served.size > 0) blocking_deliver(replica);
         if (gateway->has_resumed) {
             gateway->has_resumed = false;
             replica_resume_paused(replica);
@@ -131,6 +132,7 @@ void gateway_destroy(struct replica *replica) {
         listeners_destroy(replica);
         for (uint32_t i = 0; i < gateway->route_count; i++)
             memory_release(gateway->routes[i]);
+        buffer_clear(&gateway->served);
         memory_release(gateway->hints);
         memory_release(gateway);
         replica->gateway = NULL;

@@ -58,6 +58,7 @@ struct unit {
     bool may_block, is_watch, has_watch_guard, is_part, is_optional;
     bool lacked_memory, ends_connection;
     bool is_listening; /* RECORD_LISTEN */
+    bool is_served;    /* it is still blocked, but `reply` has its popped element */
     uint32_t user;
     uint64_t client_id, parsed_us;
     uint64_t changes_before; /* caches.c: the serial number at its parse; 0: tracking was off */
@@ -146,6 +147,7 @@ struct gateway {
     bool has_resumed; /* a paused session may go on */
     uint64_t due_us;  /* of the routes' next look at the time */
     uint64_t next_read;
+    struct buffer served;        /* u64 ids of the sessions whose blocked unit has `is_served` */
     struct listeners *listeners; /* NULL until they are needed */
     struct gateway_figures figures;
 };
@@ -262,6 +264,9 @@ void blocking_abandon(struct replica *replica, struct unit *unit);
 /* LETTER_ANSWER, LETTER_UNDO or LETTER_MOVED. */
 void blocking_take_letter(struct replica *replica, struct route *route,
                           const struct letter *letter);
+/* Delivers popped elements. That waits for the end of the event-loop iteration, in which the node
+ * may also read that their clients have left. */
+void blocking_deliver(struct replica *replica);
 /* All clients that are blocked at this shard get this error, and are disconnected. */
 void blocking_release(struct replica *replica, struct route *route, const char *error);
 /* `undo` is the body of a RESULT_UNDO. */

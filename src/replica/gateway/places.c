@@ -116,8 +116,8 @@ static bool keeps_ordinary_checks(const struct replica *replica, const struct co
             command->id != ID_EXEC && (command->flags & COMMAND_WRITE) == 0);
 }
 
-/* The owner of a channel does not check the gateway's users. A flush could not be confirmed, and
- * whoever sends it to a removed shard hardly means the whole cluster. */
+/* The owner of a channel does not check the gateway's users. A flush would empty the remaining
+ * shards, and this node could not confirm it. */
 static bool is_refused_after_removal(const struct replica *replica, const struct request *request) {
     const struct command *command = request->command;
     return (command_begins_subscription(command) ||

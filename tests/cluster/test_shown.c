@@ -167,7 +167,8 @@ Test(shown, tells_of_memory, .init = begin, .fini = end) {
                  {"rss_overhead_ratio", "rss_overhead_bytes"}};
     for (size_t i = 0; i < COUNT_OF(parts); i++) {
         double ratio = number(parts[i].ratio), bytes = number(parts[i].bytes);
-        cr_expect(ratio > 0.5 && (ratio < 3 || !exact), "%s %g", parts[i].ratio, ratio);
+        bool counts_sanitizer = !exact && strcmp(parts[i].ratio, "rss_overhead_ratio") == 0;
+        cr_expect(ratio > 0.5 && (ratio < 3 || counts_sanitizer), "%s %g", parts[i].ratio, ratio);
         cr_expect_lt(bytes < 0 ? -bytes : bytes, number("used_memory_rss"), "%s", parts[i].bytes);
     }
 

@@ -153,9 +153,13 @@ const struct disk_request *creation_next_request(struct journal *journal) {
         journal_plan_segment(journal);
     uint32_t at = first_to_make(journal);
     creation->reuses = find_reusable(journal, &creation->old);
-    if (at >= wanted && !creation->reuses) return NULL;
     bool is_extra = at > journal->writer.segment + JOURNAL_SPARES;
-    if (is_extra && !creation->reuses && !has_space_for_extra_spare(journal)) return NULL;
+    bool is_wanted = at < wanted && (!is_extra || has_space_for_extra_spare(journal));
+    if (!is_wanted && !creation->reuses) {
+        /* Without a retry, nothing would show that the disk has space again. */
+        creation->retry.was_refused = creation->has_new_chance = false;
+        return NULL;
+    }
     if (at == journal->segment_count) journal_plan_segment(journal);
     want_creation(journal, at);
     return journal_take(&creation->request);

@@ -1840,6 +1840,32 @@ Test(journal, makes_segments_ahead_while_it_rests_and_none_in_a_burst) {
     node_destroy(node);
 }
 
+Test(journal, forgets_the_refusal_of_a_segment_that_it_no_longer_wants) {
+    struct node *node = node_create(14);
+    node->config.segment_size_min = node->config.segment_size_max = 4096;
+    cr_assert_eq(node_recover(node), JOURNAL_READY);
+    while (journal_figures(node->journal).segments < 12) {
+        node_append(node, 1, 500);
+        node_run(node);
+    }
+    simulated_disk_configure(node->disk, &(struct simulated_disk_config){.capacity_bytes = 1});
+    node_rest(node);
+    cr_assert_neq(strstr(journal_problem(node->journal), "no space"), NULL);
+
+    /* The retry is due while the node is busy, and wants no extra spare. */
+    simulated_disk_configure(node->disk, &(struct simulated_disk_config){0});
+    for (int i = 0; i < 2; i++) {
+        node_append(node, 1, 10);
+        node->now_us += 1000000;
+        journal_tick(node->journal, node->now_us);
+        node_run(node);
+    }
+    node_append(node, 20, 500);
+    while (node_step(node))
+        cr_assert_not(journal_is_full(node->journal));
+    node_destroy(node);
+}
+
 /* A round: as much log as before, all of it covered by a snapshot in the end. */
 static void fill_and_compact(struct node *node) {
     for (int i = 0; i < 40; i++) {

@@ -8,6 +8,7 @@ void shard_status_write(const struct shard_status *status, struct buffer *out) {
     catalog_version_put(status->catalog_content, out);
     buffer_append_u64(out, status->catalog_hash);
     shard_figures_put(&status->figures, out);
+    if (status->is_home_without_catalog) wire_put_u8(out, 1);
 }
 
 bool shard_status_read(struct bytes bytes, struct shard_status *status) {
@@ -20,6 +21,7 @@ bool shard_status_read(struct bytes bytes, struct shard_status *status) {
     status->catalog_content = catalog_version_take(&wire);
     status->catalog_hash = wire_u64(&wire);
     shard_figures_take(&wire, &status->figures);
+    status->is_home_without_catalog = wire.rest.size > 0 && wire_u8(&wire) != 0;
     return !wire.is_malformed;
 }
 
@@ -28,5 +30,6 @@ bool shard_status_is_news(const struct shard_status *logged, const struct shard_
            shard_figures_are_news(&logged->figures, &heard->figures) ||
            logged->knows_receiver != heard->knows_receiver ||
            catalog_version_compare(logged->catalog_content, heard->catalog_content) != 0 ||
-           logged->catalog_hash != heard->catalog_hash;
+           logged->catalog_hash != heard->catalog_hash ||
+           logged->is_home_without_catalog != heard->is_home_without_catalog;
 }

@@ -18,6 +18,10 @@ struct shard_status {
     uint64_t catalog_hash;
 
     struct shard_figures figures;
+
+    /* It has no catalog, and owns slot 0 in the same report. The receiver derives this, from
+     * LEVEL_OF_HOME_STATUS. It is written only if it is true. */
+    bool is_home_without_catalog;
 };
 
 void shard_status_write(const struct shard_status *status, struct buffer *out);

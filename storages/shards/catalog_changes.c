@@ -234,15 +234,23 @@ static uint64_t enqueue_settings(const struct command_call *call) {
 
 /* --- where it begins -------------------------------------------------------------------------- */
 
+/* A status from before that shard got slot 0 proves nothing: it may have adopted the catalog since.
+ */
+static bool is_home_apart(const struct storages *storages) {
+    const struct shard_state *state = storages->shards;
+    const struct shard_record *home = find_home(state);
+    if (home == NULL || shard_state_is_home(state)) return false;
+    if (storages_level(storages) >= LEVEL_OF_HOME_STATUS && !home->status.is_home_without_catalog)
+        return false;
+    return catalog_is_apart(&state->catalog.head, &home->status);
+}
+
 static bool concerns_other_shards(const struct command_call *call) {
     struct shard_state *state = call->storages->shards;
     if (state == NULL || !call->command->changes_catalog(call->args, call->count)) return false;
-    const struct shard_record *home = find_home(state);
     bool is_listed = shard_state_is_listed(state, SHARD_SELF);
     if (catalog_unifies(call)) return is_listed;
-    bool is_home_apart = home != NULL && !shard_state_is_home(state) &&
-                         catalog_is_apart(&state->catalog.head, &home->status);
-    if (is_listed && !is_home_apart) return shard_state_shares_catalog(state);
+    if (is_listed && !is_home_apart(call->storages)) return shard_state_shares_catalog(state);
     /* It has left its cluster, or slot 0 has moved to a shard that is apart. */
     catalog_head_clear(&state->catalog.head);
     return false;

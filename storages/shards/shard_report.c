@@ -129,6 +129,19 @@ uint32_t shard_report_standing(const struct shard_report *report, const struct s
     return find_record(report, id, &record) ? record.standing : 0;
 }
 
+bool shard_report_is_from_home(const struct shard_report *report) {
+    struct wire wire = {.rest = report->runs};
+    struct slot_run run;
+    uint32_t from = 0;
+    if (!slot_run_take(&wire, report->record_count, &from, &run) || run.owner == SHARD_NOBODY)
+        return false;
+    wire.rest = report->records;
+    for (uint32_t i = 0; i < run.owner; i++)
+        (void)shard_report_take_record(&wire);
+    struct reported_record owner = shard_report_take_record(&wire);
+    return shard_id_equal(&owner.id, &report->sender);
+}
+
 bool shard_report_has_address(const struct shard_report *report,
                               const struct shard_address *address) {
     bool has_slots[SHARD_NOBODY + 1] = {false};

@@ -54,6 +54,9 @@ struct reported_record {
 /* The next one of shard_report.records. */
 struct reported_record shard_report_take_record(struct wire *wire);
 
+/* Whether its sender owns slot 0, also as a vacant slot. */
+bool shard_report_is_from_home(const struct shard_report *report);
+
 /* Whether a shard that serves slots has a node at this address. */
 bool shard_report_has_address(const struct shard_report *report,
                               const struct shard_address *address);

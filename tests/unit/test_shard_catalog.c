@@ -416,6 +416,24 @@ Test(catalog, a_change_waits_for_a_shard_that_has_adopted_it_unnoticed) {
     expect_prefix(ask(B, USER "ann allchannels on"), LAGS);
 }
 
+/* B learns of the new home from A, and still has its status from before the upgrade. */
+Test(catalog, stays_shared_if_slot_0_moves_to_a_shard_that_has_adopted_it_unnoticed) {
+    begin_with_a_stale_status();
+    upgrade(C);
+    AWAIT(catalog_version_is_set(head_of(C)->version));
+    shard_box_migrate(&box, A, C, (struct slot_range){0, 9});
+    AWAIT(&shard_box_state(&box, B)->records[shard_box_state(&box, B)->owners[0]] ==
+          record_of(C, B));
+    cr_assert_not(record_of(C, B)->is_unreachable);
+    struct box_client *client = connect_to(B);
+    send_line(B, client, USER "ann allchannels on");
+    shard_box_run(&box, 50 * MS);
+    box.unreachable[C] = 0;
+    EXPECT(await_reply(client), "+OK");
+    box_client_close(&box.groups[B], client);
+    cr_expect(user_of(C, "ann") != NULL && are_all_equal());
+}
+
 Test(catalog, a_change_does_not_wait_for_a_shard_that_has_changed_since_its_invitation) {
     begin_with_a_stale_status();
     uint64_t counter = head_of(A)->version.counter;

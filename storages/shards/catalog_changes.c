@@ -192,9 +192,16 @@ static const struct shard_record *find_home(const struct shard_state *state) {
 /* Returns the serial, or 0 after an error reply. */
 static uint64_t enqueue(const struct command_call *call) {
     struct storages *storages = call->storages;
-    if (find_home(storages->shards) == NULL) {
+    const struct shard_record *home = find_home(storages->shards);
+    if (home == NULL) {
         reply_error(call->reply, "CLUSTERDOWN the shard that owns slot 0 is unreachable, and it "
                                  "orders the changes that concern all shards: not executed");
+        return 0;
+    }
+    if (!catalog_unifies(call) &&
+        catalog_is_apart(&storages->shards->catalog.head, &home->status)) {
+        reply_error(call->reply, "TRYAGAIN slot 0 has moved to a shard that has not reported "
+                                 "since: not executed");
         return 0;
     }
     struct buffer request = {0};

@@ -390,6 +390,7 @@ Test(catalog, an_older_group_joins_and_keeps_its_own) {
     shard_box_migrate(&box, A, C, (struct slot_range){0, 9});
     AWAIT(shard_box_state(&box, B)->owners[0] ==
           record_of(C, B) - shard_box_state(&box, B)->records);
+    shard_box_run(&box, 50 * MS); /* for its report, which is not due yet */
     /* Without a home, each shard changes only its own. */
     EXPECT(ask(B, USER "bob allchannels on"), "+OK");
     shard_box_run(&box, 3 * SECOND);
@@ -425,12 +426,10 @@ Test(catalog, stays_shared_if_slot_0_moves_to_a_shard_that_has_adopted_it_unnoti
     AWAIT(&shard_box_state(&box, B)->records[shard_box_state(&box, B)->owners[0]] ==
           record_of(C, B));
     cr_assert_not(record_of(C, B)->is_unreachable);
-    struct box_client *client = connect_to(B);
-    send_line(B, client, USER "ann allchannels on");
-    shard_box_run(&box, 50 * MS);
+    expect_prefix(ask(B, USER "ann allchannels on"), "-TRYAGAIN slot 0 has moved");
     box.unreachable[C] = 0;
-    EXPECT(await_reply(client), "+OK");
-    box_client_close(&box.groups[B], client);
+    AWAIT(record_of(C, B)->status.level == LEVEL_NEWEST);
+    EXPECT(ask(B, USER "ann allchannels on"), "+OK");
     cr_expect(user_of(C, "ann") != NULL && are_all_equal());
 }
 

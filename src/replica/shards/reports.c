@@ -147,6 +147,7 @@ static uint64_t news_of(const struct replica *replica) {
     news = hash_chain(news, storages_level(replica->storages));
     news = hash_chain(news, job == NULL ? state->claims.vacant_count : 0);
     news = hash_chain(news, state->catalog.head.version.counter);
+    news = hash_chain(news, state->owners[0]); /* A new home's answer shows whether it is apart. */
     news = hash_chain(news, balancing_news(replica));
     return hash_chain(news, replica->shard_links->inherit_index <= replica->applied_index);
 }

@@ -111,9 +111,17 @@ static bool drop_feeds(struct mix_cache *cache) {
     return is_success(cache, "RAFT FEED LIST", feeds) && is_good && run(cache, 0, "SELECT 0");
 }
 
+/* A closed connection that is in WAIT would run the rest of its pipeline after the flush. The DEL
+ * follows whatever the node has already accepted. */
+static bool end_generated_commands(struct mix_cache *cache, int node) {
+    return run(cache, node, "CLIENT KILL TYPE normal") && run(cache, node, "DEL filler");
+}
+
 static bool flush(struct mix_cache *cache) {
     for (int node = 0; node < cache->nodes->count; node++)
-        if (!run(cache, node, "CONFIG SET maxmemory " MIX_MAXMEMORY)) return false;
+        if (!end_generated_commands(cache, node) ||
+            !run(cache, node, "CONFIG SET maxmemory " MIX_MAXMEMORY))
+            return false;
     return drop_feeds(cache) && run(cache, 0, "FLUSHALL") && run(cache, 0, "SCRIPT FLUSH") &&
            run(cache, 0, "FUNCTION FLUSH") &&
            run(cache, 0, "RAFT FEED CREATE feed MATCH * MAXLEN 20");

@@ -20,7 +20,7 @@ struct shard_status {
     struct shard_figures figures;
 
     /* It has no catalog, and owns slot 0 in the same report. The receiver derives this, from
-     * LEVEL_OF_HOME_STATUS. It is written only if it is true. */
+     * LEVEL_OF_HOME_STATUS. It is written only if it is true, so a later field has to force it. */
     bool is_home_without_catalog;
 };
 

@@ -200,8 +200,7 @@ static uint64_t enqueue(const struct command_call *call) {
     }
     if (!catalog_unifies(call) &&
         catalog_is_apart(&storages->shards->catalog.head, &home->status)) {
-        reply_error(call->reply, "TRYAGAIN slot 0 has moved to a shard that has not reported "
-                                 "since: not executed");
+        reply_error(call->reply, "TRYAGAIN the owner of slot 0 is changing: not executed");
         return 0;
     }
     struct buffer request = {0};
@@ -241,8 +240,7 @@ static uint64_t enqueue_settings(const struct command_call *call) {
 
 /* --- where it begins -------------------------------------------------------------------------- */
 
-/* A status from before that shard got slot 0 proves nothing: it may have adopted the catalog since.
- */
+/* The home may have adopted the catalog after a status that is older than its ownership. */
 static bool is_home_apart(const struct storages *storages) {
     const struct shard_state *state = storages->shards;
     const struct shard_record *home = find_home(state);

@@ -390,7 +390,7 @@ Test(catalog, an_older_group_joins_and_keeps_its_own) {
     shard_box_migrate(&box, A, C, (struct slot_range){0, 9});
     AWAIT(shard_box_state(&box, B)->owners[0] ==
           record_of(C, B) - shard_box_state(&box, B)->records);
-    shard_box_run(&box, 50 * MS); /* for its report, which is not due yet */
+    shard_box_run(&box, 50 * MS); /* B asks C for a report at once. */
     /* Without a home, each shard changes only its own. */
     EXPECT(ask(B, USER "bob allchannels on"), "+OK");
     shard_box_run(&box, 3 * SECOND);
@@ -426,7 +426,7 @@ Test(catalog, stays_shared_if_slot_0_moves_to_a_shard_that_has_adopted_it_unnoti
     AWAIT(&shard_box_state(&box, B)->records[shard_box_state(&box, B)->owners[0]] ==
           record_of(C, B));
     cr_assert_not(record_of(C, B)->is_unreachable);
-    expect_prefix(ask(B, USER "ann allchannels on"), "-TRYAGAIN slot 0 has moved");
+    expect_prefix(ask(B, USER "ann allchannels on"), "-TRYAGAIN the owner of slot 0");
     box.unreachable[C] = 0;
     AWAIT(record_of(C, B)->status.level == LEVEL_NEWEST);
     EXPECT(ask(B, USER "ann allchannels on"), "+OK");

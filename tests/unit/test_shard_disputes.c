@@ -148,6 +148,19 @@ Test(shard_disputes, are_decided_by_a_shard_that_hears_both, .fini = end) {
     expect_survivors(ONLY(B) | ONLY(C));
 }
 
+/* A's reports to C end up at B, so only C's challenge can tell A where to ask. */
+Test(shard_disputes, end_if_the_shard_that_hears_both_has_new_addresses, .fini = end) {
+    begin(3, 1024, SHARD_BOX_GROUPS_MAX);
+    partition(ONLY(A));
+    force(B, A);
+    force(A, B);
+    AWAIT(slots_of(B) + slots_of(C) == SLOT_COUNT);
+    box.addresses[B] = (struct shard_address){.host = "c", .port = 1};
+    box.addresses[C] = (struct shard_address){.host = "z", .port = 1};
+    heal();
+    expect_survivors(ONLY(B) | ONLY(C));
+}
+
 Test(shard_disputes, are_lost_by_a_side_that_waits_for_a_shard_that_is_down, .fini = end) {
     begin(3, 1024, SHARD_BOX_GROUPS_MAX);
     box.is_cut[C] = true;

@@ -159,7 +159,7 @@ static bool receive_redirect(struct replica *replica, const struct shard_envelop
     return !wire.is_malformed;
 }
 
-/* A shard that is not known yet, or is lost, can only send reports. */
+/* A shard that is not known yet, or is lost, can only send reports and challenges. */
 static bool receive_as_leader(struct replica *replica, const struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
     /* Under its former id, a recovered shard begins nothing new. */
@@ -167,7 +167,6 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
         return (state != NULL && shard_state_uses_former_id(state)) ||
                meeting_receive_request(replica, envelope);
     if (envelope->kind == MESSAGE_PIECE && shard_state_uses_former_id(state)) return true;
-    if (envelope->kind == MESSAGE_CHALLENGE) return disputes_receive(replica, envelope);
     shards_wake_at(replica, 0);
     bool is_known = envelope->sender != SHARD_NOBODY &&
                     state->records[envelope->sender].standing != STANDING_LOST;
@@ -176,6 +175,7 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
         shards_link(replica, envelope->sender)->heard_us = replica->now.now_us;
     }
     if (envelope->kind == MESSAGE_REPORT) return reports_receive(replica, envelope);
+    if (envelope->kind == MESSAGE_CHALLENGE) return disputes_receive(replica, envelope);
     if (!is_known) return true;
     switch (envelope->kind) {
     case MESSAGE_REDIRECT:

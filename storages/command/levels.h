@@ -60,5 +60,6 @@ enum storages_level {
     LEVEL_OF_INVITATIONS = 20,    /* the catalog names the shards that may have adopted it */
     LEVEL_OF_LIMITED_COPIES = 20, /* memory limits cover copies of JSON, filters and effects */
     LEVEL_OF_HOME_STATUS = 21,    /* a logged status says whether its shard owned slot 0 */
+    LEVEL_OF_INVITED_HOME = 21,   /* the first version of a catalog invites its own home */
     LEVEL_NEWEST = LEVEL_OF_HOME_STATUS,
 };

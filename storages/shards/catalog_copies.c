@@ -4,6 +4,7 @@
 #include "storages/acl/users.h"
 #include "storages/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
+#include "storages/shards/catalog_invitations.h"
 #include "storages/shards/cluster_flush.h"
 
 void catalog_copy_write(struct storages *storages, const struct command_registry *registry,
@@ -92,7 +93,8 @@ void catalog_run_copy(const struct command_call *call, struct bytes argument) {
 /* --- the first version ------------------------------------------------------------------------ */
 
 /* It has to outrank what other shards have from an earlier home. */
-static void make_first_version(struct shard_state *state) {
+static void make_first_version(struct storages *storages) {
+    struct shard_state *state = storages_shards(storages);
     struct catalog_head *head = &state->catalog.head;
     for (uint32_t i = 1; i < state->record_count; i++) {
         uint64_t counter = state->records[i].status.catalog.counter;
@@ -103,6 +105,8 @@ static void make_first_version(struct shard_state *state) {
     head->first = head->content = head->version;
     buffer_clear(&head->births);
     buffer_clear(&head->repeats);
+    if (storages_level(storages) >= LEVEL_OF_INVITED_HOME && shard_state_count_listed(state) > 1)
+        catalog_invite_first_home(state);
 }
 
 void catalog_begin_sharing(struct storages *storages, const struct command_registry *registry,
@@ -110,7 +114,7 @@ void catalog_begin_sharing(struct storages *storages, const struct command_regis
     struct shard_state *state = storages_shards(storages);
     if (!shard_state_is_home(state) || shard_state_shares_catalog(state)) return;
     if (hash != 0 && hash != catalog_content_hash(storages, registry)) return;
-    make_first_version(state);
+    make_first_version(storages);
     state->catalog.head.first_hash = hash;
 }
 
@@ -145,7 +149,7 @@ void catalog_run_unify(const struct command_call *call, struct bytes content) {
         return;
     }
     catalog_content_adopt(call, content, true);
-    make_first_version(state);
+    make_first_version(call->storages);
     state->catalog.head.is_unified = true;
     reply_ok(call->reply);
 }

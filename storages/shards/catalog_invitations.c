@@ -35,14 +35,23 @@ static bool is_obsolete(const struct catalog_note *note, const void *context) {
            replacement->state->records[shard].standing == STANDING_LOST;
 }
 
-void catalog_invite(struct shard_state *state, uint8_t shard, uint64_t invitation) {
-    if (!shard_state_is_home(state) || !shard_state_shares_catalog(state) ||
-        catalog_invitation(state, shard) == invitation)
-        return;
+static void replace_invitation(struct shard_state *state, uint8_t shard, uint64_t invitation) {
     struct buffer *receipts = &state->catalog.head.receipts;
     struct bytes id = bytes_of(&state->records[shard].id, sizeof(struct shard_id));
     catalog_notes_remove(receipts, is_obsolete, &(struct replacement){state, shard});
     if (invitation != 0)
         catalog_note_append(receipts, (struct catalog_note){INVITATION_KEY, invitation, id});
+}
+
+void catalog_invite(struct shard_state *state, uint8_t shard, uint64_t invitation) {
+    if (!shard_state_is_home(state) || !shard_state_shares_catalog(state) ||
+        catalog_invitation(state, shard) == invitation)
+        return;
+    replace_invitation(state, shard, invitation);
     shard_state_raise_catalog(state);
+}
+
+/* The value matches no content, so it does not admit the shard again once it is apart. */
+void catalog_invite_first_home(struct shard_state *state) {
+    replace_invitation(state, SHARD_SELF, UINT64_MAX);
 }

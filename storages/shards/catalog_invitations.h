@@ -17,3 +17,6 @@ static inline uint64_t catalog_invitation_for(const struct shard_status *status)
 uint64_t catalog_invitation(const struct shard_state *state, uint8_t shard);
 /* In the apply, on the home. It makes a version. 0 withdraws the invitation. */
 void catalog_invite(struct shard_state *state, uint8_t shard, uint64_t invitation);
+/* As part of a first version. Other shards may get it from a later home, and still know this one
+ * as apart. */
+void catalog_invite_first_home(struct shard_state *state);

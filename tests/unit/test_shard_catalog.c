@@ -417,6 +417,23 @@ Test(catalog, a_change_waits_for_a_shard_that_has_adopted_it_unnoticed) {
     expect_prefix(ask(B, USER "ann allchannels on"), LAGS);
 }
 
+/* B gets the catalog from C, and still has A's status from before the upgrade. */
+Test(catalog, a_change_waits_for_the_first_home_after_slot_0_has_left_it) {
+    shard_box_begin_older(&box, 3, 1, A);
+    shard_box_meet_all(&box);
+    AWAIT(record_of(A, B)->status.is_known);
+    box.unreachable[A] = 1u << B;
+    upgrade(A);
+    AWAIT(record_of(B, A)->status.level == LEVEL_NEWEST &&
+          record_of(C, A)->status.level == LEVEL_NEWEST);
+    AWAIT(catalog_version_is_set(head_of(C)->version));
+    shard_box_migrate(&box, A, C, (struct slot_range){0, 9});
+    AWAIT(catalog_version_is_set(head_of(B)->version));
+    cr_assert_lt(record_of(A, B)->status.level, LEVEL_OF_CATALOG);
+    box.is_cut[A] = true;
+    expect_prefix(ask(B, USER "ann allchannels on"), "-INCOMPLETE");
+}
+
 /* B learns of the new home from A, and still has its status from before the upgrade. */
 Test(catalog, stays_shared_if_slot_0_moves_to_a_shard_that_has_adopted_it_unnoticed) {
     begin_with_a_stale_status();

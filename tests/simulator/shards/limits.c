@@ -24,6 +24,7 @@ enum shortage_kind { SHORTAGE_NONE, SHORTAGE_OF_MAXMEMORY, SHORTAGE_OF_PROCESS }
 struct shortage {
     enum shortage_kind kind;
     uint64_t until_us;
+    uint32_t healings;   /* the world's when it began; the next one ends it */
     bool follows_answer; /* one begins when the leader has next sent a message, such as READY */
     uint32_t reported;   /* the nodes that know of it, as bits */
     uint64_t seen_steps[GROUPS_MAX];  /* by source: the last one whose keys were all staged */
@@ -158,7 +159,9 @@ static struct shortage *shortage_of(const struct world *world) {
 }
 
 static bool is_short(const struct world *world) {
-    return !world->healed && world->now_us < shortage_of(world)->until_us;
+    const struct shortage *shortage = shortage_of(world);
+    return !world->healed && shortage->healings == world->healings &&
+           world->now_us < shortage->until_us;
 }
 
 /* Any other node reports before it can lead. */
@@ -180,6 +183,7 @@ static void plan_shortage(struct world *world) {
     memset(shortage->late_steps, 0, sizeof(shortage->late_steps));
     memset(shortage->stuck_steps, 0, sizeof(shortage->stuck_steps));
     shortage->reported = 0;
+    shortage->healings = world->healings;
     shortage->until_us = world->now_us + world_paced_us(world, 500, 3);
     world_trace(world, shortage->until_us, "fault: short of memory");
 }

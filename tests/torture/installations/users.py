@@ -105,7 +105,8 @@ class Generated(Workload):
                 raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             connection.writer.write(requests + encode([("QUIT",)]))
             while True:
-                reply = await asyncio.wait_for(connection.read(), 0.3)  # It may be blocked.
+                async with asyncio.timeout(0.3):  # It may be blocked. wait_for() can swallow a cancellation.
+                    reply = await connection.read()
                 require(MARK.decode() not in repr(reply), f"a generated command gets {reply}: {requests}")
                 if not isinstance(reply, str):  # Neither an error, nor the OK of QUIT.
                     self.installation.note("generated commands", "generated commands")

@@ -108,8 +108,12 @@ static bool find_user(struct replica *replica, struct session *session) {
     return true;
 }
 
-/* Where it runs. So without a leader nobody is told "no" by what may be out of date. */
-static bool is_judged_anew(const struct command *command) {
+/* Where it runs. So without a leader nobody is told "no" by what may be out of date. What a loading
+ * node runs at once has no later check. */
+static bool is_judged_anew(const struct replica *replica, const struct command *command) {
+    if (UNLIKELY(replica->state < REPLICA_RUNNING) && (command->flags & COMMAND_LOADING) != 0 &&
+        subscriptions_are_early(replica))
+        return false;
     return command->place == COMMAND_LOG || command->place == COMMAND_READ;
 }
 
@@ -128,7 +132,8 @@ struct verdict check_against_users(struct replica *replica, struct session *sess
      * A standalone client's may run on another node, whose ACL LOG does not know the client. */
     bool is_judged_later = request->command->place == COMMAND_READ && !session->in_multi &&
                            !session->monitors && !session->is_standalone &&
-                           !session_is_out_of_context(session, request->command);
+                           !session_is_out_of_context(session, request->command) &&
+                           is_judged_anew(replica, request->command);
     if (!session->is_bound || is_judged_later) return verdict_run();
     struct request planned = *request;
     if (session->multi_selects && request->command->id != ID_EXEC) planned.db = session->multi_db;
@@ -136,7 +141,8 @@ struct verdict check_against_users(struct replica *replica, struct session *sess
     if (LIKELY(finding.verdict == VERDICT_ALLOWED)) return verdict_run();
     bool is_early = (replica->config.planted & REPLICA_PLANTED_FORBID_EARLY) != 0;
     if (!is_early && session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
-    if (!is_early && is_judged_anew(request->command) && !session_is_current(replica, session))
+    if (!is_early && is_judged_anew(replica, request->command) &&
+        !session_is_current(replica, session))
         return verdict_run();
     tell(replica, session, request, finding, session->in_multi ? CONTEXT_MULTI : CONTEXT_TOP_LEVEL);
     return verdict_refuse(REASON_PERMISSION,

@@ -108,8 +108,8 @@ static bool find_user(struct replica *replica, struct session *session) {
     return true;
 }
 
-/* Where it runs. So without a leader nobody is told "no" by what may be out of date. What a loading
- * node runs at once has no later check. */
+/* Whether permissions are checked again when the command runs, so that a node with outdated users
+ * need not deny it early. A command that a loading node runs at once has no later check. */
 static bool is_judged_anew(const struct replica *replica, const struct command *command) {
     if (UNLIKELY(replica->state < REPLICA_RUNNING) && (command->flags & COMMAND_LOADING) != 0 &&
         subscriptions_are_early(replica))

@@ -17,7 +17,7 @@ enum {
     JOBS_MAX = 16,
     STARTS = 5,
     START_STEP = 100000,
-    SECONDS_PER_SEED = 120, /* Detects a hang. A long seed takes 10 s, and over 30 s under load. */
+    SECONDS_PER_SEED = 30,
     REGRESSIONS_MAX = 1000,
     FAILURES_SHOWN = 50,
     PROGRESS_SECONDS = 60,

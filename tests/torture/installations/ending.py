@@ -9,8 +9,6 @@ IDLE_FIELDS = ("blocked_clients", "tracking_clients", "pubsub_channels", "pubsub
 MEMORY_REST = 3 << 20
 # The tables of slots and the links between shards, which a node does not have at first.
 MEMORY_OF_SHARDS = 2 << 20
-# Before an upgrade, the baseline is that of release 0.12, whose empty node counts this much less.
-MEMORY_OF_UPGRADE = 900_000
 
 
 async def counted_memory(node):
@@ -66,11 +64,10 @@ async def check_memory(installation, baselines):
             await installation.order(shard, "RAFT", "FEED", "DROP", as_map(feed)["key"])
         for words in (("FLUSHALL",), ("SCRIPT", "FLUSH"), ("FUNCTION", "FLUSH")):
             await installation.order(shard, *words)
-    rest = MEMORY_REST + MEMORY_OF_SHARDS * installation.has_shards
-    rest += MEMORY_OF_UPGRADE * ("upgrade" in installation.features)
     for node in installation.data_nodes:
         async def excess(node=node):
             used = await counted_memory(node)
-            return used > baselines[node] + rest and f"{used} bytes, and at first {baselines[node]}"
+            allowed = baselines[node] + MEMORY_REST + MEMORY_OF_SHARDS * installation.has_shards
+            return used > allowed and f"{used} bytes, and at first {baselines[node]}"
 
         await await_none(excess, f"the memory of {node} returns to its baseline")

@@ -203,8 +203,11 @@ class Installation:
                                 for place in range(first, first + size)])
         if "tls" in self.features:
             self.set_up_tls()
+        await self.start_empty_nodes(is_old=False)
+
+    async def start_empty_nodes(self, is_old):
         for node in self.nodes:
-            node.is_old = "upgrade" in self.features
+            node.is_old = is_old
             await self.lab.ask("format", node.place)
             self.start(node)
 
@@ -220,9 +223,12 @@ class Installation:
 
             await until(has_started, f"{shard} gets slots")
 
-    async def set_up(self):
+    async def await_ready(self):
         for node in self.nodes:
             await node.await_ready()
+
+    async def set_up(self):
+        await self.await_ready()
         if "upgrade" not in self.features:
             await self.await_all_slots()  # A group that joins loses its own users.
         for shard in self.shards:

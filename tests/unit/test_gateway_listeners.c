@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "src/replica/gateway/gateway.h"
+#include "src/replica/remote/protocol.h"
 #include "src/replica/session/tracking.h"
 #include "storages/emitter/forwarding.h"
 #include "storages/structures/event_classes.h"
@@ -353,5 +354,144 @@ Test(caches, a_node_that_lags_behind_its_leader_invalidates_everything) {
     EXPECT(after(500 * MS, client), ALL_INVALID);
     box.groups[A].starved[client->box->node] = false;
     shard_box_run(&box, SECOND);
+    end();
+}
+
+/* --- CLIENT TRACKING -------------------------------------------------------------------------- */
+
+/* The server's commands, reduced to TRACKING ON [OPTIN], TRACKING OFF and CACHING YES. */
+static void run_client(struct command_call *call) {
+    struct session *session = call->session;
+    struct tracking_wish wish = {.flags = call->count > 3 ? TRACKING_OPTIN : 0};
+    if (bytes_equal(call->args[2], BYTES("YES")))
+        session->tracking |= TRACKING_CHOSEN;
+    else
+        session_track(replica_of(&clients[0]), session,
+                      bytes_equal(call->args[2], BYTES("ON")) ? &wish : NULL);
+    reply_ok(call->reply);
+}
+
+static struct client *connect_with_commands(void) {
+    static const struct command rows[] = {
+        {.id = 990, .name = "client", .arity = -2, .place = COMMAND_SESSION},
+        {.id = 991,
+         .name = "client|tracking",
+         .run = run_client,
+         .arity = -3,
+         .place = COMMAND_SESSION,
+         .flags = COMMAND_LOADING},
+        {.id = 992,
+         .name = "client|caching",
+         .run = run_client,
+         .arity = 3,
+         .place = COMMAND_SESSION},
+    };
+    command_registry_add(box.groups[A].registry, &(struct command_family){rows, COUNT_OF(rows)});
+    struct client *client = connect_to(A, true);
+    client->box->session->protocol = 3;
+    return client;
+}
+
+#define IN_MULTI(first, second) "MULTI\r\n" first "\r\n" second "\r\nEXEC\r\n"
+#define QUEUED "+OK +QUEUED +QUEUED *2 "
+
+Test(caches, what_a_client_chooses_is_tracked) {
+    static const struct {
+        const char *requests, *replies, *after_change;
+    } cases[] = {
+        {"CLIENT TRACKING ON\r\nGET b\r\n", "+OK $1 1", INVALID("b")},
+        {IN_MULTI("GET b", "EVAL return(7) 0"), QUEUED "$1 1 :7", INVALID("b")},
+        {"CLIENT TRACKING OFF\r\nCLIENT TRACKING ON OPTIN\r\nGET b\r\n", "+OK +OK $1 1", ""},
+        {IN_MULTI("UNWATCH", "GET b"), QUEUED "+OK $1 1", ""},
+        {IN_MULTI("CLIENT CACHING YES", "GET b") "GET c\r\n", QUEUED "+OK $1 1 $1 1", INVALID("b")},
+        {"CLIENT TRACKING OFF\r\n" IN_MULTI("CLIENT TRACKING ON OPTIN", "GET b"),
+         "+OK " QUEUED "+OK $1 1", ""},
+        {"CLIENT TRACKING OFF\r\n" IN_MULTI("CLIENT TRACKING ON", "GET b"),
+         "+OK " QUEUED "+OK $1 1 " INVALID("b"), ""},
+    };
+    begin(1);
+    struct client *client = connect_with_commands();
+    EXPECT(ask(client, "MSET b 1 c 1\r\n"), "+OK");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        send_text(client, cases[i].requests);
+        EXPECT(after(200 * MS, client), cases[i].replies);
+        (void)call(B, "SET", "b", "1");
+        (void)call(C, "SET", "c", "1");
+        cr_expect_str_eq(after(20 * MS, client), cases[i].after_change, "case %zu", i);
+    }
+    end();
+}
+
+Test(caches, tracking_waits_for_a_silent_shard_only_until_it_is_unreachable) {
+    begin(1);
+    struct client *client = connect_with_commands();
+    replica_of(client)->config.unsealed_wait_us = SECOND;
+    box.is_cut[B] = true;
+    send_text(client, "CLIENT TRACKING ON\r\nGET b\r\n");
+    EXPECT(after(250 * MS, client), "");
+    EXPECT(after(200 * MS, client), "+OK");
+    EXPECT(next(client), "-CLUSTERDOWN the shard of this key does not answer: not executed");
+    replica_fail(replica_of(client), "for this test");
+    box.is_lost[A] = true;
+    cr_expect_not_null(strstr(ask(client, "CLIENT TRACKING ON\r\n"), "+OK"));
+    end();
+}
+
+Test(caches, a_transaction_that_outlasts_the_tap_is_invalidated_at_once) {
+    begin(1);
+    struct client *client = connect_with_commands(), *cluster = connect_to(A, false);
+    replica_of(client)->config.silence_us = SECOND;
+    cluster->box->session->protocol = 3;
+    EXPECT(ask(cluster, "CLIENT TRACKING ON\r\nGET a\r\n"), "+OK _");
+    EXPECT(ask(client, "CLIENT TRACKING ON\r\nCLIENT TRACKING OFF\r\n"), "+OK +OK");
+    separate(A, B);
+    send_text(client, IN_MULTI("CLIENT TRACKING ON", "GET b"));
+    (void)call(B, "SET", "b", "1");
+    (void)after(3 * SECOND, client);
+    (void)call(A, "SET", "a", "1");
+    EXPECT(next(cluster), INVALID("a"));
+    heal();
+    EXPECT(next(client), "*2 +OK $1 1 " INVALID("b"));
+    end();
+}
+
+static struct replica_packet *held_result;
+
+static bool hold_result(uint32_t from, struct replica_packet *packet) {
+    (void)from;
+    if ((uint8_t)packet->head.data[0] != PACKET_REMOTE ||
+        packet->head.data[1] != REMOTE_READ_RESULTS)
+        return false;
+    held_result = packet;
+    box.groups[A].delays = NULL;
+    return true;
+}
+
+Test(caches, a_local_read_that_is_older_than_the_nodes_log_is_not_cached) {
+    begin(3);
+    struct client *client = track(A, 0);
+    replica_of(client)->config.read_mode = REPLICA_READ_LOCAL;
+    EXPECT(ask(client, "GET a\r\n"), "_");
+    box.groups[A].delays = hold_result;
+    send_text(client, "GET x\r\n");
+    AWAIT(held_result != NULL);
+    (void)call(A, "SET", "a", "1");
+    EXPECT(next(client), INVALID("a"));
+    replica_box_deliver(&box.groups[A], shard_box_leader(&box, A), held_result);
+    EXPECT(next(client), "_ " INVALID("x"));
+    end();
+}
+
+Test(caches, both_taps_stay_while_their_clients_do) {
+    begin(1);
+    enable_events();
+    shard_box_replica(&box, A)->config.silence_us = SECOND;
+    struct client *client = track(A, 0), *subscriber = subscribe_to_all(A, true);
+    struct client *writer = connect_to(A, true);
+    EXPECT(ask(client, "GET b\r\n"), "_");
+    shard_box_run(&box, 2 * SECOND);
+    EXPECT(ask(writer, "SET b 1\r\n"), "+OK");
+    EXPECT(next(client), INVALID("b"));
+    EXPECT(next(subscriber), EVENT("b"));
     end();
 }

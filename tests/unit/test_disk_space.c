@@ -95,3 +95,12 @@ Test(disk_space, a_batch_that_the_disk_cannot_take_is_refused) {
     cr_expect(write_value());
     buffer_clear(&command);
 }
+
+Test(disk_space, a_volume_without_space_for_a_few_segments_is_cramped) {
+    uint32_t small = begin();
+    cr_expect_not(replica_disk_is_cramped(box.replicas[small]));
+    set_volume(small, 6 * SEGMENT_SIZE);
+    cr_assert(write_value());
+    replica_box_run(&box, 2 * 1000 * 1000);
+    cr_expect(replica_disk_is_cramped(box.replicas[small]));
+}

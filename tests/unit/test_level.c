@@ -1,6 +1,7 @@
 /* test_level.c: a command that came with a level, on nodes of which some do not know it yet. */
 #include <criterion/criterion.h>
 
+#include "src/replica/state/replica_internal.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/replica_box.h"
 
@@ -142,4 +143,24 @@ Test(level, a_newer_command_waits_for_the_leaders_word, .init = begin, .fini = e
         cr_expect(box_client_expect(&box, clients[node], "$1\r\nx\r\n+OK\r\n$5\r\nvalue\r\n"));
         box_client_close(&box, clients[node]);
     }
+}
+
+static uint8_t forwarded_flags;
+
+static bool note_forwarded_flags(uint32_t from, struct replica_packet *packet) {
+    (void)from;
+    if (packet->head.data[0] == PACKET_FORWARD)
+        forwarded_flags = (uint8_t)packet->spans[0].data[RECORD_FLAGS_OFFSET];
+    return false;
+}
+
+/* An older node would take RECORD_MAY_SPAN_SLOTS for RECORD_OUT_OF_MEMORY. */
+Test(level, a_standalone_client_sends_no_newer_flag, .init = begin, .fini = end) {
+    box.delays = note_forwarded_flags;
+    struct box_client *client = replica_box_client(&box, replica_box_leader(&box) == 1 ? 2 : 1);
+    client->session->is_standalone = true;
+    box_client_send(&box, client, "MSET a 1 b 2\r\n");
+    cr_expect(box_client_expect(&box, client, "+OK\r\n"));
+    cr_expect_eq(forwarded_flags, 2, "only the protocol");
+    box_client_close(&box, client);
 }

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "base/hash.h"
+#include "src/replica/gateway/gateway.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/state/source_entry.h"
 #include "tests/unit/replica_box.h"
@@ -57,6 +58,7 @@ Test(malformed, an_entry_stops_the_node_or_is_ignored) {
         {REPLICA_ENTRY_HEARD, BYTES("\0"), NULL},
         {REPLICA_ENTRY_RELEASE, BYTES("\0"), NULL},
         {REPLICA_ENTRY_RELEASE, BYTES(ZEROS_8), NULL},
+        {REPLICA_ENTRY_REMOTE, BYTES("\x7f" ONE_8), NULL},
         {REPLICA_ENTRY_SKIP, BYTES(ONE_8), "malformed decision"},
         {REPLICA_ENTRY_SKIP, BYTES(ONE_8 ZEROS_8 ZEROS_4 "\5\0\0\0" ZEROS_8), "malformed decision"},
         {REPLICA_ENTRY_SKIP, BYTES(ONE_8 ZEROS_8 ZEROS_4 "\1\0\0\0" LARGEST_8),
@@ -94,6 +96,16 @@ Test(malformed, an_entry_above_the_feature_level_stops_the_node) {
     }
 }
 
+Test(malformed, no_remote_origin_is_opened_below_its_feature_level) {
+    replica_box_init(&box, 1);
+    box.protocol = LEVEL_RELEASED;
+    struct replica *replica = box.replicas[replica_box_start(&box)];
+    (void)replica_propose(replica, REPLICA_ENTRY_REMOTE, BYTES("\1" ONE_8));
+    replica_box_run(&box, SOON_US);
+    cr_expect_eq(replica_gateway_figures(replica).remote_origins, 0);
+    expect_outcome(NULL, 0);
+}
+
 /* Under maxmemory, the records of a transaction are examined before they are validated. */
 Test(malformed, a_metered_transaction_with_a_bad_record_stops_the_node) {
     for (uint32_t is_truncated = 0; is_truncated <= 1; is_truncated++) {
@@ -116,6 +128,18 @@ static void append_unguarded_group(struct batch *batch) {
     struct command_record own = {.id = RECORD_OWN, .flags = RECORD_IN_GROUP};
     batch_append(batch, &group, NULL, NULL);
     batch_append(batch, &own, NULL, NULL);
+}
+
+Test(malformed, no_record_runs_behind_one_that_stops_the_node) {
+    struct replica *replica = begin(1);
+    struct batch *batch = replica_open_batch(replica);
+    struct command_record incr = {
+        .id = command_find(box.registry, BYTES("incr"))->id, .flags = 2, .count = 1};
+    append_unguarded_group(batch);
+    batch_append(batch, &incr, &BYTES("k"), NULL);
+    replica_box_run(&box, SOON_US);
+    cr_expect_eq(replica_statistics(replica)->commands_applied, 0);
+    expect_outcome("malformed command", 0);
 }
 
 Test(malformed, a_guarded_transaction_needs_its_guard) {

@@ -191,6 +191,29 @@ Test(smallest_member, limits_large_arguments) {
     }
 }
 
+static void fail_to_measure(void *driver, struct replica_process *process) {
+    (void)driver;
+    (void)process;
+    cr_assert_fail("a node that is loading has no members to compare its memory with");
+}
+
+Test(smallest_member, does_not_limit_a_node_that_is_loading) {
+    begin(12);
+    replica_box_kill(&box, small);
+    replica_box_boot(&box, small);
+    box.replicas[small]->config.measure_process = fail_to_measure;
+    cr_assert_null(replica_raft(box.replicas[small]));
+    struct box_client *client = replica_box_client(&box, small);
+    struct buffer request = {0};
+    buffer_append_format(
+        &request, "*3\r\n$7\r\nCOMMAND\r\n$4\r\nINFO\r\n$5000000\r\n%5000000s\r\n%c", "", '\0');
+    box_client_send(&box, client, request.data);
+    cr_expect(box_client_expect(&box, client, "*1\r\n$-1\r\n"));
+    buffer_clear(&request);
+    box_client_close(&box, client);
+    end();
+}
+
 Test(smallest_member, refuses_malformed_reports) {
     begin(80);
     static const char zeros[33] = {(char)PACKET_CAPACITY};

@@ -97,6 +97,44 @@ Test(snapshot, a_head_that_says_what_cannot_be_is_refused) {
     }
 }
 
+Test(snapshot, a_head_with_an_impossible_origin_is_refused) {
+    /* Offsets in the file: three origins of nodes, and a remote one. */
+    enum { ID = 0, UUID = 8, NONCE = 24, NODE = 40, SIZE = 44, REMOTE = 3 * SIZE };
+    static const struct {
+        const char *name;
+        size_t offset;
+        char byte;
+        enum error error;
+    } cases[] = {
+        {"another nonce", NONCE, 1, ERROR_NONE},
+        {"id 0", ID, 0, ERROR_MALFORMED},
+        {"ids out of order", SIZE + ID, 5, ERROR_MALFORMED},
+        {"two of one node", SIZE + UUID + 8, 1, ERROR_MALFORMED},
+        {"node 0", NODE, 0, ERROR_MALFORMED},
+        {"remote, and opened later", REMOTE + ID, 78, ERROR_MALFORMED},
+        {"remote, with a later result", REMOTE + UUID, 78, ERROR_MALFORMED},
+        {"remote, with too many taps", REMOTE + UUID + 9, 1, ERROR_MALFORMED},
+        {"remote, with a node", REMOTE + NODE, 1, ERROR_MALFORMED},
+    };
+    struct snapshot_head head = a_head(), back;
+    for (uint32_t i = 0; i < head.origins.count; i++) {
+        memcpy(&head.origins.at[i].uuid[0], "the uuid", 8);
+        head.origins.at[i].uuid[1] = i + 1;
+    }
+    cr_assert(origins_restore(&head.origins, &(struct origin){.id = 40 | ORIGIN_REMOTE}));
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct buffer file = written(&head);
+        char *uuid = memmem(file.data, file.size, "the uuid", 8);
+        cr_assert_not_null(uuid);
+        (uuid - UUID)[cases[i].offset] = cases[i].byte;
+        enum error error = snapshot_head_peek(bytes_of(file.data, file.size - 8), &back);
+        cr_expect_eq(error, cases[i].error, "%s", cases[i].name);
+        if (error == ERROR_NONE) snapshot_head_clear(&back);
+        buffer_clear(&file);
+    }
+    snapshot_head_clear(&head);
+}
+
 Test(snapshot, temporary_names_are_known_again) {
     const uint64_t uuid[2] = {UINT64_MAX, UINT64_MAX};
     char name[DISK_NAME_SIZE];

@@ -252,7 +252,9 @@ Test(time, all_nodes_were_down, .fini = end) {
         const char *name;
         int64_t ahead_ms;
         long long left_s; /* of 7200 */
-    } cases[] = {{"for an hour", 0, 3600}, {"and the clocks were put back", -2 * HOUR_MS, 7200}};
+    } cases[] = {{"for an hour", 0, 3600},
+                 {"and the clocks were put back", -2 * HOUR_MS, 7200},
+                 {"and the clocks are not set", -50ll * 365 * 24 * HOUR_MS, 7200}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         for (uint32_t count = 1; count <= 3; count += 2) {
             begin(count);

@@ -264,6 +264,22 @@ Test(client_memory, requests_count_before_they_are_complete) {
     cr_expect(is_evicted(3), "an argument in the ordinary query buffer");
 }
 
+Test(client_memory, a_second_large_argument_counts_with_the_first) {
+    enum { SIZE = 1200000 };
+    set_limit(2 * LIMIT, true);
+    box_client_send(&box, clients[0], "*3\r\n$3\r\nSET\r\n$1200000\r\n");
+    box_client_send(&box, clients[0], "k");
+    struct buffer rest = {0};
+    buffer_append_format(&rest, "%0*d\r\n$%d\r\n%c", SIZE - 1, 0, SIZE, '\0');
+    box_client_send(&box, clients[0], rest.data);
+    buffer_clear(&rest);
+    cr_expect_not(is_evicted(0));
+    box_client_send(&box, clients[0], "v");
+    cr_expect(is_evicted(0));
+    cr_expect_lt(clients[0]->session->input.capacity, KB);
+    expect_reply("DBSIZE\r\n", ":0\r\n");
+}
+
 Test(client_memory, names_count_as_long_as_the_node_keeps_them) {
     static const char *const commands[][2] = {{"WATCH", "UNWATCH\r\n"},
                                               {"SUBSCRIBE", "UNSUBSCRIBE\r\n"}};

@@ -179,8 +179,8 @@ Test(cluster_mode, unblocks_the_clients_that_it_forbids) {
 }
 
 /* The element was served before the switch, and its node gives it back after it. */
-Test(cluster_mode, keeps_an_element_that_is_given_back_to_another_database) {
-    begin();
+static void give_back_to_another_database(uint32_t level) {
+    begin_at(level);
     struct box_client *gone = connect_to(follower, 2), *pusher = connect_to(leader, 2);
     box_client_send(&box, gone, "BLPOP k 0\r\n");
     replica_box_run(&box, SECOND);
@@ -193,6 +193,11 @@ Test(cluster_mode, keeps_an_element_that_is_given_back_to_another_database) {
     exchange(pusher, "LLEN k\r\n" OFF "LLEN k\r\n", OTHER_DATABASE OK ":1\r\n");
     box_client_close(&box, pusher);
     end();
+}
+
+Test(cluster_mode, keeps_an_element_that_is_given_back_to_another_database) {
+    give_back_to_another_database(LEVEL_OF_WHOLE_DATABASES - 1);
+    give_back_to_another_database(LEVEL_NEWEST);
 }
 
 /* --- commands in flight ----------------------------------------------------------------------- */

@@ -1,19 +1,19 @@
-/* test_cuts.c: the entries of CLUSTER BACKUP, its hold, and its protocol under failures. The key
- * "b" is in slot 3300, and "a" in slot 15495. */
+/* test_cuts.c: the hold of CLUSTER BACKUP, and its protocol under failures. test_shard_entries.c
+ * has its entries. The key "b" is in slot 3300, and "a" in slot 15495. */
 #include <criterion/criterion.h>
 
 #include "src/replica/shards/cuts_internal.h"
 #include "storages/acl/users.h"
-#include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/shards/cluster_flush.h"
+#include "storages/shards/shard_report.h"
 #include "tests/unit/shard_box.h"
 #include "tests/unit/shard_expect.h"
 
 enum { A, B, C };
 enum { MS = 1000, SECOND = 1000 * MS };
 
-/* --- ids -------------------------------------------------------------------------------------- */
+/* --- formats ---------------------------------------------------------------------------------- */
 
 Test(cut_id, has_one_spelling) {
     static const struct {
@@ -35,162 +35,22 @@ Test(cut_id, has_one_spelling) {
     }
 }
 
-/* --- the apply -------------------------------------------------------------------------------- */
-
-/* Other than the actions of enum cut_action. */
-enum { WAIT = 10, PAUSE_WRITES, PAUSE_CLIENTS, UNPAUSE, WRITE };
-
-struct step {
-    int action;
-    uint64_t value; /* the cut's number, or milliseconds */
-    /* Expected afterwards: */
-    uint8_t mode;
-    uint64_t mark;
-};
-
-static void run_command(const struct shard_apply *apply, command_function *run,
-                        const struct bytes *args, uint32_t count) {
-    struct reply reply = {.protocol = 2};
-    struct command_call call = {.storages = apply->storages,
-                                .args = args,
-                                .count = count,
-                                .reply = &reply,
-                                .registry = apply->registry};
-    if (run == NULL) call.command = command_resolve(apply->registry, args, count, &reply);
-    (run == NULL ? storages_run : run)(&call);
-    cr_expect_eq(reply.errors, 0);
-}
-
-static void take_step(struct shard_apply *apply, const struct step *step) {
-    struct storages *storages = apply->storages;
-    struct buffer bytes = {0};
-    apply->index++;
-    if (step->action == WAIT) {
-        storages_set_now(storages, storages_now_ms(storages) + (int64_t)step->value);
-        (void)storages_expire(storages, 1);
-    } else if (step->action == PAUSE_WRITES || step->action == PAUSE_CLIENTS) {
-        buffer_append_format(&bytes, "%u", (unsigned)step->value);
-        const struct bytes args[] = {BYTES("client"), BYTES("pause"), buffer_bytes(&bytes),
-                                     BYTES("write")};
-        run_command(apply, pause_run, args, step->action == PAUSE_WRITES ? 4 : 3);
-    } else if (step->action == UNPAUSE) {
-        run_command(apply, pause_run_unpause, NULL, 0);
-    } else if (step->action == WRITE) {
-        run_command(apply, NULL, (const struct bytes[]){BYTES("set"), BYTES("a"), BYTES("1")}, 3);
-    } else {
-        struct cut_entry entry = {
-            .action = (uint8_t)step->action, .id = {step->value, 5}, .hold_ms = 1000};
-        cut_entry_write(&entry, &bytes);
-        cr_expect(cut_entry_apply(apply, buffer_bytes(&bytes)));
-    }
-    buffer_clear(&bytes);
-}
-
-/* Replaces the state by one that is loaded from its stored form. */
-static void reload(struct storages *storages) {
-    if (storages->cuts == NULL) return;
-    struct buffer saved = {0};
-    cut_state_save(storages->cuts, &saved);
-    cr_expect_null(cut_state_load(bytes_of(saved.data, saved.size - 1)));
-    cut_state_destroy(storages->cuts);
-    storages->cuts = cut_state_load(buffer_bytes(&saved));
-    cr_assert_not_null(storages->cuts);
-    buffer_clear(&saved);
-}
-
-static const struct {
-    const char *name;
-    struct step steps[7]; /* up to the first CUT_PROBE */
-} stories[] = {
-    {"a mark ends the hold", {{CUT_HOLD, 1, PAUSE_WRITE, 0}, {CUT_MARK, 1, PAUSE_NONE, 1}}},
-    {"a mark needs its hold",
-     {{CUT_MARK, 1, PAUSE_NONE, 0}, {CUT_HOLD, 2, PAUSE_WRITE, 0}, {CUT_MARK, 1, PAUSE_WRITE, 0}}},
-    {"a hold lasts one second, and is valid once",
-     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
-      {WAIT, 999, PAUSE_WRITE, 0},
-      {CUT_HOLD, 1, PAUSE_WRITE, 0},
-      {WAIT, 1, PAUSE_NONE, 0},
-      {CUT_HOLD, 1, PAUSE_NONE, 0},
-      {CUT_MARK, 1, PAUSE_NONE, 0}}},
-    {"a second cut does not disturb a hold",
-     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
-      {CUT_HOLD, 2, PAUSE_WRITE, 0},
-      {CUT_RELEASE, 2, PAUSE_WRITE, 0},
-      {CUT_MARK, 1, PAUSE_NONE, 1}}},
-    {"a release ends or prevents a hold",
-     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
-      {CUT_RELEASE, 1, PAUSE_NONE, 0},
-      {CUT_MARK, 1, PAUSE_NONE, 0},
-      {CUT_RELEASE, 2, PAUSE_NONE, 0},
-      {CUT_HOLD, 2, PAUSE_NONE, 0}}},
-    {"a write that gets through spoils the cut",
-     {{CUT_HOLD, 1, PAUSE_WRITE, 0}, {WRITE, 0, PAUSE_WRITE, 0}, {CUT_MARK, 1, PAUSE_NONE, 0}}},
-    {"UNPAUSE does not end a hold",
-     {{PAUSE_CLIENTS, 5000, PAUSE_ALL, 0},
-      {CUT_HOLD, 1, PAUSE_ALL, 0},
-      {UNPAUSE, 0, PAUSE_WRITE, 0},
-      {CUT_MARK, 1, PAUSE_NONE, 1}}},
-    {"a mark does not end CLIENT PAUSE",
-     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
-      {PAUSE_WRITES, 50, PAUSE_WRITE, 0},
-      {CUT_MARK, 1, PAUSE_WRITE, 1},
-      {WAIT, 49, PAUSE_WRITE, 1},
-      {WAIT, 1, PAUSE_NONE, 1}}},
-    {"the end of CLIENT PAUSE does not end a hold",
-     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
-      {PAUSE_CLIENTS, 10, PAUSE_ALL, 0},
-      {WAIT, 10, PAUSE_WRITE, 0},
-      {CUT_MARK, 1, PAUSE_NONE, 1}}},
-    {"CLIENT PAUSE does not prolong a hold",
-     {{PAUSE_WRITES, 5000, PAUSE_WRITE, 0},
-      {CUT_HOLD, 1, PAUSE_WRITE, 0},
-      {WAIT, 1000, PAUSE_WRITE, 0},
-      {CUT_MARK, 1, PAUSE_WRITE, 0},
-      {WAIT, 4000, PAUSE_NONE, 0}}},
-};
-
-Test(cut_entries, follow_the_invariants) {
-    struct command_registry *registry = command_registry_create();
-    storages_register(registry);
-    for (size_t i = 0; i < COUNT_OF(stories); i++) {
-        struct shard_apply apply = {.storages = storages_create(1), .registry = registry};
-        struct storages *storages = apply.storages;
-        storages_raise_level(storages, LEVEL_OF_CUTS);
-        storages->shards = shard_state_create(&(struct shard_id){"c"}, &(struct shard_id){"s"});
-        for (const struct step *step = stories[i].steps; step->action != CUT_PROBE; step++) {
-            take_step(&apply, step);
-            reload(storages);
-            cr_expect(storages->pause.mode == step->mode &&
-                          storages_cuts(storages)->mark.id.number == step->mark,
-                      "%s: step %td", stories[i].name, step - stories[i].steps);
-        }
-        storages_destroy(storages);
-    }
-    command_registry_destroy(registry);
-}
-
-Test(cut_entries, are_refused_if_malformed_or_below_their_level) {
-    static const struct cut_entry cases[] = {
-        {.action = CUT_PROBE},
-        {.action = CUT_HOLD},
-        {.action = CUT_COMPLETE + 1, .id = {1, 1}},
-        {.action = CUT_HOLD, .id = {1, 1}, .hold_ms = CUT_HOLD_MS_MAX + 1},
+Test(cut_answer, is_refused_if_truncated_or_out_of_range) {
+    static const struct cut_answer cases[] = {
+        {.phase = CUT_OVER, .copy = COPY_READY, .slots = BYTES("\1\0\2\0")}, /* the valid one */
+        {.phase = CUT_OVER + 1},
+        {.copy = COPY_READY + 1},
+        {.number = UINT64_MAX},
+        {.slots = BYTES("\1\0\2\0\2\0\3\0")},
     };
-    struct shard_apply apply = {.storages = storages_create(1)};
-    struct buffer bytes = {0};
-    storages_raise_level(apply.storages, LEVEL_OF_CUTS - 1);
-    cut_entry_write(&(struct cut_entry){.action = CUT_HOLD, .id = {1, 1}}, &bytes);
-    cr_expect_not(cut_entry_apply(&apply, buffer_bytes(&bytes)));
-    storages_raise_level(apply.storages, LEVEL_OF_CUTS);
-    cr_expect_not(cut_entry_apply(&apply, bytes_of(bytes.data, bytes.size - 1)));
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        bytes.size = 0;
-        cut_entry_write(&cases[i], &bytes);
-        cr_expect_not(cut_entry_apply(&apply, buffer_bytes(&bytes)), "case %zu", i);
+        struct buffer bytes = {0};
+        struct cut_answer answer;
+        cut_answer_write(&cases[i], &bytes);
+        cr_expect_eq(cut_answer_read(buffer_bytes(&bytes), &answer), i == 0, "case %zu", i);
+        cr_expect_not(cut_answer_read(bytes_of(bytes.data, bytes.size - 1), &answer));
+        buffer_clear(&bytes);
     }
-    cr_expect_null(apply.storages->cuts);
-    buffer_clear(&bytes);
-    storages_destroy(apply.storages);
 }
 
 /* --- the protocol ----------------------------------------------------------------------------- */
@@ -201,7 +61,7 @@ static struct replica *coordinator;
 
 /* What the drivers of each group do. */
 static struct {
-    bool is_busy, is_stuck;
+    bool is_busy, is_stuck, is_suspended;
     const char *problem;
     uint32_t files;
 } drivers[SHARD_BOX_GROUPS_MAX];
@@ -210,7 +70,7 @@ static void drive(uint32_t group, struct replica *replica) {
     if (replica_cut_wants_report(replica))
         replica_cut_report(replica, (struct cut_driver_report){.has_history = group == A,
                                                                .is_busy = drivers[group].is_busy});
-    if (!replica_cut_file_is_due(replica)) return;
+    if (!replica_cut_file_is_due(replica) || drivers[group].is_suspended) return;
     drivers[group].files++;
     replica_cut_file_begun(replica);
     if (!drivers[group].is_stuck) replica_cut_file_ended(replica, drivers[group].problem);
@@ -354,6 +214,9 @@ Test(cuts, are_refused_with_an_older_shard, .fini = end) {
     shard_box_meet_all(&box);
     start_on(shard_box_replica(&box, A));
     EXPECT(finish(), "is below feature level 19: upgrade all its nodes");
+    box.is_cut[B] = true; /* A release before 0.19 does not answer. */
+    start_on(shard_box_replica(&box, A));
+    EXPECT(finish(), "is below feature level 19: upgrade all its nodes");
     cr_expect_eq(cuts_in(A)->number, 0);
 }
 
@@ -416,6 +279,151 @@ Test(cuts, of_two_coordinators_both_succeed_on_a_lossy_network, .init = begin_la
     start_on(follower_of(A));
     EXPECT(finish(), "");
     coordinator = other;
+    EXPECT(finish(), "");
+}
+
+Test(cuts, do_not_stop_a_node_that_never_begins_its_file, .init = begin_small, .fini = end) {
+    drivers[B].is_suspended = true;
+    start_on(shard_box_replica(&box, A));
+    EXPECT(finish(),
+           "has no node that can keep a file: a node could not begin a snapshot at the mark");
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("INCR"), BYTES("a")), ":1");
+}
+
+Test(cuts, get_no_file_from_a_driver_that_lists_no_nodes, .fini = end) {
+    begin_with(1, 3);
+    follower_of(A)->config.shards.list_members = NULL;
+    start_on(shard_box_replica(&box, A));
+    EXPECT(finish(), "");
+    cr_expect_eq(drivers[A].files, 2);
+}
+
+Test(cuts, without_files_list_only_the_nodes_that_have_the_mark, .fini = end) {
+    begin_with(1, 3);
+    struct replica *both[] = {shard_box_replica(&box, A), follower_of(A)};
+    struct member lagging = replica_box_member(&box.groups[A], both[1]->config.raft.id % 3 + 1);
+    box.groups[A].starved[lagging.id] = true;
+    cr_assert(replica_cut_begin(both[0], false) && replica_cut_begin(both[1], false));
+    for (size_t i = 0; i < COUNT_OF(both); i++) {
+        coordinator = both[i];
+        AWAIT(replica_cut_result(coordinator) != NULL);
+        const struct cut_part *part = &replica_cut_result(coordinator)->parts[0];
+        for (uint32_t k = 0; k < part->node_count; k++)
+            cr_expect_arr_neq(part->nodes[k], lagging.uuid, SHARD_UUID_SIZE);
+        EXPECT(finish(), "");
+    }
+    box.groups[A].starved[lagging.id] = false;
+}
+
+Test(cuts, without_files_take_the_next_number_if_theirs_is_used_first, .fini = end) {
+    begin_with(1, 1);
+    coordinator = shard_box_replica(&box, A);
+    struct buffer entry = {0};
+    wire_put_u8(&entry, SHARD_ENTRY_CUT);
+    cut_entry_write(&(struct cut_entry){.action = CUT_RELEASE, .id = {1, 1}}, &entry);
+    cr_assert(replica_cut_begin(coordinator, false));
+    AWAIT(coordinator->shard_links->cuts->has_report);
+    cr_assert_neq(shards_propose_buffer(coordinator, &entry), 0);
+    EXPECT(finish(), "");
+    cr_expect_eq(cuts_in(A)->restore_point.id.number, 2);
+}
+
+Test(cuts, end_when_their_coordinator_fails_at_any_moment) {
+    uint32_t failed = 0, complete = 0;
+    for (uint32_t round = 0; round < 20; round++) {
+        begin_with(1, 3);
+        start_on(follower_of(A));
+        shard_box_run(&box, (uint64_t)round / 2 * MS);
+        replica_fail(coordinator, "its disk has failed");
+        if (round % 2 == 0) {
+            replica_cut_end(coordinator); /* Its client has left. */
+        } else if (replica_cut_result(coordinator)->error[0] != '\0') {
+            EXPECT(finish(), "this node has stopped participating");
+            failed++;
+        } else {
+            cr_expect(cut_id_equal(replica_cut_result(coordinator)->id, cuts_in(A)->mark.id));
+            EXPECT(finish(), "");
+            complete++;
+        }
+        replica_box_kill(&box.groups[A], coordinator->config.raft.id);
+        EXPECT(SHARD_BOX_CALL(&box, A, BYTES("INCR"), BYTES("a")), ":1");
+        end();
+    }
+    cr_expect(failed > 0 && complete > 0, "%u failed, %u complete", failed, complete);
+}
+
+/* B's file is awaited, and A turns to another cluster meanwhile. */
+Test(cuts, begin_again_if_their_group_joins_another_cluster, .fini = end) {
+    shard_box_begin(&box, 3, 1);
+    box.drive = drive;
+    EXPECT(shard_box_meet(&box, A, B), "+OK");
+    drivers[B].is_stuck = true;
+    start_on(shard_box_replica(&box, A));
+    AWAIT(drivers[B].files == 1);
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, A)),
+           "+OK");
+    AWAIT(!shard_state_is_listed(shard_box_state(&box, A), SHARD_SELF));
+    for (const char *is_on = "01"; *is_on != '\0'; is_on++)
+        EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SET"), BYTES("cluster-enabled"),
+                              bytes_of(is_on, 1)),
+               "+OK");
+    EXPECT(shard_box_meet(&box, A, C), "+OK");
+    EXPECT(finish(), "");
+    cr_expect(drivers[B].files == 1 && drivers[C].files == 1);
+}
+
+/* Two shards may each admit a group at the same time. */
+Test(cuts, are_refused_with_too_many_shards, .init = begin_small, .fini = end) {
+    struct shard_state *state =
+        shard_state_create(&shard_box_state(&box, A)->cluster, &(struct shard_id){"x"});
+    for (; state->record_count < SHARDS_MAX - 1; state->record_count++)
+        state->records[state->record_count].id =
+            (struct shard_id){{'x', (char)state->record_count}};
+    struct buffer entry = {0};
+    wire_put_u8(&entry, SHARD_ENTRY_REPORT);
+    shard_report_write(state, &(struct shard_self){0}, &entry);
+    shard_state_destroy(state);
+    cr_assert_neq(shards_propose_buffer(shard_box_replica(&box, A), &entry), 0);
+    AWAIT(shard_box_state(&box, A)->record_count == SHARDS_MAX + 1);
+    start_on(shard_box_replica(&box, A));
+    EXPECT(finish(), "knows more shards than a cluster can have");
+}
+
+/* As soon as B holds, this many of its nodes claim to have a file with these slots. */
+static void answer_for_b(struct slot_range range, uint32_t nodes) {
+    struct shard_id to = shards_own_id(coordinator);
+    for (uint32_t waited_ms = 0; replica_cut_result(coordinator) == NULL; waited_ms++) {
+        cr_assert_lt(waited_ms, 20 * 1000);
+        shard_box_run(&box, MS);
+        for (uint32_t i = 0; i < nodes && cut_is_holding(cuts_in(B)); i++) {
+            struct cut_answer answer = {.id = cuts_in(B)->hold.id,
+                                        .node = {(char)i},
+                                        .phase = CUT_MARKED,
+                                        .copy = COPY_READY,
+                                        .slots = bytes_of(&range, sizeof(range))};
+            cut_answer_write(&answer,
+                             shards_send_to(shard_box_replica(&box, B),
+                                            &(struct shard_address){.host = "a", .port = 1}, &to,
+                                            MESSAGE_CUT_ANSWER));
+        }
+    }
+}
+
+Test(cuts, fail_unless_each_slot_is_in_one_mark, .init = begin_small, .fini = end) {
+    start_on(shard_box_replica(&box, A));
+    answer_for_b(of_b, 1);
+    EXPECT(finish(), "slot 3300 has several owners");
+    start_on(shard_box_replica(&box, A));
+    answer_for_b((struct slot_range){SLOT_COUNT - 1, SLOT_COUNT - 1}, 1);
+    EXPECT(finish(), "slot 15495 has no owner");
+    cr_expect_eq(cuts_in(A)->backup.id.number, 0);
+}
+
+Test(cuts, list_no_more_nodes_than_a_shard_can_have, .init = begin_small, .fini = end) {
+    start_on(shard_box_replica(&box, A));
+    answer_for_b(of_a, SHARD_MEMBERS_MAX + 1);
+    cr_expect_eq(replica_cut_result(coordinator)->parts[1].node_count, SHARD_MEMBERS_MAX);
     EXPECT(finish(), "");
 }
 

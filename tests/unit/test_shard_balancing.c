@@ -2,8 +2,11 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "src/replica/shards/shards_internal.h"
 #include "storages/balancing/balance_view.h"
+#include "storages/structures/settings.h"
 #include "tests/unit/shard_box.h"
+#include "tests/unit/shard_expect.h"
 
 enum { A, B, C };
 enum { MS = 1000, SECOND = 1000 * MS, KEY_BYTES = 24 + 8 + 100 };
@@ -119,5 +122,72 @@ Test(shard_balancing, lost_and_repeated_messages_start_each_job_once) {
     cr_expect_eq(shard_box_state(&box, A)->last_job, 2);
     cr_expect_eq(shard_box_state(&box, B)->last_job + shard_box_state(&box, C)->last_job, 0);
     box.lost_percent = box.repeated_percent = 0;
+    shard_box_end(&box);
+}
+
+Test(shard_balancing, an_order_is_dropped_if_its_target_is_forgotten) {
+    shard_box_begin(&box, 3, 1);
+    shard_box_meet_all(&box);
+    write_keys(A, 0, 200);
+    shard_box_replica(&box, A)->config.shards.portion_bytes = 512; /* Measuring takes longer. */
+    cr_assert_str_eq(rebalance(A), "+OK");
+    AWAIT((state_on(A), view.goal.state == GOAL_MOVING));
+    uint32_t target = (uint32_t)(view.goal.members[view.goal.order.target].id.bytes[0] - 'A');
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, target)),
+           "+OK");
+    cr_expect_str_eq(await_end(A), "done");
+    cr_expect_eq(shard_box_state(&box, A)->last_job, 1);
+    cr_expect_eq(shard_state_count_slots(shard_box_state(&box, target), SHARD_SELF), 0);
+    shard_box_end(&box);
+}
+
+static struct shard_condition described;
+
+static void describe(void *context, struct shard_condition *condition) {
+    (void)context;
+    *condition = described;
+}
+
+Test(shard_balancing, a_cache_has_room_for_what_it_can_evict) {
+    enum { LIMIT = 1000000, RESERVE = 40000, KEYS = 4 };
+    static const struct {
+        char policy;
+        uint32_t expiring; /* never falls from one row to the next */
+        uint64_t counted_memory, room;
+        bool adds_data; /* the bytes of the present keys */
+    } cases[] = {
+        {EVICT_ALL_LRU, 0, 900000, SHARD_FIGURE_MAX, false},
+        {EVICT_VOLATILE_LRU, 0, 900000, 60000, false},
+        {EVICT_VOLATILE_LRU, 0, 970000, 0, false},
+        {EVICT_VOLATILE_TTL, KEYS / 2, 900000, 120000, true},
+        {EVICT_VOLATILE_TTL, KEYS / 2, LIMIT + 1, 0, true},
+        {EVICT_VOLATILE_TTL, KEYS / 2, 0, SHARD_FIGURE_MAX, false},
+        {EVICT_VOLATILE_LFU, KEYS, LIMIT, SHARD_FIGURE_MAX, false},
+    };
+    shard_box_begin(&box, 2, 1);
+    shard_box_meet_all(&box);
+    write_keys(A, 0, KEYS);
+    struct replica *replica = shard_box_replica(&box, A);
+    replica->config.shards.describe = describe;
+    replica_report_memory(replica, &(struct replica_memory){.room_bytes = LIMIT,
+                                                            .evicts = true,
+                                                            .import_reserve_bytes = RESERVE});
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char policy = (char)('0' + cases[i].policy), key[] = "key:0000";
+        EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SET"), BYTES("maxmemory-policy"),
+                              bytes_of(&policy, 1)),
+               "+OK");
+        for (uint32_t k = 0; k < cases[i].expiring; k++, key[7]++)
+            EXPECT(SHARD_BOX_CALL(&box, A, BYTES("EXPIRE"), bytes_of_text(key), BYTES("999")),
+                   ":1");
+        described = (struct shard_condition){.memory_limit = LIMIT,
+                                             .counted_memory = cases[i].counted_memory};
+        shard_box_run(&box, (uint64_t)3 * SECOND);
+        const struct shard_data *data =
+            &shards_link(shard_box_replica(&box, B), 1)->status.figures.data;
+        cr_expect_eq(data->room, cases[i].room + (cases[i].adds_data ? data->bytes : 0),
+                     "case %zu: %llu", i, (unsigned long long)data->room);
+    }
     shard_box_end(&box);
 }

@@ -1,5 +1,6 @@
 /* test_shard_claims.c: whole groups that form a cluster with `cluster-meet` and claims. The keys b,
  * c and a are in the slots 3300, 7365 and 15495. */
+#include "src/replica/shards/shards_internal.h"
 #include "storages/generic/eviction.h"
 #include "storages/keyspace/storages.h"
 #include "storages/shards/claim_commands.h"
@@ -7,7 +8,7 @@
 #include "tests/unit/shard_box.h"
 #include "tests/unit/shard_expect.h"
 
-enum { A, B, C, MS = 1000 };
+enum { A, B, C, D, MS = 1000 };
 
 #define NOT_SERVED "-CLUSTERDOWN Hash slot not served"
 
@@ -28,11 +29,12 @@ static const char *run_shards(uint32_t group, const char *action, struct bytes a
                           argument);
 }
 
-/* The group brings this key, with its letter as the value. */
+/* The group brings this key, if there is one, with its letter as the value. */
 static void claim(uint32_t group, const char *key, struct slot_range range, uint8_t flags) {
     char letter = (char)('A' + group);
-    EXPECT(SHARD_BOX_CALL(&box, group, BYTES("SET"), bytes_of_text(key), bytes_of(&letter, 1)),
-           "+OK");
+    if (key != NULL)
+        EXPECT(SHARD_BOX_CALL(&box, group, BYTES("SET"), bytes_of_text(key), bytes_of(&letter, 1)),
+               "+OK");
     struct claim_request request = {.flags = flags, .cluster = {"first"}};
     memset(&request.self, letter, sizeof(request.self));
     memset(&request.slots[range.first], true, range.last + 1u - range.first);
@@ -227,5 +229,101 @@ Test(claims, an_older_shard_redirects_to_the_holder_and_then_to_the_claimer) {
     EXPECT(get(A, "c"), NOT_SERVED);
     AWAIT(is_served(B));
     AWAIT(strcmp(get(C, "c"), "-MOVED 7365 b:1") == 0);
+    shard_box_end(&box);
+}
+
+Test(claims, a_claim_is_granted_by_two_holders) {
+    shard_box_begin(&box, 4, 1);
+    claim(A, "b", low, CLAIM_FIRST);
+    claim(B, "c", middle, 0);
+    claim(D, "c", (struct slot_range){middle.first, high.last}, 0);
+    join(C);
+    AWAIT(shard_box_state(&box, A)->record_count == 2);
+    join(B);
+    AWAIT(claims_of(B)->claimed_count + claims_of(C)->vacant_count == 16384u - high.first);
+    vacate(C, B);
+    AWAIT(claims_of(A)->vacant_count == 16384u - middle.first);
+    join(D);
+    AWAIT(claims_of(D)->claimed_count == 0);
+    EXPECT(get(D, "c"), "$1 D");
+    EXPECT(get(D, "a"), "$-1");
+    shard_box_end(&box);
+}
+
+Test(claims, a_forgotten_shard_stops_asking) {
+    begin_with_rivals();
+    EXPECT(run_shards(A, "FORGET", shard_box_node(&box, C)), "+OK");
+    AWAIT(!shard_state_is_listed(shard_box_state(&box, C), SHARD_SELF));
+    vacate(A, B);
+    AWAIT(claims_of(A)->vacant[middle.first]);
+    shard_box_run(&box, 1000 * MS);
+    EXPECT(get(A, "c"), NOT_SERVED);
+    shard_box_end(&box);
+}
+
+static uint32_t requests_to_a;
+
+static void count_requests(uint32_t group, struct bytes message) {
+    requests_to_a += group == A && message.data[1] == MESSAGE_CLAIM;
+}
+
+/* C cannot inherit the slots before B has confirmed the loss. */
+Test(claims, a_lost_holder_is_not_asked) {
+    shard_box_begin(&box, 3, 1);
+    claim(A, "b", low, CLAIM_FIRST);
+    claim(B, "c", middle, 0);
+    join(C);
+    AWAIT(shard_box_state(&box, A)->record_count == 2);
+    join(B);
+    box.is_cut[A] = true;
+    AWAIT(strstr(claims_of(B)->problem, "unreachable") != NULL);
+    box.unreachable[B] = 1u << C;
+    vacate(C, A);
+    const struct shard_state *state = shard_box_state(&box, B);
+    AWAIT(state->records[state->owners[0]].standing == STANDING_LOST);
+    box.is_cut[A] = false;
+    box.unreachable[A] = UINT32_MAX;
+    box.observe = count_requests;
+    shard_box_run(&box, 1000 * MS);
+    cr_expect_eq(requests_to_a, 0);
+    box.unreachable[B] = 0;
+    AWAIT(claims_of(B)->claimed_count == 0);
+    shard_box_end(&box);
+}
+
+Test(claims, a_repeated_request_is_logged_once) {
+    shard_box_begin(&box, 2, 3);
+    claim(A, "b", low, CLAIM_FIRST);
+    claim(B, "c", middle, 0);
+    join(B);
+    AWAIT(shard_box_state(&box, A)->record_count == 2);
+    box.unreachable[B] = 1u << A;
+    shard_box_run(&box, 10 * MS);
+    memset(box.groups[A].starved, true, sizeof(box.groups[A].starved));
+    box.unreachable[B] = 0;
+    box.observe = count_requests;
+    AWAIT(requests_to_a == 2);
+    uint64_t index = shards_link(shard_box_replica(&box, A), 1)->grant_index;
+    AWAIT(requests_to_a == 4);
+    cr_expect(index != 0 && index == shards_link(shard_box_replica(&box, A), 1)->grant_index);
+    memset(box.groups[A].starved, false, sizeof(box.groups[A].starved));
+    AWAIT(claims_of(B)->claimed_count == 0);
+    cr_expect_eq(shard_box_state(&box, A)->last_job, 1);
+    shard_box_end(&box);
+}
+
+Test(claims, a_claim_that_shrinks_gets_only_its_remaining_slots) {
+    shard_box_begin(&box, 2, 1);
+    claim(A, "b", low, CLAIM_FIRST);
+    claim(B, "c", middle, 0);
+    join(B);
+    AWAIT(shard_state_open_job(shard_box_state(&box, A)) != NULL);
+    box.unreachable[A] = 1u << B;
+    claim(B, NULL, (struct slot_range){7000, 7999}, 0);
+    box.unreachable[A] = 0;
+    AWAIT(claims_of(B)->claimed_count == 0);
+    EXPECT(shard_box_state(&box, A)->jobs[0].reason, "the target does not claim these slots");
+    cr_expect_eq(shard_state_count_slots(shard_box_state(&box, B), SHARD_SELF), 1000);
+    EXPECT(get(B, "c"), "$1 B");
     shard_box_end(&box);
 }

@@ -1,6 +1,7 @@
 /* test_shard_disputes.c: shards that are alive, and have removed each other with FORGET FORCE. */
 #include <criterion/criterion.h>
 
+#include "src/replica/shards/cuts.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/shard_box.h"
@@ -229,4 +230,59 @@ Test(shard_disputes, find_another_heir_if_the_one_of_a_cycle_is_lost, .fini = en
     AWAIT(slots_of(D) + slots_of(E) == SLOT_COUNT);
     heal();
     expect_survivors(ONLY(D) | ONLY(E));
+}
+
+Test(shard_disputes, have_no_answer_to_an_answer, .fini = end) {
+    split_in_two(10000, SHARD_BOX_GROUPS_MAX);
+    struct replica *loser = shard_box_replica(&box, A), *winner = shard_box_replica(&box, B);
+    struct shard_id to = shards_own_id(winner);
+    for (uint8_t asks = 0; asks <= 1; asks++) {
+        struct buffer *body = shards_send_to(loser, &(struct shard_address){.host = "b", .port = 1},
+                                             &to, MESSAGE_CHALLENGE);
+        wire_put_u8(body, asks);
+        reports_write(loser, body);
+        cr_assert_eq(replica_shard_message(winner, buffer_bytes(body),
+                                           replica_box_moment(&box.groups[B], 1)),
+                     ERROR_NONE);
+        struct shard_message *answer = replica_next_shard_message(winner);
+        cr_expect_eq(answer != NULL, asks);
+        if (answer != NULL) shard_message_destroy(answer);
+    }
+}
+
+/* --- a shard that has not learned of its removal ---------------------------------------------- */
+
+Test(removed_shard, cannot_write_or_begin_a_backup, .fini = end) {
+    begin(2, 1, SHARD_BOX_GROUPS_MAX);
+    box.unreachable[B] = ONLY(A);
+    force(A, B);
+    heal();
+    box.unreachable[A] = ONLY(B);
+    struct box_client *client = replica_box_client(&box.groups[B], 1);
+    client->session->is_standalone = true;
+    box_client_send(&box.groups[B], client, "SET a 1\r\n");
+    cr_assert(replica_cut_begin(shard_box_replica(&box, B), true));
+    shard_box_run(&box, SECOND / 2);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("GET"), BYTES("a")), "$-1");
+    cr_expect_not(replica_cut_wants_report(shard_box_replica(&box, A)));
+    replica_cut_end(shard_box_replica(&box, B));
+    box_client_close(&box.groups[B], client);
+}
+
+Test(removed_shard, cannot_publish, .fini = end) {
+    shard_box_begin(&box, 2, 1);
+    shard_box_meet_all(&box);
+    struct box_client *client = replica_box_client(&box.groups[A], 1);
+    box_client_send(&box.groups[A], client, "SUBSCRIBE c\r\n");
+    shard_box_run(&box, SECOND / 10);
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("PUBLISH"), BYTES("c"), BYTES("early")), ":0");
+    shard_box_run(&box, SECOND / 10);
+    box.unreachable[A] = ONLY(B);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, B)),
+           "+OK");
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("PUBLISH"), BYTES("c"), BYTES("late")), ":0");
+    shard_box_run(&box, SECOND / 2);
+    EXPECT(shard_box_take(&box, client), "*3 $9 subscribe $1 c :1 *3 $7 message $1 c $5 early");
+    box_client_close(&box.groups[A], client);
 }

@@ -3,6 +3,9 @@
  * and 15495. */
 #include <criterion/criterion.h>
 
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/shards/cut_entry.h"
 #include "tests/unit/shard_script.h"
 
 #define RUN(before, ...) shard_script_run((before), (const struct shard_case[]){__VA_ARGS__, {0}})
@@ -270,4 +273,162 @@ Test(shard_reports, a_lost_shard_does_not_spread_a_handover_that_it_has_abandone
     RUN(given, {"B health A 1", ""}, {"B FORGET A FORCE", ""}, {"A report B", "A:lost>B"},
         {"C report A", "A:lost>B 0-16383:A@1"}, {"B inherit A", "0-16383:B@2"},
         {"C report B", "0-16383:B@2"});
+}
+
+/* --- the entries of a cut --------------------------------------------------------------------- */
+
+/* Other than the actions of enum cut_action. */
+enum { WAIT = 10, PAUSE_WRITES, PAUSE_CLIENTS, UNPAUSE, WRITE };
+
+struct step {
+    int action;
+    uint64_t value; /* the cut's number, or milliseconds */
+    /* Expected afterwards: */
+    uint8_t mode;
+    uint64_t mark;
+};
+
+static void run_command(const struct shard_apply *apply, command_function *run,
+                        const struct bytes *args, uint32_t count) {
+    struct reply reply = {.protocol = 2};
+    struct command_call call = {.storages = apply->storages,
+                                .args = args,
+                                .count = count,
+                                .reply = &reply,
+                                .registry = apply->registry};
+    if (run == NULL) call.command = command_resolve(apply->registry, args, count, &reply);
+    (run == NULL ? storages_run : run)(&call);
+    cr_expect_eq(reply.errors, 0);
+}
+
+static void take_step(struct shard_apply *apply, const struct step *step) {
+    struct storages *storages = apply->storages;
+    struct buffer bytes = {0};
+    apply->index++;
+    if (step->action == WAIT) {
+        storages_set_now(storages, storages_now_ms(storages) + (int64_t)step->value);
+        (void)storages_expire(storages, 1);
+    } else if (step->action == PAUSE_WRITES || step->action == PAUSE_CLIENTS) {
+        buffer_append_format(&bytes, "%u", (unsigned)step->value);
+        const struct bytes args[] = {BYTES("client"), BYTES("pause"), buffer_bytes(&bytes),
+                                     BYTES("write")};
+        run_command(apply, pause_run, args, step->action == PAUSE_WRITES ? 4 : 3);
+    } else if (step->action == UNPAUSE) {
+        run_command(apply, pause_run_unpause, NULL, 0);
+    } else if (step->action == WRITE) {
+        run_command(apply, NULL, (const struct bytes[]){BYTES("set"), BYTES("a"), BYTES("1")}, 3);
+    } else {
+        struct cut_entry entry = {
+            .action = (uint8_t)step->action, .id = {step->value, 5}, .hold_ms = 1000};
+        cut_entry_write(&entry, &bytes);
+        cr_expect(cut_entry_apply(apply, buffer_bytes(&bytes)));
+    }
+    buffer_clear(&bytes);
+}
+
+/* Replaces the state by one that is loaded from its stored form. */
+static void reload(struct storages *storages) {
+    if (storages->cuts == NULL) return;
+    struct buffer saved = {0};
+    cut_state_save(storages->cuts, &saved);
+    cr_expect_null(cut_state_load(bytes_of(saved.data, saved.size - 1)));
+    cut_state_destroy(storages->cuts);
+    storages->cuts = cut_state_load(buffer_bytes(&saved));
+    cr_assert_not_null(storages->cuts);
+    buffer_clear(&saved);
+}
+
+static const struct {
+    const char *name;
+    struct step steps[7]; /* up to the first CUT_PROBE */
+} stories[] = {
+    {"a mark ends the hold", {{CUT_HOLD, 1, PAUSE_WRITE, 0}, {CUT_MARK, 1, PAUSE_NONE, 1}}},
+    {"a mark needs its hold",
+     {{CUT_MARK, 1, PAUSE_NONE, 0}, {CUT_HOLD, 2, PAUSE_WRITE, 0}, {CUT_MARK, 1, PAUSE_WRITE, 0}}},
+    {"a hold lasts one second, and is valid once",
+     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
+      {WAIT, 999, PAUSE_WRITE, 0},
+      {CUT_HOLD, 1, PAUSE_WRITE, 0},
+      {WAIT, 1, PAUSE_NONE, 0},
+      {CUT_HOLD, 1, PAUSE_NONE, 0},
+      {CUT_MARK, 1, PAUSE_NONE, 0}}},
+    {"a second cut does not disturb a hold",
+     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
+      {CUT_HOLD, 2, PAUSE_WRITE, 0},
+      {CUT_RELEASE, 2, PAUSE_WRITE, 0},
+      {CUT_MARK, 1, PAUSE_NONE, 1}}},
+    {"a release ends or prevents a hold",
+     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
+      {CUT_RELEASE, 1, PAUSE_NONE, 0},
+      {CUT_MARK, 1, PAUSE_NONE, 0},
+      {CUT_RELEASE, 2, PAUSE_NONE, 0},
+      {CUT_HOLD, 2, PAUSE_NONE, 0}}},
+    {"a write that gets through spoils the cut",
+     {{CUT_HOLD, 1, PAUSE_WRITE, 0}, {WRITE, 0, PAUSE_WRITE, 0}, {CUT_MARK, 1, PAUSE_NONE, 0}}},
+    {"UNPAUSE does not end a hold",
+     {{PAUSE_CLIENTS, 5000, PAUSE_ALL, 0},
+      {CUT_HOLD, 1, PAUSE_ALL, 0},
+      {UNPAUSE, 0, PAUSE_WRITE, 0},
+      {CUT_MARK, 1, PAUSE_NONE, 1}}},
+    {"a mark does not end CLIENT PAUSE",
+     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
+      {PAUSE_WRITES, 50, PAUSE_WRITE, 0},
+      {CUT_MARK, 1, PAUSE_WRITE, 1},
+      {WAIT, 49, PAUSE_WRITE, 1},
+      {WAIT, 1, PAUSE_NONE, 1}}},
+    {"the end of CLIENT PAUSE does not end a hold",
+     {{CUT_HOLD, 1, PAUSE_WRITE, 0},
+      {PAUSE_CLIENTS, 10, PAUSE_ALL, 0},
+      {WAIT, 10, PAUSE_WRITE, 0},
+      {CUT_MARK, 1, PAUSE_NONE, 1}}},
+    {"CLIENT PAUSE does not prolong a hold",
+     {{PAUSE_WRITES, 5000, PAUSE_WRITE, 0},
+      {CUT_HOLD, 1, PAUSE_WRITE, 0},
+      {WAIT, 1000, PAUSE_WRITE, 0},
+      {CUT_MARK, 1, PAUSE_WRITE, 0},
+      {WAIT, 4000, PAUSE_NONE, 0}}},
+};
+
+Test(cut_entries, follow_the_invariants) {
+    struct command_registry *registry = command_registry_create();
+    storages_register(registry);
+    for (size_t i = 0; i < COUNT_OF(stories); i++) {
+        struct shard_apply apply = {.storages = storages_create(1), .registry = registry};
+        struct storages *storages = apply.storages;
+        storages_raise_level(storages, LEVEL_OF_CUTS);
+        storages->shards = shard_state_create(&(struct shard_id){"c"}, &(struct shard_id){"s"});
+        for (const struct step *step = stories[i].steps; step->action != CUT_PROBE; step++) {
+            take_step(&apply, step);
+            reload(storages);
+            cr_expect(storages->pause.mode == step->mode &&
+                          storages_cuts(storages)->mark.id.number == step->mark,
+                      "%s: step %td", stories[i].name, step - stories[i].steps);
+        }
+        storages_destroy(storages);
+    }
+    command_registry_destroy(registry);
+}
+
+Test(cut_entries, are_refused_if_malformed_or_below_their_level) {
+    static const struct cut_entry cases[] = {
+        {.action = CUT_PROBE},
+        {.action = CUT_HOLD},
+        {.action = CUT_COMPLETE + 1, .id = {1, 1}},
+        {.action = CUT_HOLD, .id = {1, 1}, .hold_ms = CUT_HOLD_MS_MAX + 1},
+    };
+    struct shard_apply apply = {.storages = storages_create(1)};
+    struct buffer bytes = {0};
+    storages_raise_level(apply.storages, LEVEL_OF_CUTS - 1);
+    cut_entry_write(&(struct cut_entry){.action = CUT_HOLD, .id = {1, 1}}, &bytes);
+    cr_expect_not(cut_entry_apply(&apply, buffer_bytes(&bytes)));
+    storages_raise_level(apply.storages, LEVEL_OF_CUTS);
+    cr_expect_not(cut_entry_apply(&apply, bytes_of(bytes.data, bytes.size - 1)));
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        bytes.size = 0;
+        cut_entry_write(&cases[i], &bytes);
+        cr_expect_not(cut_entry_apply(&apply, buffer_bytes(&bytes)), "case %zu", i);
+    }
+    cr_expect_null(apply.storages->cuts);
+    buffer_clear(&bytes);
+    storages_destroy(apply.storages);
 }

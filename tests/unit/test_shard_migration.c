@@ -459,3 +459,26 @@ Test(shard_migration, the_pace_sets_the_size_of_steps_and_the_rest_between_them,
     cr_expect_leq(fast.steps, 4);
     cr_expect_gt(slow.took_ms, 12 * fast.took_ms, "%u ms, %u ms", slow.took_ms, fast.took_ms);
 }
+
+static void silence_a_after_piece(uint32_t group, struct bytes message) {
+    if (group == A && message.data[1] == MESSAGE_PIECE &&
+        shard_box_state(&box, B)->step.phase == STEP_FROZEN)
+        box.unreachable[A] = 1u << B;
+}
+
+/* B hears neither of READY nor of the flush, and asks about its step again. */
+Test(shard_migration, a_flush_of_all_shards_voids_a_staged_step, .init = begin, .fini = end) {
+    shard_box_migrate(&box, A, B, moving);
+    shard_box_run(&box, 100 * MS);
+    box.observe = silence_a_after_piece;
+    EXPECT(shard_box_start_job(&box, B, A, moving), "+OK");
+    AWAIT(shard_box_state(&box, A)->has_arrivals);
+    box.observe = NULL;
+    client->session->is_standalone = true;
+    EXPECT(ask("FLUSHALL\r\n"), "");
+    shard_box_run(&box, 500 * MS);
+    box.unreachable[A] = 0;
+    AWAIT(client->replies.size > 0 && shard_state_owns(shard_box_state(&box, A), moving.first));
+    EXPECT(received(), "+OK");
+    EXPECT(get(A), "$-1");
+}

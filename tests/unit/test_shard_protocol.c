@@ -301,7 +301,16 @@ Test(shard_messages, have_no_effect_if_their_body_is_malformed, .init = begin, .
         {MESSAGE_RELAY, BYTES(ZEROS_8 "\1")},
         {MESSAGE_RELAYED, BYTES(ZEROS_8)},
         {MESSAGE_MEET_ANSWER, BYTES(ZEROS_8)},
+        {MESSAGE_MEET_ANSWER, BYTES(ZEROS_8 "\3")},
+        {MESSAGE_MEET_ANSWER, BYTES("nonce...\1")},
+        {MESSAGE_MEET_ANSWER, BYTES("nonce...\5")},
+        {MESSAGE_CHALLENGE, BYTES("")},
         {MESSAGE_CHALLENGE, BYTES("\1" ZEROS_8)},
+        {MESSAGE_FETCH, BYTES(ZEROS_8)},
+        {MESSAGE_CATALOG, BYTES(ZEROS_8)},
+        {MESSAGE_CLAIM, BYTES("\1")},
+        {MESSAGE_CUT, BYTES(ZEROS_8)},
+        {MESSAGE_CUT_ANSWER, BYTES(ZEROS_8)},
     };
     uint64_t last_index = raft_last_index(leader(A)->raft);
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
@@ -309,11 +318,20 @@ Test(shard_messages, have_no_effect_if_their_body_is_malformed, .init = begin, .
         cr_expect_eq(send(B), ERROR_MALFORMED, "row %zu", i);
         expect_no_effect(A, last_index, i);
     }
-    struct buffer *report = compose(B, A, MESSAGE_REPORT);
-    wire_put_u8(report, 1);
-    reports_write(leader(A), report);
-    cr_expect_eq(send(B), ERROR_MALFORMED, "the report is not the sender's");
-    expect_no_effect(A, last_index, COUNT_OF(cases));
+    static const struct {
+        uint8_t kind, author;
+        struct bytes status;
+    } reports[] = {{MESSAGE_REPORT, A, BYTES("")},
+                   {MESSAGE_CHALLENGE, A, BYTES("")},
+                   {MESSAGE_REPORT, B, BYTES("\1")}};
+    for (size_t i = 0; i < COUNT_OF(reports); i++) {
+        struct buffer *body = compose(B, A, reports[i].kind);
+        wire_put_u8(body, 1);
+        reports_write(leader(reports[i].author), body);
+        buffer_append_bytes(body, reports[i].status);
+        cr_expect_eq(send(B), ERROR_MALFORMED, "report %zu", i);
+        expect_no_effect(A, last_index, COUNT_OF(cases) + i);
+    }
 }
 
 Test(shard_messages, need_a_whole_envelope_of_a_known_format, .init = begin, .fini = end) {

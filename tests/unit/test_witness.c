@@ -90,6 +90,13 @@ static struct replica_snapshot_status snapshot_of(uint32_t node) {
     return replica_snapshot_status(box.replicas[node]);
 }
 
+/* In its own view. */
+static bool is_voter(uint32_t node) {
+    const struct members *members = replica_members(box.replicas[node]);
+    return members != NULL &&
+           ((members_voters(members) | members_next_voters(members)) >> node & 1);
+}
+
 static void fetch_now(void) {
     uint64_t made = snapshot_of(WITNESS).made;
     replica_snapshot_ask(box.replicas[WITNESS]);
@@ -147,6 +154,41 @@ Test(witness, fetches_after_four_snapshots_of_a_data_node, .init = begin, .fini 
         run(SECOND_US);
     }
     cr_expect_eq(snapshot_of(WITNESS).position.index, snapshot_of(leader).position.index);
+}
+
+static void send_one_entry_at_a_time(struct replica_config *config) {
+    configure(config);
+    config->raft.append_bytes_max = 200;
+    config->raft.inflight_max = 1;
+}
+
+/* Fetches would take the disk and the link that it needs to catch up. */
+Test(witness, compacts_only_after_its_promotion, .fini = end) {
+    enum { NEW = 4 };
+    init();
+    box.configure = send_one_entry_at_a_time;
+    replica_box_start(&box);
+    find_roles();
+    char request[1100];
+    snprintf(request, sizeof(request), "SET key %01000u\r\n", 0);
+    for (uint32_t i = 0; i < 120; i++) /* No node writes a snapshot meanwhile. */
+        expect_reply(leader, request, "+OK\r\n");
+    struct replica_change change = {.kind = REPLICA_ADD, .member = replica_box_member(&box, NEW)};
+    cr_assert_eq(replica_box_change(&box, leader, &change).state, REPLICA_CHANGE_DONE);
+    witnesses |= 1u << NEW;
+    replica_box_join(&box, NEW, leader);
+    const struct replica *joining = box.replicas[NEW];
+    bool had_long_log = false;
+    for (uint32_t step = 0; !is_voter(NEW); step++) {
+        cr_assert_lt(step, 100000);
+        cr_assert_eq(joining->witness.fetch.wanted_index, 0, "at index %llu",
+                     (unsigned long long)joining->applied_index);
+        had_long_log |= joining->raft != NULL && snapshots_log_is_long(joining);
+        replica_box_run(&box, 100);
+    }
+    cr_expect(had_long_log);
+    run(2 * SECOND_US);
+    cr_expect_gt(snapshot_of(NEW).position.index, 0);
 }
 
 static struct replica_packet *held_requests[SEND_ASKS_MAX];

@@ -60,8 +60,10 @@ static void note_requests(struct replica *replica) {
     }
 }
 
-/* One that is to replace the last data node is never promoted. */
+/* Its log may not have reached the entry that added it. One that is to replace the last data node
+ * is never promoted. */
 static bool awaits_promotion(const struct replica *replica) {
+    if (replica->config.raft.joined_index > raft_members_index(replica->raft)) return true;
     const struct member *own = members_find(raft_members(replica->raft), replica->config.raft.id);
     return own != NULL && (own->flags & MEMBER_PROMOTE) != 0 &&
            replica_data_voters(replica) != 1u << own->replaces;

@@ -267,12 +267,14 @@ class Filler(Workload):
                                for _ in range(count)])
 
     async def run(self):
-        client = self.new_client()
+        """It hurries until it sees evictions, also after a restart or after slots have moved to an emptier shard."""
+        client, is_full = self.new_client(), False
         while self.installation.is_loaded:
-            is_full = "eviction" in self.installation.results
             await self.write(client, 1 if is_full else 16)
             node = self.installation.random.choice(self.installation.data_nodes)
-            if int((await node.info("stats")).get("evicted_keys", 0)):
+            if stats := await node.info("stats"):
+                is_full = int(stats["evicted_keys"]) > 0
+            if stats and is_full:
                 self.installation.note("writes to a full cache", "eviction")
             await asyncio.sleep(0.1 if is_full else 0)
 

@@ -75,10 +75,11 @@ static void add_records(const struct replica *replica, struct request_size *size
  * receive the entry twice. */
 static bool fits(const struct replica *replica, struct request_size size,
                  const struct memory_limit *limit) {
+    if (limit->node == 0) return true; /* A node that is loading has no members yet either. */
     uint64_t entries = raft_members(replica->raft)->count == 1 ? 1 : 2;
     uint64_t peak =
         entries * memory_round_up(size.entry_bytes) + memory_round_up(size.applied_bytes);
-    return limit->node == 0 || size.entry_bytes <= limit->process_bytes / 64 ||
+    return size.entry_bytes <= limit->process_bytes / 64 ||
            (int64_t)peak <= limit->growth - storages_meter(replica->storages)->growth;
 }
 

@@ -25,7 +25,7 @@ struct apply_remote {
 
 static bool grow_reply(struct reply_guard *guard, struct buffer *out, size_t more) {
     struct apply_remote *remote = (struct apply_remote *)guard;
-    remote->is_too_large = out->size + more > remote->reply_bytes_left;
+    remote->is_too_large |= out->size + more > remote->reply_bytes_left;
     if (!remote->is_too_large) (void)buffer_reserve(out, more);
     return !remote->is_too_large;
 }

@@ -28,7 +28,7 @@ static void put_returned(struct buffer *out, enum result_kind kind, struct unit_
 static void take_guard(struct reading *reading, const struct command_record *guard) {
     struct request_args args;
     command_record_arguments(guard, request_args_init(&args, guard));
-    if ((guard->flags & RECORD_GROUP) == 0 && guard_is_sound(args.at, guard->count))
+    if (guard_is_sound(args.at, guard->count))
         reading->is_watch_hit = !guard_holds(reading->replica->storages, args.at, guard->count);
     else
         reading->reader.is_malformed = true;

@@ -194,7 +194,7 @@ bool unit_reader_next(const struct replica *replica, struct unit_reader *reader,
             reader->user = first->user == RECORD_OF_NOBODY ? RECORD_OF_NOBODY : reader->named_user;
             return true;
         }
-        reader->is_malformed = first->count > 1 || (first->flags & RECORD_GROUP) != 0;
+        reader->is_malformed = first->count > 1;
         reader->named_user = deleted_user;
         if (!reader->is_malformed && first->count == 1)
             reader->named_user =

@@ -74,8 +74,7 @@ static bool run_records(struct replica *replica, const struct entry_header *head
     const struct meter *meter = storages_meter(storages);
     for (uint64_t ordinal = 0; records.size > 0; ordinal++) {
         struct command_record record;
-        bool is_read = command_record_read(records, &record) == ERROR_NONE &&
-                       (record.flags & RECORD_GROUP) == 0;
+        bool is_read = command_record_read(records, &record) == ERROR_NONE;
         const struct command *command =
             is_read ? command_by_id(replica->config.registry, record.id) : NULL;
         if (command == NULL ||

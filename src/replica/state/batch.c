@@ -61,7 +61,9 @@ enum error command_record_read(struct bytes body, struct command_record *record)
     };
     if (record->flags & RECORD_GROUP) {
         record->bytes = record->sizes;
-        return size == COMMAND_RECORD_SIZE ? ERROR_NONE : ERROR_MALFORMED;
+        /* Its count is not one of arguments, so no record that has arguments may get here. */
+        bool may_open = record->id == RECORD_EXEC || record->id == RECORD_CANCELLED;
+        return may_open && size == COMMAND_RECORD_SIZE ? ERROR_NONE : ERROR_MALFORMED;
     }
     size_t rest = size - COMMAND_RECORD_SIZE;
     if (record->count > rest / 4) return ERROR_MALFORMED;
@@ -122,10 +124,10 @@ enum error command_record_validate(const struct command_record *record,
         valid = in_group && record->count == 0;
         break;
     case RECORD_CLIENT_GONE:
-        valid = !in_group && !opens_group && record->count == 0;
+        valid = !in_group && record->count == 0;
         break;
     case RECORD_ALLOWANCE:
-        valid = !in_group && !opens_group && is_allowance(record);
+        valid = !in_group && is_allowance(record);
         break;
     case RECORD_EXEC:
         valid = opens_group && record->count > 0;
@@ -134,7 +136,7 @@ enum error command_record_validate(const struct command_record *record,
         const struct command *command = command_by_id(registry, record->id);
         if (command == NULL) return ERROR_VERSION;
         bool says_so = record->flags & RECORD_IN_GROUP;
-        if (opens_group || says_so != in_group) return ERROR_MALFORMED;
+        if (says_so != in_group) return ERROR_MALFORMED;
         return validate_command(record, command, in_group);
     }
     }

@@ -141,6 +141,7 @@ struct gateway {
     struct route *routes[SHARD_RECORDS_MAX]; /* by record; NULL until it is needed */
     uint32_t route_count;                    /* no route has this index or a higher one */
     struct slot_hint *hints;                 /* by slot; NULL until there is one */
+    uint64_t hinted_us;                      /* when the last one was taken */
     struct gateway_client *ready, *ready_last, *resting;
     uint64_t resting_due_us;
     bool has_work;    /* the routes have something to send */

@@ -47,6 +47,7 @@ static bool take_hint(struct replica *replica, const struct unit_return *returne
             returned->epoch <= shards->epochs[slot])
             continue;
         gateway->hints[slot] = (struct slot_hint){returned->epoch, owner};
+        gateway->hinted_us = replica->now.now_us;
         is_news = true;
     }
     return is_news;
@@ -122,7 +123,9 @@ void rounds_finish(struct replica *replica, struct unit *unit, enum unit_outcome
     leave_round(unit, UNIT_DONE);
     unit->outcome = (uint8_t)outcome;
     unit->ends_connection |= outcome == OUTCOME_TOO_LARGE;
-    if (outcome == OUTCOME_REPLY && !unit->is_part) client->stalled_us = 0;
+    bool has_failed_fanout =
+        unit->fanout != NULL && bytes_begin_with(buffer_bytes(&unit->reply), BYTES("-"));
+    if (outcome == OUTCOME_REPLY && !unit->is_part && !has_failed_fanout) client->stalled_us = 0;
     unit_recount(unit);
     deliver(replica, client);
 }

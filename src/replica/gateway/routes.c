@@ -394,19 +394,25 @@ static void tend_origin(struct replica *replica, struct route *route) {
     renew_nonce(replica, route);
 }
 
-/* Returns false if the route's shard is lost. */
+static void forget_hints(struct gateway *gateway) {
+    memory_release(gateway->hints);
+    gateway->hints = NULL;
+}
+
+/* Returns false if the route's shard is lost, or this group has left their cluster. */
 static bool follow_record(struct replica *replica, struct route *route) {
     const struct shard_state *shards = storages_shards(replica->storages);
-    if (route->shard == SHARD_SELF || shards == NULL || route->shard >= shards->record_count)
-        return true;
-    const struct shard_record *record = &shards->records[route->shard];
-    bool is_same = shard_id_equal(&record->id, &route->id);
-    if (is_same && (record->standing != STANDING_LOST || !route->is_active)) return true;
+    if (route->shard == SHARD_SELF) return true;
+    const struct shard_record *record = shards != NULL && route->shard < shards->record_count
+                                            ? &shards->records[route->shard]
+                                            : NULL;
+    bool is_replaced = record != NULL && !shard_id_equal(&record->id, &route->id);
+    bool is_gone = record == NULL || record->standing == STANDING_LOST;
+    if (!is_replaced && (!is_gone || !route->is_active)) return true;
     route_fail(replica, route, "its shard was removed from the cluster",
                "CLUSTERDOWN the shard of this key was removed from the cluster: not executed");
-    begin_route(replica, route, &record->id);
-    memory_release(replica->gateway->hints);
-    replica->gateway->hints = NULL;
+    begin_route(replica, route, is_replaced ? &record->id : &route->id);
+    forget_hints(replica->gateway);
     return false;
 }
 
@@ -416,6 +422,10 @@ void routes_tend(struct replica *replica) {
     if (!is_timed && !gateway->has_work) return;
     if (is_timed) gateway->due_us = UINT64_MAX;
     gateway->has_work = false;
+    /* Epochs restart in a new cluster, so an old hint could override the slot map forever. */
+    if (gateway->hints != NULL &&
+        replica->now.now_us - gateway->hinted_us >= replica->config.silence_us)
+        forget_hints(gateway);
     for (uint32_t i = 0; i < gateway->route_count; i++) {
         struct route *route = gateway->routes[i];
         if (route == NULL || !follow_record(replica, route) || !route->is_active) continue;

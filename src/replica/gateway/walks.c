@@ -252,6 +252,10 @@ static bool step_flush(struct fanout *fanout, struct fanout_step *step) {
         fanout_add(step, gateway_owner_of(step->replica, 0), step->request);
         return false;
     }
+    if (bytes_equal(buffer_bytes(&part->reply), BYTES("+OK\r\n"))) { /* Cluster mode has ended. */
+        reply_ok(step->reply);
+        return true;
+    }
     walk->is_flushed = cluster_flush_read_reply(buffer_bytes(&part->reply), &walk->flush);
     return walk->is_flushed ? confirm_flush(walk, step) : reply_failure(part, step);
 }

@@ -12,7 +12,8 @@
 struct catalog_wait {
     struct task task;
     struct replica *replica;
-    uint64_t serial; /* of the request, until it is answered; then 0 */
+    uint64_t serial;   /* of the request, until it is answered; then 0 */
+    int64_t queued_ms; /* Serials begin again when the group joins another cluster. */
     struct buffer reply;
     struct catalog_version content; /* that has the change */
 };
@@ -35,7 +36,7 @@ static bool is_member(const struct shard_state *state, uint32_t index) {
 
 static void take_reply(struct catalog_wait *wait, const struct shard_state *state) {
     const struct catalog_request *request = shard_catalog_find(&state->catalog, wait->serial);
-    if (request == NULL || !request->is_answered) return;
+    if (request == NULL || request->queued_ms != wait->queued_ms || !request->is_answered) return;
     buffer_append_bytes(&wait->reply, buffer_bytes(&request->bytes));
     wait->content = state->catalog.head.content;
     wait->serial = 0;
@@ -129,6 +130,7 @@ static void run(struct command_call *call, struct catalog_wait *wait) {
     enum catalog_outcome outcome = catalog_submit(call, &wait->reply, &wait->serial);
     if (outcome != CATALOG_REPLIED) {
         wait->task.poll = poll_change;
+        wait->queued_ms = storages_now_ms(call->storages);
         wait->content = storages_shards(call->storages)->catalog.head.content;
     } else if (!had_catalog && has_catalog_as_member(call->storages) && !call->in_group) {
         wait->task.poll = poll_join;

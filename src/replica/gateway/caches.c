@@ -197,7 +197,7 @@ void caches_end_unit(struct replica *replica, struct session *session, const str
                      bool is_tracked) {
     is_tracked |= is_chosen_in_transaction(session, unit);
     if (!is_tracked || unit->outcome != OUTCOME_REPLY ||
-        bytes_begin_with(buffer_bytes(&unit->reply), BYTES("-")))
+        bytes_begin_with(buffer_bytes(&unit->reply), BYTES("-NOPERM")))
         return;
     struct bytes rest = unit->records;
     for (struct command_record record; command_record_take(&rest, &record);)

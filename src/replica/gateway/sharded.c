@@ -213,9 +213,7 @@ void sharded_put_requests(struct replica *replica, uint8_t shard, struct buffer 
     struct subscription *subscription = replica->gateway->listeners->unsettled;
     for (; subscription != NULL && out->size < REQUEST_BYTES;
          subscription = subscription->next_unsettled) {
-        if (subscription->shard != shard || subscription->is_sent || is_settled(subscription) ||
-            replica->now.now_us < subscription->due_us)
-            continue;
+        if (subscription->shard != shard || replica->now.now_us < subscription->due_us) continue;
         subscription->is_sent = true;
         struct notice notice = {.kind =
                                     subscription->is_wanted ? NOTICE_SUBSCRIBE : NOTICE_UNSUBSCRIBE,
@@ -343,8 +341,10 @@ static bool step_subscribe(struct fanout *fanout, struct fanout_step *step) {
     if (missing != NULL) {
         if (!is_overdue(step)) return false;
         const struct route *route = route_to(replica, missing->shard);
-        reply_error(step->reply, route == NULL ? "CLUSTERDOWN Hash slot not served"
-                                               : route_refusal(replica, route));
+        bool was_refused = missing->due_us > missing->since_us; /* See try_later(). */
+        bool has_no_owner = route == NULL || (was_refused && !route_is_unreachable(replica, route));
+        reply_error(step->reply, has_no_owner ? "CLUSTERDOWN Hash slot not served"
+                                              : route_refusal(replica, route));
         return true;
     }
     for (uint32_t i = 1; i < step->request->count; i++) {

@@ -89,24 +89,18 @@ void replay_keep_slots(struct replay *replay) {
     shard_state_void_copy(storages_shards(replay->replica->storages));
 }
 
-static void close_remote_origin(struct replica *replica) {
-    const struct origin *origin = replica->origins.at;
-    while (!origin_is_remote(origin->id))
-        origin++;
-    replica_release_origin(replica, origin->id);
-    origins_close(&replica->origins, origin->id);
-}
-
 struct storages *replay_recover(struct replay *replay, struct snapshot_head *head) {
     struct replica *replica = replay->replica;
     struct storages *storages = replica->storages;
     struct shard_apply apply = {.storages = storages, .registry = replica->config.registry};
     struct shard_id shard;
     memcpy(&shard, head->cluster, sizeof(shard));
-    /* Removes the subscriptions and blocked clients of all old nodes. */
-    origins_close_former(&replica->origins, &head->members, replica_release_origin, replica);
-    while (replica->origins.count > replica_origin_count(replica))
-        close_remote_origin(replica);
+    /* Removes the subscriptions and blocked clients of all old nodes and of all gateways. */
+    while (replica->origins.count > 0) {
+        uint64_t id = replica->origins.at[0].id;
+        replica_release_origin(replica, id);
+        origins_close(&replica->origins, id);
+    }
     if (storages_shards(storages) != NULL && !shards_recover(&apply, &shard)) return NULL;
     effects_change_id(storages_effects(storages), head->position.hash);
     storages_mix_digest(storages, head->position.hash);

@@ -141,7 +141,7 @@ void blocking_release(struct replica *replica, struct route *route, const char *
 bool blocking_unblock(struct replica *replica, struct session *session,
                       enum command_unblocking how) {
     struct unit *blocked = blocked_unit(session);
-    if (blocked == NULL) return false;
+    CHECK(blocked != NULL);
     char id[24];
     (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)session->id);
     const struct bytes args[] = {BYTES("client"), BYTES("unblock"), bytes_of_text(id),

@@ -30,9 +30,8 @@ static struct finding place_of_keys(const struct replica *replica, const struct 
     struct slot_scope scope = {0};
     enum slot_verdict verdict =
         slot_rules_check(storages_settings(replica->storages), &checked, &scope);
-    if (verdict != SLOT_ALLOWED)
-        return (struct finding){
-            PLACE_LOCAL, verdict == SLOT_KEYS_DIFFER ? several_slots : slot_verdict_text(verdict)};
+    CHECK(verdict == SLOT_ALLOWED || verdict == SLOT_KEYS_DIFFER);
+    if (verdict == SLOT_KEYS_DIFFER) return (struct finding){PLACE_LOCAL, several_slots};
     if (scope.uses_whole_database) return (struct finding){.place = PLACE_DATABASES};
     return (struct finding){.place = scope.has_slot ? scope.slot : PLACE_LOCAL};
 }
@@ -86,6 +85,8 @@ static struct finding place_of(struct replica *replica, const struct session *se
         return (struct finding){PLACE_LOCAL, place_of_queued(replica, request, db).refusal};
     }
     struct finding finding = {.place = PLACE_LOCAL};
+    /* Only MIGRATE is node-local and has keys. Its reads and its deletion go through the gateway.
+     */
     if (!command_is_node_local(command)) finding = place_of_keys(replica, request, request->db);
     if (fanout_is_needed(replica, request, finding.refusal == several_slots))
         return (struct finding){.place = PLACE_FANOUT};
@@ -106,14 +107,11 @@ static struct verdict check_order(const struct session *session, const struct co
     return waits ? verdict_wait(REASON_EARLIER_COMMANDS) : verdict_run();
 }
 
-/* The one node-local write is MIGRATE, whose own reads and deletion go through the gateway. */
 static bool keeps_ordinary_checks(const struct replica *replica, const struct command *command) {
     return storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS ||
            replica->state != REPLICA_RUNNING || replica->is_unloaded ||
            ((command->flags & COMMAND_SUBSCRIBES) != 0 &&
-            !command_is_sharded_subscription(command)) ||
-           (command_is_node_local(command) && command->key_flags != NULL &&
-            command->id != ID_EXEC && (command->flags & COMMAND_WRITE) == 0);
+            !command_is_sharded_subscription(command));
 }
 
 /* The owner of a channel does not check the gateway's users. A flush would empty the remaining

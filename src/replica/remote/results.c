@@ -123,7 +123,7 @@ static void drop_largest(struct replica *replica) {
 
 void results_forget(struct replica *replica, uint64_t id) {
     struct remote *remote = replica->remote;
-    for (uint32_t i = 0; remote != NULL && i < remote->origin_count; i++) {
+    for (uint32_t i = 0; i < remote->origin_count; i++) {
         struct remote_origin *origin = remote->origins[i];
         if (origin->id != id) continue;
         replica->remote_bytes -= kept_bytes(origin);

@@ -59,7 +59,7 @@ void remote_end_message(struct replica *replica, struct remote_message message) 
 }
 
 struct replica_packet *remote_next_loopback(struct replica *replica) {
-    struct replica_packet *packet = replica->remote == NULL ? NULL : replica->remote->loopback;
+    struct replica_packet *packet = replica->remote->loopback;
     if (packet != NULL) replica->remote->loopback = packet->next;
     return packet;
 }

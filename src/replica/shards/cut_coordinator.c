@@ -114,7 +114,6 @@ static void send_to_all(struct replica *replica, enum cut_action action) {
                                 .has_files = coordinator->has_files,
                                 .hold_ms = (uint16_t)((hold_us(replica) + 999) / 1000),
                                 .wall_ms = coordinator->result.wall_ms};
-    if (action != CUT_PROBE && request.id.number == 0) return;
     for (uint32_t part = 0; part < coordinator->result.count; part++)
         send_to_shard(replica, part, &request);
 }

@@ -34,9 +34,9 @@ static bool is_pattern(struct bytes text) {
 static bool matches_any(const struct command_call *call, const char *name, bool is_hidden,
                         struct bytes *shown) {
     for (uint32_t i = 2; i < call->count; i++) {
+        if (!glob_match(call->args[i], bytes_of_text(name), true)) continue;
         bool by_pattern = is_pattern(call->args[i]);
         if (by_pattern && is_hidden) continue;
-        if (!glob_match(call->args[i], bytes_of_text(name), true)) continue;
         *shown = by_pattern ? bytes_of_text(name) : call->args[i];
         return true;
     }

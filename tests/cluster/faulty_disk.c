@@ -3,6 +3,7 @@
  * HAMOK_FAULTY_DISK names:
  *
  *   <name>.slow     each read takes its time
+ *   <name>.held     no read of a background thread returns while the file exists
  *   <name>.late     each durable write takes its time
  *                   (300 ms, or as many milliseconds as the file says)
  *   <name>.hung     no durable write, sync or statvfs() returns while the file exists
@@ -143,6 +144,8 @@ static bool is_unreadable(int fd) {
 
 ssize_t pread64(int fd, void *into, size_t size, off_t offset) {
     if (is_on("slow")) usleep(100 * 1000);
+    while (gettid() != getpid() && is_on("held"))
+        usleep(10 * 1000);
     if (fails(is_unreadable(fd), EIO)) return -1;
     return syscall(SYS_pread64, fd, into, size, offset);
 }

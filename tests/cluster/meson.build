@@ -65,6 +65,8 @@ if get_option('b_sanitize') == 'none'
     if name == 'disk'
       test('witness_long', find_program('test-witness'), suite: ['cluster', 'once', 'long'], timeout: 400,
         args: [hamok_server, '--long', library, other_strtod])
+      test('loading', find_program('test-loading'), suite: ['cluster', 'once'], timeout: 200,
+        args: [hamok_server, library])
       test('gateway_disk', find_program('test-gateway-limits'), suite: ['cluster', 'once'], timeout: 300,
         args: [hamok_server, library])
       test('cluster_backup', find_program('test-cluster-backup'), suite: ['cluster', 'once'], timeout: 300,

@@ -266,7 +266,7 @@ static void leave_and_meet_again(uint64_t pause_us) {
     AWAIT(sharded_channels(A) == 0);
     (void)call(A, "SET", "b", "1");
     EXPECT(next(events), EVENT("b"));
-    cr_expect(!is_ending(events));
+    cr_expect_eq(is_ending(events), pause_us == 0, "a tap that is cut off may lose events");
 
     /* In the new cluster, C has the record that was B's. */
     set(C, "cluster-enabled", 0);

@@ -218,6 +218,24 @@ Test(joining, a_shard_follows_only_a_redirection_from_the_port_that_it_asked) {
     }
 }
 
+/* The other shards still know how many messages it has relayed in this term. */
+Test(joining, messages_arrive_after_a_group_has_left_and_joined_again) {
+    shard_box_begin(&box, 2, 1);
+    struct client *subscriber = connect_to(A, false);
+    EXPECT(ask(subscriber, "SUBSCRIBE c\r\n"), "*3 $9 subscribe $1 c :1");
+    for (uint32_t round = 0; round < 2; round++) {
+        EXPECT(shard_box_meet(&box, B, A), "+OK");
+        shard_box_run(&box, 2 * SECOND);
+        EXPECT(call(B, "PUBLISH", "c", "x"), ":0");
+        EXPECT(after(100 * MS, subscriber), "*3 $7 message $1 c $1 x");
+        EXPECT(run_shards(A, "FORGET", shard_box_node(&box, B)), "+OK");
+        AWAIT(!shard_state_is_listed(shard_box_state(&box, B), SHARD_SELF));
+        set_cluster_mode(B, "0");
+        shard_box_run(&box, 50 * MS);
+        set_cluster_mode(B, "1");
+    }
+}
+
 /* --- the catalog ------------------------------------------------------------------------------ */
 
 static bool has_password;

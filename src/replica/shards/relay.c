@@ -8,7 +8,9 @@
  * MESSAGE_RELAY is a ticket (8 bytes) and a batch (relay_entry.h). MESSAGE_RELAYED is that ticket
  * and the position of the last message that need not be sent again.
  *
- * All state here belongs to one term of this node's leadership. */
+ * All state here belongs to one term of this node's leadership. The serials are the replica's,
+ * because they must not restart when the group leaves its cluster and joins it again in one term.
+ */
 #include "src/replica/shards/relay.h"
 
 #include "base/memory.h"
@@ -60,7 +62,7 @@ struct relay_peer {
 
 struct shard_relay {
     uint64_t term;
-    uint64_t last_serial, last_ticket;
+    uint64_t last_ticket;
     struct segment *open;   /* takes the messages of this iteration; not in the queue yet */
     struct segment *newest; /* NULL: the queue is empty */
     uint64_t end_offset;
@@ -181,12 +183,12 @@ void relay_published(void *context, struct bytes channel, struct bytes text) {
         enqueue_open_segment(replica);
     if (relay->open == NULL) {
         relay->open = memory_allocate(sizeof(struct segment));
-        *relay->open =
-            (struct segment){.serial = relay->last_serial + 1, .created_us = replica->now.now_us};
+        *relay->open = (struct segment){.serial = replica->relay_serial + 1,
+                                        .created_us = replica->now.now_us};
     }
     relay_message_put((struct relay_message){channel, text}, &relay->open->messages);
     relay->open->count++;
-    relay->last_serial++;
+    replica->relay_serial++;
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */

@@ -727,6 +727,7 @@ struct replica {
     struct shard_relay *shard_relay;
     struct gateway *gateway; /* takes the commands of standalone clients to their shards */
     struct remote *remote;   /* serves the gateways of all shards */
+    uint64_t relay_serial;   /* of the last message for other shards (shards/relay.c) */
     uint64_t remote_bytes;   /* of the results that `remote` keeps */
     struct taps taps;
     char redirection_text[SLOT_REDIRECTION_SIZE]; /* the last MOVED */

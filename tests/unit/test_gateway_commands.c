@@ -261,6 +261,16 @@ Test(commands, script_flush_needs_an_unreachable_shard_until_it_is_removed) {
     EXPECT(ask(client, "SCRIPT FLUSH\r\n"), "+OK");
 }
 
+Test(commands, a_script_that_is_too_large_ends_the_connection_also_beside_a_silent_shard) {
+    struct client *client = begin_impatient();
+    box.is_cut[C] = true;
+    EXPECT(ask(client, "GET c\r\n"), "-" SILENT); /* So C is asked in a second step. */
+    replace_result((struct result_edit){.kind = RESULT_REPLY, .new_kind = RESULT_TOO_LARGE});
+    send_text(client, "SCRIPT SHOW " SHA "\r\n");
+    EXPECT(after(3 * SECOND, client), "");
+    cr_expect(client->box->session->has_overflowed);
+}
+
 Test(commands, scripts_are_not_sought_on_a_shard_with_other_users) {
     shard_box_begin_older(&box, 2, 1, B);
     shard_box_meet_all(&box);
@@ -421,6 +431,10 @@ Test(commands, a_read_that_replies_an_error_is_tracked_as_on_the_cluster_port) {
         cr_expect_str_eq(after(20 * MS, readers[i]), ">2 $10 invalidate *1 $4 {b}k", "reader %zu",
                          i);
     }
+    replace_reply(NULL, "-NOPERM no\r\n"); /* An invalidation would reveal a change of the key. */
+    EXPECT(ask(readers[1], "GET {b}k\r\n"), "-NOPERM no");
+    EXPECT(call(B, "SET", "{b}k", "3"), "+OK");
+    EXPECT(after(20 * MS, readers[1]), "");
 }
 
 Test(commands, a_malformed_change_or_a_status_from_the_future_invalidates_all_keys) {

@@ -125,13 +125,14 @@ bool fanout_advance(struct replica *replica, struct unit *unit) {
     bool is_finished = is_refused(&step) || unit->fanout->step(unit->fanout, &step);
     CHECK(!is_finished || unit->parts == NULL);
     request_args_clear(&args);
-    bool is_too_large = reply.overflowed;
+    bool is_too_large = reply.overflowed || unit->outcome == OUTCOME_TOO_LARGE;
     for (struct unit *next; former != NULL; former = next) {
         next = former->next;
         is_too_large |= former->outcome == OUTCOME_TOO_LARGE;
         unit_destroy(replica, former);
     }
     unit->ends_connection = step.ends_connection;
+    if (is_too_large) unit->reply.size = 0; /* The other parts alone would give a wrong reply. */
     unit->outcome = is_too_large ? OUTCOME_TOO_LARGE : OUTCOME_REPLY;
     return is_finished;
 }

@@ -349,6 +349,10 @@ Test(disk, a_batch_that_is_larger_than_the_free_space_is_returned) {
 
 Test(disk, a_batch_waits_while_compaction_is_expected_to_make_space) {
     restart_on_volume(100 * MB);
+    for (uint32_t i = 0; i < 4; i++) { /* The log needs a complete segment to compact. */
+        put_large((struct command_record){.client = 1}, "SET {b}filler", 40000);
+        EXPECT(exchange(REMOTE_BATCH), "+OK");
+    }
     fill_disk(100 * MB);
     put(1, "INCR b");
     EXPECT(exchange(REMOTE_BATCH), "");

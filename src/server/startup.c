@@ -124,6 +124,7 @@ static struct replica_config describe_replica(struct server *server) {
     configure_raft(server, &wanted.raft);
     wanted.is_joining = cluster_is_joining(server);
     wanted.is_alone = is_alone(server);
+    wanted.expects_cluster_mode = CONFIG_IS_ON(config, CLUSTER_ENABLED);
     membership_last_seen(server, &server->last_seen);
     wanted.last_seen = &server->last_seen;
     memcpy(wanted.node_uuid, server->identity.node, sizeof(wanted.node_uuid));

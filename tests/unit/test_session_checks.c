@@ -300,6 +300,27 @@ Test(session_checks, permissions_apply_while_a_node_loads) {
     }
 }
 
+/* Its directives need not say so, because CONFIG SET can turn cluster mode on. */
+Test(session_checks, a_shard_of_one_node_does_not_publish_while_it_loads) {
+    shard_box_begin(&box, 2, 1);
+    shard_box_meet_all(&box);
+    struct replica_box *group = &box.groups[A];
+    cr_assert(replica_box_snapshot(group, 1));
+    for (uint32_t has_directive = 0; has_directive <= 1; has_directive++) {
+        replica_box_kill(group, 1);
+        replica_box_boot(group, 1);
+        struct replica *replica = group->replicas[1];
+        replica->config.is_alone = true;
+        replica->config.expects_cluster_mode = has_directive;
+        while (!has_directive && storages_shards(replica_storages(replica)) == NULL)
+            replica_box_run(group, 1);
+        cr_assert_lt(replica_state(replica), REPLICA_RUNNING);
+        struct client client = {A, replica_box_client(group, 1)};
+        EXPECT(ask(&client, "SPUBLISH c m\r\n"), LOADING);
+        box_client_close(group, client.box);
+    }
+}
+
 /* --- the observer ----------------------------------------------------------------------------- */
 
 static struct buffer executions;

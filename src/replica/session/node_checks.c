@@ -2,13 +2,14 @@
 #include "src/replica/session/node_checks.h"
 
 #include "src/replica/session/witness_checks.h"
+#include "storages/cluster/shard_state.h"
 
 /* Follows Redis, except for PUBLISH: a loading member of a larger cluster does not know the
- * subscribers. A subscription is accepted there, and waits for the log. */
+ * subscribers, nor does a shard. A subscription is accepted there, and waits for the log. */
 static bool runs_while_loading(const struct replica *replica, const struct command *command) {
     if ((command->flags & COMMAND_LOADING) == 0) return false;
-    return command_is_node_local(command) || subscriptions_are_early(replica) ||
-           (command->flags & COMMAND_SUBSCRIBES) != 0;
+    return command_is_node_local(command) || (command->flags & COMMAND_SUBSCRIBES) != 0 ||
+           (subscriptions_are_early(replica) && storages_shards(replica->storages) == NULL);
 }
 
 /* The node-local commands of a loading node, fast ones such as PING, and RAFT. */

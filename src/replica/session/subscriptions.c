@@ -152,10 +152,11 @@ struct verdict refuse_subscriber(struct replica *replica, const struct command *
 /* A Redis that loads lets clients subscribe and publish. So does a node that is alone: all who can
  * hear or publish anything are its own clients. They do it in storages of their own, of which
  * nothing but the subscriptions is kept. In a cluster a subscriber hears, and is counted by, others
- * as soon as it is confirmed: so there that waits until the node serves. */
+ * as soon as it is confirmed: so there that waits until the node serves. A node in cluster mode may
+ * be a shard, whose channels have subscribers and publishers on other shards. */
 bool subscriptions_are_early(const struct replica *replica) {
     bool loads = replica->state == REPLICA_FOUNDING || replica->state == REPLICA_RECOVERING;
-    return loads && replica->config.is_alone;
+    return loads && replica->config.is_alone && !replica->config.expects_cluster_mode;
 }
 
 void subscriptions_run_early(struct replica *replica, struct command_call *call,

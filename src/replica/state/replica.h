@@ -188,6 +188,7 @@ struct replica_config {
     bool is_unfounded;             /* the cluster does not exist yet: replica_found() */
     bool is_joining;               /* likewise: or this node is not let into it yet */
     bool is_alone;                 /* as far as is known before the log is read */
+    bool expects_cluster_mode;     /* likewise */
     bool has_log;                  /* see journal_config */
     /* The members that the driver last saw, or NULL. Lent. Used if no file names them any more. */
     const struct members *last_seen;

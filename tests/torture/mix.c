@@ -87,8 +87,8 @@ static bool compact_beyond(struct mix *mix, int node, long long index) {
     if (number_of(mix, node, "raft_first_index") > index) return true;
     redisContext *client = node_connect_for_data(mix->nodes, node);
     if (client == NULL) return false;
-    freeReplyObject(redisCommand(client, "SETNX filler %b", filler, sizeof(filler)));
-    freeReplyObject(redisCommand(client, "DEL filler"));
+    /* A write would be refused if generated search indexes have used up maxmemory. */
+    freeReplyObject(redisCommand(client, "PUBLISH filler %b", filler, sizeof(filler)));
     freeReplyObject(redisCommand(client, "RAFT SNAPSHOT"));
     redisFree(client);
     return false;

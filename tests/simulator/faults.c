@@ -25,7 +25,7 @@ void faults_choose(struct world *world) {
         world->fault_on[i] = world_chance(world, density) && !(world->is_calm && is_rough);
     }
     choose_apart(world, FAULT_members, 40);
-    choose_apart(world, FAULT_sieges, 20);
+    choose_apart(world, FAULT_sieges, world->options->has_sieges ? 100 : 20);
     choose_apart(world, FAULT_hung_disks, 20);
     choose_apart(world, FAULT_role_changes, world->witnesses.is_used ? 50 : 0);
     world->result->figures.calm_seeds += world->is_calm;

@@ -30,7 +30,7 @@ const struct planted_bug planted_bugs[] = {
     {"busy-answers", "rule 16", IN_RAFT(BUSY_ANSWERS), .seeds_max = 1500},
     {"read-before-noop", "rule 2, RedisRaft 18", IN_RAFT(READ_BEFORE_NOOP), .seeds_max = 95},
     {"count-self-early", "rule 8, etcd 14370", IN_RAFT(COUNT_SELF_EARLY), .seeds_max = 30},
-    {"no-silence", "rule 5", IN_RAFT(NO_SILENCE), .seeds_max = 400},
+    {"no-silence", "rule 5", IN_RAFT(NO_SILENCE), .seeds_max = 400, .needs_sieges = true},
     {"vote-for-anyone", "Raft 5.4.1, RedisRaft 14", IN_RAFT(VOTE_FOR_ANYONE), .seeds_max = 60},
     {"heartbeat-waits", "etcd 9544", IN_RAFT(HEARTBEAT_WAITS), .seeds_max = 3000},
     {"apply-twice", "rule 17", IN_REPLICA(APPLY_TWICE), .seeds_max = 60},

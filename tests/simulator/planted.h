@@ -17,6 +17,7 @@ struct planted_bug {
     uint32_t search;  /* bits of enum search_planted; these bugs are sought with --search */
     uint32_t gateway; /* bits of enum gateway_planted; these bugs are sought with --standalone */
     bool needs_witnesses; /* the other bugs are sought in seeds without them */
+    bool needs_sieges;    /* it is sought with --sieges */
 };
 enum { PLANTED_CHEAP = 100 };
 

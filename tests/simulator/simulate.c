@@ -37,16 +37,18 @@ struct options {
 };
 
 static void usage(void) {
-    fprintf(stderr,
-            "usage: simulate --seeds N [--first S] [--jobs J] [--regressions FILE]\n"
-            "       simulate --seed N [--trace]\n"
-            "       simulate --find-planted [--planted NAME | --cheap] [--once] [--max-seeds M]\n"
-            "options: --nodes 1|3|5   instead of what the seed says\n"
-            "         --shards        two or three Raft groups that move slots between them\n"
-            "         --standalone    the same, with clients that stay on one node\n"
-            "         --search        clients also write indexed hashes and query them\n"
-            "         --witness       every seed has witnesses, instead of one in eight\n"
-            "         --planted NAME  switches a mistake on; NAME is one of:\n");
+    fprintf(
+        stderr,
+        "usage: simulate --seeds N [--first S] [--jobs J] [--regressions FILE]\n"
+        "       simulate --seed N [--trace]\n"
+        "       simulate --find-planted [--planted NAME | --cheap] [--once] [--max-seeds M]\n"
+        "options: --nodes 1|3|5   instead of what the seed says\n"
+        "         --shards        two or three Raft groups that move slots between them\n"
+        "         --standalone    the same, with clients that stay on one node\n"
+        "         --sieges        every seed that is not calm has sieges, instead of one in five\n"
+        "         --search        clients also write indexed hashes and query them\n"
+        "         --witness       every seed has witnesses, instead of one in eight\n"
+        "         --planted NAME  switches a mistake on; NAME is one of:\n");
     for (size_t i = 0; i < planted_bug_count; i++)
         fprintf(stderr, "           %s (%s)\n", planted_bugs[i].name, planted_bugs[i].rule);
     exit(2);
@@ -248,6 +250,7 @@ static void complain(const struct options *options, uint64_t seed,
     if (options->world.has_shards)
         printf(options->world.has_standalone ? " --standalone" : " --shards");
     if (options->world.has_search) printf(" --search");
+    if (options->world.has_sieges) printf(" --sieges");
     if (options->world.witnesses == WITNESSES_ALWAYS) printf(" --witness");
     if (options->only != NULL) printf(" --planted %s", options->only);
     printf("\n");
@@ -380,6 +383,7 @@ static void choose_seeds_for(struct world_options *world, const struct planted_b
     world->has_standalone |= bug->gateway != 0;
     world->has_shards |= bug->shards != 0 || bug->gateway != 0;
     world->has_search |= bug->search != 0;
+    world->has_sieges |= bug->needs_sieges;
     if (bug->needs_witnesses) world->witnesses = WITNESSES_ALWAYS;
     if (world->witnesses == WITNESSES_BY_SEED) world->witnesses = WITNESSES_NEVER;
 }
@@ -532,6 +536,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.has_shards = options.world.has_standalone = true;
         } else if (strcmp(name, "--search") == 0) {
             options.world.has_search = true;
+        } else if (strcmp(name, "--sieges") == 0) {
+            options.world.has_sieges = true;
         } else if (strcmp(name, "--trace") == 0) {
             options.world.trace = true;
         } else if (strcmp(name, "--cheap") == 0) {

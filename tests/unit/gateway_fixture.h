@@ -2,6 +2,8 @@
  * the remote side that serves it. */
 #pragma once
 
+#include <stdio.h>
+
 #include "tests/unit/shard_box.h"
 #include "tests/unit/shard_expect.h"
 
@@ -44,6 +46,11 @@ static inline struct client *connect_to(uint32_t group, bool is_standalone) {
     return &clients[client_count++];
 }
 
+static inline void leave(struct client *client) {
+    box_client_close(&box.groups[client->group], client->box);
+    client->box = NULL;
+}
+
 static inline struct replica *replica_of(const struct client *client) {
     return box.groups[client->group].replicas[client->box->node];
 }
@@ -69,11 +76,39 @@ static inline const char *after(uint64_t us, struct client *client) {
     return shard_box_take(&box, client->box);
 }
 
+static inline struct client *block(struct client *client, const char *command) {
+    send_text(client, command);
+    AWAIT(client->box->session->is_blocked_remotely);
+    return client;
+}
+
 /* On the cluster port. */
 static inline const char *call(uint32_t group, const char *name, const char *key,
                                const char *value) {
     return SHARD_BOX_CALL(&box, group, bytes_of_text(name), bytes_of_text(key),
                           bytes_of_text(value));
+}
+
+static inline void set_setting(uint32_t group, const char *name, int value) {
+    char text[24];
+    (void)snprintf(text, sizeof(text), "%d", value);
+    EXPECT(SHARD_BOX_CALL(&box, group, BYTES("RAFT"), BYTES("SET"), bytes_of_text(name),
+                          bytes_of_text(text)),
+           "+OK");
+}
+
+static inline uint32_t sharded_channels(uint32_t group) {
+    return emitter_topics(storages_emitter(replica_storages(shard_box_replica(&box, group))),
+                          TOPIC_SHARDED);
+}
+
+/* A message between shards, without its envelope. */
+static inline struct bytes body_of(struct bytes message) {
+    struct wire wire = {.rest = message};
+    struct shard_address sender;
+    (void)wire_take(&wire, 2 + 3 * sizeof(struct shard_id));
+    shard_address_take(&wire, &sender);
+    return wire.rest;
 }
 
 static inline void separate(uint32_t first, uint32_t second) {

@@ -44,10 +44,7 @@ static inline void edit_status(struct bytes message, struct buffer *out) {
 
 static inline void edit_message(struct bytes message, struct buffer *out) {
     enum { READ_RESULTS_HEAD = 1 + 3 * sizeof(uint64_t) };
-    struct wire wire = {.rest = message};
-    struct shard_address sender;
-    (void)wire_take(&wire, 2 + 3 * sizeof(struct shard_id));
-    shard_address_take(&wire, &sender);
+    struct wire wire = {.rest = body_of(message)};
     buffer_append(out, message.data, message.size - wire.rest.size);
     uint8_t type = message.data[1] == MESSAGE_REMOTE ? (uint8_t)wire.rest.data[0] : 0;
     if (type == REMOTE_STATUS) {

@@ -58,11 +58,8 @@ static inline void show_results(struct bytes results) {
 
 static inline void observe_answer(uint32_t group, struct bytes message) {
     if (group != C || message.data[1] != MESSAGE_REMOTE) return;
-    struct wire wire = {.rest = message};
-    struct shard_address sender;
-    (void)wire_take(&wire, 2 + 3 * sizeof(struct shard_id));
-    shard_address_take(&wire, &sender);
-    struct bytes body = wire.rest;
+    struct bytes body = body_of(message);
+    struct wire wire = {.rest = body};
     uint8_t type = wire_u8(&wire);
     if (wire_u64(&wire) != peer.request.nonce) return;
     peer.answers++;

@@ -70,16 +70,6 @@ static void start(void) {
 
 TestSuite(gateway, .init = start, .fini = end);
 
-static void leave(struct client *leaving) {
-    box_client_close(&box.groups[leaving->group], leaving->box);
-    leaving->box = NULL;
-}
-
-static void block(struct client *blocked, const char *command) {
-    send_text(blocked, command);
-    AWAIT(blocked->box->session->is_blocked_remotely);
-}
-
 static void send_set(struct client *sender, const char *key, size_t size) {
     static char value[1100 * KIB];
     const struct bytes args[] = {BYTES("SET"), bytes_of_text(key), bytes_of(value, size)};

@@ -10,11 +10,6 @@
 #include "storages/structures/event_classes.h"
 #include "tests/unit/gateway_fixture.h"
 
-static uint32_t sharded_channels(uint32_t group) {
-    return emitter_topics(storages_emitter(replica_storages(shard_box_replica(&box, group))),
-                          TOPIC_SHARDED);
-}
-
 /* --- sharded channels ------------------------------------------------------------------------- */
 
 #define SUBSCRIBED(channel, count) "*3 $10 ssubscribe $1 " channel " :" count

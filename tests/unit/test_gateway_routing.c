@@ -36,14 +36,6 @@ static enum error deliver(uint32_t group, struct bytes message) {
     return error;
 }
 
-static struct bytes body_of(struct bytes message) {
-    struct wire wire = {.rest = message};
-    struct shard_address sender;
-    (void)wire_take(&wire, 2 + 3 * sizeof(struct shard_id));
-    shard_address_take(&wire, &sender);
-    return wire.rest;
-}
-
 static void put_results(struct buffer *out, struct bytes real) {
     if (network.edit == EDIT_AFTER) buffer_append_bytes(out, real);
     if (network.edit == EDIT_UNITS && real.data[0] == RESULT_BATCH)
@@ -147,21 +139,10 @@ static void stop(void) {
 
 TestSuite(routing, .init = start, .fini = stop);
 
-static void leave(struct client *client) {
-    box_client_close(&box.groups[A], client->box);
-    client->box = NULL;
-}
-
 /* Replaces the newest client. */
 static struct client *reconnect(void) {
     if (client_count > 0) leave(&clients[--client_count]);
     return connect_to(A, true);
-}
-
-static struct client *block(struct client *client, const char *command) {
-    send_text(client, command);
-    AWAIT(client->box->session->is_blocked_remotely);
-    return client;
 }
 
 static uint64_t batches(void) {
@@ -451,12 +432,6 @@ Test(routing, the_split_commands_of_a_pipeline_share_one_time_limit) {
     EXPECT(ask(reconnect(), "MGET a b\r\nMGET a b\r\n"), NOT_SERVED " " NOT_SERVED);
 }
 
-static void set_cluster_mode(uint32_t group, const char *value) {
-    EXPECT(SHARD_BOX_CALL(&box, group, BYTES("RAFT"), BYTES("SET"), BYTES("cluster-enabled"),
-                          bytes_of_text(value)),
-           "+OK");
-}
-
 /* The gateway learns from B that `b` has moved to C. Then A takes all slots, and the cluster is
  * dissolved and formed again. */
 static void form_again(uint32_t first, uint32_t second) {
@@ -475,8 +450,8 @@ static void form_again(uint32_t first, uint32_t second) {
         AWAIT(!shard_state_is_listed(shard_box_state(&box, group), SHARD_SELF));
     }
     for (uint32_t group = A; group <= C; group++) {
-        set_cluster_mode(group, "0");
-        set_cluster_mode(group, "1");
+        set_setting(group, "cluster-enabled", 0);
+        set_setting(group, "cluster-enabled", 1);
     }
     shard_box_run(&box, WAIT_US);
     EXPECT(shard_box_meet(&box, first, A), "+OK");

@@ -18,11 +18,6 @@
 #define EVENTS_SUBSCRIBED "*3 $9 subscribe $18 __keyevent@0__:set :1"
 #define EVENT(key) "*3 $7 message $18 __keyevent@0__:set $1 " key
 
-static uint32_t sharded_channels(uint32_t group) {
-    return emitter_topics(storages_emitter(replica_storages(shard_box_replica(&box, group))),
-                          TOPIC_SHARDED);
-}
-
 static struct client *subscribe(uint32_t group, const char *channel) {
     char request[32], reply[48];
     (void)snprintf(request, sizeof(request), "SSUBSCRIBE %s\r\n", channel);
@@ -43,16 +38,8 @@ static void expect_disconnection(struct client *client) {
     EXPECT(after(20 * MS, client), "");
 }
 
-static void set(uint32_t group, const char *name, int value) {
-    char text[24];
-    (void)snprintf(text, sizeof(text), "%d", value);
-    EXPECT(SHARD_BOX_CALL(&box, group, BYTES("RAFT"), BYTES("SET"), bytes_of_text(name),
-                          bytes_of_text(text)),
-           "+OK");
-}
-
 static struct client *subscribe_to_events(bool is_standalone) {
-    set(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);
+    set_setting(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);
     struct client *client = connect_to(A, is_standalone);
     EXPECT(ask(client, EVENTS), EVENTS_SUBSCRIBED);
     return client;
@@ -217,13 +204,13 @@ static bool drop_entries(uint32_t from, struct replica_packet *packet) {
 
 Test(subscribers, a_message_for_an_ended_subscription_from_before_cluster_mode_is_dropped) {
     shard_box_begin(&box, 2, 3);
-    set(A, "cluster-enabled", 0);
+    set_setting(A, "cluster-enabled", 0);
     shard_box_run(&box, 100 * MS);
     struct client *left = subscribe(A, "b"), *again = subscribe(A, "b");
     EXPECT(call(A, "SPUBLISH", "b", "1"), ":2");
     EXPECT(next(left), SMESSAGE("b", "1"));
     EXPECT(next(again), SMESSAGE("b", "1"));
-    set(A, "cluster-enabled", 1);
+    set_setting(A, "cluster-enabled", 1);
     shard_box_meet_all(&box);
     lagging_node = left->box->node;
     box.groups[A].delays = drop_entries;
@@ -261,7 +248,7 @@ static void leave_and_meet_again(uint64_t pause_us) {
     forget(C);
     shard_box_run(&box, pause_us);
     expect_message_on_b(A, client);
-    set(A, "cluster-enabled", 0);
+    set_setting(A, "cluster-enabled", 0);
     expect_disconnection(client);
     AWAIT(sharded_channels(A) == 0);
     (void)call(A, "SET", "b", "1");
@@ -269,9 +256,9 @@ static void leave_and_meet_again(uint64_t pause_us) {
     cr_expect_eq(is_ending(events), pause_us == 0, "a tap that is cut off may lose events");
 
     /* In the new cluster, C has the record that was B's. */
-    set(C, "cluster-enabled", 0);
-    set(C, "cluster-enabled", 1);
-    set(A, "cluster-enabled", 1);
+    set_setting(C, "cluster-enabled", 0);
+    set_setting(C, "cluster-enabled", 1);
+    set_setting(A, "cluster-enabled", 1);
     EXPECT(shard_box_meet(&box, C, A), "+OK");
     move(A, C, "c");
     EXPECT(ask(events = connect_to(A, true), EVENTS), EVENTS_SUBSCRIBED);
@@ -321,7 +308,7 @@ Test(subscribers, an_older_shard_serves_them_without_its_gateway) {
 
 Test(subscribers, wait_until_a_restarted_node_has_its_gateway) {
     begin(1);
-    set(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);
+    set_setting(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);
     struct replica_box *group = &box.groups[A];
     cr_assert(replica_box_snapshot(group, 1));
     replica_box_kill(group, 1);
@@ -433,7 +420,7 @@ Test(subscribers, an_expired_backlog_ends_those_who_come_late) {
 
 Test(subscribers, events_arrive_after_their_backlog_has_overflowed) {
     begin(1);
-    set(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);
+    set_setting(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);
     struct buffer key = {0};
     buffer_append_format(&key, "{b}%s%c", filler(2 << 20), '\0');
     EXPECT(call(B, "SET", key.data, "1"), "+OK");
@@ -474,7 +461,7 @@ static void restart_with_crashes(struct replica_box *group, uint32_t node) {
 
 Test(subscribers, a_node_taps_the_other_shards_again_after_a_halt) {
     begin(3);
-    set(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);
+    set_setting(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);
     struct replica_box *group = &box.groups[A];
     uint32_t node = shard_box_leader(&box, A) % group->count + 1;
     shard_box_run(&box, 200 * MS);

@@ -113,6 +113,11 @@ class ShardFaults:
         await self.linger()
         await self.lab.ask("free", node.place)
 
+        async def is_full():
+            return (await node.await_info("raft")).get("raft_disk_state") == "full"
+
+        await await_none(is_full, f"{node} notices the free space")
+
     async def lost_volume(self, node):
         others = [other for other in self.shard if other is not node]
         member = (await node.await_info("raft"))["raft_node_id"]

@@ -1,19 +1,29 @@
 """What must hold after the faults and the load: true reports, equal nodes, nothing stuck, and no memory kept."""
-from client import SENTINEL, Client, Error, as_map, await_none, require
+import re
+
+from client import SENTINEL, Client, Error, as_map, await_none, has_failed, require, until
 
 # Of a data node without clients. A field that the node does not report counts as 0.
 IDLE_FIELDS = ("blocked_clients", "tracking_clients", "pubsub_channels", "pubsub_patterns", "pubsubshard_channels",
                "raft_inflight_batches", "raft_snapshot_in_progress", "cluster_slots_unconfirmed",
                "gateway_unreachable_shards", "gateway_reply_bytes", "lazyfree_pending_objects")
-# What may stay after FLUSHALL: users, logs of commands, and the allocator's caches.
-MEMORY_REST = 3 << 20
+# What may stay after FLUSHALL: users, the log's index, and buffers that are reused.
+MEMORY_REST = 2560 << 10
 # The tables of slots and the links between shards, which a node does not have at first.
-MEMORY_OF_SHARDS = 2 << 20
+MEMORY_OF_SHARDS = 1 << 20
+
+
+async def cached_memory(node):
+    """Freed blocks in jemalloc's thread caches, which it reports as allocated. A sanitizer build has none."""
+    report = await until(lambda: node.do("MEMORY", "MALLOC-STATS"), f"{node} answers MEMORY MALLOC-STATS",
+                         lambda reply: not has_failed(reply))
+    all_arenas = re.search(rb"^tcache_bytes: +(\d+)", report, re.MULTILINE)
+    return int(all_arenas[1]) if all_arenas else 0
 
 
 async def counted_memory(node):
     fields = await node.await_info("memory")
-    return int(fields["used_memory"]) - int(fields["mem_not_counted_for_evict"])
+    return int(fields["used_memory"]) - int(fields["mem_not_counted_for_evict"]) - await cached_memory(node)
 
 
 async def check_reports(installation):
@@ -64,10 +74,16 @@ async def check_memory(installation, baselines):
             await installation.order(shard, "RAFT", "FEED", "DROP", as_map(feed)["key"])
         for words in (("FLUSHALL",), ("SCRIPT", "FLUSH"), ("FUNCTION", "FLUSH")):
             await installation.order(shard, *words)
+    kept = {}
     for node in installation.data_nodes:
+        for log in ("slow", "large-request", "large-reply"):
+            await installation.order([node], "COMMANDLOG", "RESET", log)
+
         async def excess(node=node):
             used = await counted_memory(node)
+            kept[node] = used - baselines[node]
             allowed = baselines[node] + MEMORY_REST + MEMORY_OF_SHARDS * installation.has_shards
             return used > allowed and f"{used} bytes, and at first {baselines[node]}"
 
         await await_none(excess, f"the memory of {node} returns to its baseline")
+    installation.counts["most KB kept"] = max(kept.values()) >> 10

@@ -623,7 +623,8 @@ Test(server, gives_the_memory_of_a_large_value_back_while_idle, .fini = end) {
 
 /* 300,000 arguments take 5 MB wherever they are listed. */
 Test(server, keeps_no_memory_of_a_command_with_many_arguments, .fini = end) {
-    enum { COUNT = 300000 };
+    /* Enough to exceed CHUNK_REUSED_MAX: a smaller chunk is kept for later batches. */
+    enum { COUNT = 600000 };
     begin(NULL);
     redisContext *context = client();
     expect_reply(context, "SET small 1", "OK"); /* its batch leaves a chunk to go on in */

@@ -621,7 +621,7 @@ Test(server, gives_the_memory_of_a_large_value_back_while_idle, .fini = end) {
     redisFree(context);
 }
 
-/* 300,000 arguments take 5 MB wherever they are listed. */
+/* 600,000 arguments take 10 MB wherever they are listed. */
 Test(server, keeps_no_memory_of_a_command_with_many_arguments, .fini = end) {
     /* Enough to exceed CHUNK_REUSED_MAX: a smaller chunk is kept for later batches. */
     enum { COUNT = 600000 };

@@ -17,8 +17,9 @@ async def cached_memory(node):
     """Freed blocks in jemalloc's thread caches, which it reports as allocated. A sanitizer build has none."""
     report = await until(lambda: node.do("MEMORY", "MALLOC-STATS"), f"{node} answers MEMORY MALLOC-STATS",
                          lambda reply: not has_failed(reply))
-    all_arenas = re.search(rb"^tcache_bytes: +(\d+)", report, re.MULTILINE)
-    return int(all_arenas[1]) if all_arenas else 0
+    if b"jemalloc" not in report:
+        return 0
+    return int(re.search(rb"^tcache_bytes: +(\d+)", report, re.MULTILINE)[1])  # The first is the sum of all arenas.
 
 
 async def counted_memory(node):

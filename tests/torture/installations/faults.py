@@ -114,9 +114,10 @@ class ShardFaults:
         await self.lab.ask("free", node.place)
 
         async def is_full():
-            return (await node.await_info("raft")).get("raft_disk_state") == "full"
+            return (await node.await_info("raft"))["raft_disk_state"] == "full"
 
-        await await_none(is_full, f"{node} notices the free space")
+        if not node.is_old:  # The old release lacks this field.
+            await await_none(is_full, f"{node} notices the free space")
 
     async def lost_volume(self, node):
         others = [other for other in self.shard if other is not node]

@@ -66,6 +66,19 @@ Test(disk_space, a_follower_slows_writes_on_other_nodes_until_it_has_compacted) 
     cr_expect_eq(throttled(), 10);
 }
 
+Test(disk_space, a_node_that_slows_writes_soon_retries_a_snapshot_that_failed_earlier) {
+    uint32_t small = begin();
+    char name[DISK_NAME_SIZE];
+    cr_assert(write_value());
+    replica_box_write_snapshot(&box, small, name, ERROR_DISK_FULL);
+    for (int i = 0; i < VOLUME_SIZE / VALUE_SIZE && throttled() == 0; i++)
+        cr_assert(write_value());
+    cr_assert_gt(throttled(), 0);
+
+    replica_box_run(&box, 250 * 1000);
+    cr_expect(replica_snapshot_is_due(box.replicas[small]));
+}
+
 Test(disk_space, a_follower_that_never_compacts_falls_behind_and_keeps_space_for_its_snapshot) {
     uint32_t small = begin();
     for (int i = 0; i < 2 * VOLUME_SIZE / VALUE_SIZE; i++) {

@@ -190,6 +190,10 @@ static void update_compaction(struct replica *replica, uint64_t log_bytes) {
     space->expects_space = is_needed && space->failures < FAILURES_MAX &&
                            waited_us(replica) < OWN_WAIT_US + replica->snapshots.size + log_bytes;
     space->drops_entries = space->expects_space && log_bytes >= budget->files_max;
+    /* Writes are throttled until the snapshot, so an earlier failure must not delay it for long. */
+    if (space->expects_space)
+        replica->snapshots.retry_us =
+            lower(replica->snapshots.retry_us, replica->now.now_us + RETRY_US);
     if (is_needed) replica_snapshots_look(replica);
 }
 

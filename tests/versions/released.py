@@ -35,6 +35,7 @@ RELEASES = (
     ("940a4c0ec23827db608c9b457ecae94786799ed0", 20),
     ("d06cc7ce7e56eb1dbc50e0622cd73c717dacb002", 21),
     ("31986e79a27e281bfac08a3b6e32f0fc6e9a1a46", 21),
+    ("583e79d1356704364e8e656eb8e4daf12cd2a949", 21),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

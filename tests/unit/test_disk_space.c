@@ -66,17 +66,54 @@ Test(disk_space, a_follower_slows_writes_on_other_nodes_until_it_has_compacted) 
     cr_expect_eq(throttled(), 10);
 }
 
-Test(disk_space, a_node_that_slows_writes_soon_retries_a_snapshot_that_failed_earlier) {
-    uint32_t small = begin();
-    char name[DISK_NAME_SIZE];
-    cr_assert(write_value());
-    replica_box_write_snapshot(&box, small, name, ERROR_DISK_FULL);
+static void write_until_throttled(void) {
     for (int i = 0; i < VOLUME_SIZE / VALUE_SIZE && throttled() == 0; i++)
         cr_assert(write_value());
     cr_assert_gt(throttled(), 0);
+}
 
-    replica_box_run(&box, 250 * 1000);
-    cr_expect(replica_snapshot_is_due(box.replicas[small]));
+static void write_snapshot(uint32_t node, enum error error) {
+    char name[DISK_NAME_SIZE];
+    replica_box_write_snapshot(&box, node, name, error);
+}
+
+static bool is_due_after(uint32_t node, uint64_t ms) {
+    replica_box_run(&box, ms * 1000);
+    return replica_snapshot_is_due(box.replicas[node]);
+}
+
+Test(disk_space, a_node_that_slows_writes_soon_retries_a_snapshot_that_failed_earlier) {
+    uint32_t small = begin();
+    cr_assert(write_value());
+    write_snapshot(small, ERROR_DISK_FULL);
+    write_until_throttled();
+    cr_expect(is_due_after(small, 250));
+}
+
+Test(disk_space, only_the_first_retry_of_a_snapshot_is_early) {
+    uint32_t small = begin();
+    write_until_throttled();
+    write_snapshot(small, ERROR_DISK_FULL);
+    cr_expect_not(is_due_after(small, 150));
+    cr_assert(is_due_after(small, 100));
+    write_snapshot(small, ERROR_DISK_FULL);
+    cr_expect_not(is_due_after(small, 4900));
+    cr_expect(is_due_after(small, 200));
+}
+
+Test(disk_space, a_follower_that_cannot_rename_its_snapshots_stops_slowing_writes) {
+    uint32_t small = begin();
+    write_until_throttled();
+    simulated_disk_configure(box.disks[small], &(struct simulated_disk_config){
+                                                   .volume_bytes = VOLUME_SIZE,
+                                                   .rename_is_full = true,
+                                               });
+    for (int step = 0; step < 100; step++)
+        if (is_due_after(small, 10)) write_snapshot(small, ERROR_NONE);
+    cr_expect_eq(replica_snapshot_status(box.replicas[small]).failed, 2);
+    uint64_t before = throttled();
+    cr_expect(write_value());
+    cr_expect_eq(throttled(), before);
 }
 
 Test(disk_space, a_follower_that_never_compacts_falls_behind_and_keeps_space_for_its_snapshot) {

@@ -262,6 +262,36 @@ Test(witness, a_request_for_a_snapshot_fails_without_a_data_node, .init = begin,
     cr_expect_eq(replica_witness_status(box.replicas[WITNESS]).source, 0);
 }
 
+static void compact_only_for_space(struct replica_config *config) {
+    configure(config);
+    config->snapshot.log_min = UINT32_MAX;
+    config->raft.election_us = SECOND_US;
+}
+
+Test(witness, soon_retries_a_fetch_for_which_writes_wait, .fini = end) {
+    struct simulated_disk_config disk = {.volume_bytes = 1 << 20, .rename_is_full = true};
+    init();
+    box.configure = compact_only_for_space;
+    simulated_disk_configure(box.disks[WITNESS], &disk);
+    replica_box_start(&box);
+    find_roles();
+    char request[4100];
+    snprintf(request, sizeof(request), "SET key %04000u\r\n", 0);
+    for (uint32_t i = 0; i < 256 && !box.replicas[WITNESS]->disk_space.needs_compaction; i++)
+        expect_reply(leader, request, "+OK\r\n");
+    for (uint32_t step = 0; step < 200 && snapshot_of(WITNESS).failed == 0; step++)
+        run(1);
+    cr_assert_eq(snapshot_of(WITNESS).failed, 1);
+    run(1);
+    cr_assert_eq(box.replicas[leader]->disk_space.rate, 0);
+
+    disk.rename_is_full = false;
+    simulated_disk_configure(box.disks[WITNESS], &disk);
+    run(SECOND_US);
+    cr_expect_eq(snapshot_of(WITNESS).made, 1);
+    cr_expect_eq(box.replicas[leader]->disk_space.rate, DISK_UNLIMITED);
+}
+
 Test(witness, supplies_a_data_node_that_is_behind_its_log, .init = begin, .fini = end) {
     uint64_t behind = replica_applied_index(box.replicas[follower]);
     replica_box_kill(&box, follower);

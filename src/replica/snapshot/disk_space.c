@@ -169,6 +169,13 @@ static uint64_t slowest_follower_index(const struct replica *replica) {
     return index;
 }
 
+/* Writes may be throttled until there is a snapshot, so a failure must not delay it for long. */
+static void retry_soon(struct replica *replica) {
+    uint64_t *retry_us =
+        replica->config.is_witness ? &replica->receiver.retry_us : &replica->snapshots.retry_us;
+    *retry_us = lower(*retry_us, replica->now.now_us + RETRY_US);
+}
+
 static void update_compaction(struct replica *replica, uint64_t log_bytes) {
     struct disk_space *space = &replica->disk_space;
     const struct disk_budget *budget = &space->budget;
@@ -179,9 +186,8 @@ static void update_compaction(struct replica *replica, uint64_t log_bytes) {
     bool is_tight = log_bytes >= budget->throttle_from || journal_is_full(replica->journal);
     bool is_needed =
         space->is_measured && is_tight && journal_can_compact(replica->journal, reachable);
-    bool has_new_snapshot = space->updated_generation != replica->snapshots.generation;
-    if (!space->needs_compaction || has_new_snapshot) space->needed_us = replica->now.now_us;
-    if (has_new_snapshot || (!is_tight && !budget->is_cramped)) space->failures = 0;
+    if (!space->needs_compaction) space->needed_us = replica->now.now_us;
+    if (!is_tight && !budget->is_cramped) space->failures = 0;
     space->needs_compaction = is_needed;
 
     bool waits = replica->leading && space->failures == 0 && may_wait_for_peer(replica);
@@ -190,19 +196,21 @@ static void update_compaction(struct replica *replica, uint64_t log_bytes) {
     space->expects_space = is_needed && space->failures < FAILURES_MAX &&
                            waited_us(replica) < OWN_WAIT_US + replica->snapshots.size + log_bytes;
     space->drops_entries = space->expects_space && log_bytes >= budget->files_max;
-    /* Writes are throttled until the snapshot, so an earlier failure must not delay it for long. */
-    if (space->expects_space)
-        replica->snapshots.retry_us =
-            lower(replica->snapshots.retry_us, replica->now.now_us + RETRY_US);
+    if (space->expects_space) retry_soon(replica);
     if (is_needed) replica_snapshots_look(replica);
+}
+
+void disk_space_snapshot_succeeded(struct replica *replica) {
+    struct disk_space *space = &replica->disk_space;
+    space->is_outdated = true;
+    space->failures = 0;
+    space->needed_us = replica->now.now_us;
 }
 
 void disk_space_snapshot_failed(struct replica *replica) {
     struct disk_space *space = &replica->disk_space;
     space->is_outdated = true;
-    if (!space->needs_compaction) return;
-    if (++space->failures < FAILURES_MAX)
-        replica->snapshots.retry_us = replica->now.now_us + RETRY_US;
+    if (space->needs_compaction) space->failures++;
 }
 
 bool replica_disk_is_cramped(const struct replica *replica) {
@@ -275,8 +283,7 @@ static void update_admission(struct replica *replica, uint64_t log_bytes) {
 void disk_space_tend(struct replica *replica) {
     struct disk_space *space = &replica->disk_space;
     bool is_due = space->is_outdated || replica->now.now_us - space->updated_us >= UPDATE_US ||
-                  bytes_written(replica) - space->updated_bytes >= space->budget.segment_size / 2 ||
-                  space->updated_generation != replica->snapshots.generation;
+                  bytes_written(replica) - space->updated_bytes >= space->budget.segment_size / 2;
     if (LIKELY(!is_due) || replica->stopping) return;
 
     uint64_t retained_before = replica->catch_ups.retained_index;
@@ -302,7 +309,6 @@ void disk_space_tend(struct replica *replica) {
     space->was_full = journal_is_full(replica->journal);
     space->updated_us = replica->now.now_us;
     space->updated_bytes = bytes_written(replica);
-    space->updated_generation = replica->snapshots.generation;
 }
 
 uint64_t disk_space_deadline_us(const struct replica *replica) {

@@ -209,6 +209,7 @@ uint64_t disk_space_compaction_limit(const struct replica *replica);
 bool disk_space_is_urgent(const struct replica *replica);
 /* The budget after the next snapshot has taken the name, if the present one is kept too. */
 struct disk_budget disk_space_budget_if_kept(const struct replica *replica);
+void disk_space_snapshot_succeeded(struct replica *replica);
 void disk_space_snapshot_failed(struct replica *replica);
 /* A snapshot is being received, and the volume has no space for a local one beside it. */
 bool disk_space_is_reserved_for_transfer(const struct replica *replica);

@@ -267,6 +267,7 @@ static void take_over(struct replica *replica) {
     snapshots->cost_us = snapshots->next_cost_us;
     snapshots->phase = REPLICA_SNAPSHOT_IDLE;
     snapshots->is_known = false;
+    disk_space_snapshot_succeeded(replica);
     /* A witness's file may be older than the reason for which one is wanted. */
     if (!replica->config.is_witness) snapshots->is_wanted = false;
     if (snapshots->next_is_received) {

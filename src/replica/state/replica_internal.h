@@ -415,7 +415,7 @@ struct disk_space {
 
     /* The state at the last LIST and at the last update. */
     uint64_t listed_us, listed_bytes, listed_generation;
-    uint64_t updated_us, updated_bytes, updated_generation;
+    uint64_t updated_us, updated_bytes;
     bool was_full; /* journal_is_full() */
     bool is_outdated;
 

@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "base/random.h"
 #include "tests/unit/replica_box.h"
 
 enum { SEGMENT_SIZE = 4096, VOLUME_SIZE = 64 * SEGMENT_SIZE, VALUE_SIZE = 2000 };
@@ -99,6 +100,48 @@ Test(disk_space, only_the_first_retry_of_a_snapshot_is_early) {
     write_snapshot(small, ERROR_DISK_FULL);
     cr_expect_not(is_due_after(small, 4900));
     cr_expect(is_due_after(small, 200));
+}
+
+/* The value is random, so that the snapshot is as large as it is. */
+static void write_random_value(int size) {
+    struct random random;
+    random_init(&random, 1);
+    struct buffer command = {0};
+    buffer_append_format(&command, "*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$%d\r\n", size);
+    for (int i = 0; i < size; i++)
+        buffer_append_format(&command, "%c", (int)(1 + random_below(&random, 255)));
+    buffer_append_format(&command, "\r\n%c", '\0');
+    box_client_send(&box, client, command.data);
+    replica_box_run(&box, 100 * 1000);
+    cr_assert(box_client_expect(&box, client, "+OK\r\n"));
+    buffer_clear(&command);
+}
+
+static void write_until_one_waits(void) {
+    for (int i = 0; write_value(); i++)
+        cr_assert_lt(i, VOLUME_SIZE / VALUE_SIZE);
+}
+
+/* On a cramped volume, a short log does not reset the count of failures. */
+Test(disk_space, a_cramped_node_slows_writes_again_after_a_successful_snapshot) {
+    enum { DATA_SIZE = 100 * SEGMENT_SIZE };
+    replica_box_init(&box, 1);
+    box.segment_size = SEGMENT_SIZE;
+    set_volume(1, 2 * DATA_SIZE + 32 * SEGMENT_SIZE);
+    client = replica_box_client(&box, replica_box_start(&box));
+    write_random_value(DATA_SIZE);
+    cr_assert(replica_box_snapshot(&box, 1));
+    write_until_one_waits();
+    cr_assert(replica_disk_is_cramped(box.replicas[1]));
+
+    write_snapshot(1, ERROR_DISK_FULL);
+    cr_assert(is_due_after(1, 250));
+    write_snapshot(1, ERROR_DISK_FULL);
+    cr_assert(is_due_after(1, 5100));
+    cr_assert(box_client_expect(&box, client, "+OK\r\n"));
+
+    cr_assert(replica_box_snapshot(&box, 1));
+    write_until_one_waits();
 }
 
 Test(disk_space, a_follower_that_cannot_rename_its_snapshots_stops_slowing_writes) {

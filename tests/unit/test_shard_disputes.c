@@ -250,6 +250,41 @@ Test(shard_disputes, have_no_answer_to_an_answer, .fini = end) {
     }
 }
 
+/* Returns what this node of A sends on receiving the message. */
+static struct shard_message *deliver_to_a(uint32_t node, struct bytes body) {
+    struct replica *replica = box.groups[A].replicas[node];
+    cr_assert_eq(replica_shard_message(replica, body, replica_box_moment(&box.groups[A], node)),
+                 ERROR_NONE);
+    return replica_next_shard_message(replica);
+}
+
+/* The winner does not know a leader that has joined during the partition. */
+Test(shard_disputes, end_if_the_challenge_reaches_only_a_follower, .fini = end) {
+    shard_box_begin(&box, 2, 3);
+    shard_box_meet_all(&box);
+    shard_box_migrate(&box, A, B, (struct slot_range){0, 9999});
+    partition(ONLY(A));
+    force(A, B);
+    force(B, A);
+    AWAIT(slots_of(A) == SLOT_COUNT && slots_of(B) == SLOT_COUNT);
+
+    struct replica *winner = shard_box_replica(&box, B);
+    struct shard_id to = shards_own_id(shard_box_replica(&box, A));
+    struct buffer *body = shards_send_to(winner, &(struct shard_address){.host = "a", .port = 1},
+                                         &to, MESSAGE_CHALLENGE);
+    wire_put_u8(body, 1);
+    reports_write(winner, body);
+    uint32_t leader = shard_box_leader(&box, A), follower = leader % 3 + 1;
+    struct shard_message *forwarded = deliver_to_a(follower, buffer_bytes(body));
+    cr_assert_not_null(forwarded);
+    cr_expect_eq(forwarded->to.port, leader);
+    cr_expect_null(deliver_to_a(follower % 3 + 1, buffer_bytes(&forwarded->body)),
+                   "it is forwarded only once");
+    cr_expect_null(deliver_to_a(leader, buffer_bytes(&forwarded->body)));
+    shard_message_destroy(forwarded);
+    expect_survivors(ONLY(B));
+}
+
 /* --- a shard that has not learned of its removal ---------------------------------------------- */
 
 Test(removed_shard, cannot_write_or_begin_a_backup, .fini = end) {

@@ -21,8 +21,8 @@ static void propose(struct replica *replica, enum shard_entry_kind kind, struct 
     own->dispute_index = shards_propose_buffer(replica, &entry);
 }
 
-static void write_challenge(struct replica *replica, bool asks, struct buffer *out) {
-    wire_put_u8(out, asks);
+static void write_challenge(struct replica *replica, enum challenge_kind kind, struct buffer *out) {
+    wire_put_u8(out, (uint8_t)kind);
     reports_write(replica, out);
 }
 
@@ -31,7 +31,7 @@ static void challenge(struct replica *replica, const struct shard_record *lost) 
     if (!shard_members_decode(buffer_bytes(&lost->members), &members)) return;
     for (uint32_t i = 0; i < members.count; i++) {
         write_challenge(
-            replica, true,
+            replica, CHALLENGE_REQUEST,
             shards_send_to(replica, &members.at[i].address, &lost->id, MESSAGE_CHALLENGE));
         replica->shard_links->last->expects_failure = true;
     }
@@ -54,7 +54,7 @@ void disputes_tend(struct replica *replica) {
 /* The winner answers, because it may not know the sender: that one may have joined later. */
 bool disputes_receive(struct replica *replica, const struct shard_envelope *envelope) {
     struct wire wire = {.rest = envelope->body};
-    bool asks = wire_u8(&wire) != 0;
+    bool asks = wire_u8(&wire) != CHALLENGE_ANSWER;
     struct shard_report rival;
     if (wire.is_malformed || !shard_report_read(wire.rest, &rival) ||
         !shard_id_equal(&rival.sender, &envelope->from))
@@ -63,6 +63,7 @@ bool disputes_receive(struct replica *replica, const struct shard_envelope *enve
     enum dispute_verdict verdict = shard_dispute_judge(storages_shards(replica->storages), &rival);
     if (verdict == DISPUTE_LOST) propose(replica, SHARD_ENTRY_YIELD, wire.rest);
     if (verdict == DISPUTE_WON && asks)
-        write_challenge(replica, false, shards_answer(replica, envelope, MESSAGE_CHALLENGE));
+        write_challenge(replica, CHALLENGE_ANSWER,
+                        shards_answer(replica, envelope, MESSAGE_CHALLENGE));
     return true;
 }

@@ -47,10 +47,9 @@ static const struct shard_address *own_address(struct replica *replica) {
     return &links->own_address;
 }
 
-struct buffer *shards_send_to(struct replica *replica, const struct shard_address *address,
-                              const struct shard_id *shard, enum shard_message_kind kind) {
+static struct buffer *queue_message(struct replica *replica, const struct shard_address *address,
+                                    const struct shard_envelope *envelope) {
     struct shard_links *links = shards_links(replica);
-    const struct shard_state *state = storages_shards(replica->storages);
     struct shard_message *message = memory_allocate_zeroed(sizeof(*message));
     message->to = *address;
     if (links->last == NULL)
@@ -58,16 +57,29 @@ struct buffer *shards_send_to(struct replica *replica, const struct shard_addres
     else
         links->last->next = message;
     links->last = message;
-    struct shard_id own = shards_own_id(replica);
     struct buffer *out = &message->body;
     wire_put_u8(out, MESSAGE_FORMAT);
-    wire_put_u8(out, (uint8_t)kind);
-    buffer_append(out, state == NULL ? &no_id : &state->cluster, sizeof(no_id));
-    buffer_append(out, &own, sizeof(own));
-    buffer_append(out, shard == NULL ? &no_id : shard, sizeof(no_id));
-    if (kind <= MESSAGE_REPORT || kind == MESSAGE_MEET_ANSWER) links->own_address_us = 0;
-    shard_address_put(own_address(replica), out);
+    wire_put_u8(out, envelope->kind);
+    buffer_append(out, &envelope->cluster, sizeof(envelope->cluster));
+    buffer_append(out, &envelope->from, sizeof(envelope->from));
+    buffer_append(out, &envelope->to, sizeof(envelope->to));
+    shard_address_put(&envelope->reply_to, out);
     return out;
+}
+
+struct buffer *shards_send_to(struct replica *replica, const struct shard_address *address,
+                              const struct shard_id *shard, enum shard_message_kind kind) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    if (kind <= MESSAGE_REPORT || kind == MESSAGE_MEET_ANSWER)
+        shards_links(replica)->own_address_us = 0;
+    return queue_message(replica, address,
+                         &(struct shard_envelope){
+                             .kind = (uint8_t)kind,
+                             .cluster = state == NULL ? no_id : state->cluster,
+                             .from = shards_own_id(replica),
+                             .to = shard == NULL ? no_id : *shard,
+                             .reply_to = *own_address(replica),
+                         });
 }
 
 static void choose_next_node(struct replica *replica, uint8_t shard) {
@@ -128,14 +140,34 @@ void shard_message_destroy(struct shard_message *message) {
 
 /* --- receiving -------------------------------------------------------------------------------- */
 
-static void redirect(struct replica *replica, const struct shard_envelope *envelope) {
+/* False if this node leads, or knows no leader. */
+static bool find_other_leader(const struct replica *replica, struct shard_address *address) {
     const struct shard_config *config = &replica->config.shards;
     struct shard_members members;
     config->list_members(config->context, &members);
-    for (uint32_t i = 0; i < members.count && !replica->leading; i++)
-        if (members.at[i].is_leader)
-            shard_address_put(&members.at[i].address,
-                              shards_answer(replica, envelope, MESSAGE_REDIRECT));
+    for (uint32_t i = 0; i < members.count && !replica->leading; i++) {
+        if (!members.at[i].is_leader) continue;
+        *address = members.at[i].address;
+        return true;
+    }
+    return false;
+}
+
+static void redirect(struct replica *replica, const struct shard_envelope *envelope) {
+    struct shard_address leader;
+    if (find_other_leader(replica, &leader))
+        shard_address_put(&leader, shards_answer(replica, envelope, MESSAGE_REDIRECT));
+}
+
+/* The sender may not know the leader, and would ignore a redirection from a lost shard. A challenge
+ * is forwarded only once, because two nodes may each believe that the other one leads. */
+static void forward_challenge(struct replica *replica, const struct shard_envelope *envelope) {
+    struct wire wire = {.rest = envelope->body};
+    struct shard_address leader;
+    if (wire_u8(&wire) != CHALLENGE_REQUEST || !find_other_leader(replica, &leader)) return;
+    struct buffer *out = queue_message(replica, &leader, envelope);
+    wire_put_u8(out, CHALLENGE_FORWARDED);
+    buffer_append_bytes(out, wire.rest);
 }
 
 /* Two nodes may each believe that the other one leads, so this does not always resend at once. */
@@ -229,7 +261,10 @@ static bool receive(struct replica *replica, struct shard_envelope *envelope) {
                state->records[envelope->sender].standing == STANDING_LOST ||
                replica->callbacks->gateway->receive(replica, envelope);
     if (shards_are_led(replica)) return receive_as_leader(replica, envelope);
-    if (kind != MESSAGE_REDIRECT && kind != MESSAGE_CHALLENGE) redirect(replica, envelope);
+    if (kind == MESSAGE_CHALLENGE)
+        forward_challenge(replica, envelope);
+    else if (kind != MESSAGE_REDIRECT)
+        redirect(replica, envelope);
     return true;
 }
 

@@ -28,7 +28,7 @@ enum shard_message_kind {
 
     /* To a MEET with a nonce: that (8), and the kind and body of a WELCOME, REFUSAL or REDIRECT. */
     MESSAGE_MEET_ANSWER = 60,
-    MESSAGE_CHALLENGE, /* to a lost shard: 1 if it asks for one in return; shard_report.h */
+    MESSAGE_CHALLENGE, /* to a lost shard: enum challenge_kind (1); shard_report.h */
     MESSAGE_CUT = 40,  /* cuts_internal.h */
     MESSAGE_CUT_ANSWER,
     MESSAGE_REMOTE = 70, /* remote/protocol.h */
@@ -224,6 +224,9 @@ static inline bool shards_are_planted(const struct replica *replica, enum shard_
 /* --- messages.c ------------------------------------------------------------------------------- */
 
 /* A message that has arrived. */
+/* A leader of any release treats every value but CHALLENGE_ANSWER as a request. */
+enum challenge_kind { CHALLENGE_ANSWER, CHALLENGE_REQUEST, CHALLENGE_FORWARDED };
+
 struct shard_envelope {
     uint8_t kind; /* enum shard_message_kind */
     struct shard_id cluster, from, to;

@@ -10,6 +10,7 @@ from installation import SLOTS
 from plan import FAULTS
 
 FINAL_STATES = (b"success", b"failed", b"cancelled")
+WITHOUT_EFFECT = "without effect"  # A fault returns this if it must not count for the pairs of features.
 
 
 def key_slot(key):
@@ -103,21 +104,26 @@ class ShardFaults:
         await self.lab.ask("thaw", node.place)
 
     async def full_disk(self, node):
-        """The log has spare files, so it takes some writes until the node lacks space."""
+        """The log has spare files, so it takes some writes until the node lacks space. A node may also get by with
+        compaction. The fault therefore counts only if the node has reported a full disk."""
+        async def is_full():
+            """The old release lacks this field."""
+            return not node.is_old and (await node.await_info("raft"))["raft_disk_state"] == "full"
+
         await self.lab.ask("fill", node.place)
         writer = next(each for each in reversed(self.shard) if not each.is_witness)
+        was_reported = False
         for _ in range(100):
-            if isinstance(await writer.do("PUBLISH", "ballast", bytes(512 << 10)), Error) or not await node.is_ready():
-                self.installation.note("disks that ran out of space")
+            reply = await writer.do("PUBLISH", "ballast", bytes(512 << 10))
+            was_reported |= await is_full()
+            if isinstance(reply, Error) or not await node.is_ready():
                 break
         await self.linger()
+        was_reported |= await is_full()
         await self.lab.ask("free", node.place)
-
-        async def is_full():
-            return (await node.await_info("raft"))["raft_disk_state"] == "full"
-
-        if not node.is_old:  # The old release lacks this field.
-            await await_none(is_full, f"{node} notices the free space")
+        await await_none(is_full, f"{node} notices the free space")
+        self.installation.note("full disks that were reported" if was_reported else "full disks without a report")
+        return None if was_reported else WITHOUT_EFFECT
 
     async def lost_volume(self, node):
         others = [other for other in self.shard if other is not node]
@@ -144,11 +150,11 @@ class ShardFaults:
             node = await self.installation.leader(self.shard) if hits_leader else self.draw.choice(self.shard)
         self.installation.trace(f"{name} of {node}")
         earlier_results = self.installation.results.copy()
-        await getattr(self, name.replace(" ", "_"))(node)
+        outcome = await getattr(self, name.replace(" ", "_"))(node)
         for each in self.shard:
             await each.await_ready()
         self.installation.trace(f"{name} of {node} is over")
-        await self.installation.conclude_fault(name, earlier_results)
+        await self.installation.conclude_fault(name, earlier_results, outcome != WITHOUT_EFFECT)
 
     async def run(self):
         names = [name for name in FAULTS if name in self.installation.features]

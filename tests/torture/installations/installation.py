@@ -80,12 +80,14 @@ class Installation:
         await await_none(unused, "all features are in use")
         self.combined |= plan.pairs_of({*self.settings, *self.results, *self.faults_done & {"upgrade"}})
 
-    async def conclude_fault(self, name, earlier_results):
+    async def conclude_fault(self, name, earlier_results, had_effect):
         """Every workload must get results again. Migrations are left out, because one may take a minute."""
         async def idle():
             return set(earlier_results) - set(self.results - earlier_results) - {"migration"}
 
         await await_none(idle, f"all workloads go on after the fault '{name}'")
+        if not had_effect:
+            return
         self.counts["faults"] += 1
         self.faults_done.add(name)
         self.combined |= plan.pairs_of({*self.settings, *self.results - earlier_results, name})

@@ -62,6 +62,8 @@ class Owner(Workload):
             replies = await self.client.pipeline(commands)
         else:
             replies = await send_atomically(self.client, model, commands, form)
+        require("eviction" in self.installation.features or Error("OOM") not in comparable(replies),
+                f"without a memory limit, {commands} in a {form} get {replies}")
         results = [(words, reply) for words, reply in zip(commands, replies, strict=True) if not is_refused(reply)]
         certain = list(itertools.takewhile(lambda result: not is_open(result[1]), results))
         for (words, reply), wanted in zip(certain, await model.apply([words for words, _ in certain])):

@@ -18,7 +18,8 @@ ATTEMPTS = [[line.split() for line in attempt.format(S=SECRET_KEY, P=PUBLIC_KEY)
     "EVAL return(redis.call('HGETALL',ARGV[1])) 1 {P} {S}", "EVAL_RO return(redis.call('HGETALL',KEYS[1])) 1 {S}",
     "MULTI;SET {P} 1;HGETALL {S};EXEC", "WATCH {P};MULTI;HGETALL {S};EXEC", "SET {P} 1;HGETALL {S};RESET",
     "HGETALL {S};" + AUTH_APP, "SET {P} 1;EVAL return(redis.call('HGETALL',ARGV[1])) 1 {P} {S};" + AUTH_APP,
-    AUTH_APP + ";" + AUTH_SPY + ";HGETALL {S}", "MULTI;HGETALL {S};" + AUTH_APP + ";EXEC", "SELECT 1;HGETALL {S}",
+    AUTH_APP + ";" + AUTH_SPY + ";HGETALL {S}", "MULTI;HGETALL {S};" + AUTH_APP + ";EXEC",
+    "SELECT 1;SELECT 0;HGETALL {S}",
     "XRANGE " + SECRET_FEED + " - +", "XREAD BLOCK 10 STREAMS " + SECRET_FEED + " 0", "FT.SEARCH secrets *",
     "FT.AGGREGATE secrets * LOAD *", "FT.CREATE mine PREFIX 1 secret: SCHEMA text TEXT;FT.SEARCH mine *",
     "SLOWLOG GET")]
@@ -53,7 +54,7 @@ class Secrets(Workload):
             await writer.pause()
 
     async def finish(self):
-        """The attempts are such that a user with more rights succeeds."""
+        """The check would recognize the secret in a reply."""
         client = self.new_client()
         await client.insist("HSET", SECRET_KEY, "text", MARK)
         require(MARK.decode() in repr(await client.insist(*ATTEMPTS[0][0])), "the secret cannot be recognized")

@@ -86,7 +86,8 @@ const struct command *transaction_take(struct apply *apply, const struct command
         return NULL;
     case RECORD_OWN:
         if (transaction->session != NULL)
-            session_run_own(apply->replica, transaction->session, &transaction->reply);
+            session_run_own(apply->replica, transaction->session, "watches keys or has conditions",
+                            &transaction->reply);
         else if (apply->remote != NULL)
             apply_remote_cut_reply(apply);
         return NULL;

@@ -85,7 +85,7 @@ static void write_reply(struct replica *replica, struct session *session, const 
         size_t cut = load_u32(unit->cuts.data + at);
         reply_raw(reply, bytes_slice(text, written, cut - written));
         written = cut;
-        session_run_own(replica, session, reply);
+        session_run_own(replica, session, "the standalone port forwards", reply);
     }
     if (has_own) buffer_clear(&session->group_cases);
     if (written == 0)

@@ -148,7 +148,9 @@ bool session_watches(const struct session *session);
 bool session_watch_is_lost(struct replica *replica, const struct session *session);
 /* A guarded group's commands that are this node's affair: kept, run in their turn, dropped. */
 void session_keep_own(struct session *session, const struct request *request);
-void session_run_own(struct replica *replica, struct session *session, struct reply *reply);
+/* They cannot change cluster settings. `reason` ends that error: "... in a transaction that". */
+void session_run_own(struct replica *replica, struct session *session, const char *reason,
+                     struct reply *reply);
 void session_drop_own(struct session *session);
 
 /* --- tracking.c ------------------------------------------------------------------------------- */

@@ -55,7 +55,8 @@ void session_keep_own(struct session *session, const struct request *request) {
     session->own.size += size;
 }
 
-void session_run_own(struct replica *replica, struct session *session, struct reply *reply) {
+void session_run_own(struct replica *replica, struct session *session, const char *reason,
+                     struct reply *reply) {
     struct command_record record;
     struct bytes rest =
         bytes_slice(buffer_bytes(&session->own), session->own_consumed, session->own.size);
@@ -77,8 +78,9 @@ void session_run_own(struct replica *replica, struct session *session, struct re
         session_run_call(replica, &call, record.client, NULL);
     multi_forget(session);
     if (call.instead != NULL)
-        reply_error(reply, "ERR a setting of the whole cluster can't be changed in a transaction "
-                           "that watches keys");
+        reply_error_format(
+            reply, "ERR a setting of the whole cluster can't be changed in a transaction that %s",
+            reason);
     request_args_clear(&args);
     if (session->own_consumed == session->own.size) session_drop_own(session);
 }

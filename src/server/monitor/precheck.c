@@ -4,9 +4,11 @@
 #include "base/number.h"
 #include "base/sha1.h"
 #include "src/replica/state/request_record.h"
+#include "src/server/config/config.h"
 #include "storages/cluster/slot_rules.h"
 #include "storages/cluster/split_commands.h"
 #include "storages/command/exec_condition.h"
+#include "storages/generic/settings_commands.h"
 
 /* Beyond this many findings, further scripts are not told apart. The rest is bounded by the numbers
  * of commands and reasons. */
@@ -193,12 +195,26 @@ static void add_command(struct precheck *precheck, struct unit *unit,
         add_patterns(unit, rules, request);
 }
 
+static bool sets_shared_directive(const struct slot_request *request) {
+    for (uint32_t at = 2; at + 1 < request->count; at += 2) {
+        enum config_id id = config_find(request->args[at]);
+        if (id == CONFIG_ROW_COUNT) continue;
+        if (id == CONFIG_REQUIREPASS_ROW ||
+            setting_is_in_catalog(bytes_of_text(config_rows[id].name)))
+            return true;
+    }
+    return false;
+}
+
 /* The port runs these on all shards, which it cannot do in a transaction or script. */
 static bool concerns_all_shards(const struct slot_request *request) {
     const struct command *command = request->command;
     if (command->changes_catalog != NULL)
         return command->changes_catalog(request->args, request->count);
-    static const char *const names[] = {"flushall", "script|exists", "script|flush", "script|show"};
+    /* CONFIG SET, ACL SETUSER and ACL LOAD change the catalog through another command. */
+    if (is_named(command, "config|set")) return sets_shared_directive(request);
+    static const char *const names[] = {"acl|setuser",   "acl|load",     "flushall",
+                                        "script|exists", "script|flush", "script|show"};
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (is_named(command, names[i])) return true;
     return request->db == 0 && slot_rules_uses_database(request) && command->key_flags == NULL &&
@@ -286,6 +302,8 @@ static const struct command *add_queued(struct precheck *precheck, struct unit *
         int64_t selected;
         if ((command->flags & COMMAND_SUBSCRIBES) != 0) subscribes = command;
         if (concerns_all_shards(&request)) note_problem(unit, PRECHECK_ALL_SHARDS, command);
+        /* A sharded channel has a slot like a key of database 0, whichever one is selected. */
+        if (is_named(command, "spublish")) add_database(unit, 0, command);
         add_command(precheck, unit, rules, &request, PRECHECK_CROSSSLOT);
         if ((command->flags & COMMAND_SELECTS) != 0 &&
             number_parse_i64(queued.args[1], &selected) && selected >= 0 &&

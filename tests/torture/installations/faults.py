@@ -110,10 +110,10 @@ class ShardFaults:
             """The old release lacks this field."""
             return not node.is_old and (await node.await_info("raft"))["raft_disk_state"] == "full"
 
-        await self.lab.ask("fill", node.place)
         writer = next(each for each in reversed(self.shard) if not each.is_witness)
         was_reported = False
         for _ in range(100):
+            await self.lab.ask("fill", node.place)  # This also takes the space that the node has freed.
             reply = await writer.do("PUBLISH", "ballast", bytes(512 << 10))
             was_reported |= await is_full()
             if isinstance(reply, Error) or not await node.is_ready():

@@ -20,6 +20,12 @@ def comparable(reply):
     return Error(reply.split()[0]) if isinstance(reply, Error) else reply
 
 
+def crashes_old_release(commands):
+    """Release 0.12 aborts if a pipeline has PFCOUNT before a command that blocks."""
+    names = {words[0] for words in commands}
+    return "PFCOUNT" in names and any(name.startswith(("BL", "BZ")) for name in names)
+
+
 async def send_atomically(client, model, commands, form):
     """Returns a reply for each command. If the whole has failed, each has that error."""
     if form == "script":
@@ -59,6 +65,8 @@ class Owner(Workload):
         forms = ["pipeline"] + ([] if model.is_split else ["pipeline", "transaction", "watch", "script"])
         form = draw.choice(forms[:-1] if any(words[0].startswith("FT.") for words in commands) else forms)
         if form == "pipeline":
+            if crashes_old_release(commands) and not self.installation.is_current.is_set():
+                del commands[1:]
             replies = await self.client.pipeline(commands)
         else:
             replies = await send_atomically(self.client, model, commands, form)

@@ -223,10 +223,10 @@ static inline bool shards_are_planted(const struct replica *replica, enum shard_
 
 /* --- messages.c ------------------------------------------------------------------------------- */
 
-/* A message that has arrived. */
 /* A leader of any release treats every value but CHALLENGE_ANSWER as a request. */
 enum challenge_kind { CHALLENGE_ANSWER, CHALLENGE_REQUEST, CHALLENGE_FORWARDED };
 
+/* A message that has arrived. */
 struct shard_envelope {
     uint8_t kind; /* enum shard_message_kind */
     struct shard_id cluster, from, to;

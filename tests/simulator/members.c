@@ -5,6 +5,7 @@
  * --join does it: once some node has the configuration with it as committed. One that was removed
  * runs on for a while. While a node has not got back what its disk has lost, the others stay: it is
  * that one which may be replaced. */
+#include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
@@ -74,6 +75,7 @@ void members_strike(struct world *world) {
     else
         plan->change = (struct replica_change){.kind = REPLICA_REMOVE, .id = to_be_removed(world)};
     uint32_t leaves = adds ? plan->change.member.replaces : plan->change.id;
+    if (splitting_needs_node(world, leaves)) return;
     /* The cluster refuses to lose its last data node, provided that it knows the roles. */
     bool takes_last = world->witnesses.is_used && !adds && roles_is_last_data_node(world, leaves);
     if (takes_last && !(members_are_settled(world) && roles_are_known(world))) return;

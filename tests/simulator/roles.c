@@ -2,6 +2,7 @@
  * roles, and nodes join in either role, but a data node always stays among the voters. */
 #include "base/table.h"
 #include "src/replica/state/replica_internal.h"
+#include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/witnesses.h"
 
 /* One seed in eight. The salt leaves out the seeds that regressions.txt lists without --witness. */
@@ -66,7 +67,7 @@ void roles_choose_for_joiner(struct world *world, struct node *node, uint32_t re
 static bool may_change_role(const struct world *world, const struct node *node) {
     if (node->is_witness) return true;
     if (world->fault_on[FAULT_members] && !members_are_settled(world)) return false;
-    return !roles_is_last_data_node(world, node->id);
+    return !roles_is_last_data_node(world, node->id) && !splitting_needs_node(world, node->id);
 }
 
 static bool wants_other_role(struct world *world, const struct node *node) {

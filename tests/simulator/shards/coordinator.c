@@ -371,6 +371,7 @@ static void run_for_reports(struct coordinator *coordinator, uint64_t count) {
 
 static void split(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
+    splitting_note_nodes(coordinator);
     if (!resume(coordinator)) return;
     splitting_begin(coordinator);
     (void)run_for(coordinator, world_between(first, 1, 10) * coordinator->election_us, NULL);

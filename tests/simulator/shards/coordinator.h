@@ -44,6 +44,7 @@ struct coordinator {
         bool has_begun;
         uint32_t cuts[GROUPS_MAX];   /* the groups that it cannot send to, as bits */
         uint32_t wishes[GROUPS_MAX]; /* those that its operator removes */
+        uint64_t uuids[GROUPS_MAX];  /* that of its newest node before this stage, or 0 */
     } split;                         /* splitting.h */
 
     struct catalogs *catalogs;

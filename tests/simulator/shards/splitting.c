@@ -2,6 +2,30 @@
 #include "tests/simulator/shards/splitting.h"
 
 #include "tests/simulator/shards/catalogs.h"
+#include "tests/simulator/witnesses.h"
+
+void splitting_note_nodes(struct coordinator *coordinator) {
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        coordinator->split.uuids[group] = coordinator->groups[group].member_plan.next_uuid;
+}
+
+/* The noted data nodes of a group that are not about to leave, as bits. */
+static uint32_t noted_nodes(const struct world *world) {
+    uint32_t nodes = roles_data_nodes(world) & ~world->member_plan.leaving;
+    for (uint32_t id = 1; id <= world->node_count; id++)
+        if (world->nodes[id].uuid > world->coordinator->split.uuids[world->group])
+            nodes &= ~(1u << id);
+    return nodes;
+}
+
+bool splitting_needs_node(const struct world *world, uint32_t id) {
+    const struct coordinator *coordinator = world->coordinator;
+    if (coordinator == NULL) return false;
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (noted_nodes(&coordinator->groups[group]) != (group == world->group ? 1u << id : 0))
+            return false;
+    return true;
+}
 
 /* NULL if no node runs, or it does not know that group. */
 static const struct shard_record *record_of(const struct world *other, const struct world *world) {

@@ -5,6 +5,12 @@
 
 #include "tests/simulator/shards/coordinator.h"
 
+/* Notes which nodes exist. Call it before the faults resume. */
+void splitting_note_nodes(struct coordinator *coordinator);
+/* Whether this is the last data node of those noted, in all groups. It has to stay one: the sides
+ * of a partition do not find each other again if all addresses have changed. */
+bool splitting_needs_node(const struct world *world, uint32_t id);
+
 /* Chooses the cut, and which operator removes which shard. */
 void splitting_begin(struct coordinator *coordinator);
 /* For the operator, instead of anything else. Writes a request, or returns false. */

@@ -37,6 +37,7 @@ RELEASES = (
     ("31986e79a27e281bfac08a3b6e32f0fc6e9a1a46", 21),
     ("583e79d1356704364e8e656eb8e4daf12cd2a949", 21),
     ("bbaf4c02b3e9095fb833edc5421589f8fd33c552", 21),
+    ("705e88e8e084ba7b2130156d812ab23ccf9c6f3d", 21),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

@@ -289,6 +289,19 @@ Test(commands, scripts_are_not_sought_on_a_shard_with_other_users) {
     EXPECT(ask(client, "SCRIPT FLUSH\r\n"), INCOMPLETE);
 }
 
+Test(commands, scripts_are_not_sought_on_a_shard_below_level_20) {
+    shard_box_begin_older(&box, 2, 1, B);
+    shard_box_meet_all(&box);
+    box.groups[B].protocol = LEVEL_OF_REMOTE_ORIGINS - 1;
+    replica_box_kill(&box.groups[B], 1);
+    replica_box_boot(&box.groups[B], 1);
+    shard_box_run(&box, 3 * SECOND);
+    EXPECT(call(B, "SCRIPT", "LOAD", "return(7)"), "$40 " SHA);
+    uint64_t began_us = box.groups[A].now_us;
+    EXPECT(ask(connect_to(A, true), "SCRIPT EXISTS " SHA "\r\n"), "*1 :0");
+    cr_expect_lt(box.groups[A].now_us - began_us, 100 * MS, "it does not wait for that shard");
+}
+
 /* --- the end of cluster mode ------------------------------------------------------------------ */
 
 /* The only shard turns cluster mode off directly before the command runs. */

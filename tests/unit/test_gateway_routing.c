@@ -103,8 +103,12 @@ static void edit_next(enum edit edit, uint32_t count) {
     network.results.size = network.malformed = 0;
 }
 
+/* RETURN_NOT_OWNED names a shard that does not exist as the owner of all slots. */
 static void add_return(uint8_t reason) {
-    result_put(&network.results, RESULT_RETURNED, bytes_of(&reason, 1));
+    struct unit_return returned = {.reason = reason, .range = {0, SLOT_COUNT - 1}, .epoch = 1000};
+    size_t mark = result_begin(&network.results, RESULT_RETURNED);
+    unit_return_put(&returned, &network.results);
+    result_end(&network.results, mark);
 }
 
 /* `words` are separated by spaces. A LETTER_MOVED has no time-out. */
@@ -310,13 +314,25 @@ Test(routing, a_script_is_searched_for_only_once) {
     cr_expect_eq(network.edits_left, 97, "EVALSHA, SCRIPT SHOW and EVALSHA");
 }
 
-Test(routing, a_full_disk_only_delays_the_gateways_own_commands) {
-    struct client *client = block(reconnect(), "BLPOP b 0\r\n");
+Test(routing, a_hint_that_names_an_unknown_shard_is_ignored) {
     edit_next(EDIT_UNITS, 1);
-    add_return(RETURN_NO_DISK);
-    leave(client);
-    AWAIT(!replica_gateway_is_busy(gateway));
-    cr_expect_eq(batches(), 3, "BLPOP, and the client's departure twice");
+    add_return(RETURN_NOT_OWNED);
+    EXPECT(ask(reconnect(), "GET b\r\n"), "$-1");
+    cr_expect_eq(replica_gateway_figures(gateway).returned, 1);
+    cr_expect_eq(network.malformed, 0);
+}
+
+Test(routing, a_full_disk_or_a_moving_slot_only_delays_the_gateways_own_commands) {
+    static const uint8_t reasons[] = {RETURN_NO_DISK, RETURN_FROZEN, RETURN_NOT_OWNED};
+    for (size_t i = 0; i < COUNT_OF(reasons); i++) {
+        uint64_t before = batches();
+        struct client *client = block(connect_to(A, true), "BLPOP b 0\r\n");
+        edit_next(EDIT_UNITS, 1);
+        add_return(reasons[i]);
+        leave(client);
+        AWAIT(!replica_gateway_is_busy(gateway));
+        cr_expect_eq(batches() - before, 3, "case %zu: BLPOP, and the departure twice", i);
+    }
 }
 
 Test(routing, the_parts_of_a_reply_are_joined) {

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/halt/halt_internal.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "tests/unit/replica_box.h"
 
 #define TIMES_4(text) text text text text
@@ -136,6 +137,20 @@ Test(halt, only_the_command_is_skipped_also_in_later_replays, .fini = end) {
         for (uint32_t node = 1; node <= 3; node++)
             replica_box_kill(&box, node);
     }
+}
+
+/* As after a received snapshot that could not be loaded. */
+Test(halt, a_node_that_reloads_its_data_skips_the_command_again, .fini = end) {
+    poison_all(3);
+    uint32_t follower = replica_box_start(&box) % 3 + 1;
+    expect_skipped(follower);
+    replica_box_run(&box, SECOND_US);
+    cr_assert(replica_may_unload(box.replicas[follower]));
+    replica_unload(box.replicas[follower]);
+    replica_box_run(&box, SECOND_US);
+    cr_expect_eq(replica_statistics(box.replicas[follower])->reloads, 1);
+    cr_expect_eq(box.replicas[follower]->reload.failed, 0);
+    expect_skipped(follower);
 }
 
 Test(halt, a_watched_transaction_is_skipped_as_a_whole, .fini = end) {
@@ -449,6 +464,16 @@ Test(halt, a_decision_is_about_one_entry_and_ends_only_earlier_promises) {
     cr_expect_not_null(skips_find_promise(&skips, 5));
     cr_expect_not_null(skips_find(&skips, decision.position));
     cr_expect_null(skips_find(&skips, (struct apply_position){5, 2, 0}));
+    skips_clear(&skips);
+}
+
+Test(halt, a_later_promise_about_the_same_entry_is_no_duplicate) {
+    struct skips skips = {0};
+    struct skip promise = {.position = {5, 1, 0}, .kind = SKIP_PROMISE, .decided_index = 9};
+    cr_expect(skips_add(&skips, &promise));
+    cr_expect_not(skips_add(&skips, &promise));
+    promise.decided_index++;
+    cr_expect(skips_add(&skips, &promise));
     skips_clear(&skips);
 }
 

@@ -250,6 +250,17 @@ Test(shard_disputes, have_no_answer_to_an_answer, .fini = end) {
     }
 }
 
+/* Queues a challenge at B's leader, and returns the message. */
+static struct buffer *challenge_a(void) {
+    struct replica *sender = shard_box_replica(&box, B);
+    struct shard_id to = shards_own_id(shard_box_replica(&box, A));
+    struct buffer *body = shards_send_to(sender, &(struct shard_address){.host = "a", .port = 1},
+                                         &to, MESSAGE_CHALLENGE);
+    wire_put_u8(body, CHALLENGE_REQUEST);
+    reports_write(sender, body);
+    return body;
+}
+
 /* Returns what this node of A sends on receiving the message. */
 static struct shard_message *deliver_to_a(uint32_t node, struct bytes body) {
     struct replica *replica = box.groups[A].replicas[node];
@@ -268,12 +279,7 @@ Test(shard_disputes, end_if_the_challenge_reaches_only_a_follower, .fini = end) 
     force(B, A);
     AWAIT(slots_of(A) == SLOT_COUNT && slots_of(B) == SLOT_COUNT);
 
-    struct replica *winner = shard_box_replica(&box, B);
-    struct shard_id to = shards_own_id(shard_box_replica(&box, A));
-    struct buffer *body = shards_send_to(winner, &(struct shard_address){.host = "a", .port = 1},
-                                         &to, MESSAGE_CHALLENGE);
-    wire_put_u8(body, 1);
-    reports_write(winner, body);
+    struct buffer *body = challenge_a();
     uint32_t leader = shard_box_leader(&box, A), follower = leader % 3 + 1;
     struct shard_message *forwarded = deliver_to_a(follower, buffer_bytes(body));
     cr_assert_not_null(forwarded);
@@ -283,6 +289,15 @@ Test(shard_disputes, end_if_the_challenge_reaches_only_a_follower, .fini = end) 
     cr_expect_null(deliver_to_a(leader, buffer_bytes(&forwarded->body)));
     shard_message_destroy(forwarded);
     expect_survivors(ONLY(B));
+}
+
+Test(shard_disputes, a_follower_without_a_leader_drops_a_challenge, .fini = end) {
+    shard_box_begin(&box, 2, 3);
+    shard_box_meet_all(&box);
+    uint32_t leader = shard_box_leader(&box, A);
+    struct buffer *body = challenge_a();
+    replica_box_kill(&box.groups[A], leader);
+    cr_expect_null(deliver_to_a(leader % 3 + 1, buffer_bytes(body)));
 }
 
 /* --- a shard that has not learned of its removal ---------------------------------------------- */

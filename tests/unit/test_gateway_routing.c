@@ -325,13 +325,15 @@ Test(routing, a_hint_that_names_an_unknown_shard_is_ignored) {
 Test(routing, a_full_disk_or_a_moving_slot_only_delays_the_gateways_own_commands) {
     static const uint8_t reasons[] = {RETURN_NO_DISK, RETURN_FROZEN, RETURN_NOT_OWNED};
     for (size_t i = 0; i < COUNT_OF(reasons); i++) {
-        uint64_t before = batches();
         struct client *client = block(connect_to(A, true), "BLPOP b 0\r\n");
-        edit_next(EDIT_UNITS, 1);
+        edit_next(EDIT_UNITS, UINT32_MAX);
         add_return(reasons[i]);
         leave(client);
+        shard_box_run(&box, 2 * gateway->config.give_up_wait_us);
+        uint64_t before = batches();
+        network.edits_left = 0;
         AWAIT(!replica_gateway_is_busy(gateway));
-        cr_expect_eq(batches() - before, 3, "case %zu: BLPOP, and the departure twice", i);
+        cr_expect_eq(batches() - before, 1, "case %zu: the departure is sent once more", i);
     }
 }
 

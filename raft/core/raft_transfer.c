@@ -53,16 +53,26 @@ static bool is_fit_enough(const struct raft *raft, const struct raft_peer *peer)
     return unfit == 0 || (others == RAFT_UNFIT_WITNESS && (raft->unfit & RAFT_UNFIT_HALTED) != 0);
 }
 
+/* The quorum may need a node that lacks this leader's unreadable entries. If the leader cannot
+ * replace them with a snapshot either, it never commits an entry of its own term. */
+static bool may_never_commit(const struct raft *raft) {
+    const uint32_t writes_no_snapshot = RAFT_UNFIT_WITNESS | RAFT_UNFIT_HALTED | RAFT_UNFIT_FULL;
+    return (raft->unfit & RAFT_UNFIT_DAMAGED) != 0 && (raft->unfit & writes_no_snapshot) != 0 &&
+           !raft_own_term_is_committed(raft);
+}
+
 /* No proposal waits for a witness's transfer, so it chooses among the nodes that have its whole
- * log and have reported their state in a heartbeat response. */
-static bool is_ready_for_witness(const struct raft *raft, const struct raft_peer *peer) {
+ * log and have reported their state in a heartbeat response. A leader that may never commit does
+ * the same, because it cannot bring the other nodes up to date. */
+static bool is_ready_to_take_over(const struct raft *raft, const struct raft_peer *peer) {
     return peer->match_index == raft_log_last_index(&raft->log) && peer->round_trip_us != 0;
 }
 
 /* Who counts afterwards: in a joint configuration only the set to come is sure to. */
 static bool may_lead(const struct raft *raft, const struct raft_peer *peer) {
     uint32_t voters = raft->voters.next != 0 ? raft->voters.next : raft->voters.present;
-    if (raft_is_witness(raft) && !is_ready_for_witness(raft, peer)) return false;
+    bool must_be_ready = raft_is_witness(raft) || may_never_commit(raft);
+    if (must_be_ready && !is_ready_to_take_over(raft, peer)) return false;
     return (voters & 1u << peer->id) != 0 && is_fit_enough(raft, peer);
 }
 
@@ -194,7 +204,8 @@ static bool is_near(const struct raft *raft, const struct raft_peer *peer) {
 /* Begins a transfer for a reason of the leader's own. */
 static void give_way(struct raft *raft) {
     bool is_unfit = (raft->unfit & ~(uint32_t)RAFT_UNFIT_STALLED) != 0; /* see raft_leader_tick() */
-    bool has_reason = has_left(raft) || (is_unfit && raft_own_term_is_committed(raft));
+    bool has_reason =
+        has_left(raft) || may_never_commit(raft) || (is_unfit && raft_own_term_is_committed(raft));
     if (!has_reason || raft->now_us < raft->give_way_us) return;
     struct raft_peer *target = best_target(raft);
     bool may_begin = has_left(raft) || (target != NULL && is_near(raft, target));

@@ -338,15 +338,21 @@ static void do_timing(struct scenario *scenario) {
     box_timing(scenario->box, node(scenario, 1), timing);
 }
 
+static uint32_t unfit_flags(const struct scenario *scenario, uint32_t i) {
+    return is(scenario, i, "priority")   ? RAFT_UNFIT_PRIORITY
+           : is(scenario, i, "full")     ? RAFT_UNFIT_FULL
+           : is(scenario, i, "no-room")  ? RAFT_UNFIT_FULL | RAFT_UNFIT_NO_ROOM
+           : is(scenario, i, "damaged")  ? RAFT_UNFIT_DAMAGED
+           : is(scenario, i, "stops")    ? RAFT_UNFIT_STOPS
+           : is(scenario, i, "halted")   ? RAFT_UNFIT_HALTED
+           : is(scenario, i, "unloaded") ? RAFT_UNFIT_UNLOADED
+                                         : 0;
+}
+
 static void do_unfit(struct scenario *scenario) {
-    uint32_t unfit = is(scenario, 2, "priority")   ? RAFT_UNFIT_PRIORITY
-                     : is(scenario, 2, "full")     ? RAFT_UNFIT_FULL
-                     : is(scenario, 2, "no-room")  ? RAFT_UNFIT_FULL | RAFT_UNFIT_NO_ROOM
-                     : is(scenario, 2, "damaged")  ? RAFT_UNFIT_DAMAGED
-                     : is(scenario, 2, "stops")    ? RAFT_UNFIT_STOPS
-                     : is(scenario, 2, "halted")   ? RAFT_UNFIT_HALTED
-                     : is(scenario, 2, "unloaded") ? RAFT_UNFIT_UNLOADED
-                                                   : 0;
+    uint32_t unfit = 0;
+    for (uint32_t i = 2; i < scenario->count; i++)
+        unfit |= unfit_flags(scenario, i);
     box_unfit(scenario->box, node(scenario, 1), unfit);
 }
 

@@ -38,6 +38,7 @@ RELEASES = (
     ("583e79d1356704364e8e656eb8e4daf12cd2a949", 21),
     ("bbaf4c02b3e9095fb833edc5421589f8fd33c552", 21),
     ("705e88e8e084ba7b2130156d812ab23ccf9c6f3d", 21),
+    ("0629bbbc986ab086512a3746b4cea320cff984ec", 21),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

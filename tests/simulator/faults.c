@@ -24,6 +24,7 @@ void faults_choose(struct world *world) {
                         i == FAULT_disk_errors || i == FAULT_full_disks;
         world->fault_on[i] = world_chance(world, density) && !(world->is_calm && is_rough);
     }
+    world->fault_on[FAULT_pauses] |= world->options->has_slow_nodes;
     choose_apart(world, FAULT_members, 40);
     choose_apart(world, FAULT_sieges, world->options->has_sieges ? 100 : 20);
     choose_apart(world, FAULT_hung_disks, 20);
@@ -492,6 +493,7 @@ static bool draw_fault(struct world *world, enum fault *fault) {
         if (world->fault_on[i] && i != FAULT_clock_drifts) on[count++] = (enum fault)i;
     if (count == 0) return false;
     *fault = on[world_below(world, count)];
+    if (world->options->has_slow_nodes && world_chance(world, 700)) *fault = FAULT_pauses;
     return true;
 }
 
@@ -693,6 +695,7 @@ static void choose_ailment(struct world *world, bool leaves_one) {
     world->slow_disk_us = 0;
     if (!leaves_one) return;
     world->ailment = (enum ailment)world_between(world, 1, AILMENT_COUNT - 1);
+    if (world->options->has_slow_nodes) world->ailment = AILMENT_slow_disk;
     world->ailing = victim(world)->id;
     /* The others have to include a data node. */
     while (world->witnesses.is_used && roles_is_last_data_node(world, world->ailing))

@@ -46,6 +46,7 @@ static void usage(void) {
         "         --shards        two or three Raft groups that move slots between them\n"
         "         --standalone    the same, with clients that stay on one node\n"
         "         --sieges        every seed that is not calm has sieges, instead of one in five\n"
+        "         --slow-nodes    most faults are pauses, and a fault that stays is a slow disk\n"
         "         --search        clients also write indexed hashes and query them\n"
         "         --witness       every seed has witnesses, instead of one in eight\n"
         "         --planted NAME  switches a mistake on; NAME is one of:\n");
@@ -251,6 +252,7 @@ static void complain(const struct options *options, uint64_t seed,
         printf(options->world.has_standalone ? " --standalone" : " --shards");
     if (options->world.has_search) printf(" --search");
     if (options->world.has_sieges) printf(" --sieges");
+    if (options->world.has_slow_nodes) printf(" --slow-nodes");
     if (options->world.witnesses == WITNESSES_ALWAYS) printf(" --witness");
     if (options->only != NULL) printf(" --planted %s", options->only);
     printf("\n");
@@ -384,6 +386,7 @@ static void choose_seeds_for(struct world_options *world, const struct planted_b
     world->has_shards |= bug->shards != 0 || bug->gateway != 0;
     world->has_search |= bug->search != 0;
     world->has_sieges |= bug->needs_sieges;
+    world->has_slow_nodes |= bug->needs_slow_nodes;
     if (bug->needs_witnesses) world->witnesses = WITNESSES_ALWAYS;
     if (world->witnesses == WITNESSES_BY_SEED) world->witnesses = WITNESSES_NEVER;
 }
@@ -538,6 +541,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.has_search = true;
         } else if (strcmp(name, "--sieges") == 0) {
             options.world.has_sieges = true;
+        } else if (strcmp(name, "--slow-nodes") == 0) {
+            options.world.has_slow_nodes = true;
         } else if (strcmp(name, "--trace") == 0) {
             options.world.trace = true;
         } else if (strcmp(name, "--cheap") == 0) {

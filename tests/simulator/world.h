@@ -274,6 +274,7 @@ struct world_options {
     enum witness_choice witnesses;
     bool has_search;     /* searching.c */
     bool has_sieges;     /* in every seed that is not calm */
+    bool has_slow_nodes; /* most faults are pauses, and every ailment is a slow disk */
     bool has_shards;     /* several Raft groups */
     bool has_standalone; /* and clients that do not follow slots: shards/standalone.h */
     bool trace;          /* a line an event on standard output */

@@ -2,6 +2,7 @@
 #include "src/server/state/process_memory.h"
 
 #include "base/chunk.h"
+#include "base/memory.h"
 #include "src/lua/runner.h"
 #include "src/replica/search/search.h"
 #include "src/server/io_threads/io_threads.h"
@@ -194,7 +195,7 @@ void server_limit_snapshot(const struct server *server) {
 static void make_room(void *driver, uint64_t bytes) {
     struct server *server = driver;
     process_memory_measure(server);
-    server->footprint += bytes;
+    server->footprint += memory_round_up(bytes); /* A size class adds up to a quarter. */
     server_limit_snapshot(server);
     struct backlog *backlog = effects_backlog(storages_effects(replica_storages(server->replica)));
     if (backlog != NULL) backlog_lower_lag_max(backlog, server_backlog_share(server));

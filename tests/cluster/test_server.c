@@ -1397,8 +1397,12 @@ Test(server, counts_what_it_does, .fini = end) {
     cr_expect_str_eq(text, "master");
     int64_t index = info("raft_last_applied_index");
     expect_reply(context, "INCR a", "2");
-    cr_expect_gt(info("raft_last_applied_index"), index);
-    cr_expect_eq(info("master_repl_offset"), info("raft_commit_index"));
+    /* The node may commit an entry of its own between two INFO commands. */
+    int64_t applied = info("raft_last_applied_index");
+    int64_t offset = info("master_repl_offset");
+    cr_expect_gt(applied, index);
+    cr_expect_geq(offset, applied);
+    cr_expect_leq(offset, info("raft_commit_index"));
     cr_expect_gt(info("raft_log_syncs"), 0);
     cr_expect_gt(info("raft_fsync_usec_max"), 0);
     cr_expect_gt(info("raft_log_append_bytes"), 0);

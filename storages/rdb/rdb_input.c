@@ -2,6 +2,7 @@
 #include "storages/rdb/rdb_input.h"
 
 #include "base/lzf.h"
+#include "base/memory.h"
 #include "storages/rdb/rdb_format.h"
 
 enum { KEPT_BUFFER = 1 << 20 }; /* bytes; larger ones are given back when their string is done */
@@ -133,10 +134,24 @@ static enum rdb_progress give_string(struct rdb_input *input, struct bytes bytes
     return RDB_GO_ON;
 }
 
+/* Doubling would need up to three times the string's size, which a full node does not have. The
+ * declared size may be corrupt, so it is allocated only after a part of it has arrived, and a
+ * refusal is not an error. */
+static void reserve_whole_string(struct buffer *gathered, uint64_t arrived, uint64_t declared) {
+    if (arrived <= gathered->capacity || declared <= KEPT_BUFFER ||
+        arrived < declared / RDB_RESERVE_RATIO)
+        return;
+    char *data = memory_try_resize(gathered->data, declared);
+    if (data == NULL) return;
+    gathered->data = data;
+    gathered->capacity = declared;
+}
+
 static enum rdb_progress gather(struct rdb_input *input, struct bytes *string) {
     uint64_t missing = input->string.size - input->gathered.size;
     uint64_t there = (uint64_t)(input->end - input->at);
     uint64_t size = there < missing ? there : missing;
+    reserve_whole_string(&input->gathered, input->gathered.size + size, input->string.size);
     buffer_append(&input->gathered, input->at, size);
     input->at += size;
     if (size < missing) return RDB_NEED_MORE;

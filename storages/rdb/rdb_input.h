@@ -3,13 +3,15 @@
  *
  * Each function takes one thing from the bytes at hand, or nothing if it is not all there yet. What
  * is left over of a piece is a few bytes of a number at most: a string that ends in a later piece
- * is gathered as it comes. Nothing is trusted: a string takes no more memory than was fed for it.
- */
+ * is gathered as it comes. Nothing is trusted: a string takes at most RDB_RESERVE_RATIO times the
+ * memory that was fed for it. */
 #pragma once
 
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/number.h"
+
+enum { RDB_RESERVE_RATIO = 64 };
 
 enum rdb_progress {
     RDB_GO_ON,

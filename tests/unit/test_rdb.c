@@ -10,6 +10,7 @@
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_input.h"
 #include "storages/rdb/rdb_output.h"
 #include "storages/rdb/rdb_packed.h"
 #include "storages/snapshot/rdb_read.h"
@@ -1136,4 +1137,19 @@ Test(rdb, large_strings_are_compressed_behind_many_that_are_not) {
         size += size_when_put(output, bytes_of(both, SIZE));
     cr_expect_lt(size, STRINGS * SIZE / 3);
     rdb_output_destroy(output);
+}
+
+Test(rdb, a_large_string_is_allocated_once_after_a_part_of_it_has_arrived) {
+    enum { SIZE = 0x900000, PIECE = 4096 };
+    static const char length[] = {'\x80', 0, '\x90', 0, 0}, piece[PIECE];
+    struct rdb_input input = {.at = length, .end = length + sizeof(length)};
+    struct bytes string;
+    for (size_t fed = 0; rdb_read_string(&input, &string) == RDB_NEED_MORE; fed += PIECE) {
+        cr_assert_leq(input.gathered.capacity, fed * RDB_RESERVE_RATIO);
+        if (fed > SIZE / 16) cr_assert_eq(input.gathered.capacity, SIZE);
+        input.at = piece;
+        input.end = piece + PIECE;
+    }
+    cr_expect_eq(string.size, SIZE);
+    rdb_input_clear(&input);
 }

@@ -160,6 +160,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.driver_memory = client_driver_memory;
     wanted.evicted = client_note_evicted;
     wanted.clients_grew = server_note_client_growth;
+    wanted.make_room = server_make_room;
     wanted.search = search_setup(config);
     wanted.driver = server;
     wanted.admit = commands_admit;

@@ -203,8 +203,7 @@ bool allowance_accept(struct command_call *call, uint64_t bytes) {
         allowance_refuse(call);
         return false;
     }
-    if (is_measured(call) || bytes > ALLOWANCE_MINIMUM_BYTES)
-        free_garbage_for(call->storages, bytes);
+    if (is_measured(call)) free_garbage_for(call->storages, bytes);
     return true;
 }
 

@@ -428,12 +428,12 @@ struct item *keyspace_edit_text(struct command_call *call, struct item *item, si
         keyspace_announce(call->storages, &(struct key_change){.cause = CHANGE_ENCODING,
                                                                .db = call->db,
                                                                .key = item_key_span(item)});
-    struct view *view = call->storages->view;
     struct item *old = item;
     size_t old_size = item->flags & ITEM_INTEGER ? 0 : item_text(item).size;
     if (size > old_size) call->storages->work.done += cost_of_new_bytes(size - old_size);
     if (UNLIKELY(size > ITEM_INLINE_MAX) && size > item_memory(item))
         growth_watch_expect(&call->storages->meter.watch, size);
+    struct view *view = call->storages->view; /* The watch may have closed it. */
     if (LIKELY(view == NULL) || item->flags & ITEM_INTEGER)
         return item_moved(call_database(call), old, item_resize_text(item, size, text));
     struct bytes before = item_text(item);

@@ -3,6 +3,7 @@
 #include "base/prefetch.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
+#include "storages/keyspace/forecast.h"
 #include "storages/keyspace/prefetch.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -97,6 +98,16 @@ const char *storages_source_refusal(const struct storages *storages,
     return is_loading ? REPLY_LOADING_SOURCE : NULL;
 }
 
+/* While deleted data occupies memory, any write may need that memory, with or without an
+ * allowance. */
+static __attribute__((noinline, cold)) void announce_arguments(const struct command_call *call) {
+    if (!(call->command->flags & COMMAND_DENYOOM) || call->only_reads) return;
+    uint64_t bytes = 0;
+    for (uint32_t i = 1; i < call->count; i++)
+        bytes += call->args[i].size;
+    growth_watch_expect(&call->storages->meter.watch, forecast_of_arguments(bytes, call->count));
+}
+
 void storages_run(struct command_call *call) {
     struct storages *storages = call->storages;
     if (UNLIKELY(source_is_followed(&storages->source)) && refuse_client(call)) return;
@@ -107,6 +118,8 @@ void storages_run(struct command_call *call) {
         reply_error(call->reply, "ERR DB index is out of range");
         return;
     }
+    if (UNLIKELY(storages->garbage.size > 0 || storages->view_has_kept_data))
+        announce_arguments(call);
     uint64_t began = storages->work.command_began = storages->work.done;
     size_t mark = call->reply->out == NULL ? 0 : call->reply->out->size;
     if (changes_are_tracked(storages))

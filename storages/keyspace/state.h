@@ -87,6 +87,7 @@ struct storages {
     struct buffer unit_noted;           /* struct noted_key with bytes, one behind the other */
     uint64_t unit_holes;                /* left in tables since the holes were last filled */
     struct buffer garbage;              /* of struct garbage, a stack */
+    bool view_has_kept_data;            /* the open view has taken over deleted data */
     uint64_t hash_seed;                 /* node-local */
     struct slot_index *slot_index;      /* of database 0, in cluster mode; node-local; owned */
     struct shard_state *shards;         /* NULL unless the group has met another one; owned */

@@ -78,6 +78,7 @@ struct view {
     struct view_figures figures;
     uint64_t kept_bytes, shell_bytes; /* of all large values; the latter with their tails */
     uint64_t waiting_max;             /* view_limit_copies() */
+    bool is_reporting_copy;           /* to the growth watch, from inside a table or a value */
 };
 
 /* --- what is due ------------------------------------------------------------------------------ */
@@ -134,16 +135,21 @@ static size_t open_early(struct view *view, uint64_t key, uint64_t element) {
     return open_fragment(view, RDB_FRAGMENT_EARLY, (struct rdb_order){key, element}, 0);
 }
 
+static void overflow(struct view *view) {
+    view->figures.has_overflowed = true;
+    view->figures.waiting_bytes = 0;
+    buffer_clear(&view->piece);
+}
+
 static void close_early(struct view *view, size_t at) {
     close_fragment(view, at);
     view->figures.early_bytes += view->piece.size - at;
     view->figures.waiting_bytes += view->piece.size - at;
+    view->is_reporting_copy = true;
     growth_watch_note(&view->storages->meter.watch, view->piece.size - at);
-    if (LIKELY(view->figures.waiting_bytes <= view->waiting_max)) return;
-    /* It is inside a command, so the tables stay open until its owner ends it. */
-    view->figures.has_overflowed = true;
-    view->figures.waiting_bytes = 0;
-    buffer_clear(&view->piece);
+    view->is_reporting_copy = false;
+    /* The caller still uses its table or its blocks, so they stay open. */
+    if (UNLIKELY(view->figures.waiting_bytes > view->waiting_max)) overflow(view);
 }
 
 /* The next `count` were recorded early. */
@@ -181,6 +187,7 @@ static void keep_value(struct value_view *value, uint64_t bytes) {
     value->is_kept = true;
     value->kept_bytes = bytes;
     value->owner->kept_bytes += bytes;
+    value->owner->storages->view_has_kept_data = true;
 }
 
 static uint64_t shell_bytes(const struct value_view *value) {
@@ -567,6 +574,7 @@ static bool view_keeps_database(const struct garbage *garbage) {
     database->is_kept = true;
     database->kept = *garbage;
     database->kept_bytes = table_memory(database->of);
+    database->owner->storages->view_has_kept_data = true;
     return true;
 }
 
@@ -617,6 +625,7 @@ void view_lose(struct view *view) {
         close_database(&view->databases[db]);
     view->present = NULL;
     view->storages->view = NULL;
+    view->storages->view_has_kept_data = false;
     view->storages = NULL;
 }
 
@@ -626,6 +635,13 @@ bool view_is_lost(const struct view *view) {
 
 void view_limit_copies(struct storages *storages, uint64_t bytes) {
     if (storages->view != NULL) storages->view->waiting_max = bytes;
+}
+
+void view_release_deleted(struct storages *storages) {
+    struct view *view = storages->view;
+    if (view == NULL || view->is_reporting_copy) return;
+    overflow(view);
+    view_lose(view);
 }
 
 void view_end(struct view *view) {

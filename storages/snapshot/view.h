@@ -31,7 +31,7 @@ struct view_figures {
     uint64_t early_bytes; /* so far */
     size_t waiting_bytes; /* early ones that were not taken yet */
     uint64_t kept_keys;   /* flushed, and still held for the view */
-    bool has_overflowed;  /* view_limit_copies() */
+    bool has_overflowed;  /* view_limit_copies() or view_release_deleted() */
 };
 struct view_figures view_figures(const struct view *view);
 
@@ -46,6 +46,9 @@ struct view_memory view_measure_memory(struct storages *storages);
 /* One log entry can touch any number of keys. If their copies exceed `bytes` before they are taken,
  * the open view drops them and is lost. A new view has no limit. */
 void view_limit_copies(struct storages *storages, uint64_t bytes);
+/* For growth_watch.make_room. The open view is lost, and the deleted data that it kept becomes
+ * garbage. Does nothing if the view itself has called the watch. */
+void view_release_deleted(struct storages *storages);
 
 /* The storages are about to go, or to be replaced: nothing more will come. The view stays its
  * owner's, who notices by view_is_lost(). */

@@ -1,8 +1,8 @@
 /* growth_watch.h: tells the driver while a command or an expiry allocates much memory, so that it
- * can take memory back from clients and replicas in time (docs/internals/memory.md).
+ * can take memory back from deleted data, clients and replicas in time (docs/internals/memory.md).
  *
  * Node-local: it changes no result. As when a reply grows, any call may empty the output buffer of
- * any client. */
+ * any client and free deleted values. It may also close the open view. */
 #pragma once
 
 #include <stddef.h>

@@ -222,10 +222,20 @@ static void compare_digests(struct twins *twins, uint64_t (*digest_of)(const str
     }
 }
 
+/* growth_watch.make_room of a node that is always short of memory. */
+static void free_deleted_values(void *storages, uint64_t bytes) {
+    (void)bytes;
+    (void)storages_free_some(storages, UINT64_MAX);
+    storages_meter(storages)->watch.unreported_bytes = GROWTH_WATCH_STEP_BYTES;
+}
+
 void twins_run(struct twins *twins, uint64_t us) {
     report_memory(twins);
     for (int side = 0; side < TWINS; side++) {
         struct replica_box *box = &twins->boxes[side];
+        struct storages *last = replica_storages(box->replicas[TWIN_NODES]);
+        storages_meter(last)->watch =
+            (struct growth_watch){free_deleted_values, last, GROWTH_WATCH_STEP_BYTES};
         for (int i = 0; i < TWIN_CLIENTS; i++) {
             const struct box_client *client = twins->clients[i].sides[side];
             if (client == NULL) continue;

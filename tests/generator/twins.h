@@ -3,7 +3,7 @@
  *
  * The two clusters show that replies are deterministic. The two nodes of a cluster show that a
  * command has the same effect with and without a client that waits for its reply, and after a
- * restart from a snapshot. */
+ * restart from a snapshot. The second node also frees deleted values in the middle of commands. */
 #pragma once
 
 #include "tests/unit/replica_box.h"

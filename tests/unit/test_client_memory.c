@@ -12,7 +12,7 @@ static struct replica_box box;
 static struct replica *replica;
 static struct box_client *control, *clients[CLIENTS];
 static uint32_t evictions, growth_reports;
-static uint64_t peak_bytes, peak_outbox_bytes;
+static uint64_t peak_bytes, peak_outbox_bytes, largest_claim;
 
 static void note_evicted(struct session *session, size_t bytes) {
     cr_expect_eq(session->ending, SESSION_ENDS_NOW);
@@ -35,9 +35,10 @@ static size_t note_peak(const struct session *session) {
     return 0;
 }
 
-static void note_growth(void *driver, struct client_memory_limit *limit) {
+static void note_growth(void *driver, uint64_t claimed_bytes, struct client_memory_limit *limit) {
     (void)driver;
     (void)limit;
+    if (claimed_bytes > largest_claim) largest_claim = claimed_bytes;
     growth_reports++;
 }
 
@@ -258,6 +259,7 @@ Test(client_memory, requests_count_before_they_are_complete) {
     box_client_send(&box, clients[2], "EXEC\r\n");
     expect_reply("EXISTS key\r\n", ":0\r\n");
     cr_expect_gt(growth_reports, 0);
+    cr_expect_geq(largest_claim, 600 * KB, "the driver learns of a buffer before it is allocated");
     set_limit(LIMIT / 2, true);
     box_client_send(&box, clients[3], "*2\r\n$3\r\nGET\r\n$900000\r\n");
     box_client_send(&box, clients[3], "a");

@@ -228,6 +228,48 @@ Test(view, the_file_is_that_of_its_beginning_whatever_happens_meanwhile, .timeou
     cr_assert(early_bytes > 0 && spilled_bytes > 0 && given_up > 0, "all of it was tried");
 }
 
+struct shortage {
+    struct storages *storages;
+    uint32_t calls_left; /* until the view is released */
+};
+
+static void release_deleted(void *driver, uint64_t bytes) {
+    (void)bytes;
+    struct shortage *shortage = driver;
+    if (shortage->calls_left > 0)
+        shortage->calls_left--;
+    else
+        view_release_deleted(shortage->storages);
+    (void)storages_free_some(shortage->storages, UINT64_MAX);
+    shortage->storages->meter.watch.unreported_bytes = GROWTH_WATCH_STEP_BYTES;
+}
+
+Test(view, releasing_deleted_data_inside_a_command_changes_no_result, .timeout = 280) {
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        struct chance *watched = chance_create(seed), *plain = chance_create(seed);
+        struct storages *storages = fixture_storages(watched->fixture);
+        struct shortage shortage = {storages, 0};
+        storages->meter.watch =
+            (struct growth_watch){release_deleted, &shortage, GROWTH_WATCH_STEP_BYTES};
+        for (uint32_t round = 0; round < 20; round++) {
+            add_large_values(watched);
+            add_large_values(plain);
+            shortage.calls_left = round * round;
+            struct view *view = view_begin(storages, &(struct rdb_write_options){0});
+            for (int i = 0; i < 100000 && !view_is_lost(view); i++) {
+                run_some(watched, 1);
+                run_some(plain, 1);
+            }
+            cr_assert(view_figures(view).has_overflowed && !storages_has_view(storages));
+            view_end(view);
+            storages_check(storages);
+        }
+        cr_expect_eq(storages_digest(storages), storages_digest(fixture_storages(plain->fixture)));
+        chance_destroy(watched);
+        chance_destroy(plain);
+    }
+}
+
 Test(view, pieces_of_any_size_come_to_an_end) {
     struct chance *chance = chance_create(1);
     add_large_values(chance);

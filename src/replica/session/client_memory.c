@@ -217,21 +217,21 @@ static void limit_cursors(struct replica *replica) {
 
 /* One iteration of the event loop can serve many clients and apply many entries, so the limit may
  * rest on a measurement that is long out of date. */
-static void report_growth(struct replica *replica) {
+static void report_growth(struct replica *replica, uint64_t claimed_bytes) {
     struct client_memory *memory = &replica->client_memory;
     uint64_t unreported = memory->grown_bytes - memory->reported_bytes;
     if (unreported < memory->limit.total_bytes / LIMIT_PARTS || unreported < REPORTED_BYTES_MIN)
         return;
     memory->reported_bytes = memory->grown_bytes;
     if (replica->config.clients_grew != NULL)
-        replica->config.clients_grew(replica->config.driver, &memory->limit);
+        replica->config.clients_grew(replica->config.driver, claimed_bytes, &memory->limit);
     limit_cursors(replica);
 }
 
 void client_memory_recount(struct session *session) {
     if (session->memory.is_evicted) free_buffers(session);
     count(session);
-    report_growth(session->memory.replica);
+    report_growth(session->memory.replica, session->memory.claimed_bytes);
     enforce_limit(session->memory.replica);
 }
 

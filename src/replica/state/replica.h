@@ -239,8 +239,11 @@ struct replica_config {
      * may happen inside any call, so the driver must not close the session here. May be NULL. */
     void (*evicted)(struct session *session, size_t bytes);
     /* Clients have allocated another part of their limit, and may have freed as much. The driver
-     * may correct the limit before it is enforced. Or NULL. */
-    void (*clients_grew)(void *driver, struct client_memory_limit *limit);
+     * may correct the limit before it is enforced. `claimed_bytes` are about to be allocated. Or
+     * NULL. */
+    void (*clients_grew)(void *driver, uint64_t claimed_bytes, struct client_memory_limit *limit);
+    /* growth_watch.make_room, for every state that the replica holds. Or NULL. */
+    void (*make_room)(void *driver, uint64_t bytes);
     void *driver;
     /* redis.log() of a client's script; the level as Redis has it. NULL: nobody reads it. */
     void (*write_line)(const struct session *session, int level, struct bytes text);

@@ -6,6 +6,7 @@
 #include "src/replica/state/replica_internal.h"
 #include "storages/acl/users.h"
 #include "storages/cluster/shard_planted.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/scripts/scripts.h"
 #include "storages/search_index/indexes.h"
 
@@ -154,6 +155,8 @@ void replica_set_storages(struct replica *replica, struct storages *storages) {
     replica->taps.is_state_new = true;
     if (replica->config.witness_users.size > 0)
         CHECK(storages_restore_users(storages, replica->config.witness_users));
+    storages_meter(storages)->watch = (struct growth_watch){.make_room = replica->config.make_room,
+                                                            .driver = replica->config.driver};
     storages_lend_region(storages, replica->config.script_region);
     indexes_set_host(storages, replica->search.host);
     storages_plant_shard_bugs(storages, planted_in_storages(&replica->config.shards));

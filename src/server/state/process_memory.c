@@ -54,9 +54,13 @@ struct transient_limits server_transient_limits(const struct server *server) {
     };
 }
 
-bool server_is_short_of_memory(const struct server *server) {
+static bool would_be_short(const struct server *server, uint64_t more_bytes) {
     const uint64_t rest_max = 64 << 20, usable = memory_usable(server->process_memory);
-    return server->footprint > usable - smaller(usable / 8, rest_max);
+    return server->footprint + more_bytes > usable - smaller(usable / 8, rest_max);
+}
+
+bool server_is_short_of_memory(const struct server *server) {
+    return would_be_short(server, 0);
 }
 
 /* --- measuring -------------------------------------------------------------------------------- */
@@ -99,6 +103,10 @@ uint64_t server_counted_memory(const struct server *server) {
     return difference(data_memory(server), images + server->indexes.reclaimable_bytes);
 }
 
+static bool view_keeps_much(const struct server *server, struct view_memory view) {
+    return view.is_partial || view.kept > server_transient_limits(server).snapshot_bytes;
+}
+
 void process_memory_measure(struct server *server) {
     struct view_memory view = {0};
     if (server->replica != NULL) {
@@ -120,8 +128,7 @@ void process_memory_measure(struct server *server) {
      * keys that replace it would be evicted. */
     if (view.is_partial) view.kept = server->used_memory;
     server->transient_memory = memory_transient() + server->ring_bytes + view.copied + view.kept;
-    uint64_t kept_max = server_transient_limits(server).snapshot_bytes;
-    server->keeps_too_much = view.kept > kept_max && server_is_short_of_memory(server);
+    server->keeps_too_much = view_keeps_much(server, view) && server_is_short_of_memory(server);
 }
 
 /* Not inside a command, unlike the measurement above. */
@@ -154,6 +161,30 @@ static bool shrink_images(const struct server *server) {
     return true;
 }
 
+/* Deleted values are freed in the background, unless an allocation of `bytes` needs their memory.
+ * Leaves a current measurement. */
+static void free_deleted_for(struct server *server, uint64_t bytes) {
+    enum { ELEMENTS_PER_STEP = 8192 };
+    struct storages *storages = replica_storages(server->replica);
+    process_memory_measure(server);
+    for (bool has_more = storages_free_some(storages, 0);
+         has_more && would_be_short(server, bytes);) {
+        has_more = storages_free_some(storages, ELEMENTS_PER_STEP);
+        process_memory_measure(server);
+    }
+}
+
+/* A snapshot loses the deleted data that it keeps only if the allocation would not fit otherwise,
+ * because it then has to start again. */
+static void release_snapshot_for(struct server *server, uint64_t bytes) {
+    struct storages *storages = replica_storages(server->replica);
+    if (server->footprint + bytes <= memory_usable(server->process_memory) ||
+        !view_keeps_much(server, view_measure_memory(storages)))
+        return;
+    view_release_deleted(storages);
+    free_deleted_for(server, bytes);
+}
+
 /* Freed pages count against the limit of the process. Scripts cannot reuse them, and they may be
  * too small for the next buffer. Call after memory_used(). */
 static void return_free_pages(const struct server *server) {
@@ -176,9 +207,10 @@ static struct client_memory_limit limit_for_clients(struct server *server) {
     return limit;
 }
 
-void server_note_client_growth(void *driver, struct client_memory_limit *limit) {
+void server_note_client_growth(void *driver, uint64_t claimed_bytes,
+                               struct client_memory_limit *limit) {
     struct server *server = driver;
-    process_memory_measure(server);
+    free_deleted_for(server, claimed_bytes);
     return_free_pages(server);
     *limit = limit_for_clients(server);
 }
@@ -190,12 +222,14 @@ void server_limit_snapshot(const struct server *server) {
     view_limit_copies(replica_storages(server->replica), share > least ? share : least);
 }
 
-/* growth_watch.make_room. The log has promised its room to the entry, and the entry cannot wait.
- * What clients and replicas have taken of that memory since then is taken back. */
-static void make_room(void *driver, uint64_t bytes) {
+/* The log has promised its room to the entry, and the entry cannot wait. That memory is taken back
+ * from deleted data first, and then from replicas and clients. */
+void server_make_room(void *driver, uint64_t bytes) {
     struct server *server = driver;
-    process_memory_measure(server);
-    server->footprint += memory_round_up(bytes); /* A size class adds up to a quarter. */
+    uint64_t rounded = memory_round_up(bytes); /* A size class adds up to a quarter. */
+    free_deleted_for(server, rounded);
+    release_snapshot_for(server, rounded);
+    server->footprint += rounded;
     server_limit_snapshot(server);
     struct backlog *backlog = effects_backlog(storages_effects(replica_storages(server->replica)));
     if (backlog != NULL) backlog_lower_lag_max(backlog, server_backlog_share(server));
@@ -236,9 +270,7 @@ void server_look_at_memory(struct server *server) {
     server->over_memory = is_full && !server->room_is_made;
     replica_set_client_memory_limit(server->replica, limit_for_clients(server));
     server_limit_snapshot(server);
-    /* Here, because a snapshot from the leader replaces the storages. */
-    storages_meter(replica_storages(server->replica))->watch =
-        (struct growth_watch){.make_room = make_room, .driver = server};
+    storages_meter(replica_storages(server->replica))->watch.unreported_bytes = 0;
 }
 
 static struct replica_process describe_process(const struct server *server) {

@@ -46,4 +46,7 @@ void process_memory_report(struct server *server);
 /* replica_config.measure_process */
 void server_measure_process(void *driver, struct replica_process *process);
 /* replica_config.clients_grew */
-void server_note_client_growth(void *driver, struct client_memory_limit *limit);
+void server_note_client_growth(void *driver, uint64_t claimed_bytes,
+                               struct client_memory_limit *limit);
+/* replica_config.make_room */
+void server_make_room(void *driver, uint64_t bytes);

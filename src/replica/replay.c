@@ -36,6 +36,7 @@ struct replay *replay_create(const struct replica_config *config, struct snapsho
     struct replay *replay = memory_allocate_zeroed(sizeof(*replay));
     replay->replica = replica_create(&own, (struct replica_moment){0});
     if (load->storages != NULL) start_from(replay->replica, load);
+    storages_free_garbage_on_growth(replay->replica->storages);
     return replay;
 }
 

@@ -56,6 +56,7 @@ static enum rdb_progress load_text(struct rdb_loader *loader, struct bytes text,
     if (status == JSON_NO_ROOM) return fail_by_size(loader->input, 0);
     if (status != JSON_PARSED) return rdb_malformed(loader->input, is_corrupt);
     if (!has_room_for_nodes(loader, buffer_bytes(canonical))) return fail_by_size(loader->input, 0);
+    rdb_input_trim(loader->input); /* This frees a large `text`, so that two copies suffice. */
     loader->value = json_document_create(buffer_bytes(canonical), options.hash_seed);
     rdb_trim(canonical);
     return RDB_GO_ON;

@@ -106,6 +106,15 @@ bool storages_free_some(struct storages *storages, uint64_t budget) {
     return false;
 }
 
+static void free_all(void *storages, uint64_t bytes) {
+    (void)bytes;
+    (void)storages_free_some(storages, UINT64_MAX);
+}
+
+void storages_free_garbage_on_growth(struct storages *storages) {
+    storages->meter.watch = (struct growth_watch){.make_room = free_all, .driver = storages};
+}
+
 uint64_t storages_garbage(const struct storages *storages) {
     uint64_t count = 0;
     struct garbage garbage;

@@ -81,6 +81,8 @@ void storages_free_for_work(struct storages *storages, uint64_t units);
 struct outbox *storages_outbox(struct storages *storages);
 /* Frees values that were detached because of their size, up to `budget` elements; true if more. */
 bool storages_free_some(struct storages *storages, uint64_t budget);
+/* Installs a growth watch that frees all such values. For a state that no driver measures. */
+void storages_free_garbage_on_growth(struct storages *storages);
 /* Adds up to `budget` keys to the index of keys by slot; true if more are missing. Without effect
  * on any result. */
 bool storages_build_slot_index(struct storages *storages, uint32_t budget);

@@ -173,14 +173,17 @@ struct item *rdb_read_value_within(struct storages *storages, struct rdb_source 
     struct rdb_loader loader = {.input = &input, .storages = storages, .source = source};
     if (!rdb_loader_begin_type(&loader, (uint8_t)bytes.data[0])) return NULL;
     const struct rdb_codec *codec = loader.codec;
-    uint64_t expansion = step_expansion(codec, loader.form);
+    input.expansion = step_expansion(codec, loader.form);
+    input.watch = &storages->meter.watch;
     input.is_limited = true;
     enum rdb_progress progress = RDB_GO_ON;
     for (uint64_t size = 0; progress == RDB_GO_ON && !*is_too_large;) {
-        input.unpack_room = (room - size) / expansion;
+        input.unpack_room = (room - size) / input.expansion;
+        uint64_t before = size;
         progress = loader.step(&loader);
         if (loader.value != NULL && progress != RDB_FAILED)
             size = keyspace_value_logical_size(storages, codec->type, loader.value);
+        if (size > before) growth_watch_note(input.watch, size - before);
         *is_too_large = size > room || (progress == RDB_FAILED && input.error == ERROR_FULL);
     }
     struct item *item = NULL;

@@ -124,6 +124,7 @@ static enum rdb_progress give_string(struct rdb_input *input, struct bytes bytes
         if (size > input->unpack_room)
             return fail(input, ERROR_FULL, "a compressed string is too large");
         input->unpack_room -= size;
+        if (input->watch != NULL) growth_watch_expect(input->watch, size * input->expansion);
     }
     if (size == 0 || size / LZF_RATIO_MAX > bytes.size ||
         !lzf_decompress(bytes, buffer_reserve(&input->unpacked, size), size))

@@ -10,6 +10,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/number.h"
+#include "storages/structures/growth_watch.h"
 
 enum { RDB_RESERVE_RATIO = 64 };
 
@@ -43,6 +44,8 @@ struct rdb_input {
      * error is ERROR_FULL. */
     bool is_limited;
     uint64_t unpack_room;
+    struct growth_watch *watch; /* lent; may be NULL */
+    uint64_t expansion;         /* for `watch`: bytes of memory for each decompressed byte */
 
     enum error error; /* after RDB_FAILED: ERROR_MALFORMED, or ERROR_VERSION */
     const char *complaint;

@@ -25,6 +25,7 @@ struct saver {
     bool is_put_off;                      /* the one under way: another one follows at once */
     bool is_abandoned;                    /* the one under way: its save was cancelled */
     bool was_put_off;                     /* the one before: so this one is not */
+    unsigned overflows;                   /* snapshots in a row that had too little memory */
     uint64_t began_us;
     uint64_t changes;     /* so far when it began */
     uint64_t used_memory; /* then, bytes */
@@ -50,7 +51,10 @@ struct saver {
 static void end_writing(struct saver *saver) {
     struct server *server = saver->server;
     const struct snapshot_thread_report *report = &saver->report;
-    if (snapshot_thread_progress(saver->scribe).has_overflowed)
+    bool has_overflowed = snapshot_thread_progress(saver->scribe).has_overflowed;
+    if (has_overflowed || !saver->is_put_off)
+        saver->overflows = has_overflowed ? saver->overflows + 1 : 0;
+    if (has_overflowed)
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "Background saving stopped: too little memory for the data that changed");
     snapshot_thread_destroy(saver->scribe);
@@ -254,9 +258,12 @@ void saver_hurry(struct saver *saver) {
     if (saver->scribe != NULL) snapshot_thread_hurry(saver->scribe);
 }
 
+/* An entry can end a snapshot without warning. If that keeps happening, entries wait from the
+ * start, or the log would never be compacted. */
 bool saver_is_behind(const struct saver *saver) {
-    return saver->scribe != NULL &&
-           snapshot_thread_is_behind(saver->scribe, saver->server->keeps_too_much);
+    enum { OVERFLOWS_MAX = 4 };
+    bool lacks_memory = saver->server->keeps_too_much || saver->overflows >= OVERFLOWS_MAX;
+    return saver->scribe != NULL && snapshot_thread_is_behind(saver->scribe, lacks_memory);
 }
 
 bool saver_is_busy(const struct saver *saver) {

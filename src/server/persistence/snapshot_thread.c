@@ -309,9 +309,9 @@ void snapshot_thread_hurry(struct snapshot_thread *snapshot) {
     give_share(snapshot, snapshot->share_nice);
 }
 
-bool snapshot_thread_is_behind(struct snapshot_thread *snapshot, bool keeps_too_much) {
+bool snapshot_thread_is_behind(struct snapshot_thread *snapshot, bool lacks_memory) {
     if (!snapshot->reads) return false;
-    if (!keeps_too_much && bytes_ahead(snapshot) <= snapshot->options.memory_max / 2) return false;
+    if (!lacks_memory && bytes_ahead(snapshot) <= snapshot->options.memory_max / 2) return false;
     snapshot_thread_hurry(snapshot);
     give_share(snapshot, snapshot->loop_nice); /* It waits for the thread. */
     return true;

@@ -73,6 +73,8 @@ bool rdb_output_rest(struct rdb_output *output) {
 
 /* --- parts ------------------------------------------------------------------------------------ */
 
+enum { LARGE_PART = 1 << 20, PART_SPARE = 64 << 10 }; /* bytes */
+
 struct recorded {
     rdb_part *part;
     uint64_t size; /* of the bytes that follow, without what fills them up to eight */
@@ -82,7 +84,8 @@ static void record_two(struct rdb_output *output, rdb_part *part, struct bytes f
                        struct bytes second) {
     struct recorded recorded = {part, first.size + second.size};
     size_t size = sizeof(recorded) + ((recorded.size + 7) & ~(size_t)7);
-    char *at = buffer_reserve(output->out, size);
+    /* With spare room, the small parts after a large one do not double the buffer. */
+    char *at = buffer_reserve(output->out, UNLIKELY(size > LARGE_PART) ? size + PART_SPARE : size);
     memcpy(at, &recorded, sizeof(recorded));
     if (first.size > 0) memcpy(at + sizeof(recorded), first.data, first.size);
     if (second.size > 0) memcpy(at + sizeof(recorded) + first.size, second.data, second.size);

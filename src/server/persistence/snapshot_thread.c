@@ -238,8 +238,17 @@ static void end_reading(struct snapshot_thread *snapshot) {
     snapshot->reads = false;
 }
 
+static size_t queued_bytes(const struct snapshot_thread *snapshot) {
+    size_t size = 0;
+    for (uint32_t at = atomic_load(&snapshot->taken); at != atomic_load(&snapshot->sent); at++)
+        size += snapshot->pieces[at % PIECES].size;
+    return size;
+}
+
+/* A piece holds at least one whole element, so their number alone does not limit their memory. */
 static bool has_room(const struct snapshot_thread *snapshot) {
-    return atomic_load(&snapshot->sent) - atomic_load(&snapshot->taken) < PIECES;
+    return atomic_load(&snapshot->sent) - atomic_load(&snapshot->taken) < PIECES &&
+           queued_bytes(snapshot) <= snapshot->options.memory_max;
 }
 
 /* A buffer that has had to hold much is not kept so large. */
@@ -265,10 +274,7 @@ static void send_piece(struct snapshot_thread *snapshot) {
 
 /* Bytes that the thread has not made anything of yet. */
 static size_t bytes_ahead(const struct snapshot_thread *snapshot) {
-    size_t size = snapshot_writer_figures(snapshot->writer).waiting_bytes;
-    for (uint32_t at = atomic_load(&snapshot->taken); at != atomic_load(&snapshot->sent); at++)
-        size += snapshot->pieces[at % PIECES].size;
-    return size;
+    return snapshot_writer_figures(snapshot->writer).waiting_bytes + queued_bytes(snapshot);
 }
 
 static void read_on(struct snapshot_thread *snapshot) {

@@ -245,10 +245,12 @@ static size_t queued_bytes(const struct snapshot_thread *snapshot) {
     return size;
 }
 
-/* A piece holds at least one whole element, so their number alone does not limit their memory. */
+/* A piece holds at least one whole element, so their number alone does not limit their memory. The
+ * limit is well below that of snapshot_thread_is_behind(), so that reading ahead stops no writes.
+ */
 static bool has_room(const struct snapshot_thread *snapshot) {
     return atomic_load(&snapshot->sent) - atomic_load(&snapshot->taken) < PIECES &&
-           queued_bytes(snapshot) <= snapshot->options.memory_max;
+           queued_bytes(snapshot) <= snapshot->options.memory_max / 8;
 }
 
 /* A buffer that has had to hold much is not kept so large. */

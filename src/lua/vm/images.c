@@ -12,6 +12,7 @@ struct images {
 };
 
 enum { LINE = 64 };
+_Static_assert(sizeof(struct image) % LINE == 0, "the padding completes a cache line");
 
 static uint32_t count_changed(const char *region, const struct image *base) {
     uint32_t count = 0;

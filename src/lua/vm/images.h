@@ -17,7 +17,10 @@ struct image {
     uint64_t begin, size; /* of what lies behind the base: its offsets in the region */
     uint64_t held;        /* bytes of it that are held */
     uint32_t line_count;  /* of those that differ from the base */
-    char bytes[] __attribute__((aligned(64)));
+    /* Puts `bytes` at the start of a cache line when jemalloc allocates the image. Other
+     * allocators align less, so the type must not require that alignment. */
+    char padding[44];
+    _Alignas(16) char bytes[];
 };
 
 /* Of the first `size` bytes there, a multiple of 64; released by whoever has it, or by

@@ -24,6 +24,7 @@ test('layers', find_program('layers.py'), args: [meson.project_source_root(), me
 test('layers_finds', find_program('test_layers.py'), suite: 'source')
 test('event_names', find_program('event_names.py'), suite: 'source')
 test('alignment', find_program('alignment.py'), suite: 'source')
+test('alignment_finds', find_program('test_alignment.py'), suite: 'source')
 test('format', find_program('../../scripts/format'), args: ['--check'], suite: 'source')
 test('shown', find_program('test_shown.py'), suite: 'source')
 test('compatibility', find_program('compatibility.py'), suite: 'source')

@@ -72,6 +72,7 @@ test('simulate-witness', simulate, suite: is_sanitized ? ['simulator', 'long'] :
   priority: 1, args: ['--witness', '--first', '101', '--seeds', is_sanitized ? '150' : '60'])
 test('simulate-search', simulate, suite: 'simulator', timeout: 300,
   args: ['--search', '--seeds', is_sanitized ? '3' : '20'])
+test('simulate-replay', find_program('test_replay.py'), args: [simulate], suite: 'simulator', timeout: 300)
 if is_sanitized
   test('simulate-more', simulate, suite: ['simulator', 'long'], timeout: 300, args: ['--first', '11', '--seeds', '190'])
 endif

@@ -245,8 +245,9 @@ static uint64_t report(const struct options *options, const struct totals *total
 
 static void complain(const struct options *options, uint64_t seed,
                      const struct world_result *result) {
-    printf("seed %llu: %s\n    again: scripts/simulate --seed %llu --trace",
-           (unsigned long long)seed, result->violation, (unsigned long long)seed);
+    /* The command names this binary, because `tiny_limits` changes what a seed does. */
+    printf("seed %llu: %s\n    again: %s --seed %llu --trace", (unsigned long long)seed,
+           result->violation, program_invocation_name, (unsigned long long)seed);
     if (options->world.nodes != 0) printf(" --nodes %u", options->world.nodes);
     if (options->world.has_shards)
         printf(options->world.has_standalone ? " --standalone" : " --shards");

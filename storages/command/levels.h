@@ -61,5 +61,7 @@ enum storages_level {
     LEVEL_OF_LIMITED_COPIES = 20, /* memory limits cover copies of JSON, filters and effects */
     LEVEL_OF_HOME_STATUS = 21,    /* a logged status says whether its shard owned slot 0 */
     LEVEL_OF_INVITED_HOME = 21,   /* the first version of a catalog invites its own home */
-    LEVEL_NEWEST = LEVEL_OF_HOME_STATUS,
+    LEVEL_OF_CONFIG_EDITS = 22,   /* edited configuration files change settings and users */
+    LEVEL_OF_REDIS_VERSION = 22,  /* the reported version is a setting of its own */
+    LEVEL_NEWEST = LEVEL_OF_CONFIG_EDITS,
 };

@@ -15,7 +15,7 @@ foreach release, suites : {'28c461f': [], '93116a8': ['once', 'long'], 'ce756e5'
   'f86bc6a': ['once', 'long'], '5f36367': ['once', 'long'], '6e87958': ['once', 'long'],
   '65f1e3f': ['once', 'long'], 'a32e37b': ['once', 'long'], '69c0d65': ['once', 'long'], '0ad7c74': ['once', 'long'],
   '54bfd93': ['once', 'long'], '21d60b5': ['once', 'long'], 'c6d4864': ['once', 'long'],
-  '940a4c0': ['once', 'long'], '484061f': ['once']}
+  '940a4c0': ['once', 'long'], '966e146': ['once']}
   test('versions_upgrade_' + release, find_program('test-upgrade'),
     suite: ['cluster', 'versions', 'full'] + suites, timeout: 900,
     args: [hamok_server, meson.project_build_root() / 'released', release])

@@ -40,6 +40,7 @@ RELEASES = (
     ("705e88e8e084ba7b2130156d812ab23ccf9c6f3d", 21),
     ("0629bbbc986ab086512a3746b4cea320cff984ec", 21),
     ("484061fb36a4905d31e3ef1d245e470347321e77", 21),
+    ("966e146d2eb665dc31183f15d4a1e2c7dcfd8b6d", 21),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

@@ -13,19 +13,22 @@ config = declare_dependency(link_with: config_lib, include_directories: root, de
 bootstrap_plan_lib = static_library('bootstrap_plan', files('config/bootstrap_plan.c'), include_directories: root)
 bootstrap_plan = declare_dependency(link_with: bootstrap_plan_lib, dependencies: [config, storages])
 
+durable_file_lib = static_library('durable_file', files('os/durable_file.c', 'os/open_file.c'),
+  include_directories: root)
+
 # The disk's threads; on its own so that its test links it alone.
 threads = dependency('threads')
 disk_lib = static_library('disk', files('disk/append_file.c', 'disk/disk.c', 'os/log.c', 'os/log_queue.c',
-    'os/open_file.c', 'os/priority.c', 'os/shrink.c', 'os/thread.c'), include_directories: root,
+    'os/priority.c', 'os/shrink.c', 'os/thread.c'), include_directories: root,
   dependencies: [threads])
-disk = declare_dependency(link_with: disk_lib, include_directories: root,
+disk = declare_dependency(link_with: [disk_lib, durable_file_lib], include_directories: root,
   dependencies: [base, threads])
 
 # Who a node is, and how nodes become a cluster.
 founding_lib = static_library('founding', files('peer/founding.c', 'peer/identity.c', 'peer/identity_file.c', 'peer/joining.c',
     'peer/profile.c'),
   include_directories: root)
-founding = declare_dependency(link_with: founding_lib, include_directories: root,
+founding = declare_dependency(link_with: [founding_lib, durable_file_lib], include_directories: root,
   dependencies: [base, raft])
 
 # What nodes say to each other before either believes the other.
@@ -138,7 +141,6 @@ server_sources = files(
   'control/startup_proposals.c',
   'control/stop.c',
   'control/witness.c',
-  'disk/file_moves.c',
   'disk/known_dumps.c',
   'disk/own_files.c',
   'disk/paced_writer.c',

@@ -54,6 +54,10 @@ if get_option('b_sanitize') == 'none'
   other_strtod = shared_library('other_strtod', 'other_strtod.c')
   foreach name, library_name : {'trace': 'tracer', 'disk': 'faulty_disk', 'clocks': 'shifted_clock'}
     library = shared_library(library_name, library_name + '.c')
+    if name == 'trace'
+      test('durable_files', find_program('test-durable-files'), suite: ['cluster', 'once'], timeout: 200,
+        args: [hamok_server, library])
+    endif
     if name == 'clocks'
       test('point_in_time_long', find_program('test-history'), suite: ['cluster', 'once', 'long'], timeout: 600,
         args: [hamok_server, '--long', library])

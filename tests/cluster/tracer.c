@@ -1,18 +1,25 @@
 /* tracer.c: a library that is loaded in front of libc (LD_PRELOAD) and notes, with its moment, what
- * the unchanged server binary writes to its log, syncs and answers. test_trace.c reads it.
+ * the unchanged server binary writes to its log, syncs and answers. test_trace.c and
+ * test-durable-files read it.
  *
  * Lines of the file that HAMOK_TRACE_FILE names; moments are nanoseconds of CLOCK_MONOTONIC, one
  * clock for all processes:
  *
  *   W <moment> <file> <mark>     "mark-<number>" stands in what pwritev() or pwritev2() has written
  *   S <begin> <end> <file>       fdatasync() has returned 0, or a pwritev2() with RWF_DSYNC
- *   R <moment> <number>          send() is about to give ":<number>" to a client */
+ *   R <moment> <number>          send() is about to give ":<number>" to a client
+ *   K                            send() is about to give "+OK" to a client
+ *   F <thread> <inode>           fsync() has returned 0
+ *   M <thread> <inode> <old directory> <new directory> <name>
+ *                                a rename has returned 0; directories are given by inode */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -81,9 +88,42 @@ int fdatasync(int fd) {
     return status;
 }
 
+static unsigned long long inode_of(int directory, const char *path) {
+    struct stat status;
+    return fstatat(directory, path, &status, AT_EMPTY_PATH) == 0 ? status.st_ino : 0;
+}
+
+static unsigned long long parent_of(int directory, const char *path) {
+    char parent[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    snprintf(parent, sizeof(parent), "%.*s.", slash == NULL ? 0 : (int)(slash + 1 - path), path);
+    return inode_of(directory, parent);
+}
+
+int fsync(int fd) {
+    char line[96];
+    if (syscall(SYS_fsync, fd) != 0) return -1;
+    note(line, snprintf(line, sizeof(line), "F %d %llu\n", gettid(), inode_of(fd, "")));
+    return 0;
+}
+
+int renameat(int from_directory, const char *from, int to_directory, const char *to) {
+    char line[PATH_MAX + 96];
+    if (renameat2(from_directory, from, to_directory, to, 0) != 0) return -1;
+    note(line, snprintf(line, sizeof(line), "M %d %llu %llu %llu %s\n", gettid(),
+                        inode_of(to_directory, to), parent_of(from_directory, from),
+                        parent_of(to_directory, to), to));
+    return 0;
+}
+
+int rename(const char *from, const char *to) {
+    return renameat(AT_FDCWD, from, AT_FDCWD, to);
+}
+
 ssize_t send(int fd, const void *data, size_t size, int flags) {
     char line[96];
     const char *at = data, *end = at + size;
+    if (size >= 3 && memcmp(data, "+OK", 3) == 0) note("K\n", 2);
     for (long long now = moment(); at < end; at++) {
         if (*at != ':') continue;
         note(line, snprintf(line, sizeof(line), "R %lld %d\n", now, atoi(at + 1)));

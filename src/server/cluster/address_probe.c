@@ -12,6 +12,7 @@
 
 #include "base/memory.h"
 #include "src/server/net/credentials.h"
+#include "src/server/net/name_lookup.h"
 #include "src/server/net/sockets.h"
 #include "src/server/net/stream.h"
 #include "src/server/os/thread.h"
@@ -199,10 +200,9 @@ static void ask_all(struct errand *errand, struct call *calls, uint32_t count) {
 }
 
 static void visit(struct errand *errand) {
-    char port[8];
-    snprintf(port, sizeof(port), "%u", errand->to.port + PEER_PORT_OFFSET);
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
-    if (getaddrinfo(errand->to.host, port, &hints, &found) != 0) {
+    uint16_t port = (uint16_t)(errand->to.port + PEER_PORT_OFFSET);
+    struct addrinfo *found = name_lookup_now(errand->to.host, port, 0);
+    if (found == NULL) {
         note_trouble(errand, "its name does not resolve here");
         return;
     }

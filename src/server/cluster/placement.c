@@ -4,8 +4,8 @@
 #include <time.h>
 
 #include "src/server/cluster/own_address.h"
-#include "src/server/disk/file_moves.h"
 #include "src/server/disk/own_files.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/host_table.h"
 #include "src/server/state/startup_report.h"

@@ -27,7 +27,7 @@
 #include "base/histogram.h"
 #include "base/memory.h"
 #include "src/server/disk/append_file.h"
-#include "src/server/os/directory.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/priority.h"
 #include "src/server/os/shrink.h"

@@ -2,14 +2,14 @@
  * nothing: then a dump too many is kept. */
 #include "src/server/disk/known_dumps.h"
 
-#include "src/server/os/directory.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "src/server/os/durable_file.h"
 
 enum { CHECK_SIZE = 8, FILE_SIZE_MAX = 1024, KEPT_MAX = 10000 };
 
@@ -50,13 +50,6 @@ static struct rows load_rows(void) {
     return rows;
 }
 
-bool known_dumps_sync_names(void) {
-    int fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return false;
-    bool done = directory_sync(fd);
-    return close(fd) == 0 && done;
-}
-
 static bool store_rows(const struct rows *rows) {
     struct buffer text = {0};
     buffer_append_format(&text, "%s", title);
@@ -67,11 +60,9 @@ static bool store_rows(const struct rows *rows) {
                              row_names[row], dump->size, dump->check, dump->written_ns,
                              dump->changed_ns);
     }
-    int fd = open(new_file_name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    bool done = fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size && fsync(fd) == 0;
-    if (fd >= 0) done = close(fd) == 0 && done;
+    bool done = durable_file_replace(file_name, buffer_bytes(&text), new_file_name, 0600);
     buffer_clear(&text);
-    return done && rename(new_file_name, file_name) == 0 && known_dumps_sync_names();
+    return done;
 }
 
 /* --- dumps ---------------------------------------------------------------------------------------
@@ -164,7 +155,7 @@ bool known_dumps_keep(const char *name, struct buffer *kept) {
         if (errno == EEXIST) continue;
         /* Not every file system has hard links, and not every file may have one. */
         if (lstat(kept->data, &status) == 0) continue;
-        return errno == ENOENT && rename(name, kept->data) == 0;
+        return errno == ENOENT && file_move(name, kept->data);
     }
     return false;
 }

@@ -42,6 +42,3 @@ void known_dumps_note_taken(const char *name);
 /* Gives a file another name that is free, "NAME.kept-1" and so on. The old one may still be there
  * too, for something else to take its place. */
 bool known_dumps_keep(const char *name, struct buffer *kept) MUST_USE;
-
-/* The names of the directory are durable. */
-bool known_dumps_sync_names(void) MUST_USE;

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "src/server/disk/file_moves.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
@@ -95,15 +95,11 @@ bool export_file_replace(const struct export_file *file, export_producer *produc
                          const void *context, struct buffer *error) {
     char temporary[PATH_MAX + sizeof(TEMPORARY_SUFFIX)];
     snprintf(temporary, sizeof(temporary), "%s" TEMPORARY_SUFFIX, file->path);
-    int fd = mkostemp(temporary, O_CLOEXEC);
-    if (fd < 0) return refuse(file->path, strerror(errno), error);
-    bool is_done = produce(fd, context, error) && fsync(fd) == 0 &&
-                   rename(temporary, file->path) == 0 && file_sync_directory(file->directory);
-    if (!is_done) {
-        if (error->size == 0) (void)refuse(file->path, strerror(errno), error);
-        unlink(temporary);
-    }
-    close(fd);
+    struct durable_file output = {.fd = mkostemp(temporary, O_CLOEXEC), .temporary = temporary};
+    if (output.fd < 0) return refuse(file->path, strerror(errno), error);
+    bool is_done = produce(output.fd, context, error) && durable_file_commit(&output, file->path);
+    if (!is_done && error->size == 0) (void)refuse(file->path, strerror(errno), error);
+    durable_file_discard(&output);
     return is_done;
 }
 

@@ -14,7 +14,7 @@
 
 #include "src/server/disk/own_files.h"
 #include "src/server/os/clock.h"
-#include "src/server/os/directory.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/shrink.h"
 
 static const uint64_t WARNING_INTERVAL_US = 600ull * 1000 * 1000;
@@ -33,10 +33,7 @@ static bool link_durably(const char *name, const char *path) {
     if (mkdir(HISTORY_DIRECTORY, 0700) != 0 && errno != EEXIST) return false;
     if (link(name, path) != 0 && (errno != EEXIST || unlink(path) != 0 || link(name, path) != 0))
         return false;
-    int fd = open(HISTORY_DIRECTORY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return false;
-    bool is_synced = directory_sync(fd);
-    return close(fd) == 0 && is_synced;
+    return file_sync_directory(HISTORY_DIRECTORY);
 }
 
 void archive_add(struct archive *archive, const char *name) {

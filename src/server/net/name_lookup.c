@@ -22,6 +22,19 @@ static void resolve(struct name_lookup *lookup, int flags) {
     if (lookup->error != 0) lookup->found = NULL;
 }
 
+static void set_question(struct name_lookup *lookup, const char *host, uint16_t port, int family) {
+    snprintf(lookup->host, sizeof(lookup->host), "%s", host);
+    snprintf(lookup->service, sizeof(lookup->service), "%u", port);
+    lookup->family = family;
+}
+
+struct addrinfo *name_lookup_now(const char *host, uint16_t port, int flags) {
+    struct name_lookup lookup = {0};
+    set_question(&lookup, host, port, AF_UNSPEC);
+    resolve(&lookup, AI_NUMERICSERV | flags);
+    return lookup.found;
+}
+
 static void *run(void *argument) {
     struct name_lookup *lookup = argument;
     resolve(lookup, AI_NUMERICSERV);
@@ -32,9 +45,7 @@ static void *run(void *argument) {
 
 struct name_lookup *name_lookup_start(const char *host, uint16_t port, int family) {
     struct name_lookup *lookup = memory_allocate_zeroed(sizeof(*lookup));
-    snprintf(lookup->host, sizeof(lookup->host), "%s", host);
-    snprintf(lookup->service, sizeof(lookup->service), "%u", port);
-    lookup->family = family;
+    set_question(lookup, host, port, family);
     resolve(lookup, AI_NUMERICSERV | AI_NUMERICHOST);
     if (lookup->error == EAI_NONAME) {
         pthread_t thread;

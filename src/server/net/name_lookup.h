@@ -1,10 +1,14 @@
-/* name_lookup.h: getaddrinfo() on a thread of its own, for start-up steps that poll for the result.
- * A name server that does not answer therefore delays no signal and no exit. */
+/* name_lookup.h: resolves host names. The event loop starts a lookup on a thread and polls for the
+ * result, so a name server that does not answer delays no signal and no exit. */
 #pragma once
 
 #include <netdb.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+/* For a caller that has its own thread: blocks, unless `flags` has AI_NUMERICHOST. Returns the TCP
+ * addresses, which the caller frees with freeaddrinfo(), or NULL. */
+struct addrinfo *name_lookup_now(const char *host, uint16_t port, int flags);
 
 struct name_lookup;
 

@@ -3,10 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <unistd.h>
 
-#include "src/server/os/open_file.h"
+#include "src/server/os/durable_file.h"
 
 enum { FILE_BYTES_MAX = 16 << 20 };
 
@@ -37,15 +36,8 @@ bool text_file_replace(const char *path, struct bytes text, mode_t mode) {
     struct buffer name = {0};
     buffer_append_format(&name, "%s-%d.tmp", path, (int)getpid());
     buffer_append_byte(&name, '\0');
-    int fd = open(name.data, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
-    bool done = fd >= 0 && write_all(fd, text) && fsync(fd) == 0;
+    bool done = durable_file_replace(path, text, name.data, mode);
     int reason = errno;
-    if (fd >= 0) close(fd);
-    if (done) {
-        done = rename(name.data, path) == 0;
-        reason = errno;
-    }
-    if (!done) unlink(name.data);
     buffer_clear(&name);
     errno = reason;
     return done;

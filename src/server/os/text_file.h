@@ -9,5 +9,5 @@
 bool text_file_read(const char *path, struct buffer *text) MUST_USE;
 /* Up to the end of what is open already. */
 bool text_file_read_all(int fd, struct buffer *text) MUST_USE;
-/* Under a new name, synced, then renamed. */
+/* Atomic and durable: see durable_file.h. */
 bool text_file_replace(const char *path, struct bytes text, mode_t mode) MUST_USE;

@@ -1,11 +1,10 @@
 /* identity_file.c: the file `node` on the disk, and the system's randomness. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "src/server/os/directory.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/peer/identity.h"
 
 static const char file_name[] = "node", new_file_name[] = "node.new";
@@ -21,25 +20,11 @@ enum error identity_load(struct identity *identity) {
     return identity_decode(bytes_of(text, (size_t)size), identity);
 }
 
-static bool write_durably(const struct buffer *text) {
-    int fd = open(new_file_name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    if (fd < 0) return false;
-    bool done = write(fd, text->data, text->size) == (ssize_t)text->size && fsync(fd) == 0;
-    return close(fd) == 0 && done;
-}
-
-static bool sync_directory(void) {
-    int fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return false;
-    bool done = directory_sync(fd);
-    return close(fd) == 0 && done;
-}
-
 enum error identity_store(const struct identity *identity) {
     struct buffer text = {0};
     identity_encode(identity, &text);
     CHECK(text.size <= FILE_SIZE_MAX);
-    bool done = write_durably(&text) && rename(new_file_name, file_name) == 0 && sync_directory();
+    bool done = durable_file_replace(file_name, buffer_bytes(&text), new_file_name, 0644);
     int reason = errno;
     buffer_clear(&text);
     if (done) return ERROR_NONE;

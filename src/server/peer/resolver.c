@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/server/net/name_lookup.h"
 #include "src/server/os/thread.h"
 
 struct question {
@@ -29,11 +30,10 @@ struct resolver {
 };
 
 static void look_up(struct question *question, int flags) {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = flags}, *found = NULL;
-    char port[8];
-    snprintf(port, sizeof(port), "%u", (question->of.port + PEER_PORT_OFFSET) & 0xffffu);
+    uint16_t port = (uint16_t)(question->of.port + PEER_PORT_OFFSET);
+    struct addrinfo *found = name_lookup_now(question->of.host, port, flags);
     question->size = 0;
-    if (getaddrinfo(question->of.host, port, &hints, &found) != 0 || found == NULL) return;
+    if (found == NULL) return;
     uint32_t count = 0;
     for (const struct addrinfo *at = found; at != NULL; at = at->ai_next)
         count++;

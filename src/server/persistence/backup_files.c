@@ -14,8 +14,8 @@
 #include "base/sha1.h"
 #include "src/replica/shards/cuts.h"
 #include "src/replica/state/snapshot.h"
-#include "src/server/disk/file_moves.h"
 #include "src/server/disk/own_files.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/file_job.h"
 #include "src/server/os/shrink.h"
 #include "storages/rdb/rdb_format.h"
@@ -130,8 +130,7 @@ static bool link_snapshot(const struct backup_files *files) {
     (void)unlink(UNCHECKED_PATH);
     bool is_linked = link(SNAPSHOT_NAME, UNCHECKED_PATH) == 0 &&
                      is_at_index(UNCHECKED_PATH, files->index) &&
-                     rename(UNCHECKED_PATH, files->path) == 0 &&
-                     file_sync_directory(BACKUPS_DIRECTORY) && file_sync_directory(".");
+                     file_move(UNCHECKED_PATH, files->path) && file_sync_directory(".");
     int reason = errno;
     (void)unlink(UNCHECKED_PATH);
     errno = reason;

@@ -16,6 +16,7 @@
 #include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/disk/paced_writer.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/shrink.h"
@@ -147,7 +148,7 @@ static bool put_in_place(struct backup_writer *backup) {
     dump.changed_ns = 0;
     if (!known_dumps_note_own(&dump)) return false;
     int old = shrink_open(AT_FDCWD, backup->name);
-    if (rename(backup->temporary, backup->name) != 0) {
+    if (!file_move(backup->temporary, backup->name)) {
         int reason = errno;
         if (old >= 0) close(old);
         errno = reason;
@@ -155,7 +156,7 @@ static bool put_in_place(struct backup_writer *backup) {
     }
     shrink_begin(old);
     known_dumps_note_renamed(backup->name);
-    return known_dumps_sync_names();
+    return true;
 }
 
 /* dbfilename names the snapshot itself. */

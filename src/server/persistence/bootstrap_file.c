@@ -8,8 +8,8 @@
 #include "base/memory.h"
 #include "src/server/acl/initial_users.h"
 #include "src/server/config/config_text.h"
-#include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/text_file.h"
 #include "storages/acl/users.h"
 #include "storages/effects/feeds.h"
@@ -138,7 +138,7 @@ bool bootstrap_keeps_modules(const struct server *server) {
 /* --- the file --------------------------------------------------------------------------------- */
 
 static bool remove_file(void) {
-    return unlink(BOOTSTRAP_FILE_NAME) == 0 ? known_dumps_sync_names() : errno == ENOENT;
+    return unlink(BOOTSTRAP_FILE_NAME) == 0 ? file_sync_directory(".") : errno == ENOENT;
 }
 
 bool bootstrap_store(struct server *server, const struct identity *identity,

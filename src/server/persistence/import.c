@@ -13,7 +13,7 @@
 #include "src/server/config/claim_directives.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/disk/known_dumps.h"
-#include "src/server/os/directory.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
@@ -56,6 +56,7 @@ struct import {
     struct buffer parts;           /* of struct aof_part: those files */
     size_t part;                   /* where in them the next one stands */
     struct snapshot_writer *writer;
+    struct durable_file snapshot;
     struct buffer out;
     uint64_t digest;
 };
@@ -470,18 +471,14 @@ static bool fail_writing(struct import *import) {
 }
 
 static bool finish_writing(struct import *import) {
-    int directory = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool good = directory >= 0 && fsync(import->fd) == 0 &&
-                rename(TEMPORARY_NAME, SNAPSHOT_NAME) == 0 && directory_sync(directory);
-    if (!good) (void)fail_writing(import);
-    if (directory >= 0) close(directory);
-    if (good) restore_finish(import->server);
+    if (!durable_file_commit(&import->snapshot, SNAPSHOT_NAME)) return fail_writing(import);
+    restore_finish(import->server);
     return true;
 }
 
 static bool write_piece(struct import *import) {
     bool last = snapshot_writer_next(import->writer, &import->out, PIECE_SIZE);
-    if (!write_all(import->fd, buffer_bytes(&import->out))) return fail_writing(import);
+    if (!write_all(import->snapshot.fd, buffer_bytes(&import->out))) return fail_writing(import);
     import->done += import->out.size;
     import->out.size = 0;
     tell_progress(import, "Writing the first snapshot");
@@ -504,10 +501,10 @@ bool import_write(struct server *server, struct buffer *error) {
     const char *dump = CONFIG_STRING(&server->config, DBFILENAME);
     import->error = error;
     if (import->fd >= 0) close(import->fd);
+    import->fd = -1;
     /* Before there is a snapshot: from then on starts ask about dumps that they don't know. */
     if (strcmp(import->name, dump) == 0) known_dumps_note_taken(dump);
-    import->fd = open(TEMPORARY_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (import->fd < 0) {
+    if (!durable_file_begin(&import->snapshot, TEMPORARY_NAME, 0600)) {
         (void)fail_writing(import);
         return false;
     }
@@ -524,6 +521,7 @@ bool import_write(struct server *server, struct buffer *error) {
 void import_destroy(struct import *import) {
     if (import == NULL) return;
     if (import->fd >= 0) close(import->fd);
+    durable_file_discard(&import->snapshot);
     snapshot_writer_destroy(import->writer);
     rdb_reader_destroy(import->reader);
     aof_reader_destroy(import->log_reader);

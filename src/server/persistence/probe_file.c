@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "src/server/os/directory.h"
 #include "src/server/os/text_file.h"
 
 enum { NODE_TEXT_SIZE = 2 * IDENTITY_ID_SIZE };
@@ -62,17 +61,6 @@ enum error probe_file_read(const struct identity *identity, struct probe_record 
     return error;
 }
 
-/* The old record must not return after a loss of power, once this build has run scripts. */
-static bool sync_name(void) {
-    int fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return false;
-    bool is_synced = directory_sync(fd);
-    int reason = errno;
-    close(fd);
-    errno = reason;
-    return is_synced;
-}
-
 bool probe_file_write(const struct identity *identity, const struct probe_record *record) {
     char node[NODE_TEXT_SIZE + 1];
     identity_print_id(identity->node, IDENTITY_ID_SIZE, node);
@@ -82,7 +70,7 @@ bool probe_file_write(const struct identity *identity, const struct probe_record
     for (uint32_t level = 0; level <= LEVEL_NEWEST; level++)
         if (record->probes[level] != 0)
             buffer_append_format(&text, "level %u %08x\n", level, record->probes[level]);
-    bool is_written = text_file_replace(PROBE_FILE_NAME, buffer_bytes(&text), 0600) && sync_name();
+    bool is_written = text_file_replace(PROBE_FILE_NAME, buffer_bytes(&text), 0600);
     int reason = errno;
     buffer_clear(&text);
     errno = reason;

@@ -36,9 +36,10 @@ bool recovery_files_discard(void) {
     return !file_exists(STAGED) || nftw(STAGED, remove_entry, DEPTH, FTW_DEPTH | FTW_PHYS) == 0;
 }
 
+/* recovery_files_finish() syncs the rename, so a failure here always means that nothing changed. */
 bool recovery_files_commit(void) {
     return file_sync_directory(STAGED NEW_FILES) && file_sync_directory(STAGED) &&
-           rename(STAGED, COMMITTED) == 0;
+           file_move_unsynced(STAGED, COMMITTED);
 }
 
 bool recovery_files_are_pending(void) {
@@ -60,17 +61,17 @@ static bool sync_both(void) {
 static bool move_old_files(void) {
     if (file_exists(COMMITTED "/node")) return true;
     return file_move_all(".", COMMITTED, (struct file_filter){moves_before_identity, NULL}) >= 0 &&
-           sync_both() && rename("node", COMMITTED "/node") == 0;
+           file_move("node", COMMITTED "/node");
 }
 
 static bool move_new_files(void) {
     if (!file_exists(COMMITTED NEW_FILES)) return true;
-    return file_move_all(COMMITTED NEW_FILES, ".", (struct file_filter){0}) >= 0 && sync_both() &&
+    return file_move_all(COMMITTED NEW_FILES, ".", (struct file_filter){0}) >= 0 &&
            rmdir(COMMITTED NEW_FILES) == 0;
 }
 
-/* Each step first syncs the one before it, which an interrupted process may not have done. */
+/* First syncs the previous step, which an interrupted process may not have done. */
 bool recovery_files_finish(char kept[static FILE_PATH_SIZE]) {
-    return sync_both() && move_old_files() && sync_both() && move_new_files() &&
+    return sync_both() && move_old_files() && move_new_files() &&
            file_give_free_name(COMMITTED, "before-recovery", "", kept);
 }

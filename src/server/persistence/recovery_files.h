@@ -11,7 +11,7 @@
  * errno says why. */
 #pragma once
 
-#include "src/server/disk/file_moves.h"
+#include "src/server/os/durable_file.h"
 
 /* Step 1. recovery_files_create() returns a descriptor, which the caller syncs, or -1. */
 bool recovery_files_begin(void) MUST_USE;

@@ -8,9 +8,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "src/server/disk/file_moves.h"
 #include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
+#include "src/server/os/durable_file.h"
 
 #define FOLDER "before-restore"
 #define FOLDER_UNDER_WAY FOLDER ".part"
@@ -37,7 +37,7 @@ static bool fail(const struct server *server, const char *what, struct buffer *e
 bool restore_mend(const struct server *server, struct buffer *error) {
     if (!file_exists(FOLDER_UNDER_WAY)) return true;
     bool done = file_move_all(FOLDER_UNDER_WAY, ".", (struct file_filter){0}) >= 0 &&
-                known_dumps_sync_names() && rmdir(FOLDER_UNDER_WAY) == 0;
+                rmdir(FOLDER_UNDER_WAY) == 0;
     return done || fail(server, "roll back an interrupted restore from " FOLDER_UNDER_WAY, error);
 }
 
@@ -128,7 +128,6 @@ static bool put_aside(const struct server *server) {
         file_move_all(".", FOLDER_UNDER_WAY, (struct file_filter){is_of_former_node, server});
     if (count < 0) return false;
     if (count == 0) return rmdir(FOLDER_UNDER_WAY) == 0;
-    if (!known_dumps_sync_names()) return false;
     if (!file_give_free_name(FOLDER_UNDER_WAY, FOLDER, "", name)) return false;
     log_line(
         &server->log, LOG_LEVEL_WARNING,
@@ -138,9 +137,7 @@ static bool put_aside(const struct server *server) {
 }
 
 bool restore_make_room(const struct server *server, struct buffer *error) {
-    if (put_aside(server) && rename(RESTORE_NAME, RESTORE_UNDER_WAY) == 0 &&
-        known_dumps_sync_names())
-        return true;
+    if (put_aside(server) && file_move(RESTORE_NAME, RESTORE_UNDER_WAY)) return true;
     (void)fail(server, "move the current data aside for " RESTORE_NAME, error);
     return false; /* The next start takes back what was moved. */
 }
@@ -152,6 +149,6 @@ void restore_finish(const struct server *server) {
     bool is_free = dump[0] != '\0' && !own_files_have(dump) && !file_exists(dump);
     if (!is_free)
         (void)!file_give_free_name(RESTORE_UNDER_WAY, "restored", ".rdb", name);
-    else if (rename(RESTORE_UNDER_WAY, dump) == 0)
+    else if (file_move(RESTORE_UNDER_WAY, dump))
         known_dumps_note_taken(dump);
 }

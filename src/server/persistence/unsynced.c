@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "src/replica/state/mend.h"
-#include "src/server/os/directory.h"
+#include "src/server/os/durable_file.h"
 
 static const char file_name[] = "unsynced";
 static const char boot_file[] = "/proc/sys/kernel/random/boot_id";
@@ -22,17 +22,6 @@ static size_t read_start(const char *path, char text[BOOT_ID_SIZE]) {
 
 size_t unsynced_read_boot(char id[static BOOT_ID_SIZE]) {
     return read_start(boot_file, id);
-}
-
-static bool write_durably(const char *text, size_t size) {
-    int fd = open(file_name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0) return false;
-    bool done = write(fd, text, size) == (ssize_t)size && fsync(fd) == 0;
-    done = close(fd) == 0 && done;
-    int directory = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0) return false;
-    done = directory_sync(directory) && done;
-    return close(directory) == 0 && done;
 }
 
 /* The machine went down while the process ran. */
@@ -58,16 +47,12 @@ bool unsynced_begin(const struct server *server, struct buffer *error) {
         return false;
     }
     if (CONFIG_IS_ON(&server->config, RAFT_FSYNC)) return true;
-    if (write_durably(boot, size)) return true;
+    if (durable_file_overwrite(file_name, bytes_of(boot, size), 0600)) return true;
     buffer_append_format(error, "can't write %s/%s: %s: repair the disk", server->directory,
                          file_name, strerror(errno));
     return false;
 }
 
 void unsynced_end(void) {
-    if (unlink(file_name) != 0) return;
-    int directory = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0) return;
-    (void)directory_sync(directory);
-    close(directory);
+    if (unlink(file_name) == 0) (void)!file_sync_directory(".");
 }

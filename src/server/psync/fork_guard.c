@@ -2,11 +2,10 @@
 #include "src/server/psync/fork_guard.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "src/server/disk/own_files.h"
-#include "src/server/os/directory.h"
+#include "src/server/os/durable_file.h"
 #include "storages/effects/effects.h"
 
 enum { RETRY_US = 1000 * 1000 };
@@ -34,20 +33,10 @@ bool fork_guard_tend(struct fork_guard *guard, struct server *server, uint64_t n
     return true;
 }
 
-static bool create_marker(void) {
-    int file = open(UNSYNCED_STREAM_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (file < 0) return false;
-    close(file);
-    int directory = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0) return false;
-    bool is_synced = directory_sync(directory);
-    close(directory);
-    return is_synced;
-}
-
 static void run_creation(void *context) {
     struct fork_guard *guard = context;
-    guard->creation_error = create_marker() ? 0 : errno;
+    guard->creation_error =
+        durable_file_overwrite(UNSYNCED_STREAM_NAME, BYTES(""), 0600) ? 0 : errno;
 }
 
 static void end_creation(void *context) {

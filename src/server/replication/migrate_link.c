@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/server/net/name_lookup.h"
 #include "src/server/os/thread.h"
 
 enum { SLICE_MS = 50, READ_SIZE = 16 << 10 };
@@ -57,10 +58,8 @@ static short wait_for(struct migrate_link *link, short events) {
 
 /* To one of the addresses; which one answers shows when it is written to. */
 static bool open_socket(struct migrate_link *link) {
-    char port[8];
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
-    snprintf(port, sizeof(port), "%u", link->errand.port);
-    if (getaddrinfo(link->host, port, &hints, &found) != 0) return false;
+    struct addrinfo *found = name_lookup_now(link->host, link->errand.port, 0);
+    if (found == NULL) return false;
     for (const struct addrinfo *at = found; at != NULL && link->fd < 0; at = at->ai_next) {
         int fd = socket(at->ai_family, at->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (fd < 0) continue;

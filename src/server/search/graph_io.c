@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "src/server/disk/own_files.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/shrink.h"
 
@@ -61,12 +62,13 @@ static bool create(struct graph_io *io) {
     return true;
 }
 
-/* Without the sync, a power failure could replace a good file with an empty one. */
+/* Without the sync, a power failure could replace a good file with an empty one. The rename
+ * may be lost, because a graph is disposable: the node can build it again. */
 static bool put_in_place(struct graph_io *io) {
     if (!paced_writer_finish(&io->writer) || fdatasync(io->fd) != 0) return false;
     char path[PATH_SIZE];
     int old = shrink_open(AT_FDCWD, path_of(io->file, path));
-    io->is_temporary = rename(temporary_path, path) != 0;
+    io->is_temporary = !file_move_unsynced(temporary_path, path);
     int error = errno;
     shrink_begin(old);
     errno = error;

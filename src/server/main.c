@@ -183,6 +183,10 @@ static void log_directives_without_effect(const struct server *server) {
         buffer_clear(&names);
     }
     const struct config *config = &server->config;
+    struct bytes warnings = buffer_bytes(&config->module_warnings);
+    for (struct bytes line; config_next_line(&warnings, &line);)
+        log_line(&server->log, LOG_LEVEL_WARNING, "Module configuration: %.*s", (int)line.size,
+                 line.data);
     if (config->values[CONFIG_DATABASES_ROW].cut)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "databases is limited to %lld: SELECT of a higher index returns an error",

@@ -3,6 +3,7 @@ config_sources = files(
   'config/client_ports.c',
   'config/config.c',
   'config/config_lines.c',
+  'config/module_lines.c',
   'config/config_text.c',
   'config/time_text.c',
 )

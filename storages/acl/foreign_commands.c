@@ -212,8 +212,42 @@ static const struct foreign_command of_shards[] = {
     {"cluster|drain", FOR_ADMINS},  {"cluster|rebalance", FOR_ADMINS},
     {"cluster|unify", FOR_ADMINS},
 };
+
+/* The remaining commands of the modules of Redis Stack and Redis 8. */
+static const struct foreign_command of_stack[] = {
+    {"_ft.config", ""},
+    {"_ft.debug", ""},
+    {"ft.add", ""},
+    {"ft.debug", ""},
+    {"ft.del", ""},
+    {"ft.get", ""},
+    {"ft.mget", ""},
+    {"ft.safeadd", ""},
+    {"ft.sugadd", ""},
+    {"ft.sugdel", ""},
+    {"ft.sugget", ""},
+    {"ft.suglen", ""},
+    {"ft.synadd", ""},
+    {"graph.config", ""},
+    {"graph.constraint", ""},
+    {"graph.delete", ""},
+    {"graph.explain", ""},
+    {"graph.list", ""},
+    {"graph.profile", ""},
+    {"graph.query", ""},
+    {"graph.ro_query", ""},
+    {"graph.slowlog", ""},
+    {"search.clusterinfo", ""},
+    {"search.clusterrefresh", ""},
+    {"search.clusterset", ""},
+    {"tfcall", ""},
+    {"tfcallasync", ""},
+    {"tfunction", ""},
+    {"timeseries.clusterset", ""},
+    {"timeseries.refreshcluster", ""},
+};
 _Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) + COUNT_OF(of_sentinel) +
-                       COUNT_OF(of_modules) + COUNT_OF(of_shards) <=
+                       COUNT_OF(of_modules) + COUNT_OF(of_shards) + COUNT_OF(of_stack) <=
                    FOREIGN_COMMANDS_MAX,
                "they fit");
 
@@ -226,6 +260,7 @@ uint32_t foreign_command_count(uint32_t level) {
     if (level >= LEVEL_OF_SENTINEL_RULES) count += COUNT_OF(of_sentinel);
     if (level >= LEVEL_OF_MODULES) count += COUNT_OF(of_modules);
     if (level >= LEVEL_OF_CATALOG) count += COUNT_OF(of_shards);
+    if (level >= LEVEL_OF_STACK_RULES) count += COUNT_OF(of_stack);
     return (uint32_t)count;
 }
 
@@ -238,7 +273,9 @@ const struct foreign_command *foreign_command_at(uint32_t index) {
     if (index < COUNT_OF(of_sentinel)) return &of_sentinel[index];
     index -= (uint32_t)COUNT_OF(of_sentinel);
     if (index < COUNT_OF(of_modules)) return &of_modules[index];
-    return &of_shards[index - COUNT_OF(of_modules)];
+    index -= (uint32_t)COUNT_OF(of_modules);
+    if (index < COUNT_OF(of_shards)) return &of_shards[index];
+    return &of_stack[index - COUNT_OF(of_shards)];
 }
 
 /* Their bits follow those of our own categories. */

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 
-enum { FOREIGN_COMMANDS_MAX = 192 };
+enum { FOREIGN_COMMANDS_MAX = 228 };
 
 struct foreign_command {
     const char *name;

@@ -32,8 +32,7 @@ static bool is_word(struct bytes text, const char *word) {
     return word != NULL && bytes_equal_ignoring_case(text, bytes_of_text(word));
 }
 
-/* "/usr/lib/librejson.so.2" gives "rejson". */
-static struct bytes file_stem(struct bytes path) {
+struct bytes module_file_stem(struct bytes path) {
     size_t start = path.size;
     while (start > 0 && path.data[start - 1] != '/')
         start--;
@@ -45,7 +44,7 @@ static struct bytes file_stem(struct bytes path) {
 }
 
 enum module module_of_file(struct bytes path) {
-    struct bytes stem = file_stem(path);
+    struct bytes stem = module_file_stem(path);
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         for (size_t j = 0; j < COUNT_OF(rows[i].files); j++)
             if (is_word(stem, rows[i].files[j])) return rows[i].bit;

@@ -24,6 +24,8 @@ uint32_t module_level(enum module module);
  * a bootstrap or an import chooses the modules before the level has risen. */
 uint8_t modules_of_level(uint32_t level);
 
+/* "/usr/lib/librejson.so.2" gives "rejson". */
+struct bytes module_file_stem(struct bytes path);
 /* The module that a `loadmodule` line with this path would load, or 0. */
 enum module module_of_file(struct bytes path);
 

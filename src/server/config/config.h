@@ -97,6 +97,7 @@ struct config {
     bool loads_module;       /* it has a `loadmodule` line for a built-in module; not copied */
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor
                                 is this */
+    struct buffer module_warnings;  /* module_lines.h: one line each; not copied */
     struct offset_index user_index; /* of the `user` lines, by name; not copied */
     size_t users_of_earlier_files;  /* bytes of those lines */
 };

@@ -166,8 +166,8 @@ static void push_surroundings(lua_State *lua) {
     }
     lua_pop(lua, 1);
     /* A library is loaded again whenever the setting changes, and must then register the same
-     * functions. So its top-level code always sees the version of the default setting. */
-    if (library_is_as_redis_8(lua)) library_set_version(lua, false);
+     * functions. So its top-level code always sees the version of Redis 7.0. */
+    if (engine_of(lua)->config.reports_redis_8) library_set_version(lua, false);
     lua_pushcfunction(lua, register_function);
     lua_setfield(lua, -2, "register_function");
     sandbox_protect_names(lua);

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/scripts/scripts.h"
@@ -18,16 +19,19 @@ static void destroy(void *object) {
 
 struct runner *runner_of(struct storages *storages) {
     struct runner *runner = storages_engine(storages);
+    const struct storages_settings *settings = storages_settings(storages);
     struct engine_config wanted = {
         .region = storages_region(storages),
-        .memory = (uint64_t)storages_settings(storages)->lua_memory,
+        .memory = (uint64_t)settings->lua_memory,
         .level = storages_level(storages),
         .as_redis_8 = storages_replies_as_redis_8(storages),
+        .reports_redis_8 = compatibility_reports_redis_8(settings),
     };
     if (LIKELY(runner != NULL)) {
         const struct engine_config *config = engine_config(runner->engine);
         if (LIKELY(config->memory == wanted.memory && config->level == wanted.level &&
-                   config->as_redis_8 == wanted.as_redis_8))
+                   config->as_redis_8 == wanted.as_redis_8 &&
+                   config->reports_redis_8 == wanted.reports_redis_8))
             return runner;
         storages_set_engine(storages, NULL, NULL); /* Two can't have one region. */
     }

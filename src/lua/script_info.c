@@ -27,7 +27,7 @@ static void print_server(struct command_call *call, struct buffer *out) {
     buffer_append_format(out,
                          "redis_version:%s\r\nserver_name:hamok\r\nredis_mode:%s\r\n"
                          "arch_bits:64\r\nuptime_in_seconds:0\r\nuptime_in_days:0\r\n",
-                         compatibility_version_text(call->storages),
+                         compatibility_version_text(storages_settings(call->storages)),
                          storages_settings(call->storages)->cluster_enabled ? "cluster"
                                                                             : "standalone");
 }

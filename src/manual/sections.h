@@ -299,6 +299,10 @@
         "The number of databases. A value above 16 also raises that of an existing cluster.")      \
     DIRECTIVE(REDIS_COMPATIBILITY,                                                                 \
         "The Redis version whose replies are used where versions differ: 7.0 or 8.")               \
+    DIRECTIVE(REPORTED_VERSION,                                                                    \
+        "The version that INFO, HELLO and scripts report. With auto, redis-compatibility "         \
+        "selects it. A cluster that was upgraded, or bootstrapped with redis-compatibility, "      \
+        "has auto.")                                                                               \
     DIRECTIVE(MAXMEMORY,                                                                           \
         "The memory limit for the data. Above it, keys are evicted or writes are rejected. 0 "     \
         "means no limit. A percentage, such as 60%, refers to the machine's memory, the limit "    \

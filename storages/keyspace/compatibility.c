@@ -10,12 +10,12 @@
     ((struct reported_version){#major "." #minor "." #patch,                                       \
                                (major) << 16 | (minor) << 8 | (patch)})
 
-struct reported_version compatibility_version(bool as_redis_8) {
-    return as_redis_8 ? VERSION(8, 6, 0) : VERSION(7, 0, 15);
+struct reported_version compatibility_version(bool reports_redis_8) {
+    return reports_redis_8 ? VERSION(8, 6, 0) : VERSION(7, 0, 15);
 }
 
-const char *compatibility_version_text(const struct storages *storages) {
-    return compatibility_version(storages_replies_as_redis_8(storages)).text;
+const char *compatibility_version_text(const struct storages_settings *settings) {
+    return compatibility_version(compatibility_reports_redis_8(settings)).text;
 }
 
 void compatibility_reply_double(struct command_call *call, double value) {

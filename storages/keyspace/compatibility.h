@@ -14,9 +14,15 @@ struct reported_version {
 };
 
 /* Client libraries choose commands by this version, so it is the newest Redis whose data commands
- * all exist. A later feature level that raises it must become a parameter here. */
-struct reported_version compatibility_version(bool as_redis_8);
-const char *compatibility_version_text(const struct storages *storages);
+ * all exist. A higher one needs a new value of `redis-version`, and a feature level. */
+struct reported_version compatibility_version(bool reports_redis_8);
+const char *compatibility_version_text(const struct storages_settings *settings);
+
+static inline bool compatibility_reports_redis_8(const struct storages_settings *settings) {
+    if (settings->redis_version == REDIS_VERSION_AUTO)
+        return settings->redis_compatibility == COMPATIBILITY_REDIS_8;
+    return settings->redis_version == REDIS_VERSION_8_6;
+}
 
 /* A score or another double, with the digits of the chosen Redis. */
 void compatibility_reply_double(struct command_call *call, double value);

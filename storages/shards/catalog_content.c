@@ -187,6 +187,8 @@ void catalog_content_adopt(const struct command_call *call, struct bytes content
 static uint64_t hash_libraries_and_settings(struct storages *storages) {
     const struct storages_settings *settings = storages_settings(storages);
     uint64_t hash = hash_chain(catalog_hash_of_libraries(storages), settings_shard_hash(settings));
+    if (settings->redis_version != REDIS_VERSION_AUTO)
+        hash = hash_chain(hash, (uint64_t)settings->redis_version);
     return hash_chain(hash, (uint64_t)settings->enabled_modules);
 }
 

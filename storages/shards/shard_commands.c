@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "storages/command/module_table.h"
 #include "storages/generic/enabled_modules.h"
+#include "storages/keyspace/settings_table.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/whole_databases.h"
@@ -70,6 +71,18 @@ static void adopt_catalog(struct command_call *call, const struct shard_report *
     if (command_has_level(call, LEVEL_OF_CATALOG)) catalog_adopt(call, wire_sized(&wire));
 }
 
+/* One byte for `redis-version` follows the catalog. Releases without that setting omit it. */
+static void adopt_redis_version(struct command_call *call, const struct shard_report *report) {
+    if (!command_has_level(call, LEVEL_OF_REDIS_VERSION)) return;
+    struct wire wire = {.rest = report->rest};
+    (void)wire_u16(&wire);
+    (void)wire_sized(&wire);
+    uint8_t version = wire_u8(&wire);
+    if (wire.is_malformed) version = REDIS_VERSION_AUTO;
+    if (settings_put(storages_settings(call->storages), SETTING_REPORTED_VERSION_ROW, version))
+        storages_mix_digest(call->storages, version);
+}
+
 /* A shard that was forgotten may join its cluster again. */
 static bool join(struct command_call *call) {
     struct storages *storages = call->storages;
@@ -92,6 +105,7 @@ static bool join(struct command_call *call) {
     struct shard_record *own = &storages->shards->records[SHARD_SELF];
     if (!is_member || shard_is_forgotten(own)) {
         adopt_modules(call, &report);
+        adopt_redis_version(call, &report);
         adopt_catalog(call, &report);
     }
     if (shard_is_forgotten(own) && own->standing != STANDING_LOST) own->standing++;

@@ -34,6 +34,9 @@ enum { LUA_WRITE_BUDGET_FACTOR = 12 };
 /* Which Redis to answer like, where versions give different replies to the same request. */
 enum redis_compatibility { COMPATIBILITY_REDIS_7_0, COMPATIBILITY_REDIS_8 };
 
+/* The values of redis-version. With AUTO, redis-compatibility selects the version. */
+enum redis_version { REDIS_VERSION_AUTO, REDIS_VERSION_7_0, REDIS_VERSION_8_6 };
+
 /* The values of cluster-rebalance. */
 enum rebalance_policy { REBALANCE_MANUAL, REBALANCE_ON_JOIN };
 
@@ -152,7 +155,9 @@ enum eviction_policy {
     X(SEARCH_QUERY_MEMORY, search_query_memory, "search-query-memory",                             \
       256 << 20, 1 << 16, INT64_MAX, LEVEL_OF_SEARCH)                                              \
     X(CLUSTER_REBALANCE, cluster_rebalance, "cluster-rebalance",                                   \
-      REBALANCE_MANUAL, REBALANCE_MANUAL, REBALANCE_ON_JOIN, LEVEL_OF_BALANCING)
+      REBALANCE_MANUAL, REBALANCE_MANUAL, REBALANCE_ON_JOIN, LEVEL_OF_BALANCING)                   \
+    X(REPORTED_VERSION, redis_version, "redis-version",                                            \
+      REDIS_VERSION_AUTO, REDIS_VERSION_AUTO, REDIS_VERSION_8_6, LEVEL_OF_REDIS_VERSION)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

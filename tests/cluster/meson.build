@@ -384,6 +384,7 @@ foreach kind, suites : {'one': ['heavy'], 'follower': ['full', 'heavy']}
     suite: ['corpus'] + (kind == 'one' ? [] : ['once', 'full']), timeout: 900, priority: 1)
 endforeach
 test('modules', find_program('test-modules'), suite: 'cluster', timeout: 300, args: [hamok_server])
+test('reported_version', find_program('test-reported-version'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('json_suites', find_program('test-json-suites'), suite: ['corpus', 'once'], timeout: 200, args: [hamok_server])
 test('module_dumps', find_program('../migration/test-module-dumps'), suite: 'corpus', timeout: 200,
   args: [hamok_server])

@@ -20,7 +20,7 @@ class Reference:
     def __init__(self, name, directory, compatibility, modules="none"):
         self.name = name
         self.directory = directory
-        self.hamok_arguments = ["--redis-compatibility", compatibility] if compatibility else []
+        self.hamok_arguments = ["--redis-compatibility", compatibility]
         self.hamok_arguments += ["--enabled-modules", modules] if modules else []
 
     def path(self, family):
@@ -31,7 +31,7 @@ class Reference:
                       if name.endswith(".corpus"))
 
 
-REDIS_7 = Reference("redis-7.0", DIRECTORY, None)
+REDIS_7 = Reference("redis-7.0", DIRECTORY, "7.0")
 REDIS_8 = Reference("redis-8", os.path.join(DIRECTORY, "redis-8"), "8")
 VALKEY_9 = Reference("valkey-9", os.path.join(DIRECTORY, "valkey-9"), "8")
 ALL = (REDIS_7, REDIS_8, VALKEY_9)

@@ -53,6 +53,17 @@ static const struct {
       {'b', "FCALL f458767 0\r\n", ":1\r\n"},
       {'a', "RAFT SET redis-compatibility 0\r\n", "+OK\r\n"},
       {'b', "FCALL f458767 0\r\nFUNCTION FLUSH\r\n", "$-1\r\n+OK\r\n"}}},
+    {"redis-version changes cached scripts and functions, but not what a library registers",
+     {{'b', IS_7_0, ":1\r\n"},
+      {'a', "RAFT SET redis-version 2\r\n", "+OK\r\n"},
+      {'a',
+       "FUNCTION LOAD REPLACE \"#!lua name=x\\n"
+       "redis.register_function('f' .. redis.REDIS_VERSION_NUM, "
+       "function() return redis.REDIS_VERSION end)\"\r\n",
+       "$1\r\nx\r\n"},
+      {'b', "FCALL f458767 0\r\n" IS_7_0, "$5\r\n8.6.0\r\n$-1\r\n"},
+      {'a', "RAFT SET redis-version 0\r\n", "+OK\r\n"},
+      {'b', "FCALL f458767 0\r\nFUNCTION FLUSH\r\n", "$6\r\n7.0.15\r\n+OK\r\n"}}},
     {"a text that only read on one node is too",
      {{'b', "EVAL_RO \"return 2\" 0\r\n", ":2\r\n"},
       {'a', "SCRIPT EXISTS 7f923f79fe76194c868d7e1d0820de36700eb649\r\n", "*1\r\n:1\r\n"}}},

@@ -301,8 +301,8 @@ static const struct {
     {"REPL_ALL", 3},
 };
 
-void library_set_version(lua_State *lua, bool as_redis_8) {
-    struct reported_version version = compatibility_version(as_redis_8);
+void library_set_version(lua_State *lua, bool reports_redis_8) {
+    struct reported_version version = compatibility_version(reports_redis_8);
     lua_pushinteger(lua, version.number);
     lua_setfield(lua, -2, "REDIS_VERSION_NUM");
     lua_pushstring(lua, version.text);
@@ -319,6 +319,6 @@ void library_open_redis(lua_State *lua) {
         lua_pushinteger(lua, numbers[i].value);
         lua_setfield(lua, -2, numbers[i].name);
     }
-    library_set_version(lua, library_is_as_redis_8(lua));
+    library_set_version(lua, engine_of(lua)->config.reports_redis_8);
     lua_setfield(lua, LUA_GLOBALSINDEX, "redis");
 }

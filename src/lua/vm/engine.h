@@ -57,7 +57,8 @@ struct engine_config {
     void *region;    /* lent, of one engine at a time; NULL: it reserves its own */
     uint64_t memory; /* bytes that a run may hold */
     uint32_t level;
-    bool as_redis_8; /* redis-compatibility is 8 */
+    bool as_redis_8;      /* redis-compatibility is 8 */
+    bool reports_redis_8; /* in redis.REDIS_VERSION */
 };
 struct engine *engine_create(const struct engine_config *config);
 void engine_destroy(struct engine *engine); /* NULL is allowed. */

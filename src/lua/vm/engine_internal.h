@@ -125,6 +125,6 @@ void values_write(lua_State *lua, struct reply *reply, struct buffer *scratch, u
 void library_open_base(lua_State *lua); /* base and coroutine */
 void library_open_redis(lua_State *lua);
 /* Sets REDIS_VERSION and REDIS_VERSION_NUM in the table on top of the stack. */
-void library_set_version(lua_State *lua, bool as_redis_8);
+void library_set_version(lua_State *lua, bool reports_redis_8);
 /* Pushes what tostring() makes of the value at this index. */
 void library_push_text(lua_State *lua, int at);

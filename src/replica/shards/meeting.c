@@ -118,6 +118,7 @@ static void welcome(struct replica *replica, const struct shard_envelope *envelo
     wire_put_u8(out, group_summary_compare(replica, summary));
     wire_put_u8(out, (uint8_t)storages_settings(replica->storages)->enabled_modules);
     append_catalog(replica, envelope, out);
+    wire_put_u8(out, (uint8_t)storages_settings(replica->storages)->redis_version);
 }
 
 bool meeting_receive_request(struct replica *replica, const struct shard_envelope *envelope) {

@@ -3,7 +3,9 @@
 
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
+#include "src/server/persistence/bootstrap_file.h"
 #include "storages/cluster/shard_state.h"
+#include "storages/keyspace/compatibility.h"
 
 /* The Unix sockets present the node as `port` does. */
 static enum port_purpose tcp_purpose(const struct client *client) {
@@ -33,6 +35,20 @@ bool appearance_hides_shards(const struct server *server, const struct client *c
     const struct shard_state *shards = storages_shards(replica_storages(server->replica));
     return shards != NULL && (shard_state_count_listed(shards) > 1 ||
                               shard_state_count_slots(shards, SHARD_SELF) < SLOT_COUNT);
+}
+
+const char *appearance_redis_version(const struct server *server) {
+    struct storages_settings settings = *storages_settings(replica_storages(server->replica));
+    /* The first settings in a log include the timing, which is never 0. */
+    bool awaits_settings =
+        settings.raft_heartbeat_interval == 0 && !config_is_witness(&server->config);
+    if (awaits_settings &&
+        CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_REDIS_VERSION) {
+        settings.redis_version = bootstrap_redis_version(server, true);
+        settings.redis_compatibility =
+            bootstrap_own_plan(server)->settings[CONFIG_REDIS_COMPATIBILITY_ROW].value;
+    }
+    return compatibility_version_text(&settings);
 }
 
 uint16_t appearance_own_port(const struct server *server, const struct client *client) {

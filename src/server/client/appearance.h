@@ -15,6 +15,10 @@ bool appearance_is_master(const struct server *server, const struct client *clie
 /* Whether the client expects all keys here, although other shards may have some. */
 bool appearance_hides_shards(const struct server *server, const struct client *client);
 
+/* The Redis version, as a constant. Clients cache it, so a data node that has not read the
+ * cluster's settings yet reports the version that its configuration would give a new cluster. */
+const char *appearance_redis_version(const struct server *server);
+
 /* INFO's tcp_port. */
 uint16_t appearance_own_port(const struct server *server, const struct client *client);
 /* The port under which ROLE and INFO list this member. */

@@ -14,7 +14,6 @@
 #include "src/server/os/version.h"
 #include "storages/acl/users.h"
 #include "storages/cluster/slot_rules.h"
-#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/storages.h"
 
 /* In a transaction, the reply of EXEC already shows whether the node serves. */
@@ -235,7 +234,7 @@ static void reply_hello(struct command_call *call) {
     reply_bulk_text(reply, "server");
     reply_bulk_text(reply, "redis"); /* some clients compare it */
     reply_bulk_text(reply, "version");
-    reply_bulk_text(reply, compatibility_version_text(call->storages));
+    reply_bulk_text(reply, appearance_redis_version(call_server(call)));
     reply_bulk_text(reply, "proto");
     reply_integer(reply, session->protocol);
     reply_bulk_text(reply, "id");

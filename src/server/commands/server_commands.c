@@ -192,7 +192,7 @@ static void run_lolwut(struct command_call *call) {
     if (has_version && !command_integer(call, 2, &version)) return;
     struct buffer text = {0};
     buffer_append_format(&text, "%sRedis ver. %s\n", picture,
-                         compatibility_version_text(call->storages));
+                         compatibility_version_text(storages_settings(call->storages)));
     reply_verbatim(call->reply, "txt", buffer_bytes(&text));
     buffer_clear(&text);
 }

@@ -212,6 +212,8 @@ void config_rewrite(const struct config *config, struct bytes old, struct buffer
         if (written[id] || fixed || (config_is_standard(config, id) && !is_outdated[id])) continue;
         /* An upgrade alone gives these values, and their lines would prevent a rollback. */
         if (id == CONFIG_CLUSTER_SHARD_WIDE_NUMSUB_ROW) continue;
+        if (id == CONFIG_REPORTED_VERSION_ROW && config->values[id].number == REDIS_VERSION_AUTO)
+            continue;
         if (!has_banner) buffer_append_format(out, "%s\n", banner);
         has_banner = true;
         write_directive(config, id, out);

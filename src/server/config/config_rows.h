@@ -148,6 +148,7 @@
     /* keyspace */                                                                                 \
     SETTING(DATABASES, NULL, NULL, CONFIG_CUT, CONFIG_AS_INTEGER)                                  \
     SETTING(REDIS_COMPATIBILITY, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(compatibility))      \
+    SETTING(REPORTED_VERSION, NULL, "8.6.0", CONFIG_MUTABLE, CONFIG_CHOICE_OF(version))            \
     X(MAXMEMORY, "maxmemory", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))     \
     SETTING(MAXMEMORY_POLICY, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(eviction))              \
     SETTING(MAXMEMORY_SAMPLES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                      \

@@ -7,6 +7,7 @@
 #include "src/server/config/bootstrap_plan.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/control/initial_claim.h"
+#include "src/server/persistence/bootstrap_file.h"
 #include "storages/command/module_table.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/settings_commands.h"
@@ -176,6 +177,10 @@ static bool is_more_databases(enum config_id id, int64_t value) {
     return id == CONFIG_DATABASES_ROW && value > STORAGES_DATABASES_DEFAULT;
 }
 
+static bool is_new_cluster(const struct server *server) {
+    return !has_begun(server) || (server->founded_now && server->startup_gate.is_closed);
+}
+
 /* Modules must not appear to a program that began without them. So the default applies only to a
  * cluster without data that has not served a client yet. In particular it does not apply later,
  * when the last member that was too old for it has been upgraded. */
@@ -187,8 +192,7 @@ static bool starts_with_modules(const struct server *server) {
     bool has_data = server->identity.initial != 0 || storages_has_keys_from(storages, 0) ||
                     CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0' ||
                     storages_source(storages)->generation > 0;
-    bool is_new = !has_begun(server) || (server->founded_now && server->startup_gate.is_closed);
-    return is_new && !is_chosen && !has_data;
+    return is_new_cluster(server) && !is_chosen && !has_data;
 }
 
 /* The file's value, without the modules that a member does not know. */
@@ -200,6 +204,8 @@ static int64_t file_value(const struct server *server, enum config_id id) {
 static int64_t initial_value(const struct server *server, enum config_id id) {
     if (id == CONFIG_ENABLED_MODULES_ROW && starts_with_modules(server))
         return modules_of_level(level_of(server));
+    if (id == CONFIG_REPORTED_VERSION_ROW)
+        return bootstrap_redis_version(server, is_new_cluster(server));
     return file_value(server, id);
 }
 
@@ -248,8 +254,9 @@ static void note_without_effect(struct server *server) {
         int64_t wanted = server->cluster_settings->of_file[id];
         if (field_of(server, id) == NULL || wanted == value_in_force(server, id)) continue;
         if (is_more_databases(id, wanted) && wanted > value_in_force(server, id)) continue;
-        /* Every upgraded cluster differs from this default. */
-        if (id == CONFIG_CLUSTER_SHARD_WIDE_NUMSUB_ROW && !server->config.values[id].given)
+        /* Every upgraded cluster differs from these defaults. */
+        if ((id == CONFIG_CLUSTER_SHARD_WIDE_NUMSUB_ROW || id == CONFIG_REPORTED_VERSION_ROW) &&
+            !server->config.values[id].given)
             continue;
         if (id == CONFIG_ENABLED_MODULES_ROW && !server->config.values[id].given) {
             if (server->config.loads_module)

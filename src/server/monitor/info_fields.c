@@ -40,7 +40,6 @@
 #include "storages/emitter/emitter.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/allowance.h"
-#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/scripts/scripts.h"
 
@@ -91,8 +90,7 @@ static void print_system(const struct info_facts *facts, struct buffer *out) {
                          facts->system.machine);
 }
 static void print_redis_version(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s",
-                         compatibility_version_text(replica_storages(facts->server->replica)));
+    buffer_append_format(out, "%s", appearance_redis_version(facts->server));
 }
 static void print_mode(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(

@@ -135,6 +135,15 @@ bool bootstrap_keeps_modules(const struct server *server) {
            (is_planned || config_chooses_modules(&server->config));
 }
 
+int64_t bootstrap_redis_version(const struct server *server, bool is_new_cluster) {
+    const struct planned_setting *settings =
+        (server->plan != NULL ? server->plan : &server->bootstrap->own)->settings;
+    if (settings[CONFIG_REPORTED_VERSION_ROW].source != SETTING_DEFAULT)
+        return settings[CONFIG_REPORTED_VERSION_ROW].value;
+    bool follows_replies = settings[CONFIG_REDIS_COMPATIBILITY_ROW].source == SETTING_FROM_FILE;
+    return is_new_cluster && !follows_replies ? REDIS_VERSION_8_6 : REDIS_VERSION_AUTO;
+}
+
 /* --- the file --------------------------------------------------------------------------------- */
 
 static bool remove_file(void) {

@@ -31,6 +31,9 @@ void bootstrap_prefer_redis_8(struct server *server);
 void bootstrap_need_modules(struct server *server);
 /* Whether the operator has chosen the modules, and the log can say so (SOURCE_KEEP_MODULES). */
 bool bootstrap_keeps_modules(const struct server *server);
+/* The planned `redis-version`. Its default applies only to a new cluster, and only if no
+ * configuration has `redis-compatibility`. */
+int64_t bootstrap_redis_version(const struct server *server, bool is_new_cluster);
 const struct bootstrap_plan *bootstrap_own_plan(const struct server *server);
 
 /* Merges and stores the plans of all nodes of `identity`, or removes the file if `plans` is NULL.

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "src/server/client/appearance.h"
 #include "src/server/sentinel/sentinel_internal.h"
-#include "storages/keyspace/compatibility.h"
 #include "storages/structures/source_state.h"
 
 /* Without clients to answer or a change of leader, the topology is read at most this often. */
@@ -106,7 +106,7 @@ static void refresh(struct server *server) {
     struct sentinel_service *service = &sentinel->service;
     sentinel->refreshed_us = server->turn_began_us;
     service->master_names = CONFIG_STRING(&server->config, SENTINEL_MASTER_NAME);
-    service->redis_version = compatibility_version_text(replica_storages(server->replica));
+    service->redis_version = appearance_redis_version(server);
     service->requires_password = sentinel_has_password(server);
     sentinel_format_id(server->identity.node, server->identity.id, sentinel->id);
 

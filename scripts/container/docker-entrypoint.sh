@@ -1,34 +1,350 @@
 #!/bin/bash
-# docker-entrypoint.sh: the image's entry point. It prepares the environment and replaces itself with
-# the command, so the server is process 1 and receives the container's signals.
+# docker-entrypoint.sh: the image's entry point. It translates the variables, files and volumes of the Redis, Redis
+# Stack, Valkey and Bitnami images (docs/reference/image.md). Then it replaces itself with the command, so the server is
+# process 1 and receives the container's signals.
 set -euo pipefail
 
+# In these tables, NAME stands for REDIS_NAME and VALKEY_NAME: see read_variable.
+DIRECTIVES=(
+    ACLFILE:aclfile
+    PORT_NUMBER:port
+    IO_THREADS:io-threads
+    IO_THREADS_DO_READS:io-threads-do-reads
+    MASTER_USER:masteruser
+    MASTER_PASSWORD:masterauth
+    REPLICA_IP:replica-announce-ip
+    REPLICA_PORT:replica-announce-port
+)
+TLS_DIRECTIVES=(
+    TLS_CERT_FILE:tls-cert-file
+    TLS_KEY_FILE:tls-key-file
+    TLS_KEY_FILE_PASS:tls-key-file-pass
+    TLS_CA_FILE:tls-ca-cert-file
+    TLS_DH_PARAMS_FILE:tls-dh-params-file
+    TLS_AUTH_CLIENTS:tls-auth-clients
+)
+CLUSTER_VARIABLES=(NODES CLUSTER_{CREATOR,REPLICAS,DYNAMIC_IPS,PREFERRED_ENDPOINT_TYPE}
+    CLUSTER_ANNOUNCE_{IP,PORT,BUS_PORT,HOSTNAME})
+SENTINEL_VARIABLES=(MASTER_SET SENTINEL_{QUORUM,DOWN_AFTER_MILLISECONDS,FAILOVER_TIMEOUT,PASSWORD,TLS_ENABLED}
+    SENTINEL_{DATA_DIR,RESOLVE_HOSTNAMES} SENTINEL_ANNOUNCE_{IP,PORT,HOSTNAMES})
+
+# Full names. The server warns about the modules that it lacks.
+MODULE_VARIABLES=(REDISEARCH_ARGS:redisearch.so REDISJSON_ARGS:rejson.so REDISBLOOM_ARGS:redisbloom.so
+    REDISTIMESERIES_ARGS:redistimeseries.so REDISGRAPH_ARGS:redisgraph.so REDISGEARS_ARGS:redisgears.so)
+
+# In order of precedence.
+CONFIG_FILES=({,/etc,/opt/redis-stack/etc}/redis-stack.conf
+    /opt/bitnami/redis/{mounted-etc,etc}/redis.conf /opt/bitnami/valkey/{mounted-etc,etc}/valkey.conf)
+OVERRIDES_FILES=(/opt/bitnami/{redis,valkey}/mounted-etc/overrides.conf)
+# A path that exists only if it is mounted, and the data directory in it.
+VOLUMES=(
+    /bitnami/valkey:/bitnami/valkey/data
+    /bitnami:/bitnami/redis/data
+    /var/lib/redis-stack:/var/lib/redis-stack
+)
+
+NO_CLUSTER="asks for a node of a Redis Cluster (see docs/start/migrate-from-redis-cluster.md)"
+NO_SENTINEL="asks for a Redis Sentinel (see docs/start/sentinel-clients.md)"
+
+defaults=    # directives, which HAMOK_DEFAULTS, the configuration file and the command line override
+config_file= # empty if there is none
+overrides=   # Bitnami's overrides.conf, or empty
+options=()   # the server's arguments after the file
+directory=   # the data directory
+volume=      # the same if it is another image's, and otherwise empty
+
+warn() { echo "docker-entrypoint.sh: $*" >&2; }
+
 fail() {
-    echo "docker-entrypoint.sh: $*" >&2
+    warn "$@"
     exit 1
 }
 
-# add_default DIRECTIVE VALUE: the configuration file and the command line override it.
-add_default() {
-    local value=${2//\\/\\\\}
-    value=${value//\"/\\\"}
-    value=${value//$'\r'/\\r}
-    export HAMOK_DEFAULTS="$1 \"${value//$'\n'/\\n}\""$'\n'"${HAMOK_DEFAULTS-}"
+# read_variable NAME: sets `value`, and `variable` to the name that it has come from. Returns 1 if there is none.
+# NAME_FILE is read here and not by the server, so that a file that only root can read works too.
+read_variable() {
+    local name file text
+    variable='' value=''
+    for name in {REDIS,VALKEY}_{"$1","${1/MASTER/PRIMARY}"}; do
+        file=${name}_FILE text=${!name-}
+        if [ -n "${!file-}" ]; then
+            [ -z "$text" ] || fail "$name and $file are both set: unset one of them"
+            [ "$variable" != "$file" ] || continue
+            text=$(cat -- "${!file}") || fail "can't read $file"
+            [ -n "$text" ] || fail "$file names an empty file: write the value to ${!file}"
+            name=$file
+        fi
+        # For a Service named redis-replica, Kubernetes sets REDIS_REPLICA_PORT=tcp://ADDRESS.
+        [[ -n $text && ($name != *_PORT || $text != *://*) ]] || continue
+        [[ -z $value || $value == "$text" ]] || fail "$variable and $name differ: unset one of them"
+        variable=$name value=$text
+    done
+    [ -n "$value" ]
+}
+
+# Whether the variable that was read last is on.
+is_yes() {
+    case ${value,,} in
+    yes | true | 1) return 0 ;;
+    no | false | 0) return 1 ;;
+    *) fail "$variable must be yes or no" ;;
+    esac
+}
+
+# print_line DIRECTIVE VALUE...
+print_line() {
+    local word
+    printf %s "$1"
+    for word in "${@:2}"; do
+        word=${word//\\/\\\\}
+        word=${word//\"/\\\"}
+        word=${word//$'\r'/\\r}
+        printf ' "%s"' "${word//$'\n'/\\n}"
+    done
+}
+
+add_default() { defaults+=$(print_line "$@")$'\n'; }
+
+# add_defaults NAME:DIRECTIVE...
+add_defaults() {
+    local row
+    for row; do
+        if read_variable "${row%:*}"; then add_default "${row#*:}" "$value"; fi
+    done
+}
+
+# Sets `words`. As in the other images, quotes have no special meaning.
+split() { read -r -d '' -a words <<<"$1" || true; }
+
+# configured PATTERN: prints the last value that the user gives to one of these directives. Included files are not read.
+configured() {
+    local file line=" ${options[*]}"
+    {
+        echo "${HAMOK_DEFAULTS-}"
+        for file in "$overrides" "$config_file"; do
+            if [[ -f $file && -r $file ]]; then cat -- "$file" && echo; fi
+        done
+        echo "${line// --/$'\n'}"
+    } | sed -En "s/[\"']?\s*$//; s/^\s*($1)\s+[\"']?//Ip" | tail -n 1
+}
+
+first_existing() {
+    local path
+    for path; do
+        if [ -e "$path" ]; then echo "$path" && return; fi
+    done
+}
+
+# Bitnami's Redis puts the flags before the container's arguments, and the other images put them after.
+add_flags() {
+    local name
+    for name in ARGS EXTRA_FLAGS; do
+        read_variable $name || continue
+        split "$value"
+        [[ ${words[0]---} == --* ]] || fail "$variable must begin with an option, such as --requirepass"
+        # The command may pass the variable on itself.
+        [[ " ${options[*]} " != *" ${words[*]} "* ]] || continue
+        case $variable in
+        REDIS_EXTRA_FLAGS*) options=("${words[@]}" "${options[@]}") ;;
+        *) options+=("${words[@]}") ;;
+        esac
+    done
+}
+
+find_config_files() {
+    [ -z "$config_file" ] || return 0
+    config_file=$(first_existing "${CONFIG_FILES[@]}")
+    [[ $config_file != */mounted-etc/* ]] || return 0
+    if read_variable OVERRIDES_FILE; then overrides=$value; else overrides=$(first_existing "${OVERRIDES_FILES[@]}"); fi
+}
+
+# A directory that this user cannot look into may have data.
+has_data() {
+    local path=$1
+    while [ ! -e "$path" ]; do path=$(dirname "$path"); done
+    [[ ! -r $path || ! -x $path || -n $(first_existing "$1"/{node,*.rdb,*.aof,*/*.manifest}) ]]
+}
+
+# Without a `dir` directive, the node uses the one directory that has data, or else the first that is mounted.
+choose_directory() {
+    local row path mounted=() filled=()
+    if read_variable DATA_DIR; then mounted+=("$(realpath -m -- "$value")"); fi
+    for row in "${VOLUMES[@]}"; do
+        if [ -d "${row%:*}" ]; then mounted+=("${row#*:}"); fi
+    done
+    if [[ -z $directory && ${#mounted[@]} -gt 0 ]]; then
+        for path in "${mounted[@]}" "$PWD"; do
+            if [[ ! $path -ef ${filled[0]-} ]] && has_data "$path"; then filled+=("$path"); fi
+        done
+        [ ${#filled[@]} -le 1 ] || fail "${filled[0]} and ${filled[1]} both have data: choose one with --dir"
+        [[ ${#filled[@]} -eq 1 || -z $value || -d $value ]] ||
+            fail "$variable names no directory: mount a volume at $value, or unset it"
+        directory=${filled[0]-${mounted[0]}}
+        [ "$directory" = "${mounted[0]}" ] || warn "${mounted[0]} is not used, because the data is in $directory"
+        [ "$directory" = "$PWD" ] || options+=(--dir "$directory")
+    fi
+    directory=$(realpath -m -- "${directory:-.}")
+    for path in "${mounted[@]}"; do
+        if [ "$path" = "$directory" ]; then volume=$path; fi
+    done
+}
+
+set_directory() {
+    if [ "$config_file" = /redis-stack.conf ]; then
+        # Redis Stack overrides the `dir` of this file, but an earlier Hamok may have followed it.
+        directory=$(configured dir)
+        [ -e "$directory/node" ] || directory=$(config_file='' configured dir)
+        choose_directory
+        options+=(--dir "$directory")
+    else
+        directory=$(configured dir)
+        # The stock redis.conf has "dir ./", which is no choice.
+        [ "${directory%/}" != . ] || directory=
+        choose_directory
+    fi
+    [ -z "$volume" ] || (umask 0022 && mkdir -p -- "$volume") || fail "can't create the data directory $volume"
+}
+
+# refuse_role SOURCE REASON: a new node must not start alone in the place of a part of something larger. An existing
+# node has its role in its data, and may share its environment with applications.
+refuse_role() {
+    [[ -e $directory/node || -n $(configured 'cluster|join') ]] || fail "$1 $2: remove it to start a single node"
+    warn "$1 is ignored: it $2"
+}
+
+set_role() {
+    local name host
+    for name in "${CLUSTER_VARIABLES[@]}"; do
+        if read_variable "$name"; then refuse_role "$variable" "$NO_CLUSTER"; fi
+    done
+    for name in "${SENTINEL_VARIABLES[@]}"; do
+        if read_variable "$name"; then refuse_role "$variable" "$NO_SENTINEL"; fi
+    done
+    name=$(first_existing {/opt,}/bitnami/{redis,valkey}-sentinel)
+    [ -z "$name" ] || refuse_role "$name" "$NO_SENTINEL"
+
+    [ -z "$(configured 'replicaof|slaveof')" ] || return 0
+    read_variable REPLICATION_MODE || true
+    name=$variable
+    case $value in
+    master | primary) ;;
+    '') if read_variable MASTER_HOST; then refuse_role "$variable without a replication mode" "$NO_SENTINEL"; fi ;;
+    slave | replica)
+        if read_variable SENTINEL_HOST; then
+            refuse_role "$name with $variable" "asks for a replica that finds its master through Sentinel"
+            return
+        fi
+        read_variable MASTER_HOST || fail "$name asks for a replica: set REDIS_MASTER_HOST or VALKEY_PRIMARY_HOST"
+        host=$value
+        read_variable MASTER_PORT_NUMBER || value=6379
+        add_default replicaof "$host" "$value"
+        if read_variable TLS_ENABLED && is_yes; then add_default tls-replication yes; fi
+        ;;
+    *) fail "$name must be master, primary, slave or replica" ;;
+    esac
+}
+
+set_tls() {
+    local port=6379
+    read_variable TLS_ENABLED && is_yes || return 0
+    if read_variable PORT_NUMBER; then port=$value; fi
+    read_variable TLS_PORT_NUMBER || read_variable TLS_PORT || value=6379
+    add_default tls-port "$value"
+    [ "$value" != "$port" ] || add_default port 0
+    add_defaults "${TLS_DIRECTIVES[@]}"
+    read_variable TLS_CA_FILE || add_defaults TLS_CA_DIR:tls-ca-cert-dir
+}
+
+set_access() {
+    local word
+    read_variable DISABLE_COMMANDS || value=${DISABLE_COMMANDS-}
+    split "${value//,/ }"
+    for word in "${words[@]}"; do add_default rename-command "$word" ""; done
+    if read_variable ALLOW_REMOTE_CONNECTIONS && ! is_yes; then add_default bind 127.0.0.1 -::1; fi
+
+    if read_variable PASSWORD; then
+        word=$(configured requirepass)
+        [[ -z $word || $word == "$value" ]] || warn "the directive requirepass overrides $variable"
+    elif ! read_variable ACLFILE && [ -z "$(configured 'requirepass|requirepass-file|aclfile|user')" ]; then
+        # Users of Bitnami's images rely on this check when a password variable is empty by mistake.
+        variable=ALLOW_EMPTY_PASSWORD value=yes
+        [[ $volume != /bitnami/* ]] || value=no
+        value=${ALLOW_EMPTY_PASSWORD:-$value}
+        is_yes || fail "there is no password: set REDIS_PASSWORD, VALKEY_PASSWORD or ALLOW_EMPTY_PASSWORD=yes"
+    fi
+}
+
+set_persistence() {
+    # This selects the file to import. Bitnami's own redis.conf has the AOF on.
+    if read_variable AOF_ENABLED; then
+        if is_yes; then add_default appendonly yes; else add_default appendonly no; fi
+    elif [[ $volume == /bitnami/* && -z $config_file ]]; then
+        add_default appendonly yes
+    fi
+    if read_variable RDB_POLICY_DISABLED && is_yes; then return; fi
+    if read_variable RDB_POLICY; then
+        split "${value//[#\"]/ }"
+        add_default save "${words[@]}"
+    fi
+}
+
+set_modules() {
+    local row name
+    for row in "${MODULE_VARIABLES[@]}"; do
+        name=${row%:*}
+        [ -n "${!name-}" ] || continue
+        split "${!name}"
+        add_default loadmodule "${row#*:}" "${words[@]}"
+    done
+}
+
+configure_server() {
+    if [[ ${options[0]--} != -* ]]; then config_file=${options[0]} options=("${options[@]:1}"); fi
+    find_config_files
+    add_flags
+    set_directory
+    add_defaults "${DIRECTIVES[@]}"
+    set_role
+    set_tls
+    set_access
+    set_persistence
+    set_modules
+    [ -z "$overrides" ] || HAMOK_DEFAULTS+=$'\n'$(print_line include "$overrides")
+}
+
+run() {
+    export HAMOK_DEFAULTS=$defaults${HAMOK_DEFAULTS-}
+    exec "$@"
+}
+
+run_without_root() {
+    [[ $EUID -eq 0 && -z ${SKIP_DROP_PRIVS-} ]] || run "$@"
+    local user=redis group=redis
+    # Bitnami's user can read the mounted keys and files, and that image can still use the volume afterwards.
+    if [[ $directory == /bitnami/* && $(stat -c %U "$directory/node" 2>&1) != redis ]]; then user=1001 group=0; fi
+    local as_user=(setpriv --reuid "$user" --regid "$group" --clear-groups)
+    if ! "${as_user[@]}" true 2>/dev/null; then
+        warn "running as root, because CAP_SETUID or CAP_SETGID is missing: use --user $user"
+        run "$@"
+    fi
+    # This may fail for a read-only mount, such as a configuration file. The server reports a file that it cannot use.
+    if [ -z "${SKIP_FIX_PERMS-}" ]; then
+        find /data ${volume:+"$volume"} ! -user "$user" -exec chown --no-dereference "$user" {} + || true
+    fi
+    run "${as_user[@]}" "$@"
 }
 
 if [[ $# -eq 0 || $1 == -* || $1 == *.conf ]]; then set -- hamok-server "$@"; fi
-
-if [[ -n ${REDIS_PASSWORD-} && -n ${REDIS_PASSWORD_FILE-} ]]; then
-    fail "REDIS_PASSWORD and REDIS_PASSWORD_FILE are both set: unset one of them"
-fi
-if [ -n "${REDIS_PASSWORD-}" ]; then add_default requirepass "$REDIS_PASSWORD"; fi
-# Read here and not by the server, so that a file that only root can read works too.
-if [ -n "${REDIS_PASSWORD_FILE-}" ]; then
-    password=$(cat -- "$REDIS_PASSWORD_FILE") || fail "can't read REDIS_PASSWORD_FILE"
-    [ -n "$password" ] || fail "REDIS_PASSWORD_FILE names an empty file: write the password to $REDIS_PASSWORD_FILE"
-    add_default requirepass "$password"
+# The other images' commands, unless the user has a program of that name.
+if ! command -v -- "$1" >/dev/null; then
+    case $1 in
+    /opt/bitnami/scripts/*-cluster/run.sh) fail "$1 $NO_CLUSTER" ;;
+    /opt/bitnami/scripts/*-sentinel/run.sh | redis-sentinel | valkey-sentinel) fail "$1 $NO_SENTINEL" ;;
+    /opt/bitnami/scripts/*/run.sh | /run.sh | /entrypoint.sh | redis-stack-server) set -- hamok-server "${@:2}" ;;
+    esac
 fi
 
+add_defaults PASSWORD:requirepass
 # The HEALTHCHECK uses this port. Kubernetes ignores HEALTHCHECK, and a pod that was written for Redis
 # often has a redis_exporter sidecar on the same port, so there the port is opened only on request.
 if [[ -n ${HAMOK_HTTP_PORT-} || -z ${KUBERNETES_SERVICE_HOST-} ]]; then
@@ -38,16 +354,15 @@ fi
 if [ "$(umask)" = 0022 ]; then umask 0077; fi
 
 case ${1##*/} in
-hamok-server | redis-server | valkey-server) ;;
-*) exec "$@" ;;
+hamok-server | redis-server | valkey-server) options=("${@:2}") ;;
+*) run "$@" ;;
 esac
-[ "$EUID" -eq 0 ] || exec "$@"
-
-as_redis=(setpriv --reuid redis --regid redis --clear-groups)
-if ! "${as_redis[@]}" true 2>/dev/null; then
-    echo "docker-entrypoint.sh: running as root, because CAP_SETUID or CAP_SETGID is missing: use --user redis" >&2
-    exec "$@"
-fi
-# This may fail for a read-only mount, such as a configuration file. The server reports a file that it cannot use.
-find /data ! -user redis -exec chown --no-dereference redis {} + || true
-exec "${as_redis[@]}" "$@"
+# The offline tools take no directives.
+for option in "${options[@]}"; do
+    if [[ $2 =~ ^(-v|-h|--version|--help)$ || $option =~ ^--(export|list|recover|convert-dump)$ ]]; then
+        directory=$(configured dir)
+        run_without_root "$@"
+    fi
+done
+configure_server
+run_without_root "$1" ${config_file:+"$config_file"} "${options[@]}"

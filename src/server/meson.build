@@ -132,6 +132,7 @@ server_sources = files(
   'config/config_file.c',
   'config/daemon.c',
   'config/secret_files.c',
+  'control/anonymous_gate.c',
   'control/bootstrap.c',
   'control/cluster_mode.c',
   'control/cluster_settings.c',

@@ -116,6 +116,10 @@ static bool requires_login(void *server) {
     return !server_lets_in(server);
 }
 
+static bool lacks_users(void *server) {
+    return logins_lack_users(server);
+}
+
 static struct replica_config describe_replica(struct server *server) {
     const struct config *config = &server->config;
     struct replica_config wanted;
@@ -154,6 +158,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.tracked_keys_max = (uint64_t)CONFIG_NUMBER(config, TRACKING_TABLE_MAX_KEYS);
     wanted.shards.list_members = member_list_read;
     wanted.shards.describe = member_list_describe;
+    wanted.shards.lacks_users = lacks_users;
     wanted.shards.requires_login = requires_login;
     wanted.shards.context = server;
     wanted.shards.gateway = server_gateway_config(config);
@@ -342,6 +347,10 @@ static void begin_serving(struct server *server) {
         auth_cache_mark_witness(server);
     else
         begin_proposals(server);
+    /* These clients connected before the file `access` was read. */
+    for (struct client *client = server->clients; client != NULL; client = client->next)
+        if (auth_cache_judges(server) && client->session->login_barrier != 0)
+            client_review_login(client->session);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);

@@ -69,6 +69,8 @@ if get_option('b_sanitize') == 'none'
     if name == 'disk'
       test('witness_long', find_program('test-witness'), suite: ['cluster', 'once', 'long'], timeout: 400,
         args: [hamok_server, '--long', library, other_strtod])
+      test('unknown_users', find_program('test-unknown-users'), suite: ['cluster', 'once'], timeout: 300,
+        args: [hamok_server, library])
       test('loading', find_program('test-loading'), suite: ['cluster', 'once'], timeout: 200,
         args: [hamok_server, library])
       test('gateway_disk', find_program('test-gateway-limits'), suite: ['cluster', 'once'], timeout: 300,

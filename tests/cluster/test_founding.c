@@ -46,17 +46,7 @@ Test(founding, survives_a_kill_at_any_moment) {
 }
 
 static const char *const answered_while_founding[] = {
-    "CLIENT LIST",
-    "CLIENT SETNAME early",
-    "CONFIG GET maxmemory",
-    "COMMAND COUNT",
-    "HELLO 2",
-    "ROLE",
-    "TIME",
-    "SLOWLOG LEN",
-    "CONFIG SET appendfsync always",
-    "LATENCY RESET",
-    "ACL WHOAMI",
+    "CLIENT SETNAME early", "COMMAND COUNT", "HELLO 2", "ROLE", "TIME", "ACL WHOAMI",
 };
 
 static void expect_info_while_founding(struct cluster *cluster, int node) {

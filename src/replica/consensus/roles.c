@@ -14,7 +14,7 @@
 #include "storages/acl/users.h"
 
 enum { WITNESS_BODY_SIZE = 8, REPORT_HEAD_SIZE = 28 };
-enum { REPORT_CAN_SAVE = 1, REPORT_HAS_DIVERGED = 2, REPORT_IS_OPEN = 4 };
+enum { REPORT_CAN_SAVE = 1, REPORT_HAS_DIVERGED = 2, REPORT_IS_OPEN = 4, REPORT_LACKS_USERS = 8 };
 /* The pause is shorter than the interval between a witness's reports. */
 enum { CONFIRMATION_ROUNDS = 4, CONFIRMATION_PAUSE_US = 200 * 1000 };
 
@@ -159,6 +159,8 @@ void roles_send_report(struct replica *replica, uint32_t to) {
     bool can_save = !replica->is_unloaded && !replica_is_halted(replica) &&
                     !replica_loads_source(replica) && replica->snapshots.last_error == ERROR_NONE;
     bool has_diverged = replica->halt.kind == HALT_DIVERGED;
+    const struct shard_config *driver = &replica->config.shards;
+    bool lacks_users = driver->lacks_users != NULL && driver->lacks_users(driver->context);
     struct replica_packet *packet = packet_create(to, false, PACKET_DATA_REPORT);
     struct buffer *out = &packet->head;
     buffer_append_u64(out, replica->applied_index);
@@ -167,6 +169,7 @@ void roles_send_report(struct replica *replica, uint32_t to) {
     buffer_append_u32(out, (uint32_t)settings->raft_election_timeout);
     buffer_append_byte(out, (char)((can_save ? REPORT_CAN_SAVE : 0) |
                                    (has_diverged ? REPORT_HAS_DIVERGED : 0) |
+                                   (lacks_users ? REPORT_LACKS_USERS : 0) |
                                    (is_open_to_all(replica) ? REPORT_IS_OPEN : 0)));
     buffer_append_byte(out, (char)source->phase);
     char port[2];
@@ -206,8 +209,10 @@ enum error roles_receive_report(struct replica *replica, uint32_t from, struct b
                                    .can_save = (body.data[24] & REPORT_CAN_SAVE) != 0,
                                    .has_diverged = (body.data[24] & REPORT_HAS_DIVERGED) != 0,
                                    .received_us = replica->now.now_us};
-    report->access =
-        (body.data[24] & REPORT_IS_OPEN) != 0 ? CLUSTER_ACCESS_OPEN : CLUSTER_ACCESS_RESTRICTED;
+    if ((body.data[24] & REPORT_IS_OPEN) == 0)
+        report->access = CLUSTER_ACCESS_RESTRICTED;
+    else if ((body.data[24] & REPORT_LACKS_USERS) == 0)
+        report->access = CLUSTER_ACCESS_OPEN;
     if (report->applied_index >= replica->witness.settings_index) adopt_settings(replica, body);
     return ERROR_NONE;
 }

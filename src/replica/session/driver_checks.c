@@ -43,7 +43,8 @@ struct verdict confirm_driver_verdict(struct replica *replica, struct session *s
 }
 
 struct verdict session_note_memory(struct replica *replica, struct session *session) {
-    static const struct command needs_memory = {.place = COMMAND_LOG, .flags = COMMAND_DENYOOM};
+    static const struct command needs_memory = {
+        .name = "", .place = COMMAND_LOG, .flags = COMMAND_DENYOOM};
     struct verdict verdict = check_driver(replica, session, &needs_memory);
     session->is_out_of_memory = verdict.reason == REASON_OUT_OF_MEMORY;
     return verdict.kind == VERDICT_WAIT ? verdict : verdict_run();

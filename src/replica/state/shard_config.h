@@ -31,6 +31,8 @@ struct shard_config {
     void (*list_members)(void *context, struct shard_members *members);
     /* Whether a client of this node has to log in. NULL: only the log's users decide that. */
     bool (*requires_login)(void *context);
+    /* Whether this node cannot tell yet if its cluster requires a login. NULL: it always can. */
+    bool (*lacks_users)(void *context);
     /* Fills in the zeroed struct, on the leader. NULL is allowed. */
     void (*describe)(void *context, struct shard_condition *condition);
     void *context;

@@ -18,6 +18,7 @@ static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
 
 struct auth_cache {
     struct users users; /* as the file had them; they judge until the log is as far */
+    bool was_read;      /* the file had them */
     bool is_over;       /* they do no more */
     bool admits_nobody; /* until the log has users: a former witness, whose files restrict "default"
                          */
@@ -164,7 +165,8 @@ void auth_cache_mark_witness(const struct server *server) {
 }
 
 static bool is_of_witness(struct bytes text) {
-    return bytes_equal(bytes_slice(text, 2 * IDENTITY_ID_SIZE, SIZE_MAX), witness_lines);
+    const size_t id_size = 2 * (size_t)IDENTITY_ID_SIZE;
+    return text.size > id_size && bytes_equal(bytes_slice(text, id_size, SIZE_MAX), witness_lines);
 }
 
 void auth_cache_open(struct server *server) {
@@ -173,6 +175,7 @@ void auth_cache_open(struct server *server) {
     bool is_there = text_file_read("access", &text);
     bool was_witness = is_there && is_of_witness(buffer_bytes(&text));
     bool is_known = is_there && !was_witness && read_text(server, cache, buffer_bytes(&text));
+    cache->was_read = is_known && !cache->is_founding;
     cache->admits_nobody = was_witness && server->first_users_bind;
     if (is_there && !is_known && !was_witness) {
         log_line(&server->log, LOG_LEVEL_WARNING,
@@ -212,6 +215,10 @@ void auth_cache_destroy(struct auth_cache *cache) {
 
 /* --- judging ------------------------------------------------------------------------------------
  */
+
+bool auth_cache_has_users(const struct server *server) {
+    return server->access != NULL && server->access->was_read;
+}
 
 bool auth_cache_judges(const struct server *server) {
     const struct auth_cache *cache = server->access;

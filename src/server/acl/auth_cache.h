@@ -29,6 +29,8 @@ void auth_cache_settle(const struct server *server, struct user *user);
 bool auth_cache_convert(const struct identity *old, const struct identity *new,
                         struct buffer *text) MUST_USE;
 
+/* Whether this start found the file, with the users of a time at which the node served. */
+bool auth_cache_has_users(const struct server *server);
 /* The file judges; and by it: */
 bool auth_cache_judges(const struct server *server);
 bool auth_cache_lets_in(const struct server *server); /* without a password, as "default" */

@@ -7,9 +7,38 @@
 #include "storages/acl/users.h"
 #include "storages/generic/user_commands.h"
 
+/* Each case names a source of the users, so a new state of the node lacks them by default. */
+bool logins_lack_users(const struct server *server) {
+    const struct replica *replica = server->replica;
+    if (replica_is_witness(replica)) return logins_witness_access(server) == CLUSTER_ACCESS_UNKNOWN;
+    if (replica_is_removed(replica)) return true; /* No change of users reaches it again. */
+    bool has_bootstrapped =
+        server->founded_now && server->identity.joined_index == 0 && server->access != NULL;
+    return !(server->has_served || replica_serves(replica) || auth_cache_has_users(server) ||
+             has_bootstrapped || server->imports_without_users);
+}
+
+bool logins_is_unconfirmed(const struct session *session) {
+    const struct server *server = session->server;
+    return session->awaits_user ||
+           !replica_barrier_is_passed(server->replica, session->login_barrier);
+}
+
+const char *logins_unknown_error(const struct server *server) {
+    if (replica_is_witness(server->replica))
+        return "LOADING this witness has no password, and no data node has reported yet whether "
+               "the "
+               "cluster requires one: retry, or restart it with requirepass or admin-socket";
+    if (replica_is_removed(server->replica))
+        return "CLUSTERDOWN this node was removed from its cluster and does not know its users: "
+               "use another node, or the admin-socket";
+    return "LOADING this node does not know yet whether its cluster requires a login: retry, use "
+           "another node, or stop it with SIGTERM and start it with admin-socket yes";
+}
+
 bool server_knows_users(const struct server *server) {
     return replica_state(server->replica) == REPLICA_RUNNING && !server->awaits_users &&
-           !auth_cache_judges(server) && logins_witness_access(server) != CLUSTER_ACCESS_UNKNOWN;
+           !auth_cache_judges(server) && !logins_lack_users(server);
 }
 
 /* --- the default user ---------------------------------------------------------------------------
@@ -78,7 +107,10 @@ bool server_accepts(const struct server *server, struct bytes name, struct bytes
     else
         user_copy(&user, storages_user(storages, server->registry, *number));
     bool accepts = user_accepts(&user, bytes_of(digest, sizeof(digest)));
+    bool needs_none = (user.flags & USER_NEEDS_NO_PASSWORD) != 0;
     user_clear(&user);
+    /* Such a login proves nothing, and would outlast the arrival of the cluster's users. */
+    if (needs_none && logins_lack_users(server)) return false;
     if (*number == USER_DEFAULT && is_default_locked(server)) return false;
     return accepts && (account != NULL || bytes_equal(name, BYTES("default")));
 }

@@ -5,7 +5,17 @@
 #include "src/replica/state/witness.h"
 
 struct server;
+struct session;
 struct user;
+
+/* Whether this node has no basis for deciding if its cluster requires a login. A node that only
+ * lags has one: the users that it knew last. */
+bool logins_lack_users(const struct server *server);
+/* Whether the client has shown no credentials, and the node has not caught up since it connected.
+ */
+bool logins_is_unconfirmed(const struct session *session);
+/* The error for a request that is refused for one of these two reasons. */
+const char *logins_unknown_error(const struct server *server);
 
 /* This node has applied what the log tells of users; until then it can't say who they are. */
 bool server_knows_users(const struct server *server);

@@ -69,8 +69,32 @@ static bool is_beyond_witness(const struct command_call *call, enum config_id id
     return (config_rows[id].flags & CONFIG_CLUSTER) != 0 && is_on_witness(call);
 }
 
+/* A node that lags may have missed the cluster's first password. */
+static bool is_withheld(struct command_call *call, enum config_id id) {
+    if ((config_rows[id].flags & (CONFIG_SECRET | CONFIG_FILE_ONLY)) != CONFIG_SECRET ||
+        !logins_is_unconfirmed(call_session(call)))
+        return false;
+    struct buffer value = {0};
+    config_print(&call_server(call)->config, id, &value);
+    bool is_set = value.size > 0;
+    buffer_clear(&value);
+    return is_set;
+}
+
+static bool names_withheld_secret(struct command_call *call) {
+    for (uint32_t i = 2; i < call->count; i++) {
+        enum config_id id = config_find(call->args[i]);
+        if (id != CONFIG_ROW_COUNT && is_withheld(call, id)) return true;
+    }
+    return false;
+}
+
 static void run_get(struct command_call *call) {
     refresh(call_server(call));
+    if (names_withheld_secret(call)) {
+        reply_error(call->reply, logins_unknown_error(call_server(call)));
+        return;
+    }
     uint32_t hidden = CONFIG_HIDDEN;
     if (!CONFIG_IS_ON(&call_server(call)->config, REDIS_COMPATIBILITY))
         hidden |= CONFIG_NEWER | CONFIG_NEWER_ALIAS;
@@ -79,7 +103,8 @@ static void run_get(struct command_call *call) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const char *const names[] = {config_rows[id].name, config_rows[id].alias};
         const uint32_t hiding[] = {hidden & ~(uint32_t)CONFIG_NEWER_ALIAS, hidden};
-        if ((config_rows[id].flags & CONFIG_FILE_ONLY) != 0 || is_beyond_witness(call, id))
+        if ((config_rows[id].flags & CONFIG_FILE_ONLY) != 0 || is_beyond_witness(call, id) ||
+            is_withheld(call, id))
             continue;
         for (size_t i = 0; i < COUNT_OF(names); i++) {
             struct bytes shown;

@@ -142,12 +142,21 @@ static bool authenticate(struct command_call *call, struct bytes user, struct by
         return false;
     }
     if (!server_accepts(server, user, password, &number)) {
+        if (logins_lack_users(server) && server_lets_in(server)) {
+            reply_error(call->reply, logins_unknown_error(server));
+            return false;
+        }
         bool is_certain = !auth_cache_judges(server); /* else the log may say otherwise */
         if (is_certain) acl_log_wrong_login(call_session(call), call->args[0], user);
         reply_error(call->reply, is_certain ? wrong_password : commands_still_loading);
         return false;
     }
-    replica_session_log_in(server->replica, call_session(call), number);
+    struct session *session = call_session(call);
+    /* AUTH for a default user without a password must not make a provisional login final. */
+    bool stays_provisional =
+        number == USER_DEFAULT && logins_is_unconfirmed(session) && server_lets_in(server);
+    replica_session_log_in(server->replica, session, number);
+    if (stays_provisional) replica_session_confirm_login(server->replica, session);
     client_note_authentication(call_client(call));
     return true;
 }
@@ -158,6 +167,7 @@ void commands_log_in_certified(struct session *session, bool users_are_known) {
     struct bytes name = buffer_bytes(&client->certificate_name);
     uint32_t user = USER_DEFAULT;
     users_are_known &= !auth_cache_judges(server); /* else the log may say otherwise */
+    users_are_known &= !logins_lack_users(server);
     bool is_user = users_are_known && server_knows(server, name, &user);
     replica_session_log_in(server->replica, session, user);
     session->authenticated = is_user || server_lets_in(server);

@@ -3,6 +3,7 @@
 #include "src/server/commands/commands.h"
 
 #include "src/server/cluster/status.h"
+#include "src/server/control/anonymous_gate.h"
 #include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/startup_gate.h"
@@ -96,6 +97,10 @@ struct verdict commands_admit(struct session *session, const struct command *com
         return server->awaits_users
                    ? verdict_refuse(REASON_STARTUP, commands_still_loading)
                    : verdict_refuse(REASON_NO_LOGIN, "NOAUTH Authentication required.");
+    if (UNLIKELY(session->login_barrier != 0 || session->awaits_user || is_witness)) {
+        struct verdict verdict = anonymous_gate_check(session, command);
+        if (verdict.kind != VERDICT_RUN) return verdict;
+    }
     bool is_debug = command->id == COMMANDS_ID_DEBUG || command->id == COMMANDS_ID_RAFT_CRASH;
     /* The replica refuses whatever else the checks below concern (witness_checks.h). */
     if (is_witness && command->id != COMMANDS_ID_DEBUG) return verdict_run();

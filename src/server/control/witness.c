@@ -46,24 +46,11 @@ bool witness_check_directory(const struct server *server, struct buffer *error) 
 
 /* --- a witness without a password ------------------------------------------------------------- */
 
-/* An operator must be able to inspect and stop a witness that reaches no data node. */
-static bool runs_before_any_report(const struct client *client, const struct command *command) {
-    if ((command->flags & COMMAND_ADMIN) == 0) return true;
-    if (strcmp(command->name, "shutdown") == 0) return client->is_local;
-    return strcmp(command->name, "raft|status") == 0 || strcmp(command->name, "raft|nodes") == 0;
-}
-
 const char *witness_refuse_unguarded(const struct session *session, const struct command *command) {
     if (session->user != USER_DEFAULT || (command->flags & COMMAND_NO_AUTH) != 0) return NULL;
-    CHECK(session->owner != NULL); /* A witness submits no commands of its own. */
-    enum cluster_access access = logins_witness_access(session->server);
-    if (access == CLUSTER_ACCESS_RESTRICTED)
-        return "NOAUTH this witness has no password, but its cluster requires a login: restart it "
-               "with requirepass or aclfile";
-    if (access == CLUSTER_ACCESS_OPEN || runs_before_any_report(session->owner, command))
-        return NULL;
-    return "LOADING this witness has no password, and no data node has reported yet whether the "
-           "cluster requires one";
+    if (logins_witness_access(session->server) != CLUSTER_ACCESS_RESTRICTED) return NULL;
+    return "NOAUTH this witness has no password, but its cluster requires a login: restart it "
+           "with requirepass or aclfile";
 }
 
 void witness_tend_logins(struct server *server, bool *is_locked) {

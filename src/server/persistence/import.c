@@ -289,6 +289,11 @@ static bool finish_reading(struct import *import) {
     return true;
 }
 
+static void note_users(struct server *server, bool may_have_users) {
+    server->imports_without_users = !may_have_users && !identity_is_founded(&server->identity) &&
+                                    CONFIG_STRING(&server->config, CLUSTER)[0] == '\0';
+}
+
 static bool read_piece(struct import *import) {
     ssize_t count = read(import->fd, import->piece, PIECE_SIZE);
     if (count < 0 && errno == EINTR) return false;
@@ -297,6 +302,7 @@ static bool read_piece(struct import *import) {
     enum error error = rdb_reader_feed(import->reader, bytes_of(import->piece, (size_t)count));
     if (error != ERROR_NONE) return fail_in_dump(import);
     import->done += (uint64_t)count;
+    note_users(import->server, rdb_reader_is_ours(import->reader));
     tell_progress(import, "Reading the dump");
     return false;
 }
@@ -426,6 +432,7 @@ bool import_read(struct server *server, struct buffer *error) {
     if (import->name == server->redis_log) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "Importing %s as the initial data of this node",
                  import->name);
+        note_users(server, false);
         return read_log(import);
     }
     import->fd = open(import->name, O_RDONLY | O_CLOEXEC);

@@ -50,7 +50,8 @@ const char *sentinel_authenticate(struct sentinel_session *session,
     uint32_t number = USER_DEFAULT;
     bool is_user = is_cluster_user(server, credentials, &number);
     if (is_user || is_sentinel_password(server, credentials)) {
-        client->has_user = is_user;
+        /* Without a password it stays anonymous, because this node may lag. */
+        client->has_user = is_user && !(number == USER_DEFAULT && server_lets_in(server));
         client->user = number;
         return NULL;
     }

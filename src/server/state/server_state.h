@@ -198,8 +198,9 @@ struct server {
     struct cluster_settings *cluster_settings;
     bool founding_waits; /* some settings of this bootstrap node's file are not in the log yet */
     struct initial_users *initial_users;
-    bool first_users_wait; /* to be told, or compared with the cluster's */
-    bool first_users_bind; /* "default" is among them, and is not open to all */
+    bool imports_without_users; /* a new single node: its configuration alone defines the users */
+    bool first_users_wait;      /* to be told, or compared with the cluster's */
+    bool first_users_bind;      /* "default" is among them, and is not open to all */
     bool awaits_users; /* the cluster is being founded with such: who may log in is not known yet */
     struct bootstrap *bootstrap;
     const struct bootstrap_plan *plan; /* bootstrap.h: being carried out, or NULL */

@@ -181,8 +181,8 @@
         "a cluster of several shards. RAFT PRECHECK shows them.")                                  \
     SECTION("Following a Redis")                                                                   \
     DIRECTIVE(REPLICAOF,                                                                           \
-        "The host and port of a Redis that a new cluster follows. It applies only at bootstrap; "  \
-        "afterwards, use the command REPLICAOF.")                                                  \
+        "The host and port of a Redis that the cluster follows. It applies at bootstrap, and "     \
+        "once after each edit. An unchanged line does not undo the command REPLICAOF.")            \
     DIRECTIVE(MASTERUSER, "The ACL user with which this node logs in to the source.")              \
     DIRECTIVE(MASTERAUTH,                                                                          \
         "The password with which this node logs in to the source. Set it on every node, because "  \
@@ -281,11 +281,11 @@
         "The maximum time, in seconds, that a shutdown waits to transfer leadership and to reply " \
         "to pending commands.")                                                                    \
     DIRECTIVE(SHUTDOWN_ON_SIGTERM,                                                                 \
-        "With now, SIGTERM makes the process exit without a graceful shutdown. The flags safe "    \
-        "and failover act like the SHUTDOWN options of the same names.")                           \
+        "With now, SIGTERM makes the process exit without a graceful shutdown. The flags save, "   \
+        "nosave, safe and failover act like the SHUTDOWN options of the same names.")              \
     DIRECTIVE(SHUTDOWN_ON_SIGINT,                                                                  \
-        "With now, SIGINT makes the process exit without a graceful shutdown. The flags safe "     \
-        "and failover act like the SHUTDOWN options of the same names.")                           \
+        "With now, SIGINT makes the process exit without a graceful shutdown. The flags save, "    \
+        "nosave, safe and failover act like the SHUTDOWN options of the same names.")              \
     DIRECTIVE(IO_THREADS,                                                                          \
         "The number of threads, including the main thread, that serve clients. Above 1, the "      \
         "additional threads read and write the sockets of clients, and the main thread executes "  \
@@ -408,13 +408,15 @@
         "The Raft log is always enabled. An explicit yes makes appendfsync take effect.")          \
     DIRECTIVE(APPENDFSYNC,                                                                         \
         "When writes are synced to disk. It applies only to a single node with an explicit "       \
-        "appendonly yes. Otherwise every write is synced before its reply.")                       \
+        "appendonly yes. Otherwise every write is synced before its reply. CONFIG SET can only "   \
+        "change it to always.")                                                                    \
     DIRECTIVE(RAFT_FSYNC,                                                                          \
         "If no, nothing is synced to disk. A power failure then loses acknowledged writes, and "   \
         "the node must be replaced as if its disk were empty.")                                    \
     DIRECTIVE(SAVE,                                                                                \
-        "Pairs of seconds and numbers of changes that trigger a snapshot. Durability does not "    \
-        "depend on it.")                                                                           \
+        "Pairs of seconds and numbers of changes that trigger a dump. With them, a single node "   \
+        "also saves at shutdown. Durability does not depend on it. A node that has taken over a "  \
+        "Redis directory with a dump uses the default of Redis.")                                  \
     DIRECTIVE(DBFILENAME,                                                                          \
         "The RDB file that a save writes, and that a new node imports at its first start.")        \
     DIRECTIVE(APPENDDIRNAME,                                                                       \
@@ -458,6 +460,13 @@
         "An idle replication stream gets a PING after this many seconds.")                         \
     DIRECTIVE(REPL_TIMEOUT,                                                                        \
         "A replication connection is closed after this many seconds without progress.")            \
+    DIRECTIVE(MIN_REPLICAS_TO_WRITE,                                                               \
+        "With fewer replicas, this node refuses its clients' writes, and all scripts except the "  \
+        "_RO commands. The other members that it can reach count, and so do its own Redis "        \
+        "replicas.")                                                                               \
+    DIRECTIVE(MIN_REPLICAS_MAX_LAG,                                                                \
+        "A Redis replica counts for min-replicas-to-write for this many seconds after its last "   \
+        "acknowledgement. 0 turns min-replicas-to-write off.")                                     \
     DIRECTIVE(REPLICA_MODULES,                                                                     \
         "The modules that all Redis replicas of this node have: json, bloom, search or all. The "  \
         "node refuses a replica while the data needs a module that is not listed.")                \

@@ -50,6 +50,7 @@
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
+#include "src/server/psync/min_replicas.h"
 #include "src/server/psync/psync.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
@@ -233,6 +234,7 @@ static void exit_if_stalled(struct server *server) {
 static bool is_ready(const struct server *server) {
     if (replica_is_witness(server->replica))
         return replica_witness_status(server->replica).participates;
+    if (server->source_edit != SOURCE_EDIT_NONE) return false;
     return replica_serves(server->replica) && !server->awaits_users; /* else nobody may log in */
 }
 
@@ -250,6 +252,7 @@ static void note_state(struct server *server) {
     if (runs && server->log.role == 'X') note_recovery(server);
     server->log.role = !runs ? 'X' : leads ? 'M' : 'S';
     server->write_refusal = replica_write_refusal(server->replica);
+    min_replicas_update(server);
     status_log_disk(&state->status_log, server);
     note_outage(server);
     halt_log_update(&state->halt_log, server);
@@ -263,6 +266,10 @@ static void note_state(struct server *server) {
         server->has_served = true;
     }
     startup_proposals_tend(server);
+    if (server->source_edit == SOURCE_EDIT_REFUSED && server->stop_phase == STOP_NONE) {
+        state->exit_status = 1;
+        server_stop(server, (struct stop_options){.now = true, .nosave = true});
+    }
     if (server->cluster_mode.is_expected) cluster_mode_tend(server);
     if (server->promotions != NULL) promotions_tend(server);
     if (server->plan != NULL) bootstrap_tend(server);
@@ -476,6 +483,8 @@ static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int event
     struct stop_options options = {.now = strstr(how, "now") != NULL,
                                    .safe = strstr(how, "safe") != NULL,
                                    .force = strstr(how, "force") != NULL};
+    options.nosave = strstr(how, "nosave") != NULL;
+    options.save = !options.nosave && strstr(how, "save") != NULL;
     const char *name = interrupts ? "SIGINT" : "SIGTERM";
     const char *reason = server_why_not_stop(server, options);
     if (reason != NULL) {

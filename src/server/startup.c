@@ -43,6 +43,7 @@
 #include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
 #include "src/server/persistence/import.h"
+#include "src/server/persistence/last_run.h"
 #include "src/server/persistence/marker_file.h"
 #include "src/server/persistence/probe_check.h"
 #include "src/server/persistence/saver.h"
@@ -342,6 +343,8 @@ static bool find_cluster(struct server *server, bool is_unfounded, struct buffer
 }
 
 static void begin_serving(struct server *server) {
+    last_run_begin(server);
+    saver_inherit_points(server->saver);
     if (server->peers != NULL) cluster_start(server);
     if (config_is_witness(&server->config))
         auth_cache_mark_witness(server);
@@ -395,6 +398,7 @@ void server_close(struct server *server) {
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
                     replica_state(server->replica) == REPLICA_RUNNING;
     marker_file_close(server);
+    last_run_close(server, is_clean);
     if (server->disk != NULL) disk_close(server->disk);
     history_destroy(server->history);
     if (is_clean) unsynced_end();

@@ -10,6 +10,7 @@
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/former_role.h"
 #include "src/server/persistence/import.h"
+#include "src/server/persistence/last_run.h"
 #include "src/server/persistence/recovery_files.h"
 #include "src/server/persistence/restore.h"
 
@@ -120,6 +121,7 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
     if (!finish_recovery(server, error) || !restore_mend(server, error)) return false;
     enum error wrong = identity_load(&server->identity);
     if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
+    last_run_open(server);
     bool begins_anew = false;
     /* A dump that is about to be read is judged there. */
     bool is_read = !restore_is_wanted(server) && import_is_missing(server);

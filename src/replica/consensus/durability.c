@@ -37,6 +37,11 @@ uint32_t replica_syncing_peers(const struct replica *replica) {
     return peers;
 }
 
+void replica_sync_always(struct replica *replica) {
+    replica->config.sync = JOURNAL_SYNC_ALWAYS;
+    if (replica->journal != NULL) journal_set_sync(replica->journal, JOURNAL_SYNC_ALWAYS);
+}
+
 bool replica_has_synced(const struct replica *replica, uint64_t index, uint64_t *ticket) {
     if (replica->state != REPLICA_RUNNING) return false;
     if (*ticket == 0) {

@@ -296,6 +296,8 @@ void replica_client_close(struct replica *replica, struct session *session);
 void replica_client_push(struct replica *replica, struct session *session, struct bytes message);
 /* CONFIG SET of what replica_config began with; for what is parsed from now on. */
 void replica_set_query_limit(struct replica *replica, size_t query_buffer_limit);
+/* A single node syncs every write from now on. Requires that sync_shared does. */
+void replica_sync_always(struct replica *replica);
 void replica_set_gateway_config(struct replica *replica, struct gateway_config config);
 void replica_set_output_limits(struct replica *replica, struct replica_output_limits limits);
 /* Evicts clients at once if they are above it. A new replica has no limit. */

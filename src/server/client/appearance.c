@@ -76,15 +76,6 @@ uint16_t appearance_member_port(const struct server *server, const struct client
     return port != 0 ? port : (uint16_t)member->port;
 }
 
-bool appearance_is_member_port(const struct server *server, const struct client *client,
-                               const struct member *member, int64_t port) {
-    if (port == member->port || port == appearance_member_port(server, client, member)) return true;
-    struct profile profile;
-    return port != 0 && profiles_find(server, member, &profile) &&
-           (port == profile.port || port == profile.tls_port || port == profile.standalone_port ||
-            port == profile.standalone_tls_port);
-}
-
 uint16_t appearance_cluster_port(const struct server *server, const struct client *client) {
     const struct config *config = &server->config;
     if (client_ports_are_standalone(config, PORT_MAIN) &&

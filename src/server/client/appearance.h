@@ -24,9 +24,6 @@ uint16_t appearance_own_port(const struct server *server, const struct client *c
 /* The port under which ROLE and INFO list this member. */
 uint16_t appearance_member_port(const struct server *server, const struct client *client,
                                 const struct member *member);
-/* Whether this client may know the member by that port: from ROLE, INFO or a Sentinel port. */
-bool appearance_is_member_port(const struct server *server, const struct client *client,
-                               const struct member *member, int64_t port);
 /* Where this client could reach the node as a cluster client, with the same transport. 0: nowhere.
  */
 uint16_t appearance_cluster_port(const struct server *server, const struct client *client);

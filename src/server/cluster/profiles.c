@@ -192,6 +192,15 @@ bool profiles_find(const struct server *server, const struct member *member,
     return is_known;
 }
 
+bool profiles_has_port(const struct server *server, const struct member *member, int64_t port) {
+    if (port == member->port) return true;
+    struct profile profile;
+    return port != 0 && profiles_find(server, member, &profile) &&
+           (port == profile.port || port == profile.tls_port || port == profile.standalone_port ||
+            port == profile.standalone_tls_port || port == profile.cluster.port ||
+            port == profile.cluster.tls_port);
+}
+
 uint64_t profiles_last_packet_us(const struct server *server, uint32_t id) {
     CHECK(id <= RAFT_NODES_MAX);
     return server->profiles->of[id].packet_us;

@@ -16,6 +16,8 @@ void profiles_destroy(struct profiles *profiles); /* NULL is allowed. */
  * none since this node started: *profile is then zero except for `host`, the member's own. */
 bool profiles_find(const struct server *server, const struct member *member,
                    struct profile *profile);
+/* Whether clients may know the member by that port: from ROLE, INFO or a Sentinel port. */
+bool profiles_has_port(const struct server *server, const struct member *member, int64_t port);
 void profiles_describe_self(const struct server *server, struct profile *profile);
 /* Whether a directive such as cluster-announce-ip has a value that cannot be announced. */
 bool profiles_ignores_host(const struct config *config, enum config_id id);

@@ -151,6 +151,10 @@ static void refuse_set(struct command_call *call, struct bytes name, struct byte
                        (int)name.size, name.data, (int)reason.size, reason.data);
 }
 
+static bool asks_for_syncs(const struct config *wanted, enum config_id id) {
+    return id == CONFIG_APPENDFSYNC_ROW && CONFIG_NUMBER(wanted, APPENDFSYNC) == CONFIG_SYNC_ALWAYS;
+}
+
 /* The names of modules, including "all", are those of the cluster's feature level. */
 static bool take_value(const struct command_call *call, struct config *wanted, enum config_id id,
                        struct bytes value, struct buffer *error) {
@@ -161,6 +165,10 @@ static bool take_value(const struct command_call *call, struct config *wanted, e
         return false;
     if (!config_assign(wanted, id, CONFIG_FROM_CLIENT, &value, 1, error)) return false;
     if (is_modules) wanted->values[id].number = modules;
+    if (asks_for_syncs(wanted, id) && !CONFIG_IS_ON(wanted, RAFT_FSYNC)) {
+        buffer_append_format(error, "this node has raft-fsync no: remove that, and restart it");
+        return false;
+    }
     return true;
 }
 
@@ -201,7 +209,7 @@ static const char *why_without_effect(const struct config *config, const struct 
                                       enum config_id id) {
     if ((config_rows[id].flags & CONFIG_REFUSED) != 0) return NULL; /* what it says is so */
     if ((config_rows[id].flags & CONFIG_AT_START) == 0) return config_rows[id].note;
-    if (config_is_equal(config, wanted, id)) return NULL;
+    if (config_is_equal(config, wanted, id) || asks_for_syncs(wanted, id)) return NULL;
     if (id == CONFIG_IO_THREADS_ROW) return "it applies only at start-up";
     return "it applies only at start-up, on a single node with appendonly yes; otherwise every "
            "write is synced before its reply";
@@ -290,6 +298,14 @@ static void answer_set(struct command_call *call) {
         reply_ok(call->reply);
 }
 
+static void warn_of_local_maxmemory(const struct server *server, const struct config *before) {
+    if (identity_known(&server->identity).count > 1 &&
+        config_maxmemory(before) != config_maxmemory(&server->config))
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "maxmemory was changed on this node only: set it on every data node, because the "
+                 "leader's value decides about eviction");
+}
+
 static void try_set(struct file_work *tls_files, struct command_call *call);
 
 static void change(struct command_call *call, const struct config *wanted, bool is_mixed,
@@ -310,6 +326,7 @@ static void change(struct command_call *call, const struct config *wanted, bool 
         refuse_set(call, bytes_of_text(config_rows[wrong].name), buffer_bytes(&error));
     else
         answer_set(call);
+    warn_of_local_maxmemory(server, &before);
     if (call->instead != NULL && is_mixed && !call->in_group)
         config_transaction_begin(server, call, &before, server_undo);
     buffer_clear(&error);

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/node_figures.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/operation_task.h"
@@ -716,10 +717,9 @@ static const char *failover_problem(const struct command_call *call,
         const struct node_figures *one = &nodes[i];
         if (one->is_self || one->standing != RAFT_VOTER) continue;
         connected += one->is_available && !one->is_witness;
-        bool is_named =
-            failover->has_target &&
-            appearance_is_member_port(server, call_client(call), &one->member, failover->port) &&
-            bytes_equal(failover->host, bytes_of_text(one->member.host));
+        bool is_named = failover->has_target &&
+                        profiles_has_port(server, &one->member, failover->port) &&
+                        bytes_equal(failover->host, bytes_of_text(one->member.host));
         if (is_named && one->is_witness) return "ERR FAILOVER target HOST and PORT is a witness.";
         if (is_named) target = one;
     }

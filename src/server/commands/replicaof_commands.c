@@ -1,34 +1,12 @@
 /* replicaof_commands.c: REPLICAOF and SLAVEOF. The log's part is in storages/source/. */
-#include "src/server/client/appearance.h"
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/bootstrap_file.h"
+#include "src/server/replication/member_address.h"
 #include "src/server/replication/promotion.h"
 #include "storages/cluster/slot_rules.h"
 #include "storages/source/source_commands.h"
 
 enum { ID_REPLICAOF = 785, ID_SLAVEOF };
-
-static bool is_loopback(struct bytes host) {
-    return bytes_equal(host, BYTES("127.0.0.1")) || bytes_equal(host, BYTES("::1")) ||
-           bytes_equal_ignoring_case(host, BYTES("localhost"));
-}
-
-static bool is_same_host(struct bytes host, const char *other) {
-    return bytes_equal_ignoring_case(host, bytes_of_text(other)) ||
-           (is_loopback(host) && is_loopback(bytes_of_text(other)));
-}
-
-/* After a promotion, a Sentinel tells the other nodes to follow the promoted one. */
-static bool is_member(const struct command_call *call, struct source_address address) {
-    const struct server *server = call_server(call);
-    const struct members *members = replica_members(server->replica);
-    for (uint32_t i = 0; members != NULL && i < members->count; i++)
-        if (is_same_host(address.host, members->at[i].host) &&
-            appearance_is_member_port(server, call_client(call), &members->at[i], address.port))
-            return true;
-    return is_loopback(address.host) &&
-           client_ports_to_own(&server->config, address.port) == config_own_port(&server->config);
-}
 
 /* Sets the call's substitute, which its caller proposes unless it is removed again. */
 static void substitute(struct command_call *call) {
@@ -70,7 +48,7 @@ static void run_replicaof(struct command_call *call) {
         reply_error(call->reply, problem);
     else if (request.is_no_one)
         promote(call);
-    else if (is_member(call, request.address))
+    else if (member_address_matches(call_server(call), request.address))
         reply_ok(call->reply);
     else
         follow(call);

@@ -88,7 +88,6 @@ static const char shutdown_failed[] = "ERR Errors trying to SHUTDOWN. Check logs
 struct shutdown_task {
     struct task task;
     struct stop_options options;
-    bool saves;
     uint64_t saves_finished; /* the value in saver_figures that it waits for; 0: not begun */
     bool is_stopping;
 };
@@ -103,7 +102,8 @@ static enum final_save save_first(struct shutdown_task *shutdown, struct command
     bool has_state = replica_state(server->replica) == REPLICA_RUNNING &&
                      replica_applied_index(server->replica) > 0 &&
                      !replica_is_witness(server->replica);
-    if (!shutdown->saves || server->stop_phase != STOP_NONE || !has_state) return FINAL_SAVE_OVER;
+    if (!shutdown->options.save || server->stop_phase != STOP_NONE || !has_state)
+        return FINAL_SAVE_OVER;
     const char *error = "ERR a halted node cannot save: add FORCE or use NOSAVE";
     if (!replica_is_halted(server->replica)) {
         if (shutdown->saves_finished == 0) {
@@ -145,12 +145,12 @@ static bool poll_shutdown(struct task *task, struct command_call *call) {
 }
 
 static void run_shutdown(struct command_call *call) {
-    bool save = false, nosave = false, abort = false;
+    bool abort = false;
     struct stop_options options = {0};
     const struct {
         const char *word;
         bool *seen;
-    } words[] = {{"SAVE", &save},         {"NOSAVE", &nosave},
+    } words[] = {{"SAVE", &options.save}, {"NOSAVE", &options.nosave},
                  {"NOW", &options.now},   {"FORCE", &options.force},
                  {"SAFE", &options.safe}, {"FAILOVER", &options.failover},
                  {"ABORT", &abort}};
@@ -162,7 +162,8 @@ static void run_shutdown(struct command_call *call) {
                 known++;
             }
     bool has_option = options.now || options.force || options.safe || options.failover;
-    bool mixed = (save && nosave) || (abort && (save || nosave || has_option));
+    bool mixed = (options.save && options.nosave) ||
+                 (abort && (options.save || options.nosave || has_option));
     if (known != call->count - 1 || mixed) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
     } else if (abort && call_server(call)->stop_phase == STOP_NONE) {
@@ -175,8 +176,7 @@ static void run_shutdown(struct command_call *call) {
     } else {
         struct shutdown_task *shutdown = memory_allocate(sizeof(*shutdown));
         *shutdown = (struct shutdown_task){.task = {.poll = poll_shutdown, .release = task_free},
-                                           .options = options,
-                                           .saves = save};
+                                           .options = options};
         task_start(call, &shutdown->task);
     }
 }

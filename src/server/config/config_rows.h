@@ -354,9 +354,9 @@
     X(REPL_DISABLE_TCP_NODELAY, "repl-disable-tcp-nodelay", NULL, "no",                            \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(MIN_REPLICAS_TO_WRITE, "min-replicas-to-write", "min-slaves-to-write", "0",                  \
-      CONFIG_MUTABLE, "a write always waits for a quorum", CONFIG_INTEGER_OF(0, INT32_MAX))        \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(MIN_REPLICAS_MAX_LAG, "min-replicas-max-lag", "min-slaves-max-lag", "10",                    \
-      CONFIG_MUTABLE, "a write always waits for a quorum", CONFIG_INTEGER_OF(0, INT32_MAX))        \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     /* Redis Cluster */                                                                            \
     SETTING(CLUSTER_ENABLED, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                            \
     SETTING(CLUSTER_MIGRATION_MAX_SLOT_SIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)         \

@@ -10,6 +10,7 @@
 #include "src/server/cluster/status.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/control.h"
+#include "src/server/persistence/final_dump.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/shards/member_list.h"
 
@@ -18,7 +19,8 @@ enum { HAND_OVER_ELECTIONS = 3 };
 
 struct stop {
     uint64_t since_us, deadline_us;
-    bool skips_draining;
+    bool skips_draining, saves, is_drained;
+    struct final_dump dump;
     uint64_t linger_since_us;      /* 0: leadership is not transferred yet */
     uint64_t redirect_since_us;    /* 0: clients are not redirected */
     struct shard_member successor; /* lent to the replica */
@@ -204,6 +206,10 @@ static bool is_owed(struct client *client) {
            (!listens && client_is_sending(client));
 }
 
+static bool awaits_dump(const struct server *server, const struct client *client) {
+    return server->stop->saves && client->session->waits_locally;
+}
+
 static void begin_draining(struct server *server) {
     server->stop_phase = STOP_DRAINING;
     set_release(server, RELEASE_NONE);
@@ -212,14 +218,16 @@ static void begin_draining(struct server *server) {
         client_stop_reading(client);
 }
 
-/* All clients that remain are still owed something, and take it. */
-static void close_answered(struct server *server, uint64_t now_us) {
-    uint64_t stuck = 0;
+/* Returns the number of clients that are still owed something, and take it. The sender of SHUTDOWN
+ * stays connected until the dump is written, because it may copy the file next. */
+static uint64_t close_answered(struct server *server, uint64_t now_us) {
+    uint64_t stuck = 0, kept = 0;
     for (struct client *client = server->clients; client != NULL; client = client->next) {
         bool is_stuck =
             is_owed(client) && client->write_blocked && !client_takes_replies(client, now_us);
         stuck += is_stuck;
-        if (is_stuck || !is_owed(client)) client_close_later(client);
+        if (!awaits_dump(server, client) && (is_stuck || !is_owed(client)))
+            client_close_later(client);
     }
     if (stuck > 0)
         log_line(
@@ -227,12 +235,26 @@ static void close_answered(struct server *server, uint64_t now_us) {
             "Shutdown: not waiting for %llu clients that have not read their replies for a second",
             (unsigned long long)stuck);
     clients_close_marked(server);
+    for (const struct client *client = server->clients; client != NULL; client = client->next)
+        kept += awaits_dump(server, client);
+    return server->client_count - kept;
 }
 
 /* The others should know who does not listen any more. */
 static bool has_told_all(const struct server *server) {
     if (replica_gateway_is_busy(server->replica)) return false;
     return replica_inflight_bytes(server->replica) == 0 || !replica_serves(server->replica);
+}
+
+/* True when there is nothing more to wait for. */
+static bool drain(struct server *server, uint64_t now_us) {
+    uint64_t owed = close_answered(server, now_us);
+    bool is_over = now_us >= server->stop->deadline_us;
+    if (is_over && owed > 0)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Shutdown: shutdown-timeout expired with %llu clients still waiting for replies",
+                 (unsigned long long)owed);
+    return is_over || !runs(server) || (owed == 0 && has_told_all(server));
 }
 
 /* --- the order ---------------------------------------------------------------------------------
@@ -245,6 +267,15 @@ static void begin_closing(struct server *server) {
     replica_stop(server->replica, server_moment(server));
 }
 
+static void end_serving(struct server *server) {
+    struct stop *stop = server->stop;
+    stop->is_drained = stop->skips_draining;
+    if (stop->skips_draining && !stop->saves)
+        begin_closing(server);
+    else
+        begin_draining(server);
+}
+
 void server_stop(struct server *server, struct stop_options options) {
     if (server->stop_phase != STOP_NONE) { /* asked twice: at once */
         if (server->stop_phase != STOP_CLOSING) begin_closing(server);
@@ -254,8 +285,13 @@ void server_stop(struct server *server, struct stop_options options) {
     daemon_notify(&server->config, &server->log, "STOPPING=1\n");
     uint64_t timeout_us = (uint64_t)CONFIG_NUMBER(&server->config, SHUTDOWN_TIMEOUT) * 1000000;
     server->stop->skips_draining = options.now || timeout_us == 0;
-    if ((server->stop->skips_draining && !options.failover) || !runs(server)) {
+    if (!runs(server)) {
         begin_closing(server);
+        return;
+    }
+    server->stop->saves = options.save || (!options.nosave && final_dump_is_default(server));
+    if (server->stop->skips_draining && !options.failover) {
+        end_serving(server);
         return;
     }
     if (server->stop->skips_draining) timeout_us = hand_over_us(server);
@@ -280,22 +316,16 @@ bool server_tend_stop(struct server *server) {
     if (phase == STOP_NONE || phase == STOP_CLOSING) return false;
     uint64_t now_us = clock_us();
     bool is_over = now_us >= server->stop->deadline_us;
-    if (phase == STOP_HANDING_OVER && (is_over || may_stop_serving(server, now_us))) {
-        if (server->stop->skips_draining)
-            begin_closing(server);
-        else
-            begin_draining(server);
-    }
+    if (phase == STOP_HANDING_OVER && (is_over || may_stop_serving(server, now_us)))
+        end_serving(server);
     if (server->stop_phase != STOP_DRAINING)
         return server->stop_phase != phase || server->stop->redirect_since_us == now_us;
-    uint64_t owed = server->client_count;
-    close_answered(server, now_us);
-    bool has_closed = server->client_count < owed;
-    owed = server->client_count;
-    if (is_over && owed > 0)
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "Shutdown: shutdown-timeout expired with %llu clients still waiting for replies",
-                 (unsigned long long)owed);
-    if (is_over || !runs(server) || (owed == 0 && has_told_all(server))) begin_closing(server);
-    return has_closed || server->stop_phase != phase;
+    struct stop *stop = server->stop;
+    uint64_t clients = server->client_count;
+    bool was_drained = stop->is_drained;
+    if (!was_drained) stop->is_drained = drain(server, now_us);
+    if (stop->is_drained && (!stop->saves || final_dump_tend(&stop->dump, server)))
+        begin_closing(server);
+    return server->client_count < clients || stop->is_drained != was_drained ||
+           server->stop_phase != phase;
 }

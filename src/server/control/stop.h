@@ -4,7 +4,8 @@
  *                 port, for up to a second longer; in cluster mode, a node that has led then
  *                 redirects its clients to the leader for about a second
  *   DRAINING      no new clients and nothing more is read from the present ones; each is closed as
- *                 soon as all is answered that was read from it, or takes nothing for a second
+ *                 soon as all is answered that was read from it, or takes nothing for a second;
+ *                 then the final dump is written, if one is wanted, without a time limit
  *   CLOSING       a last mark in the log
  *
  * What was not read was not executed. The first two take shutdown-timeout seconds together at most;
@@ -18,10 +19,11 @@ void stop_destroy(struct stop *stop); /* NULL is allowed. */
 
 /* The options of SHUTDOWN, shutdown-on-sigterm and shutdown-on-sigint. */
 struct stop_options {
-    bool now;      /* straight to CLOSING */
-    bool failover; /* HANDING_OVER comes first, even with `now` or without a shutdown-timeout */
-    bool safe;     /* only if the other voters are a majority */
-    bool force;    /* server_why_not_stop() finds no reason */
+    bool now;          /* straight to CLOSING */
+    bool failover;     /* HANDING_OVER comes first, even with `now` or without a shutdown-timeout */
+    bool safe;         /* only if the other voters are a majority */
+    bool save, nosave; /* with neither, a single node that has `save` points writes a dump */
+    bool force;        /* server_why_not_stop() finds no reason */
 };
 
 /* NULL, or why `safe` or `failover` forbids the stop. */

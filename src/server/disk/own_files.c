@@ -48,8 +48,8 @@ bool own_files_are_state(const char *name) {
 
 bool own_files_have(const char *name) {
     static const char *const names[] = {
-        "lock",           "unsynced",       UNSYNCED_STREAM_NAME, ADMIN_SOCKET_NAME,
-        GRAPHS_DIRECTORY, BACKUPS_DIRECTORY};
+        "lock",           "unsynced",        UNSYNCED_STREAM_NAME, ADMIN_SOCKET_NAME,
+        GRAPHS_DIRECTORY, BACKUPS_DIRECTORY, LAST_RUN_NAME};
     return own_files_are_state(name) ||
            is_one_of(names, COUNT_OF(names), name, size_without_tail(name));
 }

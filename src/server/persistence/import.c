@@ -20,6 +20,7 @@
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/former_role.h"
+#include "src/server/persistence/last_run.h"
 #include "src/server/persistence/restore.h"
 #include "storages/cluster/cut_state.h"
 #include "storages/generic/cluster_mode.h"
@@ -228,6 +229,7 @@ static bool conflicts_with_cluster_mode(struct import *import) {
 static bool continue_as_replica(struct import *import) {
     if (strcmp(import->name, RESTORE_UNDER_WAY) == 0 || restore_is_wanted(import->server))
         return false;
+    last_run_note_import(import->server);
     import->failed = !former_role_follow(import->server, import->storages, import->error);
     return import->failed;
 }

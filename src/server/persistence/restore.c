@@ -11,6 +11,7 @@
 #include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/persistence/last_run.h"
 
 #define FOLDER "before-restore"
 #define FOLDER_UNDER_WAY FOLDER ".part"
@@ -53,7 +54,9 @@ static void append_time(struct buffer *text, const char *name) {
     buffer_append_format(text, " (of %s)", date);
 }
 
-static void tell_not_loaded(const struct server *server, const char *name, const char *way) {
+/* A file that is new since the last run is an error, and any other is a warning. */
+static bool accept_unloaded(const struct server *server, const char *name, const char *way,
+                            bool is_new, struct buffer *error) {
     struct buffer text = {0};
     buffer_append_format(&text, "%s/%s", server->directory, name);
     append_time(&text, name);
@@ -67,23 +70,32 @@ static void tell_not_loaded(const struct server *server, const char *name, const
     else
         buffer_append_format(&text, "To restore it, bootstrap a new cluster with this file as "
                                     "dump.rdb in the empty data directory of one node");
-    log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
+    if (is_new)
+        buffer_append_format(error, "%.*s. To start with the current data, move it away",
+                             (int)text.size, text.data);
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
     buffer_clear(&text);
+    return !is_new;
 }
 
 /* What a Redis would load, and we don't. */
-static void tell_of_others(const struct server *server) {
+static bool check_unloaded_files(const struct server *server, struct buffer *error) {
     const struct config *config = &server->config;
     const char *dump = dump_name(server);
     bool is_state = own_files_have(dump);
-    if (!is_state && file_exists(dump) && known_dumps_judge_strictly(dump) == DUMP_FOREIGN)
-        tell_not_loaded(server, dump, "rename it to");
+    if (!is_state && file_exists(dump) && known_dumps_judge_strictly(dump) == DUMP_FOREIGN &&
+        !accept_unloaded(server, dump, "rename it to", last_run_has_new_dump(server), error))
+        return false;
     const char *const logs[] = {CONFIG_STRING(config, APPENDDIRNAME),
                                 CONFIG_STRING(config, APPENDFILENAME)};
     for (size_t i = 0; i < COUNT_OF(logs); i++)
-        if (file_exists(logs[i]))
-            tell_not_loaded(server, logs[i],
-                            "load it with redis-server, run SAVE, rename that dump to");
+        if (file_exists(logs[i]) &&
+            !accept_unloaded(server, logs[i],
+                             "load it with redis-server, run SAVE, rename that dump to",
+                             last_run_has_new_aof(server), error))
+            return false;
+    return true;
 }
 
 bool restore_judge(const struct server *server, bool *begins_anew, struct buffer *error) {
@@ -92,8 +104,7 @@ bool restore_judge(const struct server *server, bool *begins_anew, struct buffer
     if (!identity_is_founded(identity)) return true;
     if (!restore_is_wanted(server)) {
         restore_finish(server); /* if the last start could not */
-        tell_of_others(server);
-        return true;
+        return check_unloaded_files(server, error);
     }
     uint32_t members = identity_known(identity).count;
     *begins_anew = members == 1;

@@ -3,7 +3,8 @@
  *
  * The usual way with a Redis is to put it in as dump.rdb. That can't be taken for a wish here,
  * since such a file lies there all the time, and the log is newer: a start that finds one which it
- * does not know says that it is not loaded, and names this way.
+ * does not know says that it is not loaded, and names this way. If the file was put there
+ * while the node was stopped (last_run.h), start-up fails with that message.
  *
  * The dump is read whole before anything changes (import.h). Then all that made a node of the
  * directory moves into a folder of its own, and the directory is a new one that begins with data.

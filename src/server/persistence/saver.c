@@ -14,6 +14,7 @@
 #include "src/server/os/version.h"
 #include "src/server/persistence/backup_files.h"
 #include "src/server/persistence/backup_writer.h"
+#include "src/server/persistence/last_run.h"
 #include "src/server/state/process_memory.h"
 
 struct saver {
@@ -28,6 +29,7 @@ struct saver {
     unsigned overflows;                   /* snapshots in a row that had too little memory */
     uint64_t began_us;
     uint64_t changes;     /* so far when it began */
+    uint64_t digest;      /* the rolling digest at that time */
     uint64_t used_memory; /* then, bytes */
     uint64_t made_told, failed_told;
 
@@ -89,6 +91,7 @@ static void begin(struct saver *saver) {
         .compress = CONFIG_IS_ON(&server->config, RDBCOMPRESSION),
     };
     saver->changes = replica_statistics(server->replica)->commands_changing;
+    saver->digest = storages_rolling_digest(replica_storages(server->replica));
     saver->used_memory = options.used_memory;
     history_update(server->history);
     saver->is_for_save = saver->is_saving;
@@ -127,6 +130,7 @@ static void end_save(struct saver *saver, enum error error) {
     figures->last_save_error = error;
     if (error == ERROR_NONE) {
         figures->changes_at_save = saver->changes;
+        figures->saved_digest = saver->digest;
         saver->counted_us = clock_us();
         saver->failures = 0;
     } else {
@@ -324,6 +328,19 @@ static void retry_failed_snapshot(struct saver *saver) {
         return;
     saver->retries++;
     replica_snapshot_ask(saver->server->replica);
+}
+
+void saver_inherit_points(struct saver *saver) {
+    struct server *server = saver->server;
+    if (CONFIG_IS_GIVEN(&server->config, SAVE) || !last_run_inherits_dump(server)) return;
+    const struct bytes points = BYTES("3600 1 300 100 60 10000");
+    struct buffer error = {0};
+    CHECK(config_assign(&server->config, CONFIG_SAVE_ROW, CONFIG_FROM_CLIENT, &points, 1, &error));
+    buffer_clear(&error);
+    log_line(
+        &server->log, LOG_LEVEL_NOTICE,
+        "Using the default save points of Redis to keep %s up to date: set save to change that",
+        CONFIG_STRING(&server->config, DBFILENAME));
 }
 
 /* save SECONDS CHANGES …: as Redis does it. */

@@ -59,6 +59,7 @@ struct saver_figures {
     uint64_t last_took_ms, began_ms; /* of the last one; of that under way: its wall clock, or 0 */
     uint64_t last_early_bytes;       /* copied meanwhile because they were about to change */
     uint64_t changes_at_save;        /* commands_changing when the last good save began */
+    uint64_t saved_digest;           /* the rolling digest of the state in the last dump */
     uint64_t finished;               /* good and failed ones so far */
     enum error last_error;           /* of the last one */
     uint64_t saves_finished;         /* good and failed */
@@ -67,3 +68,7 @@ struct saver_figures {
 const struct saver_figures *saver_figures(const struct saver *saver);
 /* Of the snapshot under way; all 0 without. */
 struct snapshot_thread_progress saver_progress(const struct saver *saver);
+
+/* At start-up: a node that has replaced a Redis gets its default `save` points. Otherwise a backup
+ * job would copy the dump that Redis left behind forever. */
+void saver_inherit_points(struct saver *saver);

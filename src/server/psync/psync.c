@@ -74,6 +74,16 @@ uint32_t psync_count_acknowledged(const struct server *server, uint64_t offset) 
     return count;
 }
 
+uint32_t psync_count_current(const struct server *server, uint64_t lag_s) {
+    uint64_t now_us = clock_us();
+    uint32_t count = 0;
+    for (const struct psync_link *link = server->psync_links->first; link != NULL;
+         link = link->next)
+        count += link_is_listed(link) && link->state == LINK_ONLINE &&
+                 (now_us - link->acknowledged_us) / 1000000 <= lag_s;
+    return count;
+}
+
 /* One GETACK serves all waiting clients. During a pause the offset must stay still for FAILOVER,
  * and the periodic ACKs have to do. */
 static void send_getack(struct server *server) {

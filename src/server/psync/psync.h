@@ -22,6 +22,9 @@ void psync_request_acknowledgements(struct server *server);
 /* The replicas of this node that have acknowledged the stream up to `offset`. */
 uint32_t psync_count_acknowledged(const struct server *server, uint64_t offset);
 
+/* The replicas of this node that are online, and lag by at most so many seconds. */
+uint32_t psync_count_current(const struct server *server, uint64_t lag_s);
+
 /* --- INFO and ROLE ---------------------------------------------------------------------------- */
 
 /* The replication offset of a node that has applied the log up to `index`: the index itself while

@@ -3,19 +3,28 @@
 
 #include "src/server/acl/log_arguments.h"
 #include "src/server/persistence/bootstrap_file.h"
+#include "src/server/persistence/last_run.h"
+#include "src/server/replication/member_address.h"
 #include "src/server/replication/source.h"
 #include "storages/source/source_commands.h"
 
+static const char *directive(const struct server *server) {
+    return CONFIG_STRING(&server->config, REPLICAOF);
+}
+
 static void log_ignored(struct server *server) {
     log_line(&server->log, LOG_LEVEL_NOTICE,
-             "The directive replicaof applies only at bootstrap and is ignored: use the command "
-             "REPLICAOF to change the source");
+             "The directive replicaof applies only at bootstrap or after an edit, and is ignored: "
+             "use the command REPLICAOF to change the source");
 }
 
 void initial_source_begin(struct server *server) {
-    if (CONFIG_STRING(&server->config, REPLICAOF)[0] == '\0') return;
-    server->initial_source_waits = server->founded_now || server->plan != NULL;
-    if (!server->initial_source_waits) log_ignored(server);
+    bool is_given = directive(server)[0] != '\0';
+    bool is_edited = strcmp(directive(server), last_run_source(server)) != 0;
+    if (is_edited) server->source_edit = SOURCE_EDIT_PENDING;
+    server->initial_source_waits =
+        is_edited || (is_given && (server->founded_now || server->plan != NULL));
+    if (is_given && !server->initial_source_waits) log_ignored(server);
 }
 
 static bool is_open(const struct server *server) {
@@ -24,46 +33,94 @@ static bool is_open(const struct server *server) {
 
 static enum proposal_need tend(struct server *server) {
     bool is_possible = replica_serves(server->replica) &&
+                       server->source_edit != SOURCE_EDIT_REFUSED &&
                        storages_level(replica_storages(server->replica)) >= LEVEL_OF_REPLICATION;
     return is_possible ? PROPOSAL_WANTED : PROPOSAL_NOT_NOW;
 }
 
-static void split_directive(const struct server *server, struct bytes host_and_port[2]) {
-    const char *address = CONFIG_STRING(&server->config, REPLICAOF);
-    const char *space = strchr(address, ' ');
-    CHECK(space != NULL); /* The directive's value is validated. */
-    host_and_port[0] = bytes_of(address, (size_t)(space - address));
-    host_and_port[1] = bytes_of_text(space + 1);
+/* An empty value gives NO ONE. */
+static void split_value(const char *value, struct bytes words[2]) {
+    const char *space = strchr(value, ' ');
+    words[0] = space == NULL ? BYTES("no") : bytes_of(value, (size_t)(space - value));
+    words[1] = space == NULL ? BYTES("one") : bytes_of_text(space + 1);
+}
+
+static bool parse_address(const char *value, struct source_address *address) {
+    struct bytes words[2];
+    struct source_request request;
+    split_value(value, words);
+    if (source_parse_request(words, COUNT_OF(words), &request) != NULL || request.is_no_one)
+        return false;
+    *address = request.address;
+    return true;
+}
+
+static bool follows(const struct server *server, const char *value) {
+    struct source_address address;
+    return parse_address(value, &address) && source_has_address(server_source(server), address);
+}
+
+/* Removing the line does not undo a later REPLICAOF command. */
+static bool edit_has_effect(const struct server *server) {
+    struct source_address address;
+    if (directive(server)[0] == '\0') return follows(server, last_run_source(server));
+    return !parse_address(directive(server), &address) || !member_address_matches(server, address);
+}
+
+static void close_edit(struct server *server) {
+    last_run_note_source(server);
+    server->source_edit = SOURCE_EDIT_NONE;
+    server->initial_source_waits = false;
 }
 
 static bool prepare(struct server *server, struct log_arguments *arguments) {
-    struct bytes words[2];
-    split_directive(server, words);
-    const struct bytes args[] = {BYTES("raft"), BYTES("replicaof"), words[0], words[1],
-                                 BYTES("initial")};
+    bool is_edit = server->source_edit == SOURCE_EDIT_PENDING;
+    if (is_edit && !edit_has_effect(server)) {
+        close_edit(server);
+        return false;
+    }
+    struct bytes args[4] = {BYTES("raft"), BYTES("replicaof")};
+    split_value(directive(server), args + 2);
     log_arguments_add_all(arguments, args, COUNT_OF(args));
+    if (!is_edit) log_arguments_add(arguments, BYTES("initial"));
     if (bootstrap_keeps_modules(server)) log_arguments_add(arguments, BYTES(SOURCE_KEEP_MODULES));
     return true;
 }
 
-static bool follows_directive(const struct server *server) {
-    struct bytes words[2];
-    struct source_request request;
-    split_directive(server, words);
-    return source_parse_request(words, COUNT_OF(words), &request) == NULL &&
-           source_has_address(server_source(server), request.address);
+/* At bootstrap, the command replies OK without an effect if the cluster has had a source before.
+ * That happens when a crash leaves the file `bootstrap` behind, which is removed in the background.
+ */
+static void accept_directive(struct server *server) {
+    server->initial_source_waits = false;
+    if (server->source_edit == SOURCE_EDIT_PENDING) {
+        close_edit(server);
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "The directive replicaof was edited: applied REPLICAOF %s",
+                 directive(server)[0] == '\0' ? "NO ONE" : directive(server));
+    } else if (!follows(server, directive(server))) {
+        log_ignored(server);
+    }
 }
 
-/* The command replies OK without an effect if the cluster has had a source before. That happens
- * when a crash leaves the file `bootstrap` behind, which is removed in the background. */
-static void done(struct server *server, struct bytes reply) {
-    bool is_refused = bytes_equal(bytes_slice(reply, 0, 5), BYTES("-ERR "));
-    if (is_refused)
+static void refuse_directive(struct server *server, struct bytes reason) {
+    if (server->source_edit == SOURCE_EDIT_PENDING) {
+        server->source_edit = SOURCE_EDIT_REFUSED;
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Exiting, because the edit of replicaof can't be applied. Undo it to start this "
+                 "node. Reason: %.*s",
+                 (int)reason.size, reason.data);
+    } else {
+        server->initial_source_waits = false;
         log_line(&server->log, LOG_LEVEL_WARNING, "The directive replicaof is ignored: %.*s",
-                 (int)reply.size - 5, reply.data + 5);
-    bool is_accepted = reply.data[0] == '+';
-    if (is_accepted && !follows_directive(server)) log_ignored(server);
-    server->initial_source_waits = !is_refused && !is_accepted;
+                 (int)reason.size, reason.data);
+    }
+}
+
+static void done(struct server *server, struct bytes reply) {
+    if (reply.data[0] == '+')
+        accept_directive(server);
+    else if (bytes_equal(bytes_slice(reply, 0, 5), BYTES("-ERR ")))
+        refuse_directive(server, bytes_slice(reply, 5, SIZE_MAX));
 }
 
 /* A write that reached the log first would make the cluster refuse the directive. */

@@ -1,8 +1,9 @@
-/* initial_source.h: the directive `replicaof`, which applies only when a cluster is bootstrapped.
+/* initial_source.h: the directive `replicaof`, which applies when a cluster is bootstrapped, and
+ * once after each edit (last_run.h).
  *
- * Afterwards the source is part of the replicated state, so that a restart with an old
- * configuration file cannot turn a master back into a replica. After an import of Redis's files,
- * the first snapshot has the source already (former_role.h), and the proposal changes nothing. */
+ * The source is part of the replicated state, so that a restart with an unchanged configuration
+ * file cannot turn a master back into a replica. After an import of Redis's files, the first
+ * snapshot has the source already (former_role.h), and the proposal changes nothing. */
 #pragma once
 
 #include "src/server/state/startup_proposal.h"

@@ -97,6 +97,9 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
     uint64_t thread_reads[IO_THREADS_MAX], thread_writes[IO_THREADS_MAX]; /* by I/O thread */
 };
 
+/* An edit of the directive replicaof. If it is refused, the process exits. */
+enum source_edit { SOURCE_EDIT_NONE, SOURCE_EDIT_PENDING, SOURCE_EDIT_REFUSED };
+
 enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
 
 /* Which data connections are closed so that their clients ask a Sentinel again: client/release.h */
@@ -208,7 +211,8 @@ struct server {
     void *script_region; /* script_memory.h */
     uint32_t script_probes[HANDSHAKE_PROBES];
     struct source_driver *source;
-    bool initial_source_waits;         /* the directive replicaof is not in the log yet */
+    bool initial_source_waits; /* the directive replicaof is not in the log yet */
+    enum source_edit source_edit;
     struct promotion *promotions;      /* in progress: promotion.h */
     struct bytes replicaof_args[6];    /* scratch of replicaof_commands.c */
     struct migration *migrations;      /* under way: migration.h */
@@ -250,8 +254,11 @@ struct server {
     bool stopping, stop_now;    /* CLOSING; and that at once */
     bool has_served, ready_announced;
     const char *write_refusal; /* the error while no node has room for writes; else NULL */
-    struct import *import;     /* the dump.rdb that this start takes over; else NULL */
-    uint64_t loaded_us; /* the last turn in which the node had its data: replica_is_unloaded() */
+    bool lacks_replicas;       /* min_replicas.h */
+    bool restricts_writes;     /* either of these two, so that a command needs only one test */
+    struct last_run *last_run;
+    struct import *import; /* the dump.rdb that this start takes over; else NULL */
+    uint64_t loaded_us;    /* the last turn in which the node had its data: replica_is_unloaded() */
 
     struct server_statistics statistics;
     struct log_arguments *user_arguments; /* scratch for a command's substitute in the log */

@@ -1,0 +1,50 @@
+/* final_dump.c: see final_dump.h. */
+#include "src/server/persistence/final_dump.h"
+
+#include "src/replica/state/availability.h"
+#include "src/server/disk/known_dumps.h"
+#include "src/server/persistence/saver.h"
+
+/* A snapshot may be unable to begin for a long time, for example during a full sync. */
+static const uint64_t idle_limit_us = 5000L * 1000;
+
+bool final_dump_is_default(const struct server *server) {
+    return CONFIG_STRING(&server->config, SAVE)[0] != '\0' &&
+           identity_known(&server->identity).count == 1;
+}
+
+/* As after SHUTDOWN SAVE, which saves while it can still return an error. */
+static bool is_current(const struct server *server) {
+    const struct saver_figures *figures = saver_figures(server->saver);
+    return figures->saves_finished > 0 && figures->last_save_error == ERROR_NONE &&
+           known_dumps_judge(CONFIG_STRING(&server->config, DBFILENAME)) == DUMP_OWN &&
+           figures->saved_digest == storages_rolling_digest(replica_storages(server->replica));
+}
+
+static bool can_save(const struct replica *replica) {
+    return replica_state(replica) == REPLICA_RUNNING && !replica_is_halted(replica) &&
+           replica_outage(replica) != OUTAGE_OWN_DISK;
+}
+
+static bool fail(const struct server *server) {
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Shutdown: %s was not updated, but the Raft log has all data",
+             CONFIG_STRING(&server->config, DBFILENAME));
+    return true;
+}
+
+bool final_dump_tend(struct final_dump *dump, struct server *server) {
+    if (replica_is_witness(server->replica)) return true;
+    const struct saver_figures *figures = saver_figures(server->saver);
+    if (dump->saves_finished != 0 && figures->saves_finished >= dump->saves_finished)
+        return figures->last_save_error == ERROR_NONE || fail(server);
+    uint64_t now_us = clock_us();
+    if (dump->active_us == 0 || figures->began_ms != 0) dump->active_us = now_us;
+    if (!can_save(server->replica) || now_us - dump->active_us > idle_limit_us) return fail(server);
+    saver_hurry(server->saver);
+    if (dump->saves_finished != 0 || saver_is_saving(server->saver)) return false;
+    if (is_current(server)) return true;
+    dump->saves_finished = figures->saves_finished + 1;
+    saver_save(server->saver, false);
+    return false;
+}

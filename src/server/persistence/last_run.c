@@ -1,0 +1,204 @@
+/* last_run.c: see last_run.h. The file has a line for each field, and then `replicaof`. */
+#include "src/server/persistence/last_run.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "src/server/config/config_text.h"
+#include "src/server/disk/known_dumps.h"
+#include "src/server/disk/own_files.h"
+#include "src/server/os/durable_file.h"
+#include "src/server/os/text_file.h"
+
+enum field {
+    FIELD_DUMP, /* struct input.contents */
+    FIELD_AOF,
+    FIELD_INHERITS_DUMP,
+    /* Modification times at a clean shutdown, otherwise 0. */
+    FIELD_DUMP_WRITTEN,
+    FIELD_IDENTITY_WRITTEN,
+    FIELD_COUNT
+};
+
+struct last_run {
+    bool is_known, has_begun;
+    uint64_t fields[FIELD_COUNT];
+    struct buffer source; /* with a final zero byte */
+    struct buffer stored; /* the file's contents */
+};
+
+/* --- the inputs ------------------------------------------------------------------------------- */
+
+struct input {
+    uint64_t contents; /* a fingerprint that survives copying; 0: missing or empty */
+    int64_t changed_ns;
+};
+
+static void add_file(struct input *input, const char *path) {
+    struct known_dump file;
+    if (!known_dumps_look(path, &file) || file.size == 0) return;
+    input->contents += hash_chain(file.size, file.check);
+    if (file.changed_ns > input->changed_ns) input->changed_ns = file.changed_ns;
+}
+
+static struct input find_dump(const struct server *server) {
+    struct input input = {0};
+    const char *name = CONFIG_STRING(&server->config, DBFILENAME);
+    if (!own_files_have(name)) add_file(&input, name);
+    return input;
+}
+
+static struct input find_aof(const struct server *server) {
+    struct input input = {0};
+    add_file(&input, CONFIG_STRING(&server->config, APPENDFILENAME));
+    const char *folder = CONFIG_STRING(&server->config, APPENDDIRNAME);
+    DIR *listing = opendir(folder);
+    if (listing == NULL) return input;
+    const char *prefix = CONFIG_STRING(&server->config, APPENDFILENAME);
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+        char path[FILE_PATH_SIZE];
+        if (strncmp(entry->d_name, prefix, strlen(prefix)) == 0 &&
+            (size_t)snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name) < sizeof(path))
+            add_file(&input, path);
+    }
+    closedir(listing);
+    return input;
+}
+
+static uint64_t written_ns(const char *path) {
+    struct stat status;
+    if (stat(path, &status) != 0) return 0;
+    return (uint64_t)status.st_mtim.tv_sec * 1000000000 + (uint64_t)status.st_mtim.tv_nsec;
+}
+
+static bool has_written_since(int64_t since_ns) {
+    DIR *listing = opendir(".");
+    if (listing == NULL) return false;
+    bool has_written = false;
+    for (const struct dirent *entry; !has_written && (entry = readdir(listing)) != NULL;)
+        has_written =
+            own_files_are_state(entry->d_name) && written_ns(entry->d_name) > (uint64_t)since_ns;
+    closedir(listing);
+    return has_written;
+}
+
+/* After a crash, the record is as old as the last start. A file that arrived during that run, such
+ * as the output of a backup job, must not prevent the restart. */
+static bool is_new(const struct last_run *run, enum field field, struct input input) {
+    if (!run->is_known || input.contents == 0 || input.contents == run->fields[field]) return false;
+    return run->fields[FIELD_IDENTITY_WRITTEN] != 0 || !has_written_since(input.changed_ns);
+}
+
+/* The newest backup has the same contents as the node's own dump, so only its modification time
+ * reveals it. That time means nothing if the whole directory was copied. */
+bool last_run_has_new_dump(const struct server *server) {
+    const struct last_run *run = server->last_run;
+    const char *name = CONFIG_STRING(&server->config, DBFILENAME);
+    struct input dump = find_dump(server);
+    if (known_dumps_judge(name) == DUMP_FOREIGN && is_new(run, FIELD_DUMP, dump)) return true;
+    uint64_t identity_ns = run->fields[FIELD_IDENTITY_WRITTEN];
+    return run->is_known && dump.contents != 0 && identity_ns != 0 &&
+           identity_ns == written_ns("node") && run->fields[FIELD_DUMP_WRITTEN] != written_ns(name);
+}
+
+bool last_run_has_new_aof(const struct server *server) {
+    return is_new(server->last_run, FIELD_AOF, find_aof(server));
+}
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+static void set_source(struct last_run *run, struct bytes source) {
+    run->source.size = 0;
+    buffer_append_bytes(&run->source, source);
+    buffer_append_byte(&run->source, '\0');
+}
+
+static bool load(struct last_run *run) {
+    if (!text_file_read(LAST_RUN_NAME, &run->stored)) return errno == ENOENT;
+    struct bytes rest = buffer_bytes(&run->stored), line;
+    for (enum field field = 0; field < FIELD_COUNT; field++)
+        if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->fields[field]))
+            return false;
+    if (config_next_line(&rest, &line)) set_source(run, line);
+    return true;
+}
+
+static void store(struct server *server) {
+    struct last_run *run = server->last_run;
+    struct buffer text = {0};
+    if (run->fields[FIELD_DUMP] != 0 || run->fields[FIELD_AOF] != 0 ||
+        run->fields[FIELD_INHERITS_DUMP] != 0 || run->source.data[0] != '\0') {
+        for (enum field field = 0; field < FIELD_COUNT; field++)
+            buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
+        buffer_append_format(&text, "%s\n", run->source.data);
+    }
+    bool is_stored = bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
+                     (text.size == 0 ? unlink(LAST_RUN_NAME) == 0 && file_sync_directory(".")
+                                     : durable_file_replace(LAST_RUN_NAME, buffer_bytes(&text),
+                                                            LAST_RUN_NAME ".new", 0600));
+    if (is_stored) {
+        buffer_clear(&run->stored);
+        run->stored = text;
+        return;
+    }
+    log_line(&server->log, LOG_LEVEL_WARNING, "Can't update %s/" LAST_RUN_NAME ": %s",
+             server->directory, strerror(errno));
+    buffer_clear(&text);
+}
+
+static void record_files(struct server *server, bool is_final) {
+    uint64_t *fields = server->last_run->fields;
+    fields[FIELD_DUMP] = find_dump(server).contents;
+    fields[FIELD_AOF] = find_aof(server).contents;
+    fields[FIELD_DUMP_WRITTEN] =
+        is_final ? written_ns(CONFIG_STRING(&server->config, DBFILENAME)) : 0;
+    fields[FIELD_IDENTITY_WRITTEN] = is_final ? written_ns("node") : 0;
+    store(server);
+}
+
+void last_run_open(struct server *server) {
+    struct last_run *run = server->last_run = memory_allocate_zeroed(sizeof(*run));
+    set_source(run, BYTES(""));
+    run->is_known = load(run) && server->identity.level >= LEVEL_OF_CONFIG_EDITS;
+}
+
+void last_run_begin(struct server *server) {
+    struct last_run *run = server->last_run;
+    run->has_begun = true;
+    if (!run->is_known || server->founded_now)
+        set_source(run, CONFIG_BYTES(&server->config, REPLICAOF));
+    record_files(server, false);
+}
+
+void last_run_close(struct server *server, bool is_clean) {
+    struct last_run *run = server->last_run;
+    if (run == NULL) return;
+    if (is_clean && run->has_begun) record_files(server, true);
+    buffer_clear(&run->source);
+    buffer_clear(&run->stored);
+    memory_release(run);
+}
+
+const char *last_run_source(const struct server *server) {
+    return server->last_run->source.data;
+}
+
+void last_run_note_source(struct server *server) {
+    set_source(server->last_run, CONFIG_BYTES(&server->config, REPLICAOF));
+    store(server);
+}
+
+void last_run_note_import(struct server *server) {
+    server->last_run->fields[FIELD_INHERITS_DUMP] = find_dump(server).contents != 0;
+}
+
+bool last_run_inherits_dump(const struct server *server) {
+    return server->last_run->fields[FIELD_INHERITS_DUMP] != 0;
+}

@@ -1,0 +1,30 @@
+/* last_run.h: the file `last-run`, which records the inputs from which a Redis takes its data at
+ * start-up: the dump, the AOF and the directive `replicaof`.
+ *
+ * A node with data of its own uses none of them, and they may stay in place for years. The record
+ * shows which of them an operator has changed since the last run. The file exists only if there is
+ * something to record. A new directory, or one below LEVEL_OF_CONFIG_EDITS, has no changes. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+/* Sets server->last_run. Call it when the identity has been loaded or found missing. */
+void last_run_open(struct server *server);
+/* When start-up has succeeded. */
+void last_run_begin(struct server *server);
+/* After the last write to the data directory. */
+void last_run_close(struct server *server, bool is_clean);
+
+/* Whether the file was put there while the node was stopped. Ask only about a dump that is foreign
+ * by known_dumps_judge_strictly(). */
+bool last_run_has_new_dump(const struct server *server);
+bool last_run_has_new_aof(const struct server *server);
+
+/* The value of `replicaof` that was last acted on; empty if there was none. */
+const char *last_run_source(const struct server *server);
+void last_run_note_source(struct server *server);
+
+/* The node is importing the files of a Redis. */
+void last_run_note_import(struct server *server);
+/* Whether the node has taken over a directory in which a Redis kept a dump. */
+bool last_run_inherits_dump(const struct server *server);

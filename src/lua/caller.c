@@ -15,6 +15,7 @@
 #include "storages/command/module_table.h"
 #include "storages/command/wait_arguments.h"
 #include "storages/generic/enabled_modules.h"
+#include "storages/generic/keys.h"
 #include "storages/generic/slot_keys.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
@@ -252,12 +253,27 @@ static const char *why_not_waiting(const struct command *command, const struct b
     return NULL;
 }
 
+static bool is_denied(struct storages *storages, const struct command *command) {
+    switch (command->id) {
+    case COMMAND_ID_FLUSHALL:
+        return storages_settings(storages)->lua_deny_flushall != 0;
+    case COMMAND_ID_FLUSHDB:
+        return storages_settings(storages)->lua_deny_flushdb != 0;
+    case COMMAND_ID_KEYS:
+        return storages_settings(storages)->lua_deny_keys != 0;
+    default:
+        return false;
+    }
+}
+
 /* By what all nodes know. */
 static bool is_known(const struct caller *caller, const struct command *command) {
     const struct command_call *outer = caller->outer;
     uint32_t level = outer->is_imported ? LEVEL_NEWEST : storages_level(outer->storages);
     if (command == NULL || command->level > level || command->script_level > level) return false;
-    return !command_is_disabled(outer->storages, command) || outer->is_imported;
+    return (!command_is_disabled(outer->storages, command) &&
+            !is_denied(outer->storages, command)) ||
+           outer->is_imported;
 }
 
 /* A script that looks for Redis's words in the error finds them in both forms. */

@@ -377,6 +377,12 @@
     DIRECTIVE(LUA_MEMORY,                                                                          \
         "A script is stopped when its Lua values, or the arguments or the reply of one call, "     \
         "exceed this size, or when its messages and log lines exceed half of it.")                 \
+    DIRECTIVE(LUA_DENY_FLUSHALL,                                                                   \
+        "Scripts and functions cannot call FLUSHALL. A rename-command line for it implies yes.")   \
+    DIRECTIVE(LUA_DENY_FLUSHDB,                                                                    \
+        "Scripts and functions cannot call FLUSHDB. A rename-command line for it implies yes.")    \
+    DIRECTIVE(LUA_DENY_KEYS,                                                                       \
+        "Scripts and functions cannot call KEYS. A rename-command line for it implies yes.")       \
     DIRECTIVE(LUA_ACCEPT_PROBE,                                                                    \
         "Allows a build whose Lua computes differently to replay the scripts in the Raft log, "    \
         "which may change the data. The start-up error gives the value, which is valid only for "  \

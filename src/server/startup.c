@@ -263,6 +263,7 @@ static bool open_configured_parts(struct server *server, struct buffer *error) {
     server->registry = command_registry_create();
     registry_fill(server->registry);
     if (!registry_rename(server->registry, &server->config, error)) return false;
+    registry_warn_of_scripts(server->registry, &server->log);
     if (!initial_users_open(server, error)) return false;
     bootstrap_open(server);
     resolve_bind(server);

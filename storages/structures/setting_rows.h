@@ -157,7 +157,11 @@ enum eviction_policy {
     X(CLUSTER_REBALANCE, cluster_rebalance, "cluster-rebalance",                                   \
       REBALANCE_MANUAL, REBALANCE_MANUAL, REBALANCE_ON_JOIN, LEVEL_OF_BALANCING)                   \
     X(REPORTED_VERSION, redis_version, "redis-version",                                            \
-      REDIS_VERSION_AUTO, REDIS_VERSION_AUTO, REDIS_VERSION_8_6, LEVEL_OF_REDIS_VERSION)
+      REDIS_VERSION_AUTO, REDIS_VERSION_AUTO, REDIS_VERSION_8_6, LEVEL_OF_REDIS_VERSION)           \
+    /* Scripts run on every node, so they cannot depend on one node's rename-command. */           \
+    X(LUA_DENY_FLUSHALL, lua_deny_flushall, "lua-deny-flushall", 0, 0, 1, LEVEL_OF_LUA_DENIALS)    \
+    X(LUA_DENY_FLUSHDB, lua_deny_flushdb, "lua-deny-flushdb", 0, 0, 1, LEVEL_OF_LUA_DENIALS)       \
+    X(LUA_DENY_KEYS, lua_deny_keys, "lua-deny-keys", 0, 0, 1, LEVEL_OF_LUA_DENIALS)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

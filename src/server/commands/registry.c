@@ -4,6 +4,7 @@
 #include "src/lua/script_commands.h"
 #include "src/replica/state/replica.h"
 #include "src/server/commands/commands.h"
+#include "src/server/config/config_lines.h"
 #include "src/server/config/config_text.h"
 #include "storages/acl/command_rights.h"
 #include "storages/keyspace/storages.h"
@@ -58,4 +59,18 @@ bool registry_rename(struct command_registry *registry, const struct config *con
     }
     config_words_clear(&words);
     return wrong == NULL;
+}
+
+void registry_warn_of_scripts(const struct command_registry *registry, const struct log *log) {
+    for (uint32_t i = 0; i < command_registry_count(registry); i++) {
+        const struct command *command = command_registry_at(registry, i);
+        struct bytes name = bytes_of_text(command->name);
+        bool uses_data = command->place == COMMAND_LOG || command->place == COMMAND_READ;
+        bool is_callable = (command->flags & COMMAND_NOSCRIPT) == 0 || command->blocks_on != 0;
+        if (uses_data && is_callable && command_find(command_names(registry), name) != command &&
+            config_script_denial(name) == CONFIG_ROW_COUNT)
+            log_line(log, LOG_LEVEL_WARNING,
+                     "Scripts can call %s despite rename-command: deny it with the ACL rule -%s",
+                     command->name, command->name);
+    }
 }

@@ -1,7 +1,9 @@
 /* config_lines.c: see config_lines.h. */
 #include "src/server/config/config_lines.h"
+
 #include "src/server/config/module_lines.h"
 #include "storages/structures/setting_rows.h"
+#include <stdio.h>
 
 /* --- directives that are no rows ----------------------------------------------------------------
  */
@@ -35,6 +37,21 @@ static enum config_line refuse_unknown(struct bytes name, struct buffer *error) 
     return CONFIG_LINE_WRONG;
 }
 
+enum config_id config_script_denial(struct bytes command) {
+    char name[64];
+    snprintf(name, sizeof(name), "lua-deny-%.*s", (int)command.size,
+             command.size > 0 ? command.data : "");
+    return config_find(bytes_of_text(name));
+}
+
+/* The setting's own line takes precedence, wherever it is. */
+static void deny_in_scripts(struct config *config, struct bytes command) {
+    enum config_id id = config_script_denial(command);
+    if (id == CONFIG_ROW_COUNT || config->values[id].given) return;
+    config->values[id].number = 1;
+    config->values[id].given = true;
+}
+
 /* What the words mean: registry_rename(). */
 static enum config_line note_renaming(struct config *config, const struct config_words *words,
                                       struct buffer *error) {
@@ -42,6 +59,8 @@ static enum config_line note_renaming(struct config *config, const struct config
         buffer_append_format(error, "wrong number of arguments");
         return CONFIG_LINE_WRONG;
     }
+    if (!bytes_equal_ignoring_case(words->at[1], words->at[2]))
+        deny_in_scripts(config, words->at[1]);
     config_quote(&config->renamings, words->at[1]);
     buffer_append_byte(&config->renamings, ' ');
     config_quote(&config->renamings, words->at[2]);

@@ -24,3 +24,6 @@ bool config_line_has_comment(struct bytes line);
 /* CONFIG REWRITE: `old` with the lines of changed directives replaced, comments and unknown lines
  * kept, and what is neither in it nor at its default added at the end. */
 void config_rewrite(const struct config *config, struct bytes old, struct buffer *out);
+
+/* The cluster setting that hides this command from scripts; CONFIG_ROW_COUNT if it has none. */
+enum config_id config_script_denial(struct bytes command);

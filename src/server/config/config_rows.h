@@ -70,6 +70,9 @@
     SETTING(LUA_WRITE_BUDGET, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                       \
     SETTING(COMMAND_BUDGET, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                         \
     SETTING(LUA_MEMORY, NULL, "1gb", CONFIG_MUTABLE, CONFIG_AS_MEMORY)                             \
+    SETTING(LUA_DENY_FLUSHALL, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                          \
+    SETTING(LUA_DENY_FLUSHDB, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                           \
+    SETTING(LUA_DENY_KEYS, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                              \
     X(UNAUTHENTICATED_TIMEOUT, "unauthenticated-timeout", NULL, "60",                              \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(UNAUTHENTICATED_MAXCLIENTS, "unauthenticated-maxclients", NULL, "1000",                      \

@@ -211,8 +211,8 @@ Test(backups, the_file_is_a_copy_and_replaced_as_a_whole, .fini = end) {
     cr_expect_eq(memcmp(before, after, size), 0);
     close(copied);
     redisFree(client);
-    node_signal(cluster, 0, SIGKILL);
     write_into(dump.text, "rubbish", 7);
+    node_signal(cluster, 0, SIGTERM);
     node_start(cluster, 0);
     node_await_serving(cluster, 0);
     client = node_connect(cluster, 0);

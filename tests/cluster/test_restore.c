@@ -168,7 +168,7 @@ Test(restore, a_member_is_told_why_not, .fini = end) {
     run_there(0, "cp ../backup restore.rdb");
     node_start(cluster, 0);
     node_expect_refused(cluster, 0, "loaded on one of the 3 nodes of a cluster");
-    run_there(0, "rm restore.rdb && cp ../backup dump.rdb");
+    run_there(0, "rm restore.rdb && cp -p ../backup dump.rdb");
     node_start(cluster, 0);
     node_await_serving(cluster, 0);
     node_await_log(cluster, 0, "To restore it, bootstrap a new cluster");

@@ -30,8 +30,9 @@ enum field {
 struct last_run {
     bool is_known, has_begun;
     uint64_t fields[FIELD_COUNT];
-    struct buffer source; /* with a final zero byte */
-    struct buffer stored; /* the file's contents */
+    char dump_name[FILE_PATH_SIZE]; /* as at start-up: the next start forgets a CONFIG SET */
+    struct buffer source;           /* with a final zero byte */
+    struct buffer stored;           /* the file's contents */
 };
 
 /* --- the inputs ------------------------------------------------------------------------------- */
@@ -50,7 +51,7 @@ static void add_file(struct input *input, const char *path) {
 
 static struct input find_dump(const struct server *server) {
     struct input input = {0};
-    const char *name = CONFIG_STRING(&server->config, DBFILENAME);
+    const char *name = server->last_run->dump_name;
     if (!own_files_have(name)) add_file(&input, name);
     return input;
 }
@@ -100,7 +101,7 @@ static bool is_new(const struct last_run *run, enum field field, struct input in
  * reveals it. That time means nothing if the whole directory was copied. */
 bool last_run_has_new_dump(const struct server *server) {
     const struct last_run *run = server->last_run;
-    const char *name = CONFIG_STRING(&server->config, DBFILENAME);
+    const char *name = server->last_run->dump_name;
     struct input dump = find_dump(server);
     if (known_dumps_judge(name) == DUMP_FOREIGN && is_new(run, FIELD_DUMP, dump)) return true;
     uint64_t identity_ns = run->fields[FIELD_IDENTITY_WRITTEN];
@@ -157,14 +158,15 @@ static void record_files(struct server *server, bool is_final) {
     uint64_t *fields = server->last_run->fields;
     fields[FIELD_DUMP] = find_dump(server).contents;
     fields[FIELD_AOF] = find_aof(server).contents;
-    fields[FIELD_DUMP_WRITTEN] =
-        is_final ? written_ns(CONFIG_STRING(&server->config, DBFILENAME)) : 0;
+    fields[FIELD_DUMP_WRITTEN] = is_final ? written_ns(server->last_run->dump_name) : 0;
     fields[FIELD_IDENTITY_WRITTEN] = is_final ? written_ns("node") : 0;
     store(server);
 }
 
 void last_run_open(struct server *server) {
     struct last_run *run = server->last_run = memory_allocate_zeroed(sizeof(*run));
+    snprintf(run->dump_name, sizeof(run->dump_name), "%s",
+             CONFIG_STRING(&server->config, DBFILENAME));
     set_source(run, BYTES(""));
     run->is_known = load(run) && server->identity.level >= LEVEL_OF_CONFIG_EDITS;
 }

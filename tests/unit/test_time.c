@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "src/replica/state/log_clock.h"
+#include "src/replica/state/replica_internal.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/replica_box.h"
 
@@ -101,6 +102,34 @@ Test(time, log_time_is_elapsed_time_and_loses_no_fraction) {
     cr_expect_eq(log_clock_ms(&clock, 10 * SECOND), NOON_MS + 10000);
     log_clock_follow(&clock, NOON_MS + 11000, 10 * SECOND);
     cr_expect_eq(log_clock_ms(&clock, 10 * SECOND), NOON_MS + 11000);
+}
+
+/* Twelve reports, each of which is behind the follower's original clock. */
+static const struct {
+    const char *name;
+    uint64_t interval_ms;
+    int64_t first_lag_ms, lag_step_ms, set_back_ms;
+} report_cases[] = {
+    {"a queue that is read at once", 0, 10000, -250, 0},
+    {"a queue that is read slowly", 100, 10000, -150, 0},
+    {"one report after each long script", 3000, 2900, 0, 0},
+    {"the follower is ahead", 250, 10000, 0, 10000},
+    {"the follower is behind", 250, -10000, 0, -10000},
+    {"the freshest report applies", 100, 20, 50, 20},
+};
+
+Test(time, only_regular_reports_set_log_time_back) {
+    for (size_t i = 0; i < COUNT_OF(report_cases); i++) {
+        struct log_clock clock = {0};
+        log_clock_follow_report(&clock, NOON_MS, 0);
+        uint64_t now_ms = 10000;
+        for (int64_t k = 0; k < 12; k++, now_ms += report_cases[i].interval_ms) {
+            int64_t lag_ms = report_cases[i].first_lag_ms + k * report_cases[i].lag_step_ms;
+            log_clock_follow_report(&clock, NOON_MS + now_ms - (uint64_t)lag_ms, now_ms * 1000);
+        }
+        cr_expect_eq((int64_t)(NOON_MS + now_ms - log_clock_ms(&clock, now_ms * 1000)),
+                     report_cases[i].set_back_ms, "%s", report_cases[i].name);
+    }
 }
 
 /* --- keys in a cluster whose clocks step --------------------------------------------------------
@@ -323,6 +352,32 @@ Test(time, a_new_leader_goes_on_from_the_logs_time_whatever_its_clock_shows, .fi
     cr_assert(replica_box_settle(&box));
     long long then_s = number(replica_box_leader(&box), "TTL span\r\n");
     cr_expect(then_s <= left_s && then_s >= left_s - 15, "%lld s, then %lld s", left_s, then_s);
+}
+
+static struct replica_packet *queued_reports[4]; /* by receiver */
+
+static bool queue_reports(uint32_t from, struct replica_packet *packet) {
+    if (from != replica_box_leader(&box) || packet->head.data[0] != PACKET_CLOCK ||
+        queued_reports[packet->to] != NULL)
+        return false;
+    queued_reports[packet->to] = packet;
+    return true;
+}
+
+Test(time, a_stale_report_of_a_dead_leader_extends_no_ttl, .fini = end) {
+    begin(3);
+    expect(1, "SET span v EX 100\r\n", "+OK\r\n");
+    uint32_t old = replica_box_leader(&box);
+    box.delays = queue_reports;
+    replica_box_run(&box, SECOND / 2);
+    box.delays = NULL;
+    box.now_us += 10 * SECOND;
+    for (uint32_t node = 1; node <= 3; node++)
+        if (node != old) replica_box_deliver(&box, old, queued_reports[node]);
+    replica_box_kill(&box, old);
+    cr_assert(replica_box_settle(&box));
+    long long left_s = number(replica_box_leader(&box), "TTL span\r\n");
+    cr_expect(left_s <= 90 && left_s >= 85, "%lld s", left_s);
 }
 
 Test(time, a_snapshot_keeps_both_kinds_of_deadline, .fini = end) {

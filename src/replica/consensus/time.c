@@ -154,7 +154,7 @@ enum error replica_receive_clock(struct replica *replica, uint32_t from, struct 
         is_keen ? replica->keen_nodes | 1u << from : replica->keen_nodes & ~(1u << from);
     bool counts = from == replica->known_leader || !replica->clock.is_known;
     if (log_ms > 0 && counts && !replica->leading)
-        log_clock_set(&replica->clock, log_ms, replica->now.now_us);
+        log_clock_follow_report(&replica->clock, log_ms, replica->now.now_us);
     /* It has just begun, and may lead before the next news. */
     if (log_ms == 0 && replica->clock.is_known) replica_tell_clock(replica, from);
     return ERROR_NONE;

@@ -4,6 +4,7 @@
 enum {
     HEARD_US = 5 * 1000 * 1000, /* older news of a clock does not count */
     WRONG_US = 1000 * 1000,     /* wall time moves when it has been wrong for so long */
+    REPORT_GAP_US = 600 * 1000, /* a longer gap between reports suggests that a node was stalled */
 };
 /* 2020: a clock that shows less has not been set since its machine's start. */
 static const uint64_t WALL_MIN_MS = 1577836800000;
@@ -18,11 +19,30 @@ void log_clock_set(struct log_clock *clock, uint64_t log_ms, uint64_t now_us) {
     clock->is_known = true;
     clock->log_us = log_ms * 1000;
     clock->at_us = now_us;
+    clock->lag.ms = 0;
 }
 
 void log_clock_follow(struct log_clock *clock, uint64_t stamp_ms, uint64_t now_us) {
     if (clock->is_known && stamp_ms > log_clock_ms(clock, now_us))
         log_clock_set(clock, stamp_ms, now_us);
+}
+
+/* The clock must be able to go back, or one that runs fast would get ahead without limit. */
+void log_clock_follow_report(struct log_clock *clock, uint64_t log_ms, uint64_t now_us) {
+    uint64_t own_ms = clock->is_known ? log_clock_ms(clock, now_us) : 0;
+    if (log_ms >= own_ms) {
+        log_clock_set(clock, log_ms, now_us);
+        return;
+    }
+    uint64_t lag_ms = own_ms - log_ms;
+    bool is_queue_draining = lag_ms + LOG_CLOCK_TOLERANCE_MS < clock->lag.ms;
+    bool begins =
+        clock->lag.ms == 0 || now_us - clock->lag.last_us > REPORT_GAP_US || is_queue_draining;
+    if (begins) clock->lag.since_us = now_us;
+    if (begins || lag_ms < clock->lag.ms) clock->lag.ms = lag_ms;
+    clock->lag.last_us = now_us;
+    if (now_us - clock->lag.since_us >= WRONG_US)
+        log_clock_set(clock, own_ms - clock->lag.ms, now_us);
 }
 
 void log_clock_hear(struct log_clock *clock, uint32_t node, uint64_t wall_ms, uint64_t now_us) {

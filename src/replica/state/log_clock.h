@@ -22,6 +22,11 @@ struct log_clock {
     uint64_t at_us;  /* at this moment */
     uint64_t
         wrong_since_us; /* leader: wall time has to move, as was first seen then; 0: it has not */
+    /* Follower: the leader's reports have been at least `ms` behind this clock, without a gap. */
+    struct {
+        uint64_t ms; /* 0: they have not */
+        uint64_t since_us, last_us;
+    } lag;
     struct {
         uint64_t wall_ms, at_us;
         bool is_told;
@@ -33,6 +38,9 @@ uint64_t log_clock_ms(const struct log_clock *clock, uint64_t now_us);
 void log_clock_set(struct log_clock *clock, uint64_t log_ms, uint64_t now_us);
 /* An entry has this stamp: it is at least as late. Without effect while nothing is known. */
 void log_clock_follow(struct log_clock *clock, uint64_t stamp_ms, uint64_t now_us);
+/* The leader has reported this log time. The report may have waited in a queue, so an earlier time
+ * takes effect only after a second of regular reports that confirm it. */
+void log_clock_follow_report(struct log_clock *clock, uint64_t log_ms, uint64_t now_us);
 
 /* What `node`'s wall clock shows now. */
 void log_clock_hear(struct log_clock *clock, uint32_t node, uint64_t wall_ms, uint64_t now_us);

@@ -375,6 +375,9 @@ uint32_t raft_told_lost(const struct raft *raft);
 uint32_t raft_transfer_target(const struct raft *raft);
 /* Whether this leader may transfer to a node with priority 0, because it cannot serve itself. */
 bool raft_overrides_priority(const struct raft *raft);
+/* Whether an election is overdue, and only its priority of 0 keeps this node from starting one.
+ * raft_leader() may then still return the leader that has failed. */
+bool raft_declines_election(const struct raft *raft, uint64_t now_us);
 /* When the next TICK is due; UINT64_MAX: never. */
 uint64_t raft_deadline_us(const struct raft *raft);
 

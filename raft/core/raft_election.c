@@ -137,6 +137,13 @@ uint64_t raft_election_deadline_us(const struct raft *raft) {
     return deadline;
 }
 
+bool raft_declines_election(const struct raft *raft, uint64_t now_us) {
+    /* By then even a node that campaigns last has had its turn. */
+    uint64_t overdue_us = raft->election_deadline_us + 4 * raft->config.election_us;
+    return raft->role != RAFT_LEADER && now_us >= overdue_us && can_lead(raft) &&
+           !may_campaign(raft);
+}
+
 void raft_election_tick(struct raft *raft) {
     if (raft->now_us < raft_election_deadline_us(raft)) return;
     if (raft_disk_is_stalled(raft)) {

@@ -451,6 +451,11 @@ struct health health_assess(const struct health_facts *facts) {
         if (has_state(facts, state_cases[i].state)) return state_cases[i].health;
     if (facts->sees_divergence) return witness_divergence;
     if (facts->replaces_files && facts->interim_leader != 0) return witness_cannot_hand_over;
+    if (facts->lacks_candidate && facts->outage != OUTAGE_OWN_DISK)
+        return (struct health){
+            "critical", "No leader is being elected, and this node has raft-priority 0.",
+            "Run CONFIG SET raft-priority 1 on this node, or start a node that may lead.",
+            "operate/restart-and-failover.md"};
     bool is_outage_the_cause =
         facts->outage == OUTAGE_NO_COMMIT ? facts->has_leader : facts->outage != OUTAGE_NONE;
     if (is_outage_the_cause && !facts->refuses_writes) return describe_outage(facts);

@@ -27,6 +27,7 @@ struct health_facts {
     uint32_t full;    /* those of them whose disk is stalled because it is full */
     bool lacks_space; /* this node is one of those */
     enum replica_outage outage;
+    bool lacks_candidate; /* outage_is_due_to_priority() */
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */
     bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;

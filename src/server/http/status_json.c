@@ -211,6 +211,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .voters = now->members.voters,
         .held_witnesses = held_witnesses(&now->members),
         .outage = replica_outage(server->replica),
+        .lacks_candidate = outage_is_due_to_priority(server),
         .source = source_health(storages_source(replica_storages(server->replica))),
         .lacks_space = replica_lacks_space(server->replica),
         .refuses_writes = server->write_refusal != NULL,

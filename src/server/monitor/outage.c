@@ -31,6 +31,27 @@ static void describe_missing_voters(const struct node_figures *nodes, uint32_t c
     }
 }
 
+static bool has_quorum(const struct raft *raft, const struct node_figures *nodes, uint32_t count) {
+    uint32_t available = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (nodes[i].is_available) available |= 1u << nodes[i].member.id;
+    return raft_is_quorum(raft, available);
+}
+
+#define PRIORITY_TROUBLE                                                                           \
+    "No leader is being elected, and this node has raft-priority 0: run CONFIG SET raft-priority " \
+    "1 "                                                                                           \
+    "on it, or start a node that may lead"
+
+bool outage_is_due_to_priority(const struct server *server) {
+    if (LIKELY(CONFIG_NUMBER(&server->config, RAFT_PRIORITY) != 0)) return false;
+    if (replica_state(server->replica) != REPLICA_RUNNING) return false;
+    const struct raft *raft = replica_raft(server->replica);
+    if (!raft_declines_election(raft, server->turn_began_us)) return false;
+    struct node_figures nodes[RAFT_NODES_MAX];
+    return has_quorum(raft, nodes, node_figures_list(server, nodes));
+}
+
 void outage_describe(const struct server *server, struct buffer *out) {
     struct replica *replica = server->replica;
     if (replica_state(replica) != REPLICA_RUNNING || replica_is_removed(replica)) return;
@@ -42,13 +63,13 @@ void outage_describe(const struct server *server, struct buffer *out) {
         return;
     }
     struct node_figures nodes[RAFT_NODES_MAX];
-    uint32_t count = node_figures_list(server, nodes), available = 0;
-    for (uint32_t i = 0; i < count; i++)
-        if (nodes[i].is_available) available |= 1u << nodes[i].member.id;
+    uint32_t count = node_figures_list(server, nodes);
     const struct raft *raft = replica_raft(replica);
-    if (count > 0 && !raft_is_quorum(raft, available)) {
+    if (count > 0 && !has_quorum(raft, nodes, count)) {
         buffer_append_format(out, "No quorum: ");
         describe_missing_voters(nodes, count, out);
+    } else if (outage_is_due_to_priority(server)) {
+        buffer_append_format(out, PRIORITY_TROUBLE);
     } else if (status_interim_leader(server) != 0) {
         buffer_append_format(out, "Node %u is a witness, and leads until a data node has its log",
                              status_interim_leader(server));
@@ -95,6 +116,11 @@ static void log_disk(const struct server *server, uint32_t id, bool is_stalled) 
 }
 
 void outage_log_update(struct outage_log *logged, const struct server *server) {
+    bool is_due_to_priority = outage_is_due_to_priority(server);
+    if (is_due_to_priority && !logged->is_due_to_priority)
+        log_line(&server->log, LOG_LEVEL_WARNING, PRIORITY_TROUBLE);
+    logged->is_due_to_priority = is_due_to_priority;
+
     uint32_t stalled = ~replica_available_nodes(server->replica, UINT32_MAX);
     if (LIKELY((stalled | logged->stalled) == 0)) return;
     if (replica_state(server->replica) != REPLICA_RUNNING) return;
@@ -107,5 +133,5 @@ void outage_log_update(struct outage_log *logged, const struct server *server) {
                  "Releasing this node's clients: its disk is %s, and a majority of the nodes "
                  "can serve them",
                  fault_of(server, server->identity.id));
-    *logged = (struct outage_log){stalled, is_sidelined};
+    *logged = (struct outage_log){stalled, is_sidelined, is_due_to_priority};
 }

@@ -6,7 +6,11 @@
 /* Appends one line without a line feed, or nothing if the node has a leader and no outage. */
 void outage_describe(const struct server *server, struct buffer *out);
 
-/* The same for a fault that only a witness has. Appends nothing on a data node. */
+/* Whether a quorum works but elects no leader, and this node would campaign with raft-priority 1.
+ */
+bool outage_is_due_to_priority(const struct server *server);
+
+/* outage_describe() for a fault that only a witness has. Appends nothing on a data node. */
 void outage_describe_witness(const struct server *server, struct buffer *out);
 /* Whether this witness has needed a snapshot for some time, and no data node can supply it. */
 bool outage_lacks_snapshot_source(const struct witness_status *witness);
@@ -14,7 +18,8 @@ bool outage_lacks_snapshot_source(const struct witness_status *witness);
 /* What was logged last. Starts zeroed. */
 struct outage_log {
     uint32_t stalled; /* bits 1 << id */
-    bool is_sidelined;
+    bool is_sidelined, is_due_to_priority;
 };
-/* At the end of each event-loop iteration: logs the disks that have stalled or returned. */
+/* At the end of each event-loop iteration: logs the disks that have stalled or returned, and an
+ * election that raft-priority prevents. */
 void outage_log_update(struct outage_log *logged, const struct server *server);

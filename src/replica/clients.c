@@ -61,10 +61,21 @@ void replica_client_received(struct replica *replica, struct session *session, s
     }
 }
 
+void replica_client_departs(struct replica *replica, struct session *session,
+                            enum session_departure departure) {
+    if (departure <= session->departure) return;
+    session->departure = (uint8_t)departure;
+    /* The record is added later, because a transaction may be only half in the open batch. */
+    if (session->waiting_locals > 0 || session->subscriptions > 0)
+        session_list_add(&replica->departing, session);
+}
+
 void replica_client_close(struct replica *replica, struct session *session) {
     CHECK(!session->closed);
     session_cancel_unsealed(replica, session);
-    session_note_gone(replica, session);
+    if (!session->is_departure_ordered && session->is_standalone)
+        (void)replica->callbacks->gateway->depart(replica, session, true);
+    if (!session->is_departure_ordered || !session->is_parked) session_note_gone(replica, session);
     session_stop_following(replica, session);
     if (session->is_parked)
         waiters_note_deaf(storages_waiters(replica->storages), replica->origin, session->id);

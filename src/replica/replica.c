@@ -170,6 +170,7 @@ void replica_destroy(struct replica *replica) {
     }
     session_list_clear(&replica->readers);
     session_list_clear(&replica->asking);
+    session_list_clear(&replica->departing);
     session_list_clear(&replica->paused);
     search_clear_waiters(replica);
     while (table_size(replica->sessions) > 0) {

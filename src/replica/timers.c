@@ -137,6 +137,7 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
 
 void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
+    if (UNLIKELY(replica->departing.count > 0)) replica_order_departures(replica);
     if (replica->state == REPLICA_RUNNING) {
         disk_watch_tend(replica);
         replica_follow_own_clock(replica);

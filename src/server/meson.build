@@ -77,6 +77,7 @@ server_sources = files(
   'client/appearance.c',
   'client/client.c',
   'client/file_command.c',
+  'client/hangups.c',
   'client/hold.c',
   'client/io_setup.c',
   'client/leader_notice.c',

@@ -240,6 +240,7 @@ test('user_files', find_program('test-user-files'), suite: ['cluster', 'users', 
 foreach name : ['databases', 'server-options', 'typed-names', 'stream-pipelines', 'waiting-commands']
   test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server])
 endforeach
+test('disconnects', find_program('test-disconnects'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('cluster_mode_nodes', find_program('test-cluster-mode'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 foreach name : ['cluster-queries', 'acl-rules', 'config-mistakes']

@@ -275,6 +275,8 @@ static void read_client(struct world *world, struct node *node, struct connectio
         if (clients_follows_events(world, connection->client))
             presence_begin(world, connection->client, connection->session);
     }
+    if (connection->closed_by_client)
+        replica_client_departs(node->replica, connection->session, DEPARTURE_HUNG_UP);
     size_t size = connection->arrived.size;
     if (size > 1 && world_chance(world, 100)) size = world_between(world, 1, size);
     size_t room = size;

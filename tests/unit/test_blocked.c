@@ -411,3 +411,50 @@ Test(parked, a_partitioned_node_ends_its_blocked_stream_readers, .init = begin, 
     cr_expect(session_may_end(waiting->session));
     cr_expect_eq(followers_on(waiting->node), 0);
 }
+
+/* --- the order of a disconnect ---------------------------------------------------------------- */
+
+#define MOVE "BLMOVE k taken LEFT RIGHT 0\r\n"
+
+static void depart(struct box_client *client, enum session_departure departure) {
+    replica_client_departs(box.replicas[client->node], client->session, departure);
+}
+
+/* The session stays open, so only its departure can have ended the wait. */
+static void expect_job_stays(uint32_t node) {
+    struct box_client *producer = replica_box_client(&box, node);
+    exchange(producer, "RPUSH k x\r\nLPOP k\r\n", ":1\r\n$1\r\nx\r\n");
+    cr_expect_eq(waiters_on(node), 0);
+    box_client_close(&box, producer);
+}
+
+Test(parked, a_departure_precedes_later_commands_at_every_stage, .init = begin, .fini = end) {
+    for (uint32_t node = 1; node <= 3; node++) {
+        for (uint64_t us = 0; us < 100 * 1000; us = us * 3 + 10) {
+            struct box_client *worker = replica_box_client(&box, node);
+            box_client_send(&box, worker, MOVE);
+            if (us > 0) replica_box_run(&box, us);
+            depart(worker, DEPARTURE_HUNG_UP);
+            expect_job_stays(node);
+            depart(worker, DEPARTURE_CLOSING);
+            box_client_close(&box, worker);
+        }
+    }
+}
+
+Test(parked, a_half_closed_client_pops_but_does_not_wait, .init = begin, .fini = end) {
+    depart(waiting, DEPARTURE_HUNG_UP);
+    exchange(waiting, "RPUSH k x\r\nBLPOP k 0\r\nLLEN k\r\n" MOVE, ":1\r\n" TOOK_X ":0\r\n");
+    expect_job_stays(waiting->node);
+}
+
+Test(parked, a_subscriber_departs_after_its_last_command, .init = begin, .fini = end) {
+    exchange(waiting, "SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
+    depart(waiting, DEPARTURE_HUNG_UP);
+    box_client_send(&box, waiting, "SUBSCRIBE b\r\n");
+    depart(waiting, DEPARTURE_INPUT_ENDED);
+    struct box_client *publisher = replica_box_client(&box, waiting->node);
+    exchange(publisher, "PUBLISH a x\r\nPUBLISH b x\r\n", ":0\r\n:0\r\n");
+    exchange(waiting, "", "*3\r\n$9\r\nsubscribe\r\n$1\r\nb\r\n:2\r\n");
+    box_client_close(&box, publisher);
+}

@@ -419,3 +419,18 @@ Test(gateway, reports_the_commands_that_have_run_to_the_observer) {
     EXPECT(text, "");
     gateway->config.observer = NULL;
 }
+
+Test(gateway, a_departure_precedes_later_commands_at_every_stage) {
+    enum { UNREAD, SENT, BLOCKED };
+    struct client *producer = connect_to(A, true);
+    for (int stage = UNREAD; stage <= BLOCKED; stage++) {
+        struct client *worker = connect_to(A, true);
+        struct session *session = worker->box->session;
+        if (stage == UNREAD) replica_client_departs(replica_of(worker), session, DEPARTURE_HUNG_UP);
+        send_text(worker, "BLMOVE b {b}taken LEFT RIGHT 0\r\n");
+        if (stage == BLOCKED) AWAIT(session->is_blocked_remotely);
+        replica_client_departs(replica_of(worker), session, DEPARTURE_HUNG_UP);
+        EXPECT(ask(producer, "RPUSH b job\r\n"), ":1");
+        EXPECT(ask(producer, "DEL b\r\n"), ":1");
+    }
+}

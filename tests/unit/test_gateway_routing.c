@@ -328,6 +328,7 @@ Test(routing, a_full_disk_or_a_moving_slot_only_delays_the_gateways_own_commands
         struct client *client = block(connect_to(A, true), "BLPOP b 0\r\n");
         edit_next(EDIT_UNITS, UINT32_MAX);
         add_return(reasons[i]);
+        network.results.data[0] = RESULT_REST; /* The first batch has the departure twice. */
         leave(client);
         shard_box_run(&box, 2 * gateway->config.give_up_wait_us);
         uint64_t before = batches();

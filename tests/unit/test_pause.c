@@ -579,3 +579,17 @@ Test(pause, paused_writes_hold_no_more_memory_than_the_log_may_have, .init = beg
     cr_expect_lt(most, CHUNK_SIZE + 20 * 1024, "the chunks of the writes are of their size");
     box_client_close(&box, writer);
 }
+
+Test(pause, a_departure_stays_behind_the_wait_that_it_ends, .init = begin, .fini = end) {
+    uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+    box.starved[node] = true;
+    exchange(leader, "CLIENT PAUSE 1500 WRITE\r\n", "+OK\r\n");
+    box_client_send(&box, clients[node], "BLMOVE k taken LEFT RIGHT 0\r\n");
+    replica_box_run(&box, 1000);
+    box.starved[node] = false;
+    expect_silence(node, 1000 * 1000);
+    cr_assert(clients[node]->session->is_postponed);
+    replica_client_departs(box.replicas[node], clients[node]->session, DEPARTURE_INPUT_ENDED);
+    expect_silence(node, 1000 * 1000);
+    exchange(leader, "RPUSH k x\r\nLLEN k\r\n", ":1\r\n:1\r\n");
+}

@@ -76,12 +76,24 @@ static void send_to_shard(struct replica *replica, struct route *route, struct u
     client_append(replica, &route->own, unit);
 }
 
-static void tell_gone(struct replica *replica, struct route *route, uint64_t client) {
+static struct unit *create_gone(const struct replica *replica, uint64_t client) {
     struct command_record fields = {
         .id = RECORD_CLIENT_GONE, .flags = 2, .client = client, .user = RECORD_OF_NOBODY};
     struct unit *unit = unit_create(replica, COMMAND_RECORD_SIZE);
     command_record_write(unit_room(unit), &fields, NULL);
-    send_to_shard(replica, route, unit);
+    return unit;
+}
+
+static void tell_gone(struct replica *replica, struct route *route, uint64_t client) {
+    send_to_shard(replica, route, create_gone(replica, client));
+}
+
+/* As one of the gateway's own units, it would have to wait for their previous round. */
+void blocking_send_departure(struct replica *replica, struct route *route, uint64_t client) {
+    struct unit *unit = create_gone(replica, client);
+    unit->route = route;
+    unit->is_logged = unit->is_departure = true;
+    route_enqueue(replica, route, unit, true);
 }
 
 /* --- a blocked client ------------------------------------------------------------------------- */

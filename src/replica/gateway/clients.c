@@ -160,6 +160,17 @@ bool client_answer(struct replica *replica, struct session *session, const struc
 
 /* --- leaving ---------------------------------------------------------------------------------- */
 
+/* A blocking command that waits for its round is followed by the departure in rounds.c. */
+bool client_depart(struct replica *replica, struct session *session, bool unsubscribes) {
+    const struct gateway_client *client = session->gateway;
+    if (client == NULL || client->first == NULL)
+        return unsubscribes && sharded_depart(replica, session);
+    const struct unit *unit = client->last;
+    if (!unit->may_block || unit->state == UNIT_WAITING || unit->state == UNIT_DONE) return false;
+    blocking_send_departure(replica, unit->route, session->id);
+    return true;
+}
+
 static void release_unit(struct replica *replica, struct unit *unit) {
     if (unit->state == UNIT_BLOCKED) blocking_abandon(replica, unit);
     if (unit->state == UNIT_QUEUED || unit->state == UNIT_SENT)

@@ -8,6 +8,7 @@ const struct gateway_callbacks gateway_callbacks = {
     .admit = gateway_admit,
     .take = client_take,
     .answer = client_answer,
+    .depart = client_depart,
     .drop = client_drop,
     .unblock = blocking_unblock,
     .take_over = blocking_take_over,

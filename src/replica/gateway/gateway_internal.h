@@ -58,6 +58,7 @@ struct unit {
     bool may_block, is_watch, has_watch_guard, is_part, is_optional;
     bool lacked_memory, ends_connection;
     bool is_listening; /* RECORD_LISTEN */
+    bool is_departure; /* blocking_send_departure(): it is sent although it has no client */
     bool is_served;    /* it is still blocked, but `reply` has its popped element */
     uint32_t user;
     uint64_t client_id, parsed_us;
@@ -214,6 +215,7 @@ void client_take_unit(struct replica *replica, struct session *session, struct u
 /* gateway_callbacks */
 bool client_take(struct replica *replica, struct session *session, const struct request *request);
 bool client_answer(struct replica *replica, struct session *session, const struct pending *first);
+bool client_depart(struct replica *replica, struct session *session, bool unsubscribes);
 void client_drop(struct replica *replica, struct session *session);
 /* Releases all its units. */
 void client_clear(struct replica *replica, struct gateway_client *client);
@@ -262,6 +264,9 @@ bool answers_receive(struct replica *replica, const struct remote_peer *from, st
 void blocking_begin(struct replica *replica, struct unit *unit);
 /* Notifies the shard that the client has disconnected. */
 void blocking_abandon(struct replica *replica, struct unit *unit);
+/* Removes the client's wait and subscriptions at this shard, before any later command. This is not
+ * retried, because closing the session removes them in any case. */
+void blocking_send_departure(struct replica *replica, struct route *route, uint64_t client);
 /* LETTER_ANSWER, LETTER_UNDO or LETTER_MOVED. */
 void blocking_take_letter(struct replica *replica, struct route *route,
                           const struct letter *letter);

@@ -89,6 +89,8 @@ void events_end_subscribers(struct replica *replica);
 
 /* The client has left, or is reset. */
 void sharded_forget(struct replica *replica, const struct session *session);
+/* blocking_send_departure() to each shard at which it is subscribed. False if there is none. */
+bool sharded_depart(struct replica *replica, const struct session *session);
 
 /* These require gateway->listeners. */
 /* Frees the subscriptions that have ended, and sets `has_requests` for the others. */

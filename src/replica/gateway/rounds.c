@@ -240,6 +240,9 @@ static void return_unowned(struct replica *replica, struct unit *unit) {
 static void send_unit(struct replica *replica, struct unit *unit, bool is_logged) {
     unit->client->outstanding++;
     route_enqueue(replica, unit->route, unit, is_logged);
+    const struct session *session = unit->client->session;
+    if (UNLIKELY(unit->may_block) && session != NULL && session->departure != DEPARTURE_NONE)
+        blocking_send_departure(replica, unit->route, session->id);
 }
 
 /* Returns false if no part was waiting. */

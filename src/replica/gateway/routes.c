@@ -210,7 +210,7 @@ static struct flight *take_flight(struct replica *replica, struct unit_queue *qu
         struct unit *unit = queue->first;
         queue->first = unit->next_at_route;
         if (queued_bytes != NULL) *queued_bytes -= unit->records.size;
-        if (unit->client == NULL) {
+        if (unit->client == NULL && !unit->is_departure) {
             unit_destroy(replica, unit);
             continue;
         }
@@ -329,7 +329,9 @@ static void fail_old_units(struct replica *replica, struct unit_queue *queue, si
     for (struct unit *next; unit != NULL; unit = next) {
         next = unit->next_at_route;
         unit->next_at_route = NULL;
-        if (unit->client == NULL || unit->client != client)
+        if (unit->is_departure)
+            fails = replica->now.now_us - unit->parsed_us >= limit_us;
+        else if (unit->client == NULL || unit->client != client)
             fails = unit->client == NULL || (unit->client->session != NULL &&
                                              replica->now.now_us - unit->parsed_us >= limit_us);
         client = unit->client;

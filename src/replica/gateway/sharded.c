@@ -153,6 +153,20 @@ void sharded_forget(struct replica *replica, const struct session *session) {
     drop_channels(replica, session->id, false);
 }
 
+bool sharded_depart(struct replica *replica, const struct session *session) {
+    const struct subscriber *subscriber = find_subscriber(replica, session->id);
+    if (subscriber == NULL) return false;
+    bool is_notified[SHARD_RECORDS_MAX] = {false}, has_any = false;
+    for (uint32_t i = 0; i < table_size(subscriber->channels); i++) {
+        const struct subscription *subscription = table_at(subscriber->channels, i);
+        if (!subscription->is_registered || is_notified[subscription->shard]) continue;
+        is_notified[subscription->shard] = has_any = true;
+        struct route *route = route_to(replica, subscription->shard);
+        if (route != NULL) blocking_send_departure(replica, route, session->id);
+    }
+    return has_any;
+}
+
 void sharded_end_subscribers(struct replica *replica, uint8_t shard, bool is_origin_lost) {
     const struct table *subscribers = replica->gateway->listeners->subscribers;
     for (uint32_t i = 0; i < table_size(subscribers); i++) {

@@ -32,15 +32,6 @@ void session_park(struct replica *replica, struct session *session, bool silent)
     if (UNLIKELY(replica->successor != NULL)) session_redirect_parked(replica, session);
 }
 
-bool session_is_waited_with(const struct session *session) {
-    if (session->follows) return false;
-    if (session->is_parked) return true;
-    if (session->pending_count == 0) return false;
-    uint32_t last = session->pending_first + session->pending_count - 1;
-    const struct pending *pending = &session->pending[last & (session->pending_capacity - 1)];
-    return pending->waits && pending->kind == PENDING_WRITE && !pending->unsealed;
-}
-
 /* The command was counted when it began to wait; that it failed shows only now. It is the last one,
  * since nothing is parsed behind it. */
 static void note_answer(struct replica *replica, struct session *session, uint32_t errors) {

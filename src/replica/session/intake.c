@@ -94,6 +94,7 @@ void session_take_in(struct replica *replica, struct session *session) {
     size_t prefetched = 0;
     client_memory_begin_parsing(session);
     while (parse_command(replica, session, &limits)) {
+        if (UNLIKELY(replica->departing.count > 0)) replica_order_departures(replica);
         if (session->input_consumed > prefetched && session->pending_count == 0 &&
             session->input_consumed < session->input.size)
             prefetched = prefetch_input(replica, session);
@@ -105,6 +106,7 @@ void session_take_in(struct replica *replica, struct session *session) {
         limits.unauthenticated = !session->authenticated;
         if (UNLIKELY(session->waiting_locals > 0)) session_speculate(replica, session, &limits);
     }
+    if (UNLIKELY(session->departure != DEPARTURE_NONE)) session_order_departure(replica, session);
     session_trim_input(session);
     client_memory_end_parsing(session);
 }

@@ -77,16 +77,67 @@ void session_cancel_unsealed(struct replica *replica, struct session *session) {
     session->unsealed_writes = 0;
 }
 
+/* The command that waits for keys in the replicated state, or may once it is applied; or NULL. */
+static const struct pending *find_wait(const struct session *session) {
+    if (session->follows || session->pending_count == 0) return NULL;
+    uint32_t last = session->pending_first + session->pending_count - 1;
+    const struct pending *pending = &session->pending[last & (session->pending_capacity - 1)];
+    bool may_wait = session->is_parked || (pending->waits && pending->kind == PENDING_WRITE);
+    return may_wait ? pending : NULL;
+}
+
+/* Whether the cluster may know the client, so that its record must outlive a batch that fails. */
+static bool is_gone_record_owed(const struct session *session) {
+    const struct pending *wait = find_wait(session);
+    return session->subscribed_sealed || (wait != NULL && !wait->unsealed);
+}
+
+static void append_gone(struct batch *batch, const struct session *session) {
+    struct command_record fields = {.id = RECORD_CLIENT_GONE,
+                                    .flags = is_gone_record_owed(session) ? RECORD_OWED : 0,
+                                    .client = session->id};
+    batch_append(batch, &fields, NULL, NULL);
+}
+
 /* A client whose subscriptions and blocking commands never reached a batch needs no record.
  * Otherwise a node without a leader would collect one for every connection. */
 void session_note_gone(struct replica *replica, struct session *session) {
     subscriptions_forget_early(replica, session);
-    bool is_owed = session->subscribed_sealed || session_is_waited_with(session);
-    if (!is_owed && (!session->subscribed_ever || session->unsealed_writes == 0)) return;
-    struct command_record fields = {
-        .id = RECORD_CLIENT_GONE, .flags = is_owed ? RECORD_OWED : 0, .client = session->id};
-    batch_append(replica_open_batch(replica), &fields, NULL, NULL);
+    bool is_in_open_batch =
+        session->unsealed_writes > 0 && (session->subscribed_ever || find_wait(session) != NULL);
+    if (!is_gone_record_owed(session) && !is_in_open_batch) return;
+    append_gone(replica_open_batch(replica), session);
     session->subscribed_sealed = false;
+}
+
+/* The replies to a subscriber's remaining commands depend on its subscriptions. */
+static bool has_commands_left(const struct session *session) {
+    if (session->departure == DEPARTURE_CLOSING) return false;
+    return session->departure == DEPARTURE_HUNG_UP || session->input_consumed < session->input.size;
+}
+
+/* The record follows the client's own commands, so one that finds an element still returns it. */
+void session_order_departure(struct replica *replica, struct session *session) {
+    if (session->closed || session->is_departure_ordered) return;
+    bool unsubscribes = session->subscriptions > 0 && !has_commands_left(session);
+    if (session->is_standalone)
+        session->is_departure_ordered =
+            replica->callbacks->gateway->depart(replica, session, unsubscribes);
+    if (!unsubscribes && find_wait(session) == NULL) return;
+    session->is_departure_ordered = true;
+    if (session->is_postponed)
+        append_gone(replica->postponed, session);
+    else
+        session_note_gone(replica, session);
+}
+
+void replica_order_departures(struct replica *replica) {
+    for (uint32_t i = 0; i < replica->departing.count; i++) {
+        struct session *session = replica->departing.at[i];
+        /* session_take_in() does it for its own session, after the command that it has parsed. */
+        if (!session->memory.is_parsing) session_order_departure(replica, session);
+    }
+    session_list_clear(&replica->departing);
 }
 
 void session_end_subscriber(struct replica *replica, struct session *session) {

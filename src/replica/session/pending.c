@@ -116,6 +116,7 @@ void session_wait_for_last(struct session *session) {
     CHECK(!last->waits);
     last->waits = true;
     session->waiting_locals++;
+    session->is_departure_ordered = false;
 }
 
 void session_track_last(struct session *session) {

@@ -17,6 +17,9 @@ struct gateway_callbacks {
     bool (*take)(struct replica *replica, struct session *session, const struct request *request);
     /* Writes the reply of the session's first PENDING_GATEWAY. False if it has none yet. */
     bool (*answer)(struct replica *replica, struct session *session, const struct pending *first);
+    /* Ends its wait at its shard and, with `unsubscribes`, its sharded subscriptions. False if it
+     * has neither. */
+    bool (*depart)(struct replica *replica, struct session *session, bool unsubscribes);
     /* Frees session->gateway. */
     void (*drop)(struct replica *replica, struct session *session);
     /* CLIENT UNBLOCK. False if the client is not blocked in the gateway. */
@@ -191,6 +194,10 @@ void session_list_clear(struct session_list *list);
 /* After a disconnection: cancels the writes that are not sealed, and tells the cluster. */
 void session_cancel_unsealed(struct replica *replica, struct session *session);
 void session_note_gone(struct replica *replica, struct session *session);
+/* Carry out replica_client_departs(), for one session or for all that are listed. Only between
+ * commands. */
+void session_order_departure(struct replica *replica, struct session *session);
+void replica_order_departures(struct replica *replica);
 /* Closes a subscriber whose subscriptions differ from those planned when its commands were parsed.
  * Its client subscribes again on a new connection. */
 void session_end_subscriber(struct replica *replica, struct session *session);
@@ -311,8 +318,6 @@ static inline bool replica_pause_is_open(const struct replica *replica) {
 /* --- blocked.c -------------------------------------------------------------------------------- */
 /* What was just taken off the FIFO has no answer yet. */
 void session_park(struct replica *replica, struct session *session, bool silent);
-/* The cluster may know that this client waits for keys. */
-bool session_is_waited_with(const struct session *session);
 /* Forgets that it was about to wait, or waits, for something to read. */
 void session_stop_following(struct replica *replica, struct session *session);
 /* Ends what has lasted long enough; when that is due next, by this node's clock. */

@@ -290,6 +290,11 @@ void replica_client_received(struct replica *replica, struct session *session, s
  * must follow. Any event may parse them, so all later moments must be taken after the read (SAFETY
  * 6). */
 void replica_client_buffered(struct replica *replica, struct session *session, size_t size);
+/* Ends the client's wait for keys, and its subscriptions once it has no commands left, before any
+ * command that is parsed after this call. Its commands that do not block are still answered. The
+ * driver must close it if session_waits_for_keys(). May be called from inside a command. */
+void replica_client_departs(struct replica *replica, struct session *session,
+                            enum session_departure departure);
 /* The socket is gone or to be closed. Frees the session. */
 void replica_client_close(struct replica *replica, struct session *session);
 /* Puts whole replies at the end of a session's output, as a message that nobody asked for. */

@@ -716,8 +716,9 @@ struct replica {
 
     /* Reads. */
     struct read_indexes reads;
-    struct session_list readers; /* whose reads wait for an index */
-    struct session_list asking;  /* whose LOCAL commands have no answer yet: asked now and then */
+    struct session_list readers;   /* whose reads wait for an index */
+    struct session_list departing; /* for replica_order_departures() */
+    struct session_list asking;    /* whose LOCAL commands have no answer yet: asked now and then */
 
     struct admin_requests admin;
     struct search_link search;

@@ -32,6 +32,14 @@ enum session_ending {
     SESSION_ENDS_NOW,          /* output or query buffer over its limit: drop what stands */
 };
 
+/* How far a client has got in disconnecting. It only rises. */
+enum session_departure {
+    DEPARTURE_NONE,
+    DEPARTURE_HUNG_UP,     /* it has closed its sending side, but some input may still be unread */
+    DEPARTURE_INPUT_ENDED, /* all of its input has reached the query buffer */
+    DEPARTURE_CLOSING,     /* the driver is about to close it */
+};
+
 /* A client's id begins with its node's number, less one: so no two in a cluster are equal. */
 enum { SESSION_ID_NODE_SHIFT = 48 };
 
@@ -208,7 +216,9 @@ struct session {
     uint16_t parked_slot;                        /* of that command */
     uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */
     bool subscribed_ever;
-    bool subscribed_sealed; /* and the cluster may know it: its end has to be told */
+    bool subscribed_sealed;    /* and the cluster may know it: its end has to be told */
+    uint8_t departure;         /* enum session_departure */
+    bool is_departure_ordered; /* a record behind its last wait removes it from the state */
     struct table *topics_planned[TOPIC_KINDS]; /* see subscriptions above; NULL: none */
     struct session *dirty_next;
 };

@@ -50,6 +50,7 @@ struct client_list {
     struct client *readable;    /* found so by this turn's poll, and not yet read from */
     uint64_t commands_gone;     /* processed for clients that have left */
     struct buffer spare_output; /* lent to clients with large replies, so it stays in the cache */
+    struct hangups hangups;
     struct holds holds;
     struct ev_timer hold_timer; /* active while any output is held */
 };
@@ -59,7 +60,9 @@ struct client_list *client_list_create(void) {
 }
 
 void client_list_destroy(struct client_list *list) {
-    if (list != NULL) buffer_clear(&list->spare_output);
+    if (list == NULL) return;
+    buffer_clear(&list->spare_output);
+    hangups_clear(&list->hangups);
     memory_release(list);
 }
 
@@ -137,6 +140,8 @@ void client_own_address(const struct client *client, char text[CLIENT_ADDRESS_SI
 void client_close_later(struct client *client) {
     if (client->closing) return;
     client->closing = true;
+    hangups_forget(&client->server->client_list->hangups, &client->hangup);
+    replica_client_departs(client->server->replica, client->session, DEPARTURE_CLOSING);
     ev_io_stop(client->server->loop, &client->read_watcher);
     ev_io_stop(client->server->loop, &client->write_watcher);
     client->closing_next = client->server->closing;
@@ -179,6 +184,7 @@ static void close_now(struct client *client) {
     if (hold_is_active(&client->hold)) send_held_before_close(client);
     ev_io_stop(server->loop, &client->read_watcher);
     ev_io_stop(server->loop, &client->write_watcher);
+    hangups_forget(&server->client_list->hangups, &client->hangup);
     if (client->paused) remove_from_paused(client);
     if (client->unauthenticated) server->unauthenticated_count--;
     client_set_monitor(client, false);
@@ -460,6 +466,10 @@ void client_flush(struct client *client, struct replica_moment moment) {
         close_over_limit(client);
         return;
     }
+    if (UNLIKELY(session_may_end(session)))
+        replica_client_departs(client->server->replica, session, DEPARTURE_CLOSING);
+    /* Its commands may have run after a wait, outside run_input(). */
+    hangups_review(&client->server->client_list->hangups, &client->hangup);
     if (hold_is_active(&client->hold)) {
         if (hold_continues(&client->server->client_list->holds, &client->hold, moment.now_us))
             return;
@@ -598,6 +608,7 @@ void clients_resume(struct server *server) {
 static void end_input(struct client *client) {
     ev_io_stop(client->server->loop, &client->read_watcher);
     client->input_ended = true;
+    replica_client_departs(client->server->replica, client->session, DEPARTURE_INPUT_ENDED);
     if (is_answered(client)) client_close_later(client);
 }
 
@@ -627,6 +638,7 @@ static void run_input(struct client *client) {
     bool was_idle = session->pending_count == 0 && session->output.size == 0;
     bool has_borrowed = was_idle && lend_spare_output(client);
     replica_client_received(server->replica, session, 0, moment);
+    hangups_review(&server->client_list->hangups, &client->hangup);
     if (has_borrowed && session->output.size == 0) reclaim_output(client);
     if (session->output.size >= LARGE_OUTPUT_BYTES && session->pending_count == 0)
         client_flush(client, moment);
@@ -674,6 +686,7 @@ static void read_group(struct server *server) {
         sessions[count] = client->session;
         receipts[count++] = receive(client);
     }
+    hangups_poll(&list->hangups);
     if (count > 1) prefetch_sessions(server->replica, sessions, count);
     for (uint32_t i = 0; i < count; i++) {
         struct client *client = sessions[i]->owner;
@@ -746,6 +759,7 @@ static __attribute__((noinline)) void read_from_threads(struct server *server) {
     struct io_event event;
     io_threads_collect(server->io_threads);
     for (uint32_t taken = 1; io_threads_next(server->io_threads, &event); taken++) {
+        if (taken == 1) hangups_poll(&server->client_list->hangups);
         if (event.kind == IO_EVENT_INPUT) {
             buffer_input(event.owner, event.input, &group);
         } else {
@@ -889,6 +903,10 @@ void client_accept(struct server *server, struct stream stream, enum client_door
         client->connection = io_connection_open(server->io_threads, stream, client);
         client->stream.tls = NULL;
     }
+    client->hangup = (struct hangup_client){.replica = server->replica,
+                                            .session = client->session,
+                                            .stream = &client->stream,
+                                            .connection = client->connection};
     start_reading(client);
 }
 
@@ -946,7 +964,10 @@ static bool is_gone(struct client *client, uint64_t now_us) {
 static void look_at(struct client *client, uint64_t now_us) {
     struct session *session = client->session;
     if (client->closing) return;
-    if (client->input_ended && (is_answered(client) || is_gone(client, now_us))) {
+    /* Backpressure may keep the end of its input unread, and its wait no longer times out. */
+    bool has_left_wait = session->departure != DEPARTURE_NONE && session_waits_for_keys(session);
+    if (has_left_wait ||
+        (client->input_ended && (is_answered(client) || is_gone(client, now_us)))) {
         client_close_later(client);
     } else if (is_timed_out(client, now_us)) {
         log_line(&client->server->log, LOG_LEVEL_VERBOSE, "Closing idle client");

@@ -5,6 +5,7 @@
  * client_close_later() puts it on a list that is emptied when the turn ends. */
 #pragma once
 
+#include "src/server/client/hangups.h"
 #include "src/server/client/hold.h"
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/net/stream.h"
@@ -29,6 +30,7 @@ struct client {
     uint64_t taken_us;            /* and since when it has been as many; 0: not looked at yet */
     uint64_t release_wait_us;     /* see release_waits() */
     struct hold hold;
+    struct hangup_client hangup;
     enum client_door door;
     enum port_purpose purpose;
     bool is_local, uses_tls;

@@ -53,6 +53,8 @@ static void read_input(struct io_thread *thread, struct io_connection *connectio
             return;
         }
         credit_use(&socket->credit, (size_t)count);
+        atomic_store_explicit(&socket->received, socket->received + (uint64_t)count,
+                              memory_order_release);
         message_queue_commit(&thread->events, connection, IO_EVENT_INPUT, (size_t)count);
         if (!stream_has_input(&socket->stream)) return;
     }
@@ -194,7 +196,7 @@ static bool carry_out_requests(struct io_thread *thread) {
     return true;
 }
 
-static bool events_are_full(const struct io_thread *thread) {
+bool io_thread_is_full(const struct io_thread *thread) {
     return message_queue_memory(&thread->events) > EVENTS_BYTES_MAX;
 }
 
@@ -202,7 +204,7 @@ static bool events_are_full(const struct io_thread *thread) {
  * is_waiting. So at least one of them sees the other, and no request is left waiting. */
 static void serve_sockets(struct io_thread *thread) {
     struct epoll_event events[POLL_EVENTS_MAX];
-    if (events_are_full(thread)) {
+    if (io_thread_is_full(thread)) {
         (void)nanosleep(&(struct timespec){.tv_nsec = EVENTS_FULL_WAIT_NS}, NULL);
         return;
     }
@@ -210,7 +212,7 @@ static void serve_sockets(struct io_thread *thread) {
     int timeout_ms = message_queue_refresh(&thread->requests) ? 0 : -1;
     int count = epoll_wait(thread->epoll_fd, events, POLL_EVENTS_MAX, timeout_ms);
     atomic_store(&thread->is_waiting, false);
-    for (int i = 0; i < count && !events_are_full(thread); i++) {
+    for (int i = 0; i < count && !io_thread_is_full(thread); i++) {
         struct io_connection *connection = events[i].data.ptr;
         if (connection == NULL) continue; /* wake_fd */
         if (events[i].events != EPOLLOUT) read_input(thread, connection);

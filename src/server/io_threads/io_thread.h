@@ -25,18 +25,20 @@ enum io_request {
 /* To the loop: enum io_event_kind, and this. */
 enum { IO_EVENT_CLOSED = IO_EVENT_SENT + 1 };
 
-/* The thread's part of a connection. */
+/* The thread's part of a connection. The loop reads only the atomic fields. */
 struct io_socket {
     struct stream stream;
     struct credit credit;
     struct buffer backlog; /* output that the socket has not taken, from backlog_sent on */
     size_t backlog_sent;
-    size_t counted_capacity; /* of the backlog, in the thread's backlog_bytes */
-    uint64_t written;        /* to the stream */
-    uint64_t awaited;        /* if is_awaited */
-    _Atomic uint64_t sent;   /* to the socket; the only field here that the loop reads */
-    uint32_t polled_events;  /* 0: not in the epoll set */
-    bool is_awaited, input_ended, shuts_down, has_failed;
+    size_t counted_capacity;   /* of the backlog, in the thread's backlog_bytes */
+    uint64_t written;          /* to the stream */
+    uint64_t awaited;          /* if is_awaited */
+    _Atomic uint64_t sent;     /* to the socket */
+    _Atomic uint64_t received; /* from the stream */
+    uint32_t polled_events;    /* 0: not in the epoll set */
+    bool is_awaited, shuts_down;
+    _Atomic bool input_ended, has_failed;
 };
 
 struct io_connection {
@@ -68,6 +70,8 @@ struct io_thread *io_thread_create(struct ev_loop *loop, struct ev_async *loop_w
                                    uint32_t number);
 /* Publishes the requests, and wakes the thread if it waits. */
 void io_thread_publish(struct io_thread *thread);
+/* Whether the thread reads nothing until the loop has taken some events. */
+bool io_thread_is_full(const struct io_thread *thread);
 /* Returns when the thread has carried out all requests and has exited. */
 void io_thread_stop(struct io_thread *thread);
 void io_thread_destroy(struct io_thread *thread); /* after io_thread_stop() */

@@ -1,6 +1,8 @@
 /* io_threads.c: see io_threads.h. The event loop's half; the threads run io_thread.c. */
 #include "src/server/io_threads/io_threads.h"
 
+#include <time.h>
+
 #include "base/memory.h"
 #include "src/server/io_threads/io_thread.h"
 
@@ -152,6 +154,21 @@ void io_connection_renew_credit(struct io_connection *connection, size_t window)
     struct credit *credit = &connection->credit;
     if (credit_renew(credit, window))
         request(connection, IO_REQUEST_CREDIT, bytes_of(&credit->limit, sizeof(credit->limit)));
+}
+
+/* The socket is readable and a thread never blocks, so the wait lasts one pass of the thread. */
+bool io_connection_is_at_end(struct io_connection *connection, uint64_t taken_bytes) {
+    enum { RETRY_NS = 10 * 1000 };
+    const struct io_socket *socket = &connection->socket;
+    io_thread_publish(connection->thread); /* its credit */
+    for (;;) {
+        bool has_ended = socket->input_ended || socket->has_failed; /* `received` is final then. */
+        if (socket->received != taken_bytes) return false;
+        if (has_ended) return true;
+        if (credit_left(&connection->credit) == 0 || io_thread_is_full(connection->thread))
+            return false;
+        (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_NS}, NULL);
+    }
 }
 
 /* `sent` is on a cache line of the thread, so it is read only when the window seems too small.

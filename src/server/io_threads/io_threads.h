@@ -46,6 +46,9 @@ uint32_t io_connection_thread(const struct io_connection *connection); /* from 1
 
 /* Lets the thread read up to `window` bytes beyond the input that was taken. */
 void io_connection_renew_credit(struct io_connection *connection, size_t window);
+/* Whether the stream ends after the `taken_bytes` that the caller has got. Requires that the other
+ * side has hung up, and waits for the thread's next read. False if flow control prevents that. */
+bool io_connection_is_at_end(struct io_connection *connection, uint64_t taken_bytes);
 
 /* Copies as much as keeps the unsent bytes within `window`, and returns how much that was. */
 size_t io_connection_write(struct io_connection *connection, struct bytes output, size_t window);

@@ -33,6 +33,12 @@ static inline ssize_t stream_write_spans(struct stream *stream, struct iovec *sp
 static inline bool stream_has_input(const struct stream *stream) {
     return UNLIKELY(stream->tls != NULL) && tls_has_input(stream->tls);
 }
+/* Whether no input is left. Requires that the other side has hung up. */
+static inline bool stream_is_at_end(struct stream *stream) {
+    char byte;
+    if (stream->tls != NULL) return tls_is_at_end(stream->tls);
+    return recv(stream->fd, &byte, 1, MSG_PEEK) <= 0;
+}
 /* stream_write() has taken bytes that the socket has not. */
 static inline bool stream_is_unsent(const struct stream *stream) {
     return UNLIKELY(stream->tls != NULL) && tls_is_unsent(stream->tls);

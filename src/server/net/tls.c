@@ -471,6 +471,14 @@ ssize_t tls_read(struct tls *tls, char *at, size_t room) {
     return total > 0 ? (ssize_t)total : failure(tls);
 }
 
+bool tls_is_at_end(struct tls *tls) {
+    char byte;
+    size_t count = 0;
+    ERR_clear_error();
+    if (SSL_peek_ex(tls->ssl, &byte, 1, &count) == 1) return false;
+    return failure(tls) == 0 || errno != EAGAIN;
+}
+
 /* --- writing ------------------------------------------------------------------------------------
  */
 

@@ -74,5 +74,7 @@ ssize_t tls_read(struct tls *tls, char *at, size_t room);
 ssize_t tls_write(struct tls *tls, struct iovec *spans, size_t count); /* changes the spans */
 /* Bytes were read from the socket that tls_read() has not given yet: no poll will tell of them. */
 bool tls_has_input(const struct tls *tls);
+/* Whether tls_read() would return the end of the stream or a lasting error. Consumes no input. */
+bool tls_is_at_end(struct tls *tls);
 /* The socket did not take all of what was written. */
 bool tls_is_unsent(const struct tls *tls);

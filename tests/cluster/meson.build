@@ -323,7 +323,7 @@ else
   test('http_port', find_program('test-http'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
   test('http_timeouts', find_program('test-http'), suite: ['cluster', 'once', 'full'], timeout: 200,
     args: [hamok_server, '--timeouts'])
-  test('priority', find_program('test-priority'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+  test('no_candidate', find_program('test-priority'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
   test('metrics', find_program('test-metrics'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
   test('shard_overview_processes', find_program('test-shard-overview'), suite: ['cluster', 'once'], timeout: 200,
     args: [hamok_server])

@@ -243,18 +243,23 @@ static uint64_t close_answered(struct server *server, uint64_t now_us) {
 /* The others should know who does not listen any more. */
 static bool has_told_all(const struct server *server) {
     if (replica_gateway_is_busy(server->replica)) return false;
-    return replica_inflight_bytes(server->replica) == 0 || !replica_serves(server->replica);
+    if (!replica_serves(server->replica)) return true;
+    /* The bytes include the commands of the clients that await the dump. */
+    return server->client_count == 0 ? replica_inflight_bytes(server->replica) == 0
+                                     : replica_inflight_batches(server->replica) == 0;
 }
 
 /* True when there is nothing more to wait for. */
 static bool drain(struct server *server, uint64_t now_us) {
-    uint64_t owed = close_answered(server, now_us);
+    uint64_t clients = server->client_count, owed = close_answered(server, now_us);
+    bool is_settled =
+        server->client_count == clients; /* A disconnect is proposed an iteration later. */
     bool is_over = now_us >= server->stop->deadline_us;
     if (is_over && owed > 0)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Shutdown: shutdown-timeout expired with %llu clients still waiting for replies",
                  (unsigned long long)owed);
-    return is_over || !runs(server) || (owed == 0 && has_told_all(server));
+    return is_over || !runs(server) || (owed == 0 && is_settled && has_told_all(server));
 }
 
 /* --- the order ---------------------------------------------------------------------------------

@@ -52,10 +52,9 @@ fullnameOverride: ""
 clusterDomain: cluster.local
 
 auth:
-  # Whether clients need a password. The nodes always authenticate each other. On a running cluster,
-  # change the password with CONFIG SET requirepass too when you change this value.
+  # Whether clients need a password. The nodes always authenticate each other.
   enabled: true
-  # Default: a random password, which is kept over upgrades.
+  # Default: a random password, which is kept over upgrades. An upgrade with a new password restarts the pods.
   password: ""
   # A Secret with the keys "password" and "raft-secret", to use instead of a generated one. Required with tools that
   # render the chart without access to the cluster, such as "helm template" and Argo CD.
@@ -63,7 +62,8 @@ auth:
 
 # A size, or a percentage of the container's memory limit.
 maxmemory: 50%
-# More directives, in the format of redis.conf. They override the chart's.
+# More directives, in the format of redis.conf. They override the chart's. An upgrade restarts the pods, which apply
+# the lines that were added, changed or removed. This goes into a ConfigMap, so give "user" lines only password hashes.
 config: ""
 
 resources:

@@ -286,8 +286,35 @@ true
 {{- define "hamok.hasDiscovery" -}}
 {{- $config := .Values.config | default "" -}}
 {{- $hasSentinel := or .Values.sentinel.enabled (regexMatch `(?im)^\s*sentinel-(tls-)?port\s+["']?[1-9]` $config) -}}
-{{- $isCluster := or (include "hamok.isSharded" .) (regexMatch `(?im)^\s*cluster-enabled\s+["']?yes` $config) -}}
+{{- $isCluster := or (include "hamok.hasClusterMode" .) (regexMatch `(?im)^\s*cluster-enabled\s+["']?yes` $config) -}}
 {{ if or $hasSentinel (and $isCluster (eq (include "hamok.clusterPort" .) "6379")) }}true{{ end }}
+{{- end -}}
+
+{{/*
+"true" if the release has or has had several shards, and otherwise empty. Removing cluster-enabled would be an edit
+that turns the mode off under cluster clients, and the pods would restart with it before the other shards are drained.
+*/}}
+{{- define "hamok.hasClusterMode" -}}
+{{- if include "hamok.isSharded" . -}}
+true
+{{- else -}}
+{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "hamok.name" .) -}}
+{{ if or (dig "metadata" "annotations" "hamok/cluster-mode" "" $live) (dig "data" "members-s1.conf" "" $live) }}true{{ end }}
+{{- end -}}
+{{- end -}}
+
+{{/*
+A value that changes with the password, or empty for a generated one, which upgrades keep. More users can read a pod
+than a Secret, so the hash is salted and slow: derivePassword uses scrypt.
+*/}}
+{{- define "hamok.passwordChecksum" -}}
+{{- $password := .Values.auth.password -}}
+{{- with .Values.auth.existingSecret -}}
+{{- $password = lookup "v1" "Secret" $.Release.Namespace . | dig "data" "password" "" | b64dec -}}
+{{- end -}}
+{{- if and .Values.auth.enabled $password -}}
+{{ derivePassword 1 "maximum" $password (include "hamok.domain" .) "checksum" | sha256sum }}
+{{- end -}}
 {{- end -}}
 
 {{- define "hamok.conf" -}}
@@ -298,7 +325,7 @@ protected-mode no
 http-port 9121
 maxmemory {{ kindIs "string" .Values.maxmemory | ternary .Values.maxmemory (int64 .Values.maxmemory) }}
 raft-secret-file /etc/hamok/raft-secret
-{{- if include "hamok.isSharded" . }}
+{{- if include "hamok.hasClusterMode" . }}
 cluster-enabled yes
 {{- end }}
 {{- if .Values.auth.enabled }}

@@ -13,9 +13,14 @@ metadata:
   labels: {{- include "hamok.labels" . | nindent 4 }}
   {{- if .shard }}
   annotations: {{- include "hamok.keep" . | nindent 4 }}
-  {{- else if include "hamok.announcesByDefault" . }}
+  {{- else if or (include "hamok.announcesByDefault" .) (include "hamok.hasClusterMode" .) }}
   annotations:
+    {{- if include "hamok.announcesByDefault" . }}
     hamok/announce-as-master: "true"
+    {{- end }}
+    {{- if include "hamok.hasClusterMode" . }}
+    hamok/cluster-mode: "true"
+    {{- end }}
   {{- end }}
 data:
   hamok.conf: | {{- include "hamok.conf" . | nindent 4 }}

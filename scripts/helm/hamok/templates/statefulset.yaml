@@ -8,10 +8,14 @@
 {{- fail (printf "witness.enabled cannot change after the installation: set it to %t, or restore a backup into a new release" (not $hasWitnesses)) }}
 {{- end }}
 {{- end }}
+{{- $checksums := dict "checksum/config" (include "hamok.conf" . | sha256sum) }}
+{{- with include "hamok.passwordChecksum" . }}
+{{- $_ := set $checksums "checksum/password" . }}
+{{- end }}
 {{- range $shard := until (int .Values.shards) }}
 {{- range $isWitness := ternary (list false true) (list false) $hasWitnesses }}
 ---
-{{ include "hamok.statefulSet" (merge (dict "shard" $shard "isWitness" $isWitness) $) }}
+{{ include "hamok.statefulSet" (merge (dict "shard" $shard "isWitness" $isWitness "checksums" $checksums) $) }}
 {{- end }}
 {{- end }}
 
@@ -43,7 +47,7 @@ spec:
   template:
     metadata:
       labels: {{- merge (include "hamok.serverSelector" . | fromYaml) (include "hamok.groupSelector" . | fromYaml) (include "hamok.standaloneSelector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
-      annotations: {{- merge (dict "checksum/config" (include "hamok.conf" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
+      annotations: {{- merge (dict) (.checksums | default dict) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "hamok.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add 30 .Values.shutdownDelaySeconds }}

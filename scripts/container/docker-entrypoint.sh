@@ -43,6 +43,9 @@ VOLUMES=(
     /var/lib/redis-stack:/var/lib/redis-stack
 )
 
+# Programs that run the rest of their arguments. For others, such as redis-cli, "redis-server" may be a host name.
+WRAPPERS='env|nice|ionice|taskset|numactl|prlimit|setpriv|gosu|su-exec|tini|dumb-init'
+
 NO_CLUSTER="asks for a node of a Redis Cluster (see docs/start/migrate-from-redis-cluster.md)"
 NO_SENTINEL="asks for a Redis Sentinel (see docs/start/sentinel-clients.md)"
 
@@ -181,7 +184,8 @@ choose_directory() {
             fail "$variable names no directory: mount a volume at $value, or unset it"
         directory=${filled[0]-${mounted[0]}}
         [ "$directory" = "${mounted[0]}" ] || warn "${mounted[0]} is not used, because the data is in $directory"
-        [ "$directory" = "$PWD" ] || options+=(--dir "$directory")
+        # As a default, it leaves a `dir` in an included file in effect.
+        [ "$directory" = "$PWD" ] || add_default dir "$directory"
     fi
     directory=$(realpath -m -- "${directory:-.}")
     for path in "${mounted[@]}"; do
@@ -190,18 +194,15 @@ choose_directory() {
 }
 
 set_directory() {
-    if [ "$config_file" = /redis-stack.conf ]; then
-        # Redis Stack overrides the `dir` of this file, but an earlier Hamok may have followed it.
-        directory=$(configured dir)
-        [ -e "$directory/node" ] || directory=$(config_file='' configured dir)
-        choose_directory
-        options+=(--dir "$directory")
-    else
-        directory=$(configured dir)
-        # The stock redis.conf has "dir ./", which is no choice.
-        [ "${directory%/}" != . ] || directory=
-        choose_directory
-    fi
+    local given
+    given=$(configured dir)
+    directory=$given
+    # Redis Stack overrides the `dir` of this file, but an earlier Hamok may have followed it.
+    if [[ $config_file == /redis-stack.conf && ! -e $given/node ]]; then directory=$(config_file='' configured dir); fi
+    # The stock redis.conf has "dir ./", which is no choice.
+    [ "${directory%/}" != . ] || directory=
+    choose_directory
+    [[ -z $given || $(realpath -m -- "$given") == "$directory" ]] || options+=(--dir "$directory")
     [ -z "$volume" ] || (umask 0022 && mkdir -p -- "$volume") || fail "can't create the data directory $volume"
 }
 
@@ -318,7 +319,8 @@ run() {
 }
 
 run_without_root() {
-    [[ $EUID -eq 0 && -z ${SKIP_DROP_PRIVS-} ]] || run "$@"
+    # A wrapper, such as gosu, may need root.
+    [[ $EUID -eq 0 && -z ${SKIP_DROP_PRIVS-} && ${#program[@]} -eq 1 ]] || run "$@"
     local user=redis group=redis
     # Bitnami's user can read the mounted keys and files, and that image can still use the volume afterwards.
     if [[ $directory == /bitnami/* && $(stat -c %U "$directory/node" 2>&1) != redis ]]; then user=1001 group=0; fi
@@ -353,16 +355,21 @@ fi
 
 if [ "$(umask)" = 0022 ]; then umask 0077; fi
 
-case ${1##*/} in
-hamok-server | redis-server | valkey-server) options=("${@:2}") ;;
-*) run "$@" ;;
-esac
+# The server may follow a wrapper, as in "tini -- valkey-server".
+program=()
+until [[ ${1##*/} =~ ^(hamok|redis|valkey)-server$ ]]; do
+    program+=("$1")
+    shift
+    [[ $# -gt 0 && ${program[0]##*/} =~ ^($WRAPPERS)$ ]] || run "${program[@]}" "$@"
+done
+program+=("$1")
+options=("${@:2}")
 # The offline tools take no directives.
 for option in "${options[@]}"; do
     if [[ $2 =~ ^(-v|-h|--version|--help)$ || $option =~ ^--(export|list|recover|convert-dump)$ ]]; then
         directory=$(configured dir)
-        run_without_root "$@"
+        run_without_root "${program[@]}" "${options[@]}"
     fi
 done
 configure_server
-run_without_root "$1" ${config_file:+"$config_file"} "${options[@]}"
+run_without_root "${program[@]}" ${config_file:+"$config_file"} "${options[@]}"

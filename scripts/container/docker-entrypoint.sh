@@ -282,8 +282,9 @@ set_persistence() {
     elif [[ $volume == /bitnami/* && -z $config_file ]]; then
         add_default appendonly yes
     fi
-    if read_variable RDB_POLICY_DISABLED && is_yes; then return; fi
-    if read_variable RDB_POLICY; then
+    if read_variable RDB_POLICY_DISABLED && is_yes; then
+        add_default save ""
+    elif read_variable RDB_POLICY; then
         split "${value//[#\"]/ }"
         add_default save "${words[@]}"
     fi

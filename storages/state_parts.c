@@ -524,6 +524,44 @@ static const struct state_part indexes_part = {.name = RDB_AUX_INDEXES,
                                                .digest = schemas_digest,
                                                .clear = schemas_destroy};
 
+/* --- configuration edits: for each scope, their count (8 bytes) and the edits with a size (4) --
+ */
+
+static void save_edits(const struct storages *storages, struct part_writer *writer) {
+    const struct edit_history *edits = storages->edits;
+    if (edits[EDIT_SCOPE_CATALOG].count == 0 && edits[EDIT_SCOPE_GROUP].count == 0) return;
+    for (int i = 0; i < EDIT_SCOPES; i++) {
+        buffer_append_u64(&writer->value, edits[i].count);
+        wire_put_sized(&writer->value, buffer_bytes(&edits[i].edits));
+    }
+}
+
+static bool load_edits(struct storages *storages, struct aux_field field) {
+    struct wire wire = {.rest = field.value};
+    for (int i = 0; i < EDIT_SCOPES; i++) {
+        uint64_t count = wire_u64(&wire);
+        if (!edit_history_set(&storages->edits[i], count, wire_sized(&wire))) return false;
+    }
+    return wire_is_complete(&wire);
+}
+
+static uint64_t digest_edits(const struct storages *storages, uint64_t digest) {
+    for (int i = 0; i < EDIT_SCOPES; i++)
+        digest = edit_history_digest(&storages->edits[i], digest);
+    return digest;
+}
+
+static void clear_edits(struct storages *storages) {
+    for (int i = 0; i < EDIT_SCOPES; i++)
+        edit_history_clear(&storages->edits[i]);
+}
+
+static const struct state_part edits_part = {.name = RDB_AUX_EDITS,
+                                             .save = save_edits,
+                                             .load = load_edits,
+                                             .digest = digest_edits,
+                                             .clear = clear_edits};
+
 /* --- the two orders: both are released formats, so add new rows at the end -------------------- */
 
 /* clang-format off */
@@ -551,6 +589,7 @@ static const struct state_part *const file_order[] = {
     &eval_scripts_part,
     &libraries_part,
     &indexes_part,
+    &edits_part,
 };
 
 static const struct state_part *const digest_order[] = {
@@ -571,6 +610,7 @@ static const struct state_part *const digest_order[] = {
     &time_part,
     &indexes_part,
     &cuts_part,
+    &edits_part,
 };
 /* clang-format on */
 

@@ -3,6 +3,7 @@
 #include "storages/emitter/emitter_internal.h"
 #include "storages/filter/filter_types.h"
 #include "storages/generic/dump_commands.h"
+#include "storages/generic/edit_command.h"
 #include "storages/generic/effects_commands.h"
 #include "storages/generic/eviction.h"
 #include "storages/generic/feed_commands.h"
@@ -100,6 +101,7 @@ static const struct command_family *const families[] = {
     &search_family,
     &aggregate_family,
     &user_family, /* after its container */
+    &edit_family,
 };
 /* clang-format on */
 

@@ -11,6 +11,7 @@ if get_option('tests') and not get_option('fuzzing')
   # One executable a module: tests/unit/test_<name>.c. A row: name, what it links.
   unit_tests = {
     'accounts': [storages],
+    'edit_history': [storages],
     'append_file': [raft, disk],
     'aof': [storages],
     'appends': [base],
@@ -205,6 +206,7 @@ if get_option('tests') and not get_option('fuzzing')
   command_lines = ['unit/storages_fixture.c', 'unit/view_box.c', 'unit/feed_model.c', 'unit/shadow.c']
   unit_sources = {
     'accounts': command_lines,
+    'edit_history': command_lines,
     'appends': ['simulator/appends.c'],
     'bitmaps': command_lines,
     'backpressure': ['unit/replica_box.c', 'simulator/disk.c'],

@@ -5,6 +5,7 @@ config_sources = files(
   'config/config_lines.c',
   'config/module_lines.c',
   'config/config_text.c',
+  'config/config_record.c',
   'config/time_text.c',
 )
 config_lib = static_library('config', config_sources, include_directories: root)
@@ -144,6 +145,10 @@ server_sources = files(
   'control/startup_proposals.c',
   'control/stop.c',
   'control/witness.c',
+  'edits/config_edits.c',
+  'edits/configured.c',
+  'edits/edit_queue.c',
+  'edits/record_file.c',
   'disk/known_dumps.c',
   'disk/own_files.c',
   'disk/paced_writer.c',

@@ -27,6 +27,7 @@
 #include "src/server/control/startup_proposals.h"
 #include "src/server/control/stop.h"
 #include "src/server/control/witness.h"
+#include "src/server/edits/config_edits.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
 #include "src/server/monitor/catch_up_log.h"
@@ -231,10 +232,16 @@ static void exit_if_stalled(struct server *server) {
     _exit(1);
 }
 
+static void note_edits(struct server *server) {
+    if (config_edits_tend(server) || server->stop_phase != STOP_NONE) return;
+    server->event_loop->exit_status = 1;
+    server_stop(server, (struct stop_options){0});
+}
+
 static bool is_ready(const struct server *server) {
     if (replica_is_witness(server->replica))
         return replica_witness_status(server->replica).participates;
-    if (server->source_edit != SOURCE_EDIT_NONE) return false;
+    if (server->source_edit != SOURCE_EDIT_NONE || server->edit_status.is_pending) return false;
     return replica_serves(server->replica) && !server->awaits_users; /* else nobody may log in */
 }
 
@@ -273,6 +280,7 @@ static void note_state(struct server *server) {
     if (server->cluster_mode.is_expected) cluster_mode_tend(server);
     if (server->promotions != NULL) promotions_tend(server);
     if (server->plan != NULL) bootstrap_tend(server);
+    note_edits(server);
     auth_cache_tend(server);
     if (server->ready_announced || !is_ready(server)) return;
     server->ready_announced = true;
@@ -438,6 +446,7 @@ static void on_disk(struct ev_loop *loop, struct ev_io *watcher, int events) {
     while (disk_poll(server->disk, &completion)) {
         if (membership_completed(server, &completion)) continue;
         if (auth_cache_completed(server, &completion)) continue;
+        if (config_edits_completed(server, &completion)) continue;
         if (bootstrap_completed(server, &completion)) continue;
         replica_disk_completed(server->replica, &completion, server_moment(server));
     }

@@ -28,6 +28,7 @@
 #include "src/server/control/more_databases.h"
 #include "src/server/control/startup_gate.h"
 #include "src/server/control/stop.h"
+#include "src/server/edits/config_edits.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
 #include "src/server/http/http.h"
@@ -226,12 +227,14 @@ static void resolve_bind(struct server *server) {
 }
 
 /* The users, settings and source of this node's configuration. A witness proposes nothing. */
-static void begin_proposals(struct server *server) {
+static bool begin_proposals(struct server *server, struct buffer *error) {
     auth_cache_open(server);
     initial_users_begin(server);
     initial_source_begin(server);
     initial_claim_begin(server);
+    if (!config_edits_begin(server, error)) return false;
     startup_gate_begin(server);
+    return true;
 }
 
 static bool open_process(struct server *server, struct buffer *error) {
@@ -265,6 +268,7 @@ static bool open_configured_parts(struct server *server, struct buffer *error) {
     if (!registry_rename(server->registry, &server->config, error)) return false;
     registry_warn_of_scripts(server->registry, &server->log);
     if (!initial_users_open(server, error)) return false;
+    config_edits_open(server);
     bootstrap_open(server);
     resolve_bind(server);
     return open_credentials(server, error) && listeners_open(server, error) &&
@@ -343,21 +347,23 @@ static bool find_cluster(struct server *server, bool is_unfounded, struct buffer
     return bootstrap_replica(server, error);
 }
 
-static void begin_serving(struct server *server) {
+static bool begin_serving(struct server *server, struct buffer *error) {
     last_run_begin(server);
     saver_inherit_points(server->saver);
     if (server->peers != NULL) cluster_start(server);
     if (config_is_witness(&server->config))
         auth_cache_mark_witness(server);
-    else
-        begin_proposals(server);
+    else if (!begin_proposals(server, error))
+        return false;
     /* These clients connected before the file `access` was read. */
     for (struct client *client = server->clients; client != NULL; client = client->next)
-        if (auth_cache_judges(server) && client->session->login_barrier != 0)
+        if ((auth_cache_judges(server) || server->edit_status.is_pending) &&
+            client->session->login_barrier != 0)
             client_review_login(client->session);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);
+    return true;
 }
 
 bool server_open(struct server *server, struct buffer *error) {
@@ -369,8 +375,7 @@ bool server_open(struct server *server, struct buffer *error) {
     if (!open_replica(server, &is_unfounded, error)) return false;
     create_parts_after_replica(server);
     if (!find_cluster(server, is_unfounded, error)) return false;
-    if (!server->stopping) begin_serving(server);
-    return true;
+    return server->stopping || begin_serving(server, error);
 }
 
 void server_close(struct server *server) {
@@ -414,6 +419,7 @@ void server_close(struct server *server) {
     login_log_destroy(server->login_log);
     if (server->loop != NULL) ev_loop_destroy(server->loop);
     event_loop_destroy(server->event_loop);
+    config_edits_close(server);
     initial_users_close(server);
     bootstrap_close(server);
     log_arguments_destroy(server->user_arguments);

@@ -112,6 +112,8 @@ bool storages_restore_users(struct storages *storages, struct bytes text) MUST_U
 struct bytes user_line_name(struct bytes line);
 bool user_line_read(struct bytes line, const struct user_rules *by, struct user *user,
                     struct buffer *complaint);
+/* Takes the next rule off the rest of such a line. False at its end. */
+bool user_line_next_rule(struct bytes *rest, struct bytes *rule);
 /* Whether storages_set_users() would change nothing where "default" is this one: the log may say
  * nothing of that user, or leave its password to each node. */
 bool storages_has_users(const struct storages *storages, const struct user_rules *by,

@@ -1,6 +1,7 @@
 storages_sources += files(
   'cluster_mode.c',
   'dump_commands.c',
+  'edit_command.c',
   'effects_commands.c',
   'emitter_commands.c',
   'defragment.c',

@@ -189,7 +189,7 @@ struct bytes user_line_name(struct bytes line) {
 }
 
 /* Up to the next space; what begins with a parenthesis, up to one behind a closing parenthesis. */
-static bool next_rule(struct bytes *rest, struct bytes *rule) {
+bool user_line_next_rule(struct bytes *rest, struct bytes *rule) {
     size_t size = 0;
     while (rest->size > 0 && rest->data[0] == ' ')
         *rest = bytes_slice(*rest, 1, SIZE_MAX);
@@ -210,7 +210,7 @@ bool user_line_read(struct bytes line, const struct user_rules *by, struct user 
     const char *wrong = NULL;
     user_init(user, by);
     if (!is_name(name, complaint)) return false;
-    while (wrong == NULL && next_rule(&rest, &rule)) {
+    while (wrong == NULL && user_line_next_rule(&rest, &rule)) {
         bool is_unknown;
         wrong = user_add_rule(user, by, rule, &is_unknown);
         if (wrong != NULL && is_unknown) /* others may be a password */
@@ -299,22 +299,22 @@ bool storages_restore_users(struct storages *storages, struct bytes text) {
     return true;
 }
 
-/* Lines of redis.conf give "default" a flag that has no effect. */
-static void save_default(const struct user *standard, struct buffer *text) {
+/* The rule `reset` sets a flag that has no effect. */
+static void save_comparable(const struct user *present, struct buffer *text) {
     struct user user;
-    user_copy(&user, standard);
+    user_copy(&user, present);
     user.flags &= ~(uint32_t)(USER_SKIPS_SANITIZING | USER_SANITIZES);
     user_save(&user, text);
     user_clear(&user);
 }
 
-static bool is_same_default(const struct user *standard, const struct user_rules *by,
-                            struct bytes line) {
+static bool is_same_user(const struct user *present, const struct user_rules *by,
+                         struct bytes line) {
     struct buffer complaint = {0}, wanted = {0}, got = {0};
     struct user user;
     bool is_good = user_line_read(line, by, &user, &complaint);
-    save_default(&user, &wanted);
-    save_default(standard, &got);
+    save_comparable(&user, &wanted);
+    save_comparable(present, &got);
     is_good = is_good && user_saved_is_equivalent(buffer_bytes(&wanted), buffer_bytes(&got));
     user_clear(&user);
     buffer_clear(&complaint);
@@ -326,22 +326,17 @@ static bool is_same_default(const struct user *standard, const struct user_rules
 bool storages_has_users(const struct storages *storages, const struct user_rules *by,
                         const struct user *standard, const struct bytes *lines, uint32_t count) {
     const struct users *users = &storages->users;
-    struct buffer complaint = {0}, text = {0};
     uint32_t others = users_count(users) - (users->standard != NULL), named = 0;
     bool is_same = true;
     for (uint32_t i = 0; is_same && i < count; i++) {
         struct bytes name = user_line_name(lines[i]);
         if (is_default(name)) {
-            is_same = is_same_default(standard, by, lines[i]);
+            is_same = is_same_user(standard, by, lines[i]);
             continue;
         }
-        text.size = 0;
-        const struct account *account = users_find(users, name);
-        is_same = account != NULL && read_line(lines[i], by, &text, &complaint) &&
-                  user_saved_is_equivalent(buffer_bytes(&account->text), buffer_bytes(&text));
+        struct account *account = users_find(users, name);
+        is_same = account != NULL && is_same_user(rules_of(account, by->rights), by, lines[i]);
         named++;
     }
-    buffer_clear(&complaint);
-    buffer_clear(&text);
     return is_same && named == others;
 }

@@ -14,6 +14,7 @@
 #include "storages/scripts/libraries.h"
 #include "storages/scripts/scripts.h"
 #include "storages/structures/database_set.h"
+#include "storages/structures/edit_history.h"
 #include "storages/structures/meter.h"
 #include "storages/structures/module_names.h"
 #include "storages/structures/pause.h"
@@ -102,6 +103,7 @@ struct storages {
     int64_t script_time_us; /* script_clock.h: the last time that a script saw in the log, or 0 */
     struct libraries libraries;
     struct users users;
+    struct edit_history edits[EDIT_SCOPES];
     void *region; /* for the engine; lent */
     void *engine; /* runs scripts; node-local */
     void (*destroy_engine)(void *engine);

@@ -120,6 +120,8 @@ enum {
 #define RDB_AUX_MEMORY_LIMIT "hamok-memory-limit"
 #define RDB_AUX_TOUCHES "hamok-touches"
 #define RDB_AUX_USERS "hamok-users"
+/* The histories of configuration edits: structures/edit_history.h. */
+#define RDB_AUX_EDITS "hamok-edits"
 #define RDB_AUX_WAITERS "hamok-waiters"
 #define RDB_AUX_EMITTER "hamok-emitter"
 #define RDB_AUX_SCRIPT "hamok-script"

@@ -2,6 +2,7 @@
 #include "storages/shards/catalog_changes.h"
 
 #include "storages/cluster/shard_planted.h"
+#include "storages/generic/edit_command.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -40,6 +41,9 @@ static struct command_call with_arguments(const struct command_call *call,
 }
 
 static bool sets_modules(const struct command_call *call) {
+    if (call->command->id == COMMAND_ID_RAFT_EDIT)
+        return command_option(call, EDIT_COMMAND_AT + 1, "set") &&
+               command_option(call, EDIT_COMMAND_AT + 2, "enabled-modules");
     if (call->command->id != COMMAND_ID_RAFT_SET || call->count % 2 != 0) return false;
     for (uint32_t at = 2; at < call->count; at += 2)
         if (bytes_equal_ignoring_case(call->args[at], BYTES("enabled-modules"))) return true;

@@ -13,11 +13,23 @@
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-static void write_settings(const struct storages_settings *settings, struct buffer *out) {
-    uint32_t count = 0;
+static const struct bytes edits_prefix = BYTES("edits:");
+
+static void write_edits(const struct edit_history *history, struct buffer *out) {
+    buffer_append_u32(out, (uint32_t)(edits_prefix.size + history->edits.size));
+    buffer_append_bytes(out, edits_prefix);
+    buffer_append_bytes(out, buffer_bytes(&history->edits));
+    buffer_append_u64(out, history->count);
+}
+
+static void write_settings(const struct storages *storages, struct buffer *out) {
+    const struct storages_settings *settings = &storages->settings;
+    const struct edit_history *history = &storages->edits[EDIT_SCOPE_CATALOG];
+    uint32_t count = history->count > 0;
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++)
         count += setting_is_in_catalog(bytes_of_text(settings_name(i)));
     buffer_append_u32(out, count);
+    if (history->count > 0) write_edits(history, out);
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++) {
         struct bytes name = bytes_of_text(settings_name(i));
         if (!setting_is_in_catalog(name)) continue;
@@ -55,7 +67,7 @@ static void write_users(struct storages *storages, const struct command_registry
 void catalog_content_write(struct storages *storages, const struct command_registry *registry,
                            struct buffer *out) {
     const struct libraries *libraries = storages_libraries(storages);
-    write_settings(storages_settings(storages), out);
+    write_settings(storages, out);
     write_users(storages, registry, out);
     buffer_append_u32(out, libraries_count(libraries));
     for (uint32_t i = 0; i < libraries_count(libraries); i++)
@@ -95,10 +107,16 @@ bool catalog_content_is_valid(struct bytes content) {
 /* A setting or value that this shard's feature level lacks is left out. */
 static void adopt_settings(struct storages *storages, struct wire *wire, bool replaces_modules) {
     struct storages_settings *settings = storages_settings(storages);
+    struct edit_history *history = &storages->edits[EDIT_SCOPE_CATALOG];
+    edit_history_clear(history);
     for (uint32_t left = wire_u32(wire); left > 0; left--) {
         struct bytes name = wire_sized(wire);
         const struct setting *setting = settings_find(name);
         int64_t value = (int64_t)wire_u64(wire);
+        if (storages_level(storages) >= LEVEL_OF_CONFIG_EDITS &&
+            bytes_equal(bytes_slice(name, 0, edits_prefix.size), edits_prefix))
+            (void)edit_history_set(history, (uint64_t)value,
+                                   bytes_slice(name, edits_prefix.size, SIZE_MAX));
         if (!setting_is_in_catalog(name) || setting->protocol > storages_level(storages)) continue;
         int64_t *field = settings_field_of(settings, setting);
         if (field == &settings->enabled_modules)
@@ -199,7 +217,7 @@ uint64_t catalog_content_fingerprint(struct storages *storages) {
         const struct account *account = users_at(users, i);
         hash = hash_bytes(buffer_bytes(&account->text), hash_chain(hash, account->number));
     }
-    return hash;
+    return hash + storages->edits[EDIT_SCOPE_CATALOG].count;
 }
 
 /* Clears the user. A copy made with ACL LIST and `reset` may differ in flags without an effect. */

@@ -5,6 +5,9 @@
  *      4  the number of users; each has a name and a user_save() text, both with a size (4)
  *      4  the number of libraries; each has its source with a size (4)
  *
+ * The edit history has the form of a setting, because older shards skip unknown ones. Its name is
+ * "edits:" followed by the edits, and its value is their count.
+ *
  * User numbers are not part of it: each shard keeps its own. */
 #pragma once
 

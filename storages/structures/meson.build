@@ -3,6 +3,7 @@ storages_sources += files(
   'content_digest.c',
   'deadline_heap.c',
   'deadline_tree.c',
+  'edit_history.c',
   'field_names.c',
   'memory_limit.c',
   'module_names.c',

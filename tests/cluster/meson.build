@@ -237,6 +237,7 @@ test('connection_state', find_program('test-connection-state'), suite: ['cluster
 test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('user_files', find_program('test-user-files'), suite: ['cluster', 'users', 'heavy'], timeout: 200,
   args: [hamok_server])
+test('config_edits', find_program('test-config-edits'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 foreach name : ['databases', 'server-options', 'typed-names', 'stream-pipelines', 'waiting-commands']
   test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server])
 endforeach

@@ -7,6 +7,7 @@
 fuzz_targets = {
   'accounts': [storages, ['storages/keyspace/accounts.c', 'storages/acl/users.c']],
   'all_keys': [replica, ['src/replica/remote/all_keys.c', 'storages/shards/slot_walk.c']],
+  'config_record': [config, ['src/server/config/config_record.c']],
   'bootstrap_plan': [bootstrap_plan, ['src/server/config/bootstrap_plan.c']],
   'config': [config, ['src/server/config/config.c', 'src/server/config/config_lines.c',
     'src/server/config/module_lines.c', 'src/server/config/config_text.c']],

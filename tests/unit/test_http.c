@@ -69,6 +69,8 @@ static const struct {
     {{THREE_UP, .awaits_indexes = true}, "starting", "building its search indexes"},
     {{THREE_UP, .has_disabled_index = true}, "warning", "index is disabled"},
     {{THREE_UP, .has_oversized_index = true}, "warning", "does not fit"},
+    {{THREE_UP, .config_differs = true}, "warning", "configuration differs"},
+    {{THREE_UP, .awaits_edits = true}, "starting", "edited configuration"},
     {{THREE_UP, .has_crashed_graphs = true}, "warning", "Vector graphs are disabled"},
     {{THREE_UP, .has_failed_save = true}, "warning", "backup"},
     {{THREE_UP, .has_expiring_certificate = true}, "warning", "certificate"},

@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/os/text_file.h"
-#include "src/server/state/submission.h"
 #include "storages/keyspace/storages.h"
 
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
@@ -23,11 +22,11 @@ struct auth_cache {
     bool admits_nobody; /* until the log has users: a former witness, whose files restrict "default"
                          */
     struct buffer of_file, of_client; /* digests of passwords; empty: none */
-    struct buffer proposed;           /* what redis.conf has, and the cluster is to take over */
+    bool has_new_password;            /* requirepass had neither at the start */
     struct buffer expected;           /* a password, as CONFIG SET has it */
     bool is_expected;
-    uint64_t first_barrier, barrier; /* since it serves; of the next proposal. 0: not begun */
-    uint64_t written_changes;        /* of users */
+    uint64_t first_barrier;                 /* since it serves. 0: not begun */
+    uint64_t written_changes;               /* of users */
     bool is_stale, is_writing, is_founding; /* the last as written */
     struct buffer text;                     /* lent to the disk while it is written */
     struct bytes span;
@@ -184,12 +183,9 @@ void auth_cache_open(struct server *server) {
         users_clear(&cache->users);
     }
     digest_of_config(server, &digest);
-    bool is_news = is_known && digest.size > 0 && !is_same(&digest, &cache->of_file) &&
-                   !is_same(&digest, &cache->of_client);
-    if (is_news)
-        set(&cache->proposed, buffer_bytes(&digest));
-    else if (digest.size > 0 || !is_known)
-        set(&cache->of_file, buffer_bytes(&digest));
+    cache->has_new_password = is_known && digest.size > 0 && !is_same(&digest, &cache->of_file) &&
+                              !is_same(&digest, &cache->of_client);
+    if (digest.size > 0 || !is_known) set(&cache->of_file, buffer_bytes(&digest));
     if (!is_known) cache->of_client.size = 0;
     cache->is_stale = true;
     server->tells_users = server->founded_now || (is_known && cache->is_founding);
@@ -207,7 +203,6 @@ void auth_cache_destroy(struct auth_cache *cache) {
     users_clear(&cache->users);
     buffer_clear(&cache->of_file);
     buffer_clear(&cache->of_client);
-    buffer_clear(&cache->proposed);
     buffer_clear(&cache->expected);
     buffer_clear(&cache->text);
     memory_release(cache);
@@ -282,7 +277,6 @@ bool auth_cache_accepts(const struct server *server, struct bytes name,
 void auth_cache_note_password(struct server *server) {
     if (server->access == NULL) return;
     digest_of_config(server, &server->access->of_client);
-    server->access->proposed.size = 0; /* this one came later */
     server->access->is_stale = true;
 }
 
@@ -314,47 +308,8 @@ void auth_cache_refresh_password(struct server *server) {
     auth_cache_note_password(server);
 }
 
-static void take_over(struct auth_cache *cache) {
-    set(&cache->of_file, buffer_bytes(&cache->proposed));
-    cache->proposed.size = 0;
-    cache->is_stale = true;
-}
-
-static void add_password_arguments(const struct auth_cache *cache,
-                                   struct log_arguments *arguments) {
-    struct buffer rule = {0};
-    buffer_append_byte(&rule, '#');
-    buffer_append_bytes(&rule, buffer_bytes(&cache->proposed));
-    const struct bytes words[] = {BYTES("raft"),        BYTES("password"),  BYTES("default"),
-                                  BYTES("allchannels"), BYTES("resetpass"), buffer_bytes(&rule)};
-    log_arguments_add_all(arguments, words, COUNT_OF(words));
-    buffer_clear(&rule);
-}
-
-static void end_password(struct server *server, struct bytes reply) {
-    struct auth_cache *cache = server->access;
-    bool failed = submission_has_failed(reply);
-    log_line(
-        &server->log, failed ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
-        failed
-            ? "The configured requirepass was not applied: %.*s"
-            : "The configured requirepass has changed and is now the default user's password%.*s",
-        failed ? (int)reply.size : 0, reply.data);
-    if (!failed && cache->proposed.size > 0) take_over(cache);
-}
-
-/* Why the cluster does not take the file's password over; NULL: it does. Where the log says nothing
- * of passwords each node goes by its own (""). Where it says that none is needed, one edited file
- * must not lock out the clients of all. */
-static const char *why_not(const struct server *server) {
-    const struct user *user =
-        storages_user(replica_storages(server->replica), server->registry, USER_DEFAULT);
-    if (user == NULL || (user->flags & USER_KEEPS_OWN) != 0) return "";
-    if (CONFIG_STRING(&server->config, ACLFILE)[0] != '\0')
-        return "it is ignored when aclfile is set, as in Redis";
-    if ((user->flags & USER_NEEDS_NO_PASSWORD) != 0)
-        return "the cluster's default user has no password; set one with CONFIG SET requirepass";
-    return NULL;
+bool auth_cache_has_new_password(const struct server *server) {
+    return server->access->has_new_password;
 }
 
 /* Whether all that was committed when this was first asked is applied here. */
@@ -363,40 +318,11 @@ static bool has_caught_up(struct server *server, uint64_t *barrier) {
     return replica_barrier_is_passed(server->replica, *barrier);
 }
 
-static bool has_new_password(const struct server *server) {
-    return server->access != NULL && server->access->proposed.size > 0;
+bool auth_cache_is_current(const struct server *server) {
+    const struct auth_cache *cache = server->access;
+    return !cache->is_writing && !auth_cache_judges(server) &&
+           cache->written_changes == storages_users(replica_storages(server->replica))->changes;
 }
-
-static enum proposal_need tend_password(struct server *server) {
-    if (!replica_serves(server->replica)) return PROPOSAL_NOT_NOW;
-    auth_cache_refresh_password(server); /* A CONFIG SET that was just applied takes precedence. */
-    bool is_supported = storages_level(replica_storages(server->replica)) >= LEVEL_OF_USERS;
-    return is_supported && has_new_password(server) ? PROPOSAL_WANTED : PROPOSAL_NOT_NOW;
-}
-
-/* The node first applies what other nodes have changed about the default user. */
-static bool prepare_password(struct server *server, struct log_arguments *arguments) {
-    struct auth_cache *cache = server->access;
-    if (!has_caught_up(server, &cache->barrier)) return false;
-    cache->barrier = 0;
-    const char *reason = why_not(server);
-    if (reason == NULL) {
-        add_password_arguments(cache, arguments);
-        return true;
-    }
-    if (reason[0] != '\0')
-        log_line(&server->log, LOG_LEVEL_WARNING, "Without effect: requirepass (%s)", reason);
-    take_over(cache);
-    return false;
-}
-
-const struct startup_proposal requirepass_proposal = {
-    .is_open = has_new_password,
-    .tend = tend_password,
-    .prepare = prepare_password,
-    .done = end_password,
-    .retry_us = 1000L * 1000,
-};
 
 void auth_cache_tend(struct server *server) {
     struct auth_cache *cache = server->access;

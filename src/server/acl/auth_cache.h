@@ -4,13 +4,11 @@
  * Until the log is read and applied again, the file judges: CONFIG SET and SHUTDOWN run while a
  * node loads. Then only who may do everything comes in.
  *
- * Two digests stand there: of the password that the node's redis.conf had last, and of the one that
- * CONFIG SET gave last. A start whose file has a third one proposes that to the cluster, if it has
- * a password. So neither an unchanged file nor a rewritten one undoes what ACL SETUSER did later.
- */
+ * It also has the hashes of the last password from the configuration and from CONFIG SET. Older
+ * releases detect an edited `requirepass` by them, and so does the first start after an upgrade. */
 #pragma once
 
-#include "src/server/state/startup_proposal.h"
+#include "src/server/state/server_state.h"
 #include "storages/acl/users.h"
 
 /* Once this node's identity is settled. */
@@ -49,5 +47,7 @@ void auth_cache_tend(struct server *server);
 /* True: the completion was this module's. */
 bool auth_cache_completed(struct server *server, const struct disk_completion *completion);
 
-/* Proposes a `requirepass` that has changed in this node's file. */
-extern const struct startup_proposal requirepass_proposal;
+/* Whether the configured `requirepass` matched neither hash at this start. */
+bool auth_cache_has_new_password(const struct server *server);
+/* Whether the write of the users that the node has applied is complete, or has failed. */
+bool auth_cache_is_current(const struct server *server);

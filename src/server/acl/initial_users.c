@@ -114,6 +114,11 @@ struct bytes initial_users_of_witness(const struct server *server) {
     return buffer_bytes(&server->initial_users->of_witness);
 }
 
+const struct bytes *initial_users_lines(const struct server *server, uint32_t *count) {
+    *count = server->initial_users->named - HEAD;
+    return server->initial_users->arguments.args + HEAD;
+}
+
 bool initial_users_open(struct server *server, struct buffer *error) {
     server->initial_users = memory_allocate_zeroed(sizeof(*server->initial_users));
     struct log_arguments *users = &server->initial_users->arguments;
@@ -260,25 +265,6 @@ static void done(struct server *server, struct bytes reply) {
                  (int)reply.size, reply.data);
 }
 
-static void note_difference(struct server *server) {
-    struct storages *storages = replica_storages(server->replica);
-    const struct log_arguments *users = &server->initial_users->arguments;
-    struct user_rules by = rules_by(server, storages_rights(storages, server->registry));
-    bool has_file = CONFIG_STRING(&server->config, ACLFILE)[0] != '\0';
-    struct user standard;
-    if (!is_given(server)) return;
-    logins_take_default(server, &standard);
-    bool is_same =
-        storages_has_users(storages, &by, &standard, users->args + HEAD, users->count - HEAD);
-    user_clear(&standard);
-    if (is_same) return;
-    log_line(&server->log, LOG_LEVEL_NOTICE,
-             "Without effect: %s (the cluster's users take precedence; %s)",
-             has_file ? CONFIG_STRING(&server->config, ACLFILE) : "user directives",
-             has_file ? "ACL LOAD replaces them with the file's, ACL SAVE writes them to the file"
-                      : "ACL SETUSER changes them, CONFIG REWRITE writes them to the file");
-}
-
 static void log_delay(struct server *server) {
     if (server->initial_users->delay_logged) return;
     server->initial_users->delay_logged = true;
@@ -305,10 +291,7 @@ static enum proposal_need tend(struct server *server) {
     bool tells = server->tells_users && (plan != NULL || leads || (is_late && is_given(server)));
     if (tells && !are_told(server)) return PROPOSAL_WANTED;
     /* Another founder may have others, or a restarted node something to catch up with. */
-    if (is_late && !waits_for_plan) {
-        server->first_users_wait = false;
-        note_difference(server);
-    }
+    if (is_late && !waits_for_plan) server->first_users_wait = false;
     return PROPOSAL_NOT_NOW;
 }
 

@@ -1,6 +1,6 @@
 /* initial_users.h: the users in this node's files, as they are at its start. A bootstrap writes
  * those of one node to the log in a single entry: the node that the plan names (bootstrap.h), or
- * without a plan the leader. After that the files have no effect, and a difference is logged. */
+ * without a plan the leader. Later changes of the files are applied by edits/config_edits.h. */
 #pragma once
 
 #include "src/server/state/startup_proposal.h"
@@ -8,6 +8,9 @@
 /* Reads them; false with one line in `error`. */
 bool initial_users_open(struct server *server, struct buffer *error) MUST_USE;
 void initial_users_close(struct server *server);
+
+/* "name rule …" for each user that the files name. Lent until initial_users_close(). */
+const struct bytes *initial_users_lines(const struct server *server, uint32_t *count);
 
 /* For replica_config.witness_users: a witness uses its files' users itself, and writes none to the
  * log. Empty on a data node. Lent until initial_users_close(). */

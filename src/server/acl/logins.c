@@ -27,8 +27,7 @@ bool logins_is_unconfirmed(const struct session *session) {
 const char *logins_unknown_error(const struct server *server) {
     if (replica_is_witness(server->replica))
         return "LOADING this witness has no password, and no data node has reported yet whether "
-               "the "
-               "cluster requires one: retry, or restart it with requirepass or admin-socket";
+               "the cluster requires one: retry, or restart it with requirepass or admin-socket";
     if (replica_is_removed(server->replica))
         return "CLUSTERDOWN this node was removed from its cluster and does not know its users: "
                "use another node, or the admin-socket";
@@ -38,7 +37,8 @@ const char *logins_unknown_error(const struct server *server) {
 
 bool server_knows_users(const struct server *server) {
     return replica_state(server->replica) == REPLICA_RUNNING && !server->awaits_users &&
-           !auth_cache_judges(server) && !logins_lack_users(server);
+           server->edit_status.users.size == 0 && !auth_cache_judges(server) &&
+           !logins_lack_users(server);
 }
 
 /* --- the default user ---------------------------------------------------------------------------
@@ -80,6 +80,7 @@ static bool is_default_locked(const struct server *server) {
 }
 
 bool server_has_password(const struct server *server) {
+    if (server->edit_status.is_pending && server_awaits_user(server, BYTES("default"))) return true;
     if (auth_cache_judges(server)) return !auth_cache_lets_in(server);
     return (server->first_users_bind && server->awaits_users) ||
            (flags_of_default(server) & USER_NEEDS_NO_PASSWORD) == 0;

@@ -167,6 +167,19 @@ bool user_files_read_text(const char *name, struct bytes text, const struct user
     return read_text(name, text, by, arguments, &implies_default, errors);
 }
 
+void user_files_list_named(struct bytes text, const struct user_rules *by,
+                           struct log_arguments *lines) {
+    struct log_arguments all = {0};
+    struct buffer errors = {0};
+    bool implies_default;
+    (void)read_text("", text, by, &all, &implies_default, &errors);
+    log_arguments_end(&all);
+    log_arguments_add_all(lines, all.args, all.count - implies_default);
+    log_arguments_end(lines);
+    log_arguments_clear(&all);
+    buffer_clear(&errors);
+}
+
 bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *errors) {
     struct buffer text = {0};
     bool is_read = text_file_read(name, &text);

@@ -16,3 +16,6 @@ bool user_files_read(const char *name, const struct user_rules *by, struct log_a
                      bool *implies_default, struct buffer *errors) MUST_USE;
 /* Only reads the file, for user_files_read_text(). Any thread may call it. */
 bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *errors) MUST_USE;
+/* For a text that is known to be valid: its lines, without an implied one for "default". */
+void user_files_list_named(struct bytes text, const struct user_rules *by,
+                           struct log_arguments *lines);

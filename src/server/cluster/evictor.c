@@ -156,6 +156,7 @@ static void make_room(struct evictor *evictor) {
     bool is_full = max != 0 && used > max;
     note_excess(evictor, is_full, now_us);
     if (!is_full || !server->room_is_made || evictor->asks != NULL) return;
+    if (server->edit_status.is_pending) return; /* The policy may be about to change. */
     /* What is deleted and takes long to free comes first: that may be enough. */
     if (!storages_free_some(replica_storages(server->replica), FREE_FIRST) && leads(server))
         choose(evictor, keys_part(server, used - max, used), now_us);

@@ -11,6 +11,7 @@
 #include "src/server/acl/user_files.h"
 #include "src/server/client/file_command.h"
 #include "src/server/commands/commands.h"
+#include "src/server/edits/config_edits.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/text_file.h"
 #include "storages/acl/users.h"
@@ -308,6 +309,7 @@ static void finish_load(struct file_work *work, struct command_call *call) {
     if (work->has_succeeded && user_files_read_text(work->path.data, buffer_bytes(&work->text), &by,
                                                     arguments, &work->error)) {
         log_arguments_end(arguments);
+        config_edits_note_acl_load(server, buffer_bytes(&work->text));
         call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_USERS);
         call->instead_args = arguments->args;
         call->instead_count = arguments->count;
@@ -331,9 +333,10 @@ static bool write_file(struct file_work *work) {
 }
 
 static void finish_save(struct file_work *work, struct command_call *call) {
-    const struct server *server = call_server(call);
+    struct server *server = call_server(call);
     if (work->has_succeeded) {
-        reply_ok(call->reply);
+        config_edits_note_acl_save(server, buffer_bytes(&work->text));
+        config_edits_reply_ok(call);
     } else {
         log_line(&server->log, LOG_LEVEL_WARNING, "ACL SAVE can't write %s: %s", work->path.data,
                  strerror(work->error_number));
@@ -344,7 +347,7 @@ static void finish_save(struct file_work *work, struct command_call *call) {
 
 static void run_save(struct command_call *call) {
     if (!has_file(call)) return;
-    if (server_knows_users(call_server(call)))
+    if (server_knows_users(call_server(call)) && !call_server(call)->edit_status.is_pending)
         file_command_run(call, (struct file_steps){prepare_save, write_file, finish_save}, NULL);
     else
         reply_error(call->reply, commands_still_loading);

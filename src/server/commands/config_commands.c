@@ -12,6 +12,7 @@
 #include "src/server/config/config_file.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
+#include "src/server/edits/config_edits.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
 #include "storages/acl/users.h"
@@ -450,9 +451,11 @@ static void prepare_rewrite(struct file_work *work, const struct command_call *c
     buffer_append(&work->path, server->config_path.data, strlen(server->config_path.data) + 1);
 }
 
+/* Afterwards, work->config is what the next start would read, unless there is an error. */
 static bool store_config(struct file_work *work) {
     struct config_validator validator = user_validator_create();
     bool is_stored = config_store(&work->config, &validator, work->path.data, &work->error);
+    if (is_stored) config_reload(&work->config, &validator, work->path.data, &work->error);
     user_validator_destroy(&validator);
     return is_stored;
 }
@@ -462,7 +465,8 @@ static void finish_rewrite(struct file_work *work, struct command_call *call) {
     const struct buffer *error = &work->error;
     if (work->has_succeeded) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
-        reply_ok(call->reply);
+        if (error->size == 0) config_edits_note_rewrite(server, &work->config);
+        config_edits_reply_ok(call);
     } else {
         log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG REWRITE failed: %.*s", (int)error->size,
                  error->data);
@@ -473,6 +477,8 @@ static void finish_rewrite(struct file_work *work, struct command_call *call) {
 static void run_rewrite(struct command_call *call) {
     if (call_server(call)->config_path.size == 0)
         reply_error(call->reply, "ERR The server is running without a config file");
+    else if (call_server(call)->edit_status.is_pending) /* It would overwrite the edits. */
+        reply_error(call->reply, commands_still_loading);
     else
         file_command_run(call, (struct file_steps){prepare_rewrite, store_config, finish_rewrite},
                          NULL);

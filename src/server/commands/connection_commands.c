@@ -137,7 +137,7 @@ const char commands_still_loading[] = "LOADING Redis is loading the dataset in m
 static bool authenticate(struct command_call *call, struct bytes user, struct bytes password) {
     struct server *server = call_server(call);
     uint32_t number;
-    if (server->awaits_users) {
+    if (server_awaits_user(server, user)) {
         reply_error(call->reply, commands_still_loading);
         return false;
     }
@@ -167,7 +167,7 @@ void commands_log_in_certified(struct session *session, bool users_are_known) {
     struct bytes name = buffer_bytes(&client->certificate_name);
     uint32_t user = USER_DEFAULT;
     users_are_known &= !auth_cache_judges(server); /* else the log may say otherwise */
-    users_are_known &= !logins_lack_users(server);
+    users_are_known &= !logins_lack_users(server) && !server_awaits_user(server, name);
     bool is_user = users_are_known && server_knows(server, name, &user);
     replica_session_log_in(server->replica, session, user);
     session->authenticated = is_user || server_lets_in(server);

@@ -105,7 +105,7 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (unguarded != NULL) return not_allowed(unguarded);
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
         !client_is_in(session->owner))
-        return server->awaits_users
+        return server_awaits_user(server, BYTES("default"))
                    ? verdict_refuse(REASON_STARTUP, commands_still_loading)
                    : verdict_refuse(REASON_NO_LOGIN, "NOAUTH Authentication required.");
     if (UNLIKELY(session->login_barrier != 0 || session->awaits_user || is_witness)) {

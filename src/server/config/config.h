@@ -27,7 +27,7 @@ enum config_kind {
 
 enum config_flag {
     CONFIG_MUTABLE = 1 << 0,   /* CONFIG SET may change it */
-    CONFIG_CLUSTER = 1 << 1,   /* one value for the cluster: a file's counts at founding only */
+    CONFIG_CLUSTER = 1 << 1,   /* one value for the cluster, stored in the Raft log */
     CONFIG_FIXED = 1 << 2,     /* any valid value is accepted in a file, the default is in force */
     CONFIG_REFUSED = 1 << 3,   /* any other value than the default ends the start: see note */
     CONFIG_PROTECTED = 1 << 4, /* CONFIG SET only with enable-protected-configs */

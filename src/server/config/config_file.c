@@ -15,6 +15,12 @@
 
 enum { INCLUDE_DEPTH_MAX = 16 };
 
+/* What config_reload() needs of the start of the process. Only config_load() writes it. */
+static struct {
+    char *directory; /* the working directory; NULL until the configuration is loaded */
+    struct buffer input, arguments;
+} startup;
+
 /* What is being read, for error messages. */
 struct place {
     const char *name;
@@ -95,6 +101,12 @@ static bool read_included(struct config *config, const struct config_validator *
     buffer_append_byte(&below, '\0');
     bool is_below =
         CONFIG_IS_GIVEN(config, DIR) && pattern[0] != '/' && glob(below.data, 0, NULL, &found) == 0;
+    if (!is_below && pattern[0] != '/' && startup.directory != NULL) {
+        below.size = 0;
+        buffer_append_format(&below, "%s/%s", startup.directory, pattern);
+        buffer_append_byte(&below, '\0');
+        is_below = true;
+    }
     bool done = read_matching(config, validator, is_below ? below.data : pattern, depth, error);
     globfree(&found);
     buffer_clear(&below);
@@ -195,6 +207,12 @@ static bool read_defaults(struct config *config, const struct config_validator *
     return text == NULL || read_text(config, validator, bytes_of_text(text), &place, error);
 }
 
+static bool read_arguments(struct config *config, const struct config_validator *validator,
+                           struct buffer *error) {
+    struct place place = {.name = "the command line", .depth = 0};
+    return read_text(config, validator, buffer_bytes(&startup.arguments), &place, error);
+}
+
 bool config_load(struct config *config, const struct config_validator *validator, int count,
                  char *const *arguments, struct buffer *path, struct buffer *error) {
     if (!read_defaults(config, validator, error)) return false;
@@ -210,14 +228,12 @@ bool config_load(struct config *config, const struct config_validator *validator
         count--;
         arguments++;
     }
-    struct buffer lines = {0};
-    struct buffer input = {0};
     bool done = true;
     for (int i = 0; i < count; i++)
         from_input |= strcmp(arguments[i], "-") == 0 && (i == 0 || i == count - 1);
     if (from_input) {
-        done = text_file_read_all(STDIN_FILENO, &input) &&
-               read_whole(config, validator, &input, "standard input", 1, error);
+        done = text_file_read_all(STDIN_FILENO, &startup.input) &&
+               read_whole(config, validator, &startup.input, "standard input", 1, error);
         bool first = strcmp(arguments[0], "-") == 0;
         count--;
         arguments += first ? 1 : 0;
@@ -231,14 +247,22 @@ bool config_load(struct config *config, const struct config_validator *validator
                              arguments[0]);
         done = false;
     }
-    if (done) {
-        struct place place = {.name = "the command line", .depth = 0};
-        lines_of_arguments(count, arguments, &lines);
-        done = read_text(config, validator, buffer_bytes(&lines), &place, error);
-    }
-    buffer_clear(&lines);
-    buffer_clear(&input);
-    return done;
+    if (!done) return false;
+    lines_of_arguments(count, arguments, &startup.arguments);
+    if (!read_arguments(config, validator, error)) return false;
+    startup.directory = getcwd(NULL, 0);
+    return true;
+}
+
+void config_reload(struct config *config, const struct config_validator *validator,
+                   const char *path, struct buffer *error) {
+    uint64_t system_memory = config->system_memory;
+    config_clear(config);
+    config_init(config);
+    config->system_memory = system_memory;
+    if (read_defaults(config, validator, error) && read_file(config, validator, path, 1, error) &&
+        read_whole(config, validator, &startup.input, "standard input", 1, error))
+        (void)read_arguments(config, validator, error);
 }
 
 static void overwrite(char *text) {

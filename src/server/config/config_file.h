@@ -17,6 +17,11 @@ struct config_validator {
 bool config_load(struct config *config, const struct config_validator *validator, int count,
                  char *const *arguments, struct buffer *path, struct buffer *error) MUST_USE;
 
+/* Replaces `config` with what config_load() would read now, with the same arguments and standard
+ * input. It has failed if it adds to `error`. One thread at a time may call it. */
+void config_reload(struct config *config, const struct config_validator *validator,
+                   const char *path, struct buffer *error);
+
 /* Overwrites the values of secret directives among these arguments, which `ps` shows. */
 void config_hide_secrets(int count, char *const *arguments);
 

@@ -89,7 +89,7 @@ void cluster_settings_refresh(struct server *server) {
 }
 
 /* What is in force; what the log has not told yet is this node's own. */
-static int64_t value_in_force(struct server *server, enum config_id id) {
+int64_t cluster_settings_value(struct server *server, enum config_id id) {
     return is_told(server, id) ? *field_of(server, id) : server->config.values[id].number;
 }
 
@@ -108,7 +108,7 @@ static bool is_held_back(const struct server *server, enum config_id id) {
 const char *cluster_settings_problem(struct server *server, const struct config *wanted) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         if (field_of(server, id) == NULL) continue;
-        bool is_news = wanted->values[id].number != value_in_force(server, id);
+        bool is_news = wanted->values[id].number != cluster_settings_value(server, id);
         if (is_news && is_held_back(server, id)) return cluster_settings_older;
     }
     return NULL;
@@ -151,7 +151,7 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
     uint32_t none = begin_arguments(server, false), count = none;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         if (field_of(server, id) == NULL || is_held_back(server, id)) continue;
-        int64_t value = value_in_force(server, id);
+        int64_t value = cluster_settings_value(server, id);
         if (wanted->values[id].number == value && !is_forced[id]) continue;
         count = add_pair(server, count, id,
                          logged_value(server, wanted, id, wanted->values[id].number));
@@ -159,6 +159,13 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
     }
     *arguments = server->cluster_settings->arguments;
     return count == none ? 0 : count;
+}
+
+void cluster_settings_add_command(struct server *server, enum config_id id, int64_t value,
+                                  struct log_arguments *arguments) {
+    uint32_t count = add_pair(server, begin_arguments(server, false), id,
+                              logged_value(server, &server->config, id, value));
+    log_arguments_add_all(arguments, server->cluster_settings->arguments, count);
 }
 
 /* --- founding -----------------------------------------------------------------------------------
@@ -248,41 +255,12 @@ static bool is_pending(struct server *server) {
     return make_founding(server) > 0;
 }
 
-/* What the file says and does not count. */
-static void note_without_effect(struct server *server) {
-    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
-        int64_t wanted = server->cluster_settings->of_file[id];
-        if (field_of(server, id) == NULL || wanted == value_in_force(server, id)) continue;
-        if (is_more_databases(id, wanted) && wanted > value_in_force(server, id)) continue;
-        /* Every upgraded cluster differs from these defaults. */
-        if ((id == CONFIG_CLUSTER_SHARD_WIDE_NUMSUB_ROW || id == CONFIG_REPORTED_VERSION_ROW) &&
-            !server->config.values[id].given)
-            continue;
-        if (id == CONFIG_ENABLED_MODULES_ROW && !server->config.values[id].given) {
-            if (server->config.loads_module)
-                log_line(&server->log, LOG_LEVEL_NOTICE,
-                         "Without effect: loadmodule (the cluster's value takes precedence; CONFIG "
-                         "SET enabled-modules changes it)");
-            continue;
-        }
-        struct buffer value = {0};
-        config_print_number(id, wanted, &value);
-        log_line(
-            &server->log, LOG_LEVEL_NOTICE,
-            "Without effect: %s %.*s (the cluster's value takes precedence; %s SET changes it)",
-            config_rows[id].name, (int)value.size, value.data,
-            id == CONFIG_DATABASES_ROW ? "RAFT" : "CONFIG");
-        buffer_clear(&value);
-    }
-}
-
 static bool all_is_understood(const struct server *server) {
     return level_of(server) >= LEVEL_NEWEST && !cluster_settings_are_held_back(server);
 }
 
 static void finish_if_understood(struct server *server) {
     server->founding_waits = !all_is_understood(server);
-    if (!server->founding_waits) note_without_effect(server);
 }
 
 static bool prepare_founding(struct server *server, struct log_arguments *arguments) {
@@ -303,7 +281,6 @@ static void follow_founding(struct server *server) {
     else if (clock_us() - server->cluster_settings->proposed_us > GIVEN_TO_FOUND_US ||
              (server->plan != NULL && make_founding(server) == 0))
         server->founding_waits = false;
-    if (!server->founding_waits) note_without_effect(server);
 }
 
 static bool founding_waits(const struct server *server) {
@@ -358,7 +335,6 @@ void cluster_settings_found(struct server *server) {
     keep_file(server);
     server->founding_waits = server->founded_now || server->plan != NULL || is_untold(server);
     server->cluster_settings->proposed_us = clock_us();
-    if (!server->founding_waits) note_without_effect(server);
 }
 
 const struct startup_proposal cluster_settings_proposal = {

@@ -17,6 +17,12 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
                                     const bool is_forced[CONFIG_ROW_COUNT],
                                     const struct bytes **arguments);
 
+/* The value that is in force. Not for a witness. */
+int64_t cluster_settings_value(struct server *server, enum config_id id);
+/* Adds the RAFT SET that changes one setting. */
+void cluster_settings_add_command(struct server *server, enum config_id id, int64_t value,
+                                  struct log_arguments *arguments);
+
 /* What may not be told yet, since some member would not understand it: the error for it. */
 extern const char cluster_settings_older[];
 bool cluster_settings_are_held_back(const struct server *server);
@@ -24,7 +30,7 @@ bool cluster_settings_are_held_back(const struct server *server);
 const char *cluster_settings_problem(struct server *server, const struct config *wanted);
 
 /* Once the node serves: what its file says counts if the cluster was founded by this start and the
- * node leads; else a difference is logged. */
+ * node leads. */
 void cluster_settings_found(struct server *server);
 /* Replaces the value that a bootstrap takes from this node's file. Returns the previous one. */
 int64_t cluster_settings_replace_initial(struct server *server, enum config_id id, int64_t value);

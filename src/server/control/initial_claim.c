@@ -2,7 +2,6 @@
 #include "src/server/control/initial_claim.h"
 
 #include "src/replica/shards/shards.h"
-#include "src/server/acl/auth_cache.h"
 #include "src/server/acl/initial_users.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/config/claim_directives.h"
@@ -61,7 +60,7 @@ static bool is_open(const struct server *server) {
 /* MEET compares the groups' passwords, and JOIN must not be followed by this group's own users. */
 static bool is_bootstrap_complete(const struct server *server) {
     return server->has_served && !server->founding_waits && !initial_users_are_pending(server) &&
-           !requirepass_proposal.is_open(server);
+           !server->edit_status.is_pending;
 }
 
 static enum proposal_need tend(struct server *server) {

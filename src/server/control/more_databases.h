@@ -1,8 +1,7 @@
 /* more_databases.h: raises the cluster's `databases` setting to the value in this node's file.
  *
- * Other cluster settings are taken from the files only at bootstrap. A `databases` above the
- * default is proposed after any start, by any node: Redis users raise it by editing the file, and
- * adding databases cannot hide a key. The setting is never lowered this way. */
+ * A `databases` above the default is proposed after any start, by any node, because adding
+ * databases cannot hide a key. The setting is never lowered this way. */
 #pragma once
 
 #include "src/server/state/startup_proposal.h"

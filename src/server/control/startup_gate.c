@@ -10,9 +10,10 @@ static const uint64_t served_max_us = 5L * 1000 * 1000;
 static const uint64_t starting_max_us = 2L * 1000 * 1000;
 
 void startup_gate_begin(struct server *server) {
-    server->startup_gate = (struct startup_gate){
-        .is_closed = server->founded_now || server->plan != NULL || server->tells_users,
-        .began_us = clock_us()};
+    server->startup_gate =
+        (struct startup_gate){.is_closed = server->founded_now || server->plan != NULL ||
+                                           server->tells_users || server->edit_status.is_pending,
+                              .began_us = clock_us()};
 }
 
 /* What needs a higher feature level than the members support is not waited for. */
@@ -28,7 +29,7 @@ bool startup_gate_tend(struct server *server) {
     struct startup_gate *gate = &server->startup_gate;
     if (replica_state(server->replica) != REPLICA_RUNNING && !is_alone(server))
         gate->began_us = clock_us(); /* It may wait for the other nodes for any time. */
-    if (!server->has_served) return false;
+    if (!server->has_served || server->edit_status.is_pending) return false;
     if (gate->served_us == 0) gate->served_us = clock_us();
     gate->is_closed = !is_configured(server) && clock_us() - gate->served_us < served_max_us;
     return !gate->is_closed;
@@ -45,8 +46,12 @@ static bool is_diagnostic(const struct command *command) {
 
 bool startup_gate_holds(const struct server *server, const struct command *command) {
     if (is_diagnostic(command)) return false;
+    /* Such a node applies no edit, and has its own errors. */
+    if (replica_is_halted(server->replica) || replica_is_removed(server->replica)) return false;
     /* Probes may need it, and requirepass applies from the start. */
-    if (strcmp(command->name, "auth") == 0 && !server->awaits_users) return false;
+    if (strcmp(command->name, "auth") == 0 && !server->awaits_users &&
+        server->edit_status.users.size == 0)
+        return false;
     bool is_starting = clock_us() - server->startup_gate.began_us < starting_max_us;
     if (replica_state(server->replica) != REPLICA_RUNNING) return is_starting && is_alone(server);
     if (is_starting || replica_data_leader(server->replica) != 0) return true;

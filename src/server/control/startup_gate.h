@@ -1,13 +1,13 @@
-/* startup_gate.h: makes commands wait until a new cluster has its configured users and settings.
+/* startup_gate.h: makes commands wait until the cluster has the configured users and settings.
  *
  * These go through the Raft log, so they apply a few commits after the node begins to serve. The
- * gate is closed only on the nodes that bootstrap the cluster. A node that joins later catches up
- * before it runs commands (provisional_login.h). */
+ * gate is closed on the nodes that bootstrap the cluster, and on a node whose files were edited.
+ * Any other node catches up before it runs commands (provisional_login.h). */
 #pragma once
 
 #include "src/server/state/server_state.h"
 
-/* Call at start-up, after initial_users_begin(). */
+/* Call at start-up, after initial_users_begin() and config_edits_begin(). */
 void startup_gate_begin(struct server *server);
 /* Call after each event-loop iteration while the gate is closed. True: it has just opened. */
 bool startup_gate_tend(struct server *server);

@@ -1,7 +1,6 @@
 /* startup_proposals.c: see startup_proposals.h. */
 #include "src/server/control/startup_proposals.h"
 
-#include "src/server/acl/auth_cache.h"
 #include "src/server/acl/initial_users.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/control/cluster_settings.h"
@@ -12,8 +11,8 @@
 
 /* Proposals that become due in the same iteration enter the log in this order. */
 static const struct startup_proposal *const rows[] = {
-    &cluster_settings_proposal, &initial_users_proposal,  &initial_source_proposal,
-    &requirepass_proposal,      &more_databases_proposal, &initial_claim_proposal,
+    &cluster_settings_proposal, &initial_users_proposal, &initial_source_proposal,
+    &more_databases_proposal,   &initial_claim_proposal,
 };
 _Static_assert(COUNT_OF(rows) == STARTUP_PROPOSALS, "each row has an attempt in struct server");
 

@@ -1,5 +1,5 @@
 /* startup_proposals.h: the retry loop that proposes this node's configuration to the cluster: its
- * settings, users, `replicaof`, `requirepass`, `databases` and its claim of slots. See
+ * settings, users, `replicaof`, `databases` and its claim of slots. See
  * state/startup_proposal.h. */
 #pragma once
 

@@ -33,6 +33,7 @@ bool own_files_are_state(const char *name) {
                                         MARKER_FILE_NAME,
                                         PROBE_FILE_NAME,
                                         BOOTSTRAP_FILE_NAME,
+                                        CONFIGURED_FILE_NAME,
                                         HISTORY_DIRECTORY,
                                         RECOVERED_FILE_NAME};
     char plain[DISK_NAME_SIZE];

@@ -5,6 +5,7 @@
 
 #define LAST_RUN_NAME "last-run"
 #define BOOTSTRAP_FILE_NAME "bootstrap"     /* bootstrap_file.h */
+#define CONFIGURED_FILE_NAME "configured"   /* record_file.h */
 #define MARKER_FILE_NAME "apply-marker"     /* marker_file.h */
 #define PROBE_FILE_NAME "lua-probe"         /* probe_file.h */
 #define HISTORY_DIRECTORY "raft-history"    /* archive.h */

@@ -303,8 +303,14 @@ static struct health assess_resources(const struct health_facts *facts) {
             "Replace the certificate file. The node reloads it automatically.", "operate/tls.md"};
     struct health shards = assess_other_shards(facts);
     if (shards.summary[0] != '\0') return shards;
-    if (facts->source != HEALTH_SOURCE_NONE) return source_cases[facts->source];
-    return describe_healthy(facts);
+    struct health health =
+        facts->source != HEALTH_SOURCE_NONE ? source_cases[facts->source] : describe_healthy(facts);
+    if (!facts->config_differs || strcmp(health.level, "ok") != 0) return health;
+    return (struct health){
+        "warning", "This node's configuration differs from the cluster's settings or users.",
+        "Search the server log for \"Without effect\". Then change the cluster, or update the "
+        "files.",
+        "operate/configuration.md"};
 }
 
 static struct health describe_vacant_slots(const struct health_facts *facts) {
@@ -482,6 +488,10 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){"starting", "This node is building its search indexes.",
                                "No action is needed. It serves keys, and queries wait.",
                                "operate/search-indexes.md"};
+    if (facts->awaits_edits)
+        return (struct health){"starting", "This node is applying its edited configuration.",
+                               "If this lasts, read the server log for the cause.",
+                               "operate/configuration.md"};
     if (!facts->is_ready)
         return (struct health){"starting", "This node is catching up with the leader.",
                                "If this lasts, check its disk and its connection to the leader.",

@@ -108,6 +108,7 @@ static struct secret secret_of(const struct replica_observed *observed) {
     if (strcmp(name, "acl|setuser") == 0) return (struct secret){2, count};
     if (strcmp(name, "raft|user") == 0) return (struct secret){2, count};
     if (strcmp(name, "raft|users") == 0) return (struct secret){4, count};
+    if (strcmp(name, "raft|edit") == 0) return (struct secret){2, count};
     if (strcmp(name, "raft|password") == 0) return (struct secret){2, count};
     if (strcmp(name, "acl|dryrun") == 0) return (struct secret){4, count}; /* of any command */
     if (strcmp(name, "migrate") == 0) return secret_of_migrate(observed);

@@ -35,7 +35,7 @@ static bool needs_no_password(const struct server *server, struct bytes user) {
 /* A user without a password must not be a way around sentinel-requirepass. */
 static bool is_cluster_user(const struct server *server,
                             const struct sentinel_credentials *credentials, uint32_t *number) {
-    return !server->awaits_users &&
+    return !server_awaits_user(server, credentials->user) &&
            server_accepts(server, credentials->user, credentials->password, number) &&
            !(sentinel_has_password(server) && needs_no_password(server, credentials->user));
 }

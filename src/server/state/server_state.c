@@ -24,6 +24,13 @@ bool server_serves(const struct server *server) {
     return replica_serves(server->replica) && !server->startup_gate.is_closed;
 }
 
+bool server_awaits_user(const struct server *server, struct bytes name) {
+    const struct bytes *edited = (const struct bytes *)(const void *)server->edit_status.users.data;
+    for (size_t i = 0; i < server->edit_status.users.size / sizeof(*edited); i++)
+        if (bytes_equal(edited[i], name)) return true;
+    return server->awaits_users;
+}
+
 uint64_t rate_of(const struct rate *rate) {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < HISTORY_SIZE; i++)

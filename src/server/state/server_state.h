@@ -27,6 +27,7 @@ struct bootstrap_plan;
 struct client;
 struct client_list;
 struct cluster_settings;
+struct config_edits;
 struct credentials;
 struct elections;
 struct event_loop;
@@ -105,7 +106,7 @@ enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
 /* Which data connections are closed so that their clients ask a Sentinel again: client/release.h */
 enum client_release { RELEASE_NONE, RELEASE_REFUSED, RELEASE_ALL };
 
-enum { STARTUP_PROPOSALS = 6 };
+enum { STARTUP_PROPOSALS = 5 };
 
 struct startup_proposals { /* control/startup_proposals.h */
     struct proposal_attempt {
@@ -124,6 +125,12 @@ struct expected_cluster_mode {
 struct startup_gate {
     bool is_closed;
     uint64_t began_us, served_us; /* served_us: when the node began to serve; 0: not yet */
+};
+
+struct edit_status {
+    bool is_pending;     /* edits of this node's files are not applied yet */
+    struct buffer users; /* of struct bytes: the users that they concern */
+    bool differs;        /* the files have differed from the cluster ever since the start */
 };
 
 struct leader_outage {
@@ -191,6 +198,8 @@ struct server {
     struct expected_cluster_mode cluster_mode; /* control/cluster_mode.h */
     struct startup_gate startup_gate;          /* control/startup_gate.h */
     struct leader_outage leader_outage;        /* shards/shard_view.h */
+    struct edit_status edit_status;            /* edits/config_edits.h */
+    struct config_edits *edits;
     struct cluster_setup cluster_setup;
     struct shard_port shard_port;        /* cluster/shard_port.h */
     struct peers *peers;                 /* NULL in a cluster of one */
@@ -300,6 +309,9 @@ bool server_is_cluster_mode(const struct server *server);
 /* Whether the node knows a leader and runs commands: control/startup_gate.h no longer holds them.
  */
 bool server_serves(const struct server *server);
+
+/* Whether this user cannot log in yet, because its configured rules are on their way to the log. */
+bool server_awaits_user(const struct server *server, struct bytes name);
 
 uint64_t rate_of(const struct rate *rate); /* per second */
 void rate_sample(struct rate *rate, uint64_t count, uint64_t now_us);

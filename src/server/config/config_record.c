@@ -1,0 +1,113 @@
+/* config_record.c: see config_record.h. Each line of the encoding has a word and two numbers:
+ *
+ *   cluster HASH FORMAT
+ *   position STARTED SEEN       for each scope
+ *   NAME VALUE IS_UNSETTLED     for each item
+ *   end 0 0 */
+#include "src/server/config/config_record.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "base/table.h"
+#include "src/server/config/config_text.h"
+
+enum { FORMAT = 1 };
+
+static struct bytes name_of(const void *entry) {
+    const struct config_item *item = entry;
+    return buffer_bytes(&item->name);
+}
+
+void config_record_clear(struct config_record *record) {
+    for (uint32_t i = 0; i < config_record_count(record); i++) {
+        buffer_clear(&config_record_at(record, i)->name);
+        memory_release(config_record_at(record, i));
+    }
+    table_destroy(record->items);
+    *record = (struct config_record){0};
+}
+
+uint32_t config_record_count(const struct config_record *record) {
+    return record->items == NULL ? 0 : table_size(record->items);
+}
+
+struct config_item *config_record_at(const struct config_record *record, uint32_t index) {
+    return table_at(record->items, index);
+}
+
+struct config_item *config_record_item(struct config_record *record, struct bytes name) {
+    if (record->items == NULL) record->items = table_create(name_of, 0);
+    struct config_item *item = table_get(record->items, name);
+    if (item != NULL) return item;
+    item = memory_allocate_zeroed(sizeof(*item));
+    buffer_append_bytes(&item->name, name);
+    (void)table_add(record->items, item);
+    return item;
+}
+
+uint64_t config_record_value(const struct config_record *record, struct bytes name) {
+    const struct config_item *item = record->items == NULL ? NULL : table_get(record->items, name);
+    return item == NULL ? 0 : item->value;
+}
+
+/* --- encoding --------------------------------------------------------------------------------- */
+
+struct line {
+    struct bytes word;
+    uint64_t first, second;
+};
+
+static void put_line(struct buffer *out, struct line line) {
+    config_print_quoted(out, line.word);
+    buffer_append_format(out, " %" PRIu64 " %" PRIu64 "\n", line.first, line.second);
+}
+
+void config_record_encode(const struct config_record *record, struct buffer *out) {
+    put_line(out, (struct line){BYTES("cluster"), record->cluster, FORMAT});
+    for (int i = 0; i < EDIT_SCOPES; i++)
+        put_line(out, (struct line){BYTES("position"), record->positions[i].started,
+                                    record->positions[i].seen});
+    for (uint32_t i = 0; i < config_record_count(record); i++) {
+        const struct config_item *item = config_record_at(record, i);
+        if (item->value != 0 || item->is_unsettled)
+            put_line(out, (struct line){name_of(item), item->value, item->is_unsettled});
+    }
+    put_line(out, (struct line){.word = BYTES("end")});
+}
+
+static bool take_line(struct bytes *rest, struct config_words *words, struct line *line) {
+    struct bytes text;
+    if (!config_next_line(rest, &text) || !config_split(text, words) || words->count != 3)
+        return false;
+    line->word = words->at[0];
+    return number_parse_u64(words->at[1], &line->first) &&
+           number_parse_u64(words->at[2], &line->second);
+}
+
+static bool take_lines(struct bytes text, struct config_words *words,
+                       struct config_record *record) {
+    struct line line;
+    if (!take_line(&text, words, &line) || line.second != FORMAT) return false;
+    record->cluster = line.first;
+    for (int i = 0; i < EDIT_SCOPES; i++) {
+        if (!take_line(&text, words, &line)) return false;
+        record->positions[i] = (struct edit_position){.started = line.first, .seen = line.second};
+    }
+    while (take_line(&text, words, &line)) {
+        if (bytes_equal(line.word, BYTES("end"))) return true;
+        struct config_item *item = config_record_item(record, line.word);
+        item->value = line.first;
+        item->is_unsettled = line.second != 0;
+    }
+    return false;
+}
+
+bool config_record_decode(struct bytes text, struct config_record *record) {
+    struct config_words words = {0};
+    bool is_valid = take_lines(text, &words, record);
+    config_words_clear(&words);
+    if (!is_valid) config_record_clear(record);
+    return is_valid;
+}

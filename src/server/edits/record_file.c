@@ -1,0 +1,80 @@
+/* record_file.c: see record_file.h. */
+#include "src/server/edits/record_file.h"
+
+#include <errno.h>
+
+#include "base/hash.h"
+#include "src/server/disk/own_files.h"
+#include "src/server/os/text_file.h"
+
+/* After that of control/bootstrap.c. */
+static const uint64_t RECORD_REQUEST = (1ull << 62) + 3;
+static const uint64_t retry_interval_us = 1000L * 1000;
+
+bool record_file_read(struct record_file *file, const struct server *server) {
+    uint64_t cluster = hash_bytes(bytes_of(server->identity.cluster, IDENTITY_ID_SIZE), 0);
+    bool is_read = text_file_read(CONFIGURED_FILE_NAME, &file->text);
+    bool is_missing = !is_read && errno == ENOENT;
+    if (is_read && config_record_decode(buffer_bytes(&file->text), &file->record) &&
+        file->record.cluster == cluster)
+        return true;
+    if (!is_missing)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "%s/" CONFIGURED_FILE_NAME " is corrupt or belongs to another cluster: this start "
+                 "applies no edits of the configuration",
+                 server->directory);
+    config_record_clear(&file->record);
+    file->record.cluster = cluster;
+    return false;
+}
+
+static void encode(struct record_file *file) {
+    file->is_stale = false;
+    file->text.size = 0;
+    config_record_encode(&file->record, &file->text);
+    file->span = buffer_bytes(&file->text);
+}
+
+static void note_failure(struct record_file *file, const struct server *server, const char *why) {
+    if (file->retry_us == 0)
+        log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/" CONFIGURED_FILE_NAME ": %s",
+                 server->directory, why);
+    file->retry_us = clock_us() + retry_interval_us;
+    file->is_stale = true;
+}
+
+void record_file_write_now(struct record_file *file, const struct server *server) {
+    encode(file);
+    if (!text_file_replace(CONFIGURED_FILE_NAME, file->span, 0600))
+        note_failure(file, server, strerror(errno));
+}
+
+void record_file_clear(struct record_file *file) {
+    config_record_clear(&file->record);
+    buffer_clear(&file->text);
+}
+
+bool record_file_flush(struct record_file *file, const struct server *server) {
+    if (file->is_stale && !file->is_writing && !server->stopping && clock_us() >= file->retry_us) {
+        encode(file);
+        file->is_writing = true;
+        disk_submit(server->disk, &(struct disk_request){.number = RECORD_REQUEST,
+                                                         .call = DISK_REPLACE,
+                                                         .name = CONFIGURED_FILE_NAME,
+                                                         .sync = true,
+                                                         .spans = &file->span,
+                                                         .span_count = 1});
+    }
+    return !file->is_writing;
+}
+
+bool record_file_completed(struct record_file *file, const struct server *server,
+                           const struct disk_completion *completion) {
+    if (completion->number != RECORD_REQUEST) return false;
+    file->is_writing = false;
+    if (completion->error == ERROR_NONE)
+        file->retry_us = 0;
+    else
+        note_failure(file, server, error_text(completion->error));
+    return true;
+}

@@ -1,0 +1,27 @@
+/* record_file.h: the file `configured` in the data directory, which stores a config_record. */
+#pragma once
+
+#include "src/server/config/config_record.h"
+#include "src/server/state/server_state.h"
+
+struct record_file {
+    struct config_record record;
+    bool is_stale; /* set it after each change of the record */
+    bool is_writing;
+    uint64_t retry_us;  /* after a failed write; otherwise 0 */
+    struct buffer text; /* lent to the disk thread during a write */
+    struct bytes span;
+};
+
+/* False if there is no usable file. The record is then empty. */
+bool record_file_read(struct record_file *file, const struct server *server) MUST_USE;
+/* Blocks, so it is only for start-up. */
+void record_file_write_now(struct record_file *file, const struct server *server);
+void record_file_clear(struct record_file *file); /* after disk_close() */
+
+/* Starts a write if the file is stale. Returns true if there is nothing to wait for: the record is
+ * durable, or writing fails and is retried in the background. */
+bool record_file_flush(struct record_file *file, const struct server *server);
+/* True if this was the completion of such a write. */
+bool record_file_completed(struct record_file *file, const struct server *server,
+                           const struct disk_completion *completion);

@@ -1,0 +1,20 @@
+/* fuzz_config_record.c: a record that can be decoded has the same items after a round trip. */
+#include "src/server/config/config_record.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct config_record record = {0}, decoded = {0};
+    struct buffer text = {0};
+    if (!config_record_decode(bytes_of(data, size), &record)) return 0;
+    config_record_encode(&record, &text);
+    CHECK(config_record_decode(buffer_bytes(&text), &decoded));
+    for (uint32_t i = 0; i < config_record_count(&record); i++) {
+        const struct config_item *item = config_record_at(&record, i);
+        CHECK(config_record_value(&decoded, buffer_bytes(&item->name)) == item->value);
+    }
+    config_record_clear(&record);
+    config_record_clear(&decoded);
+    buffer_clear(&text);
+    return 0;
+}

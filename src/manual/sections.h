@@ -240,8 +240,8 @@
     DIRECTIVE(REQUIREPASS_FILE,                                                                    \
         "A file that contains requirepass. It is read at start-up, without one trailing newline.") \
     DIRECTIVE(USER,                                                                                \
-        "Defines a user, with the syntax of ACL SETUSER. These lines create the initial users "    \
-        "when a cluster is bootstrapped, and have no effect afterwards.")                          \
+        "Defines a user, with the syntax of ACL SETUSER. An added, changed or removed line "    \
+        "applies to the whole cluster when the node restarts.")                          \
     DIRECTIVE(ACLFILE,                                                                             \
         "A file of user lines, as an alternative to user directives. ACL LOAD replaces the "       \
         "cluster's users with those in the file, and ACL SAVE writes them to it.")                 \

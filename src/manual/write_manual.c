@@ -276,7 +276,7 @@ static void put_directive(enum config_id id, const char *summary) {
     put_item(row->name, summary);
     put_values(id);
     if ((row->flags & CONFIG_CLUSTER) != 0)
-        puts("Cluster setting: the value in the file applies only at bootstrap.");
+        puts("Cluster setting: after an edit of the file, a restart changes it on all nodes.");
     if ((row->flags & CONFIG_PROTECTED) != 0)
         puts("Protected: see enable\\-protected\\-configs.");
     else if ((row->flags & CONFIG_MUTABLE) != 0 && (row->flags & CONFIG_AT_START) == 0)

@@ -1279,8 +1279,8 @@ Test(server, keeps_the_clusters_settings_in_the_log, .fini = end) {
     redisFree(context);
     node_signal(cluster, 0, SIGKILL);
     begin_with(OPTIONS("--hash-max-listpack-entries", "5"));
-    expect_config("hash-max-listpack-entries", "1");
-    node_await_log(cluster, 0, "Without effect: hash-max-listpack-entries 5");
+    expect_config("hash-max-listpack-entries", "5");
+    node_await_log(cluster, 0, "applied to the cluster: hash-max-listpack-entries 5");
 }
 
 Test(server, says_which_directives_it_accepts_without_effect, .fini = end) {

@@ -467,9 +467,8 @@
     DIRECTIVE(REPL_TIMEOUT,                                                                        \
         "A replication connection is closed after this many seconds without progress.")            \
     DIRECTIVE(MIN_REPLICAS_TO_WRITE,                                                               \
-        "With fewer replicas, this node refuses its clients' writes, and all scripts except the "  \
-        "_RO commands. The other members that it can reach count, and so do its own Redis "        \
-        "replicas.")                                                                               \
+        "With fewer replicas, this node warns in its log and on its status page. Writes still "    \
+        "need only a majority. Reachable members count, and so do its own Redis replicas.")        \
     DIRECTIVE(MIN_REPLICAS_MAX_LAG,                                                                \
         "A Redis replica counts for min-replicas-to-write for this many seconds after its last "   \
         "acknowledgement. 0 turns min-replicas-to-write off.")                                     \

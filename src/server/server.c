@@ -233,9 +233,10 @@ static void exit_if_stalled(struct server *server) {
 }
 
 static void note_edits(struct server *server) {
-    if (config_edits_tend(server) || server->stop_phase != STOP_NONE) return;
+    bool is_refused = !config_edits_tend(server) || server->source_edit == SOURCE_EDIT_REFUSED;
+    if (!is_refused || server->stop_phase != STOP_NONE) return;
     server->event_loop->exit_status = 1;
-    server_stop(server, (struct stop_options){0});
+    server_stop(server, (struct stop_options){.now = true, .failover = true, .nosave = true});
 }
 
 static bool is_ready(const struct server *server) {
@@ -259,7 +260,6 @@ static void note_state(struct server *server) {
     if (runs && server->log.role == 'X') note_recovery(server);
     server->log.role = !runs ? 'X' : leads ? 'M' : 'S';
     server->write_refusal = replica_write_refusal(server->replica);
-    min_replicas_update(server);
     status_log_disk(&state->status_log, server);
     note_outage(server);
     halt_log_update(&state->halt_log, server);
@@ -273,10 +273,6 @@ static void note_state(struct server *server) {
         server->has_served = true;
     }
     startup_proposals_tend(server);
-    if (server->source_edit == SOURCE_EDIT_REFUSED && server->stop_phase == STOP_NONE) {
-        state->exit_status = 1;
-        server_stop(server, (struct stop_options){.now = true, .nosave = true});
-    }
     if (server->cluster_mode.is_expected) cluster_mode_tend(server);
     if (server->promotions != NULL) promotions_tend(server);
     if (server->plan != NULL) bootstrap_tend(server);
@@ -463,6 +459,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     storages_set_access_clock(replica_storages(server->replica), (uint32_t)(now_us / 1000000));
     saver_cron(server->saver);
     psync_cron(server);
+    min_replicas_update(server);
     history_update(server->history);
     membership_cron(server);
     shard_port_cron(server);

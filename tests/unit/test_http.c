@@ -71,6 +71,7 @@ static const struct {
     {{THREE_UP, .has_oversized_index = true}, "warning", "does not fit"},
     {{THREE_UP, .config_differs = true}, "warning", "configuration differs"},
     {{THREE_UP, .awaits_edits = true}, "starting", "edited configuration"},
+    {{THREE_UP, .lacks_replicas = true}, "warning", "fewer replicas"},
     {{THREE_UP, .has_crashed_graphs = true}, "warning", "Vector graphs are disabled"},
     {{THREE_UP, .has_failed_save = true}, "warning", "backup"},
     {{THREE_UP, .has_expiring_certificate = true}, "warning", "certificate"},

@@ -41,17 +41,6 @@ static bool may_be_forwarded(const struct session *session, const struct command
            storages_shards(replica_storages(server->replica)) != NULL;
 }
 
-static const char *refuse_write(const struct session *session, const struct command *command) {
-    const struct server *server = session->server;
-    if (!needs_log(command)) return NULL;
-    if (server->write_refusal != NULL && !may_be_forwarded(session, command))
-        return server->write_refusal;
-    bool may_write = (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
-    return server->lacks_replicas && may_write && session->owner != NULL
-               ? "NOREPLICAS Not enough good replicas to write."
-               : NULL;
-}
-
 static struct verdict hold_back(const struct server *server, const struct session *session) {
     uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
     if (clock_us() - session->last_active_us < limit_us) return verdict_wait(REASON_STARTUP);
@@ -144,9 +133,9 @@ struct verdict commands_admit(struct session *session, const struct command *com
                               "CLUSTERDOWN this node is shutting down: not executed");
     if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
         return verdict_refuse(REASON_OUT_OF_MEMORY, REPLY_NO_MEMORY);
-    const char *refusal =
-        UNLIKELY(server->restricts_writes) ? refuse_write(session, command) : NULL;
-    if (refusal != NULL) return verdict_refuse(REASON_UNAVAILABLE, refusal);
+    if (UNLIKELY(server->write_refusal != NULL) && needs_log(command) &&
+        !may_be_forwarded(session, command))
+        return verdict_refuse(REASON_UNAVAILABLE, server->write_refusal);
     bool sets = command->id == COMMAND_ID_RAFT_SET && client != NULL;
     if (UNLIKELY(sets) && cluster_settings_are_held_back(server))
         return verdict_refuse(REASON_FEATURE_LEVEL, cluster_settings_older);

@@ -17,7 +17,6 @@
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
-#include "src/server/psync/min_replicas.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
 
@@ -331,7 +330,6 @@ bool server_reconfigure(struct server *server, const struct config *wanted,
         server_look_at_memory(server);
         evictor_report(server->evictor);
         server_tell_unfit(server);
-        min_replicas_update(server);
         if (CONFIG_NUMBER(wanted, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
             replica_sync_always(server->replica);
         return true;

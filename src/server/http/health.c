@@ -301,6 +301,10 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){
             "warning", "This node's TLS certificate has expired or expires within 14 days.",
             "Replace the certificate file. The node reloads it automatically.", "operate/tls.md"};
+    if (facts->lacks_replicas)
+        return (struct health){
+            "warning", "Writes are accepted with fewer replicas than min-replicas-to-write.",
+            "Add members to the cluster, or lower the setting.", "operate/membership.md"};
     struct health shards = assess_other_shards(facts);
     if (shards.summary[0] != '\0') return shards;
     struct health health =

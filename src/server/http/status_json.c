@@ -222,6 +222,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") != 0,
         .awaits_edits = server->edit_status.is_pending,
         .config_differs = server->edit_status.differs,
+        .lacks_replicas = server->lacks_replicas,
         .has_crashed_graphs = replica_search_graphs_crashed(server->replica),
         .has_failed_save =
             bytes_equal(info_values_text(&now->info, "rdb_last_bgsave_status"), BYTES("err")),

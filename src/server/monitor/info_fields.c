@@ -389,8 +389,11 @@ static void print_loading(const struct info_facts *facts, struct buffer *out) {
                          (unsigned long long)done,
                          total == 0 ? 0.0 : 100.0 * (double)done / (double)total);
     double pace = (double)done / (double)(took_us + 1); /* bytes in a microsecond */
+    /* Clients such as ioredis sleep for the estimate, so it is 1 in the first second, as in Redis.
+     */
+    bool is_early = done == 0 || took_us < 1000000;
     buffer_append_format(out, "loading_eta_seconds:%llu\r\n",
-                         done == 0 ? 1ull : (unsigned long long)((double)left / pace / 1e6));
+                         is_early ? 1ull : (unsigned long long)((double)left / pace / 1e6));
 }
 
 static const struct saver_figures *save_figures(const struct info_facts *facts) {

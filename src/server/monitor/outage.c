@@ -40,8 +40,7 @@ static bool has_quorum(const struct raft *raft, const struct node_figures *nodes
 
 #define PRIORITY_TROUBLE                                                                           \
     "No leader is being elected, and this node has raft-priority 0: run CONFIG SET raft-priority " \
-    "1 "                                                                                           \
-    "on it, or start a node that may lead"
+    "1 on it, or start a node that may lead"
 
 bool outage_is_due_to_priority(const struct server *server) {
     if (LIKELY(CONFIG_NUMBER(&server->config, RAFT_PRIORITY) != 0)) return false;

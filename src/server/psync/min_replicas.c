@@ -24,6 +24,10 @@ static bool lacks_replicas(const struct server *server) {
 }
 
 void min_replicas_update(struct server *server) {
-    server->lacks_replicas = lacks_replicas(server);
-    server->restricts_writes = server->lacks_replicas || server->write_refusal != NULL;
+    bool lacked = server->lacks_replicas;
+    server->lacks_replicas = server->has_served && lacks_replicas(server);
+    if (server->lacks_replicas && !lacked)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Accepting writes with fewer replicas than min-replicas-to-write: a write needs "
+                 "only a majority of the members. Add members, or lower the setting");
 }

@@ -5,5 +5,6 @@
 
 #include "src/server/state/server_state.h"
 
-/* Sets server->lacks_replicas and server->restricts_writes. */
+/* Call it regularly. Sets server->lacks_replicas, and warns when that begins. Writes go on, because
+ * released versions accept them with this directive in the file. */
 void min_replicas_update(struct server *server);

@@ -264,7 +264,6 @@ struct server {
     bool has_served, ready_announced;
     const char *write_refusal; /* the error while no node has room for writes; else NULL */
     bool lacks_replicas;       /* min_replicas.h */
-    bool restricts_writes;     /* either of these two, so that a command needs only one test */
     struct last_run *last_run;
     struct import *import; /* the dump.rdb that this start takes over; else NULL */
     uint64_t loaded_us;    /* the last turn in which the node had its data: replica_is_unloaded() */

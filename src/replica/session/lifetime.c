@@ -120,6 +120,10 @@ static bool has_commands_left(const struct session *session) {
 void session_order_departure(struct replica *replica, struct session *session) {
     if (session->closed || session->is_departure_ordered) return;
     bool unsubscribes = session->subscriptions > 0 && !has_commands_left(session);
+    /* The record also ends subscriptions, which the commands behind a possible wait still need. */
+    if (session->subscriptions > 0 && !unsubscribes && !session_waits_for_keys(session) &&
+        session->input_consumed < session->input.size)
+        return;
     if (session->is_standalone)
         session->is_departure_ordered =
             replica->callbacks->gateway->depart(replica, session, unsubscribes);

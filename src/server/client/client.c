@@ -227,8 +227,7 @@ void clients_close_all(struct server *server) {
  * CLIENT PAUSE is gone when it sends no more, as in Redis. */
 static bool is_answered(struct client *client) {
     const struct session *session = client->session;
-    if (session_waits_for_keys(session)) return true;
-    if (session_awaits_index(session))
+    if (session_waits_for_keys(session) || session_awaits_index(session))
         return session->output.size == 0 && !client_is_sending(client);
     bool has_requests = session->paused && !session_is_stopped(session);
     return session->pending_count == 0 && session->output.size == 0 && !has_requests &&
@@ -966,8 +965,8 @@ static void look_at(struct client *client, uint64_t now_us) {
     if (client->closing) return;
     /* Backpressure may keep the end of its input unread, and its wait no longer times out. */
     bool has_left_wait = session->departure != DEPARTURE_NONE && session_waits_for_keys(session);
-    if (has_left_wait ||
-        (client->input_ended && (is_answered(client) || is_gone(client, now_us)))) {
+    if ((has_left_wait || client->input_ended) &&
+        (is_answered(client) || is_gone(client, now_us))) {
         client_close_later(client);
     } else if (is_timed_out(client, now_us)) {
         log_line(&client->server->log, LOG_LEVEL_VERBOSE, "Closing idle client");

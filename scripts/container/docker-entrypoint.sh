@@ -27,6 +27,8 @@ CLUSTER_VARIABLES=(NODES CLUSTER_{CREATOR,REPLICAS,DYNAMIC_IPS,PREFERRED_ENDPOIN
     CLUSTER_ANNOUNCE_{IP,PORT,BUS_PORT,HOSTNAME})
 SENTINEL_VARIABLES=(MASTER_SET SENTINEL_{QUORUM,DOWN_AFTER_MILLISECONDS,FAILOVER_TIMEOUT,PASSWORD,TLS_ENABLED}
     SENTINEL_{DATA_DIR,RESOLVE_HOSTNAMES} SENTINEL_ANNOUNCE_{IP,PORT,HOSTNAMES})
+# A server that a shell starts must not miss these.
+SHELL_VARIABLES=(ARGS EXTRA_FLAGS ACLFILE TLS_ENABLED DISABLE_COMMANDS REPLICATION_MODE NODES)
 
 # Full names. The server warns about the modules that it lacks.
 MODULE_VARIABLES=(REDISEARCH_ARGS:redisearch.so REDISJSON_ARGS:rejson.so REDISBLOOM_ARGS:redisbloom.so
@@ -119,17 +121,18 @@ add_defaults() {
 # Sets `words`. As in the other images, quotes have no special meaning.
 split() { read -r -d '' -a words <<<"$1" || true; }
 
-# configured PATTERN: prints the last value that the user gives to one of these directives. Included files are not read.
-configured() {
+# Prints the user's directives, one in each line. Included files are not read.
+given_lines() {
     local file line=" ${options[*]}"
-    {
-        echo "${HAMOK_DEFAULTS-}"
-        for file in "$overrides" "$config_file"; do
-            if [[ -f $file && -r $file ]]; then cat -- "$file" && echo; fi
-        done
-        echo "${line// --/$'\n'}"
-    } | sed -En "s/[\"']?\s*$//; s/^\s*($1)\s+[\"']?//Ip" | tail -n 1
+    echo "${HAMOK_DEFAULTS-}"
+    for file in "$overrides" "$config_file"; do
+        if [[ -f $file && -r $file ]]; then cat -- "$file" && echo; fi
+    done
+    echo "${line// --/$'\n'}"
 }
+
+# configured PATTERN: prints the last value that the user gives to one of these directives.
+configured() { given_lines | sed -En "s/[\"']?\s*$//; s/^\s*($1)\s+[\"']?//Ip" | tail -n 1; }
 
 first_existing() {
     local path
@@ -265,8 +268,11 @@ set_access() {
 
     if read_variable PASSWORD; then
         word=$(configured requirepass)
+        if [ -z "$word" ] && grep -Eiq '^\s*requirepass(\s|$)' <<<"$(given_lines)"; then
+            fail "an empty requirepass would override $variable: remove one of them"
+        fi
         [[ -z $word || $word == "$value" ]] || warn "the directive requirepass overrides $variable"
-    elif ! read_variable ACLFILE && [ -z "$(configured 'requirepass|requirepass-file|aclfile|user')" ]; then
+    elif ! read_variable ACLFILE && [ -z "$(configured 'requirepass|requirepass-file|aclfile|user|include')" ]; then
         # Users of Bitnami's images rely on this check when a password variable is empty by mistake.
         variable=ALLOW_EMPTY_PASSWORD value=yes
         [[ $volume != /bitnami/* ]] || value=no
@@ -312,6 +318,19 @@ configure_server() {
     set_persistence
     set_modules
     [ -z "$overrides" ] || HAMOK_DEFAULTS+=$'\n'$(print_line include "$overrides")
+}
+
+# run_other COMMAND...: the arguments of a server in a shell command are unknown, so most variables cannot be merged.
+run_other() {
+    local name
+    [[ ${1##*/} =~ ^(ba|da)?sh$ && $* =~ (hamok|redis|valkey)-server && $* != *docker-entrypoint.sh* ]] || run "$@"
+    for name in "${SHELL_VARIABLES[@]}"; do
+        if read_variable "$name" && [[ $* != *"$variable"* && ! $value =~ ^(no|master|primary)$ ]]; then
+            fail "$variable does not apply in a shell command: put docker-entrypoint.sh before the server's name"
+        fi
+    done
+    set_directory
+    run "$@"
 }
 
 run() {
@@ -361,7 +380,7 @@ program=()
 until [[ ${1##*/} =~ ^(hamok|redis|valkey)-server$ ]]; do
     program+=("$1")
     shift
-    [[ $# -gt 0 && ${program[0]##*/} =~ ^($WRAPPERS)$ ]] || run "${program[@]}" "$@"
+    [[ $# -gt 0 && ${program[0]##*/} =~ ^($WRAPPERS)$ ]] || run_other "${program[@]}" "$@"
 done
 program+=("$1")
 options=("${@:2}")

@@ -90,11 +90,21 @@ static bool has_written_since(int64_t since_ns) {
     return has_written;
 }
 
+/* Whether all files were copied, or got another owner, since the node's last write. Their times
+ * then say nothing about one of them. */
+static bool is_directory_touched(void) {
+    struct known_dump identity;
+    return known_dumps_look("node", &identity) && !has_written_since(identity.changed_ns - 1);
+}
+
 /* After a crash, the record is as old as the last start. A file that arrived during that run, such
  * as the output of a backup job, must not prevent the restart. */
 static bool is_new(const struct last_run *run, enum field field, struct input input) {
     if (!run->is_known || input.contents == 0 || input.contents == run->fields[field]) return false;
-    return run->fields[FIELD_IDENTITY_WRITTEN] != 0 || !has_written_since(input.changed_ns);
+    if (run->fields[FIELD_IDENTITY_WRITTEN] == 0)
+        return !has_written_since(input.changed_ns) && !is_directory_touched();
+    /* Deleting a part of an imported AOF changes its fingerprint too. */
+    return field != FIELD_AOF || run->fields[field] == 0 || !has_written_since(input.changed_ns);
 }
 
 /* The newest backup has the same contents as the node's own dump, so only its modification time
@@ -106,7 +116,8 @@ bool last_run_has_new_dump(const struct server *server) {
     if (known_dumps_judge(name) == DUMP_FOREIGN && is_new(run, FIELD_DUMP, dump)) return true;
     uint64_t identity_ns = run->fields[FIELD_IDENTITY_WRITTEN];
     return run->is_known && dump.contents != 0 && identity_ns != 0 &&
-           identity_ns == written_ns("node") && run->fields[FIELD_DUMP_WRITTEN] != written_ns(name);
+           identity_ns == written_ns("node") &&
+           run->fields[FIELD_DUMP_WRITTEN] != written_ns(name) && !is_directory_touched();
 }
 
 bool last_run_has_new_aof(const struct server *server) {

@@ -20,6 +20,15 @@ enum edit_verdict edit_history_check(const struct edit_history *history, struct 
     return EDIT_NEW;
 }
 
+bool edit_history_ends_with_author(const struct edit_history *history, struct edit edit,
+                                   struct edit_position position) {
+    const struct edit *edits = (const struct edit *)(const void *)history->edits.data;
+    size_t left = history->edits.size / sizeof(edit);
+    for (uint64_t number = history->count; left > 0 && number > position.started; number--)
+        if (edits[--left].item == edit.item) return edits[left].author == edit.author;
+    return false;
+}
+
 void edit_history_add(struct edit_history *history, struct edit edit) {
     if (history->edits.size == EDIT_HISTORY_MAX * sizeof(edit))
         buffer_consume(&history->edits, sizeof(edit));

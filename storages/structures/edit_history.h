@@ -34,6 +34,9 @@ enum edit_verdict {
 
 enum edit_verdict edit_history_check(const struct edit_history *history, struct edit edit,
                                      struct edit_position position);
+/* Whether this author has made the latest edit of the item, after its previous start. */
+bool edit_history_ends_with_author(const struct edit_history *history, struct edit edit,
+                                   struct edit_position position);
 void edit_history_add(struct edit_history *history, struct edit edit);
 void edit_history_clear(struct edit_history *history);
 

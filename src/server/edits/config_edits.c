@@ -8,6 +8,7 @@
 #include "src/server/acl/user_files.h"
 #include "src/server/acl/user_lines.h"
 #include "src/server/client/client.h"
+#include "src/server/control/cluster_settings.h"
 #include "src/server/control/startup_proposals.h"
 #include "src/server/edits/edit_queue.h"
 #include "src/server/edits/record_file.h"
@@ -58,8 +59,8 @@ void config_edits_open(struct server *server) {
 /* Releases without a record have tracked only requirepass, in the file `access`. */
 static void create_record(struct config_edits *edits, const struct server *server) {
     record_files(edits);
-    config_record_item(&edits->file.record, ITEM_PASSWORD)->is_unsettled =
-        auth_cache_has_new_password(server);
+    if (auth_cache_has_new_password(server))
+        config_record_item(&edits->file.record, ITEM_PASSWORD)->value = ITEM_OTHER_VALUE;
     record_file_write_now(&edits->file, server);
 }
 
@@ -140,6 +141,10 @@ static void follow_history(struct config_edits *edits, const struct server *serv
         /* A group that joins other shards takes their history, which may be shorter. */
         uint64_t started = is_start || count < position->started ? count : position->started;
         edits->file.is_stale |= started != position->started || count != position->seen;
+        /* Another node's edit may have made this node's files outdated. */
+        if (count != position->seen && edits->phase == PHASE_RUNNING &&
+            !server->edit_status.differs)
+            edits->phase = PHASE_COMPARING;
         *position = (struct edit_position){.started = started, .seen = count};
     }
 }
@@ -233,7 +238,15 @@ static void note_files(struct config_edits *edits) {
 
 void config_edits_note_rewrite(struct server *server, const struct config *reloaded) {
     struct configured *files = &server->edits->files;
+    const struct configured before = *files;
     configured_set_directives(files, reloaded);
+    /* A value that the rewrite did not write is from an included file, and may be an edit. */
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT && server->edits->phase != PHASE_OFF; id++) {
+        if (!files->is_given[id] || files->values[id] == cluster_settings_value(server, id))
+            continue;
+        files->values[id] = before.values[id];
+        files->is_given[id] = before.is_given[id];
+    }
     if (!files->has_acl_file) {
         log_arguments_clear(&files->users);
         user_lines_add(reloaded, &files->users);

@@ -58,18 +58,12 @@ static struct bytes rules_of(struct bytes line) {
 
 /* --- items ------------------------------------------------------------------------------------ */
 
-/* acl-pubsub-default is a part of the rules, unless they override it. */
-static uint64_t hash_user(const struct configured *files, struct bytes line) {
+static uint64_t hash_user(struct bytes line) {
     uint64_t hash = 0;
-    bool inherits_channels = files->all_channels;
     struct bytes rest = rules_of(line);
-    for (struct bytes rule; user_line_next_rule(&rest, &rule);) {
+    for (struct bytes rule; user_line_next_rule(&rest, &rule);)
         hash = bytes_equal(rule, BYTES("reset")) ? 0 : hash_bytes(rule, hash);
-        inherits_channels &= !bytes_equal(rule, BYTES("resetchannels")) &&
-                             !bytes_equal(rule, BYTES("allchannels")) &&
-                             !bytes_equal(rule, BYTES("&*"));
-    }
-    return hash_chain(hash, inherits_channels);
+    return hash;
 }
 
 static void put(struct config_record *record, struct bytes name, uint64_t hash) {
@@ -93,7 +87,7 @@ void configured_describe(const struct configured *files, struct config_record *r
         name.size = 0;
         buffer_append_bytes(&name, BYTES(ITEM_USER));
         buffer_append_bytes(&name, user_line_name(files->users.args[i]));
-        put(record, buffer_bytes(&name), hash_user(files, files->users.args[i]));
+        put(record, buffer_bytes(&name), hash_user(files->users.args[i]));
     }
     buffer_clear(&name);
 }

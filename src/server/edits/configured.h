@@ -15,6 +15,9 @@
 #define ITEM_ACL_FILE BYTES("aclfile")
 #define ITEM_CONFIG_FILE BYTES("file")
 
+/* As the value of an item, this differs from every configured one, whose hashes are odd. */
+enum { ITEM_OTHER_VALUE = 2 };
+
 struct configured { /* A zeroed one is empty. */
     int64_t values[CONFIG_ROW_COUNT];
     bool is_given[CONFIG_ROW_COUNT];

@@ -47,6 +47,10 @@ static enum rank rank_of(struct bytes item) {
 }
 
 static void mark_changes(struct config_record *previous, const struct config_record *current) {
+    /* The ACL file no longer overrides requirepass. */
+    if (is_configured(previous, ITEM_ACL_FILE) && !is_configured(current, ITEM_ACL_FILE) &&
+        is_configured(previous, ITEM_PASSWORD) && !is_configured(current, ITEM_DEFAULT_USER))
+        config_record_item(previous, ITEM_PASSWORD)->value = ITEM_OTHER_VALUE;
     for (uint32_t i = 0; i < config_record_count(current); i++)
         (void)config_record_item(previous, buffer_bytes(&config_record_at(current, i)->name));
     for (uint32_t i = 0; i < config_record_count(previous); i++) {
@@ -54,10 +58,6 @@ static void mark_changes(struct config_record *previous, const struct config_rec
         item->is_unsettled |=
             item->value != config_record_value(current, buffer_bytes(&item->name));
     }
-    /* The ACL file no longer overrides requirepass. */
-    if (is_configured(previous, ITEM_ACL_FILE) && !is_configured(current, ITEM_ACL_FILE) &&
-        is_configured(current, ITEM_PASSWORD) && !is_configured(current, ITEM_DEFAULT_USER))
-        config_record_item(previous, ITEM_PASSWORD)->is_unsettled = true;
 }
 
 struct edit_queue *edit_queue_create(struct server *server, const struct configured *files,
@@ -98,20 +98,24 @@ static struct storages *storages_of(const struct edit_queue *queue) {
     return replica_storages(queue->server->replica);
 }
 
+static bool has_changed(const struct edit_queue *queue, struct bytes item) {
+    return config_record_value(queue->previous, item) != config_record_value(&queue->current, item);
+}
+
 static bool password_applies(const struct edit_queue *queue) {
     if (storages_level(storages_of(queue)) < LEVEL_OF_USERS) return false;
-    if (config_record_item(queue->previous, ITEM_DEFAULT_USER)->is_unsettled) return false;
     const struct user *user =
         storages_user(storages_of(queue), queue->server->registry, USER_DEFAULT);
     /* While each node has its own password, a change concerns only that node's clients. */
     if (user == NULL || (user->flags & USER_KEEPS_OWN) != 0)
-        return !is_configured(queue->previous, ITEM_PASSWORD);
+        return !is_configured(queue->previous, ITEM_PASSWORD) &&
+               !has_changed(queue, ITEM_DEFAULT_USER);
     bool replaces_password = (user->flags & USER_NEEDS_NO_PASSWORD) == 0;
     if (!is_configured(&queue->current, ITEM_DEFAULT_USER))
         return replaces_password || !queue->files->has_acl_file;
     /* CONFIG REWRITE writes a `user default` line beside requirepass. */
     return replaces_password && !queue->files->has_acl_file &&
-           is_configured(&queue->current, ITEM_PASSWORD);
+           !has_changed(queue, ITEM_DEFAULT_USER) && is_configured(&queue->current, ITEM_PASSWORD);
 }
 
 static bool applies(const struct edit_queue *queue, struct bytes item) {
@@ -164,6 +168,28 @@ static enum edit_verdict verdict_of(const struct edit_queue *queue, struct bytes
     enum edit_scope scope = scope_of(item);
     return edit_history_check(storages_edits(storages_of(queue), scope), edit_of(queue, item),
                               queue->previous->positions[scope]);
+}
+
+/* The files are as they were before a start that did not finish, and that start did not apply the
+ * item. Applying the old value could undo a CONFIG SET. */
+static bool is_withdrawn(const struct edit_queue *queue, struct bytes item) {
+    enum edit_scope scope = scope_of(item);
+    return !has_changed(queue, item) &&
+           !edit_history_ends_with_author(storages_edits(storages_of(queue), scope),
+                                          edit_of(queue, item), queue->previous->positions[scope]);
+}
+
+/* Both requirepass and `user default` set that user's password, so an edit of one can be outdated
+ * by an edit of the other. */
+static bool has_outdated_password(const struct edit_queue *queue, struct bytes item) {
+    if (rank_of(item) != RANK_DEFAULT_USER) return false;
+    struct bytes other = bytes_equal(item, ITEM_PASSWORD) ? ITEM_DEFAULT_USER : ITEM_PASSWORD;
+    struct edit_position position = queue->previous->positions[EDIT_SCOPE_CATALOG];
+    /* A removal falls back to the other item, whose unchanged value is older than any edit. */
+    if (!is_configured(&queue->current, item) && !has_changed(queue, other))
+        position.seen = position.started;
+    return edit_history_check(storages_edits(storages_of(queue), EDIT_SCOPE_CATALOG),
+                              edit_of(queue, other), position) == EDIT_OUTDATED;
 }
 
 /* --- reporting -------------------------------------------------------------------------------- */
@@ -292,12 +318,13 @@ enum edit_progress edit_queue_advance(struct edit_queue *queue) {
         order_timing(queue);
         struct bytes item = queue->items[queue->next];
         enum edit_verdict verdict = verdict_of(queue, item);
-        if (verdict != EDIT_NEW)
-            finish_item(queue, verdict);
-        else if (applies(queue, item))
+        if (verdict == EDIT_NEW && has_outdated_password(queue, item)) verdict = EDIT_OUTDATED;
+        if (is_withdrawn(queue, item) || (verdict == EDIT_NEW && !applies(queue, item)))
+            queue->next++;
+        else if (verdict == EDIT_NEW)
             submit(queue, item);
         else
-            queue->next++;
+            finish_item(queue, verdict);
     }
     return queue->is_refused ? EDITS_REFUSED : EDITS_DONE;
 }

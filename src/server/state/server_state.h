@@ -130,7 +130,7 @@ struct startup_gate {
 struct edit_status {
     bool is_pending;     /* edits of this node's files are not applied yet */
     struct buffer users; /* of struct bytes: the users that they concern */
-    bool differs;        /* the files have differed from the cluster ever since the start */
+    bool differs;        /* the files differ from the cluster, since a start or an edit */
 };
 
 struct leader_outage {

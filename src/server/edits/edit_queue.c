@@ -123,9 +123,10 @@ static bool applies(const struct edit_queue *queue, struct bytes item) {
     enum config_id id = configured_setting_of(item);
     if (id == CONFIG_ROW_COUNT) return true;
     uint32_t level = storages_level(storages_of(queue));
-    /* more_databases.h raises it when the feature level allows that. */
-    if (id == CONFIG_DATABASES_ROW)
-        return settings_level_of_databases(queue->files->values[id]) <= level;
+    /* A new line above the default asks for at least that many, which more_databases.h provides. */
+    if (id == CONFIG_DATABASES_ROW && queue->files->values[id] > STORAGES_DATABASES_DEFAULT)
+        return is_configured(queue->previous, item) &&
+               settings_level_of_databases(queue->files->values[id]) <= level;
     /* A chart that is rolled back to one shard drops the line. Only an explicit "no" is refused. */
     if (id == CONFIG_CLUSTER_ENABLED_ROW && !queue->files->is_given[id] &&
         !cluster_mode_may_end(storages_of(queue))) {

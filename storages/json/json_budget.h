@@ -10,6 +10,8 @@ struct json_budget {
     uint64_t work; /* what is left; 0: exhausted, and all results are void */
     /* Whether the caller may hold this many temporary bytes. If not, it sets `work` to 0. */
     bool (*permits)(struct json_budget *budget, uint64_t bytes);
+    /* Called for an unsupported regular expression, and may set `work` to 0. NULL is allowed. */
+    void (*refuse_pattern)(struct json_budget *budget);
 };
 
 static inline bool json_spend(struct json_budget *budget, uint64_t units) {

@@ -133,6 +133,16 @@ static bool is_copied(const struct command_call *call) {
     return call->is_imported || command_is_from_source(call);
 }
 
+static void refuse_pattern(struct json_budget *budget) {
+    struct json_call *json = (struct json_call *)budget;
+    if (json->is_admitted || budget->work == 0 || is_copied(json->call) ||
+        storages_level(json->call->storages) < LEVEL_OF_REGEX_ERRORS)
+        return;
+    (void)json_fail(json, "ERR the regular expression is too large, or uses syntax that is not "
+                          "supported: \\p, && in a class, or a flag other than i, s and m");
+    (void)abandon(json);
+}
+
 size_t json_size_max(const struct json_call *json) {
     int64_t size = storages_settings(json->call->storages)->proto_max_bulk_len;
     return size > JSON_SIZE_MAX || is_copied(json->call) ? JSON_SIZE_MAX : (size_t)size;
@@ -148,7 +158,7 @@ static void report_exhaustion(struct json_call *json) {
 }
 
 void json_call_run(struct command_call *call, void (*run)(struct json_call *json)) {
-    struct json_call json = {.budget = {1, permits},
+    struct json_call json = {.budget = {1, permits, refuse_pattern},
                              .granted = 1,
                              .call = call,
                              .reply_mark = reply_size(call),

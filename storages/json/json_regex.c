@@ -53,9 +53,11 @@ static void find_prefix(struct json_regex *regex) {
     regex->is_literal = at[regex->literal_ends_text].operation == REGEX_MATCH;
 }
 
-struct json_regex *json_regex_create(struct bytes pattern, uint64_t *budget) {
+struct json_regex *json_regex_create(struct bytes pattern, uint64_t *budget, bool *is_unsupported) {
     struct regex_program program = {0};
-    if (!regex_spend(budget, CREATE_COST) || !regex_compile(&program, pattern, budget)) {
+    bool is_compiled = regex_spend(budget, CREATE_COST) && regex_compile(&program, pattern, budget);
+    *is_unsupported = program.is_unsupported;
+    if (!is_compiled) {
         regex_program_clear(&program);
         return NULL;
     }

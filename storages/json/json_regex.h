@@ -23,8 +23,9 @@ struct json_regex;
  * too small, it sets *budget to 0 and gives up. The work depends only on the pattern and text. */
 
 /* NULL if the pattern is malformed or exceeds a limit in json_regex_program.h. Such a pattern
- * matches nothing. */
-struct json_regex *json_regex_create(struct bytes pattern, uint64_t *budget);
+ * matches nothing. *is_unsupported is set if RedisJSON may find other matches: beyond a limit, and
+ * for \p, && in a class, and the flags x, u, U and R. */
+struct json_regex *json_regex_create(struct bytes pattern, uint64_t *budget, bool *is_unsupported);
 void json_regex_destroy(struct json_regex *regex); /* NULL is allowed. */
 
 /* Whether the pattern matches any part of the text, which must be valid UTF-8. NULL is allowed. */

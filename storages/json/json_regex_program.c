@@ -46,6 +46,12 @@ static inline bool take(struct compiler *compiler, const char *text) {
     return true;
 }
 
+/* For a pattern that RedisJSON may accept. Returns false. */
+static bool fail_as_unsupported(struct compiler *compiler) {
+    compiler->program->is_unsupported = true;
+    return false;
+}
+
 static bool is_ascii_word_character(int byte) {
     return byte >= 0 && byte < REGEX_ASCII_END && regex_is_word_character((uint32_t)byte);
 }
@@ -91,6 +97,7 @@ static bool take_character(struct compiler *compiler, uint32_t *code) {
     if (*code == 'x') return take_hex_character(compiler, 2, code);
     if (*code == 'u') return take_hex_character(compiler, 4, code);
     if (*code == 'U') return take_hex_character(compiler, 8, code);
+    if (*code == 'p' || *code == 'P') return fail_as_unsupported(compiler);
     *code = (uint32_t)controls[*code];
     return *code != 0;
 }
@@ -101,7 +108,10 @@ static size_t here(const struct compiler *compiler) {
 
 /* Appends `count` uninitialized instructions. NULL if the size limit or the budget forbids it. */
 static struct regex_instruction *extend(struct compiler *compiler, size_t count) {
-    if (here(compiler) + count > JSON_REGEX_PROGRAM_MAX) return NULL;
+    if (here(compiler) + count > JSON_REGEX_PROGRAM_MAX) {
+        (void)fail_as_unsupported(compiler);
+        return NULL;
+    }
     if (!regex_spend(compiler->budget, count * INSTRUCTION_COST)) return NULL;
     struct buffer *instructions = &compiler->program->instructions;
     size_t size = count * sizeof(struct regex_instruction);
@@ -227,6 +237,8 @@ static bool read_class_item(struct compiler *compiler) {
 static bool read_class(struct compiler *compiler) {
     begin_class(compiler, take(compiler, "^"));
     do {
+        /* An intersection. Older feature levels take its characters for members. */
+        compiler->program->is_unsupported |= next_is(compiler, "&&");
         if (!read_class_item(compiler)) return false;
     } while (!take(compiler, "]"));
     return emit_class(compiler);
@@ -242,6 +254,7 @@ static bool read_flags(struct compiler *compiler) {
                             : letter == 's' ? DOT_MATCHES_NEWLINE
                             : letter == 'm' ? MULTILINE
                                             : 0;
+            if (letter > 0 && strchr("xuUR", letter) != NULL) return fail_as_unsupported(compiler);
             if (flag == 0) break;
             named |= flag;
         }
@@ -263,7 +276,7 @@ static bool read_group(struct compiler *compiler, bool *is_repeatable) {
         *is_repeatable = take(compiler, ":");
         if (!*is_repeatable) return take(compiler, ")");
     }
-    if (compiler->depth == JSON_REGEX_DEPTH_MAX) return false;
+    if (compiler->depth == JSON_REGEX_DEPTH_MAX) return fail_as_unsupported(compiler);
     compiler->depth++;
     if (!read_alternatives(compiler)) return false;
     compiler->depth--;
@@ -318,7 +331,8 @@ static bool read_atom(struct compiler *compiler, bool *is_repeatable) {
 }
 
 static bool take_count(struct compiler *compiler, uint32_t *count) {
-    return take_number(compiler, 10, 8, count) > 0 && *count <= JSON_REGEX_COUNT_MAX;
+    if (take_number(compiler, 10, 8, count) == 0) return false;
+    return *count <= JSON_REGEX_COUNT_MAX || fail_as_unsupported(compiler);
 }
 
 static bool take_quantifier(struct compiler *compiler, struct repetition *repetition) {
@@ -391,9 +405,9 @@ static bool read_alternatives(struct compiler *compiler) {
 }
 
 bool regex_compile(struct regex_program *program, struct bytes pattern, uint64_t *budget) {
-    if (pattern.size > JSON_REGEX_PATTERN_MAX) return false;
-    if (!regex_spend(budget, pattern.size * PATTERN_BYTE_COST)) return false;
     struct compiler compiler = {.program = program, .rest = pattern, .budget = budget};
+    if (pattern.size > JSON_REGEX_PATTERN_MAX) return fail_as_unsupported(&compiler);
+    if (!regex_spend(budget, pattern.size * PATTERN_BYTE_COST)) return false;
     return read_alternatives(&compiler) && compiler.rest.size == 0 &&
            emit(&compiler, (struct regex_instruction){REGEX_MATCH});
 }

@@ -49,6 +49,7 @@ struct regex_class {
 /* Arrays of struct regex_instruction, regex_class and regex_range. */
 struct regex_program {
     struct buffer instructions, classes, ranges;
+    bool is_unsupported; /* see json_regex_create(); also set if the compilation fails */
 };
 
 /* Fills a zeroed program. False if the pattern is malformed or too large, or the budget too small.

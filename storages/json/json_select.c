@@ -138,7 +138,11 @@ static struct json_regex *compile(struct selection *selection, const struct json
         buffer_append_bytes(&selection->pattern, BYTES(")\\z"));
         text = buffer_bytes(&selection->pattern);
     }
-    return json_regex_create(text, &selection->budget->work);
+    struct json_budget *budget = selection->budget;
+    bool is_unsupported;
+    struct json_regex *regex = json_regex_create(text, &budget->work, &is_unsupported);
+    if (is_unsupported && budget->refuse_pattern != NULL) budget->refuse_pattern(budget);
+    return regex;
 }
 
 static bool matches_pattern(struct selection *selection, const struct json_path_node *test,

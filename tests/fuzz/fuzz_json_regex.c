@@ -11,7 +11,7 @@ static void check_without_shortcuts(struct bytes pattern, struct bytes text, boo
     buffer_append_bytes(&longer, BYTES("\\b\\B|"));
     buffer_append_bytes(&longer, pattern);
     uint64_t budget = BUDGET;
-    struct json_regex *regex = json_regex_create(buffer_bytes(&longer), &budget);
+    struct json_regex *regex = json_regex_create(buffer_bytes(&longer), &budget, &(bool){false});
     bool is_match = json_regex_search(regex, text, &budget);
     if (regex != NULL && budget > 0) CHECK(is_match == expected);
     json_regex_destroy(regex);
@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct bytes pattern = bytes_of(data, (size_t)(line_feed - data));
     struct bytes text = bytes_of(line_feed + 1, size - pattern.size - 1);
     uint64_t budget = BUDGET;
-    struct json_regex *regex = json_regex_create(pattern, &budget);
+    struct json_regex *regex = json_regex_create(pattern, &budget, &(bool){false});
     uint64_t again = budget;
     bool is_match = json_regex_search(regex, text, &budget);
     CHECK(json_regex_search(regex, text, &again) == is_match);

@@ -409,6 +409,33 @@ Test(json_limits, the_copies_of_a_document_count_together) {
     expect("json.set new $ '<190000 x>'", "+OK");
 }
 
+Test(json_limits, an_unsupported_regular_expression_is_an_error) {
+    static const char *const patterns[] = {
+        "\\\\pL",  "(?U)b",         "(?ix)b",   "[a-z&&b]",
+        "b{1001}", "(a{1000}){17}", "<8193 a>", "<65 (><65 )>",
+    };
+    static const char *const commands[] = {"json.get k $[?(@=~'%s')]", "json.del k $[?(@=~'%s')]",
+                                           "json.set k $[?(@=='b'||match(@,'%s'))] 1"};
+    for (size_t i = 0; i < COUNT_OF(patterns); i++) {
+        char line[100];
+        box.storages->level = LEVEL_OF_REGEX_ERRORS;
+        expect("json.set k $ ['b','-']", "+OK");
+        for (size_t c = 0; c < COUNT_OF(commands); c++) {
+            const char *hole = strstr(commands[c], "%s");
+            snprintf(line, sizeof(line), "%.*s%s%s", (int)(hole - commands[c]), commands[c],
+                     patterns[i], hole + 2);
+            expect(line, "-ERR the regular expression");
+        }
+        box.is_imported = true;
+        expect(line, "+OK");
+        box.is_imported = false;
+        box.storages->level--;
+        expect(line, "+OK");
+    }
+    box.storages->level++;
+    expect("json.get k $[?(@=~'(?=b)')]", "$2\r\n[]");
+}
+
 Test(json_limits, restore_needs_room_for_its_copies) {
     expect("json.set k $ '<1200000 x>'", "+OK");
     struct buffer payload = {0};

@@ -12,7 +12,7 @@
 
 static struct json_regex *create(struct bytes pattern) {
     uint64_t budget = UINT64_MAX;
-    return json_regex_create(pattern, &budget);
+    return json_regex_create(pattern, &budget, &(bool){false});
 }
 
 static bool search(struct json_regex *regex, struct bytes text) {
@@ -192,7 +192,8 @@ Test(json_regex, work_is_linear_repeatable_and_limited) {
     }
     buffer_clear(&text);
     uint64_t budget = 1000;
-    cr_expect(json_regex_create(BYTES("(a{1000}){0}"), &budget) == NULL && budget == 0);
+    cr_expect(json_regex_create(BYTES("(a{1000}){0}"), &budget, &(bool){false}) == NULL &&
+              budget == 0);
 }
 
 enum { TEXT_MAX = 7 };

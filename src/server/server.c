@@ -321,6 +321,7 @@ static void end_turn(struct server *server) {
     leader_notice_tend(&server->event_loop->leader_notice, server);
     hand_out(server);
     /* This comes before the apply, so that an element popped for one of them is put back. */
+    clients_note_leader(server);
     if (server->closing != NULL) clients_close_marked(server);
     enum flush_result flushed = FLUSHED_EVERYTHING;
     for (int round = 0; round < ROUNDS_MAX && flushed == FLUSHED_EVERYTHING; round++) {

@@ -50,6 +50,7 @@ struct client_list {
     struct client *readable;    /* found so by this turn's poll, and not yet read from */
     uint64_t commands_gone;     /* processed for clients that have left */
     struct buffer spare_output; /* lent to clients with large replies, so it stays in the cache */
+    uint64_t served_term;       /* for clients_note_leader(); 0 while the node does not serve */
     struct hangups hangups;
     struct holds holds;
     struct ev_timer hold_timer; /* active while any output is held */
@@ -221,6 +222,28 @@ void clients_close_all(struct server *server) {
     server->closing = NULL;
     while (server->clients != NULL)
         close_now(server->clients);
+}
+
+/* Its first unanswered command is a blocking one that takes an element, and has not run yet. */
+static bool is_about_to_pop(struct client *client) {
+    const struct session *session = client->session;
+    const struct command *command = session->last_command;
+    bool is_first = session->wait.reason != REASON_NONE
+                        ? session->pending_count == 0 && !session->in_multi
+                        : session->pending_count == 1 && session->waiting_locals > 0;
+    return is_first && command != NULL && command->blocks_on != 0 &&
+           (command->flags & COMMAND_WRITE) != 0 && session->output.size == 0 &&
+           !client_is_sending(client);
+}
+
+void clients_note_leader(struct server *server) {
+    struct replica *replica = server->replica;
+    uint64_t term = replica_serves(replica) ? raft_term(replica_raft(replica)) : 0;
+    if (LIKELY(term == server->client_list->served_term)) return;
+    server->client_list->served_term = term;
+    for (struct client *client = server->clients; client != NULL; client = client->next)
+        if (client->session->departure != DEPARTURE_NONE && is_about_to_pop(client))
+            client_close_later(client);
 }
 
 /* Nothing is owed to this client any more. One that waits for a key, a search index or the end of
@@ -608,7 +631,9 @@ static void end_input(struct client *client) {
     ev_io_stop(client->server->loop, &client->read_watcher);
     client->input_ended = true;
     replica_client_departs(client->server->replica, client->session, DEPARTURE_INPUT_ENDED);
-    if (is_answered(client)) client_close_later(client);
+    if (is_answered(client) ||
+        (is_about_to_pop(client) && !replica_serves(client->server->replica)))
+        client_close_later(client);
 }
 
 enum receipt { RECEIPT_NOTHING, RECEIPT_BYTES, RECEIPT_END, RECEIPT_ERROR };

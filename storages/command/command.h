@@ -55,6 +55,9 @@ enum command_flag {
     COMMAND_READS_INDEX = 1u << 21,   /* reads the node's contents of the search index args[1] */
     COMMAND_SUBSTITUTE = 1u << 22,    /* a node writes it for its clients, who may not send it */
 };
+/* A node-local command that shows or stores replicated state. In a transaction, it runs after the
+ * writes that precede it. It must not name a substitute. */
+#define COMMAND_FOLLOWS_WRITES (UINT64_C(1) << 32)
 
 /* Where a command's function runs.
  * LOG: in the apply of a log entry, on every node (all writes, PUBLISH, SUBSCRIBE, …).
@@ -235,6 +238,9 @@ struct command {
     /* LOG, with `waits`, or NULL: whether these arguments change what several shards share. The
      * command then runs in the log of the catalog's home (docs/internals/catalog.md). */
     bool (*changes_catalog)(const struct bytes *args, uint32_t count);
+    /* SESSION, or NULL: whether these arguments need no substitute. In a transaction, the command
+     * then does not overtake one with COMMAND_FOLLOWS_WRITES. */
+    bool (*changes_only_node)(const struct bytes *args, uint32_t count);
     /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
      * (task.h). LOG: it changes the users or settings by which those commands are admitted. */
     bool waits;

@@ -302,6 +302,7 @@ test('recover_shards', find_program('test-recover'), suite: ['cluster', 'once'],
 test('witness_processes', find_program('test-witness'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('own_address', find_program('test-own-address'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('redis_habits', find_program('test-redis-habits'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('transaction_order', find_program('test-transaction-order'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])
 test('recipes', find_program('test-recipes'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])

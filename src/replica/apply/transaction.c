@@ -75,6 +75,21 @@ static const struct command *take_command(struct apply *apply,
     return command->place == COMMAND_LOG || has_client || apply->remote != NULL ? command : NULL;
 }
 
+/* A HELLO in the transaction changes the protocol when it is queued or, under a guard, when it
+ * runs. Without one, the session may already have the protocol of a HELLO later in the pipeline. */
+static uint8_t protocol_of(const struct apply_transaction *transaction,
+                           const struct command_record *record) {
+    bool changes_now = transaction->has_own && transaction->session != NULL;
+    return changes_now ? transaction->session->protocol : record->flags & RECORD_PROTOCOL;
+}
+
+static void run_own(struct apply *apply, const struct command_record *record) {
+    struct apply_transaction *transaction = &apply->transaction;
+    transaction->reply.protocol = protocol_of(transaction, record);
+    session_run_own(apply->replica, transaction->session, "watches keys or has conditions",
+                    &transaction->reply);
+}
+
 const struct command *transaction_take(struct apply *apply, const struct command_record *record) {
     struct apply_transaction *transaction = &apply->transaction;
     transaction->left--;
@@ -86,8 +101,7 @@ const struct command *transaction_take(struct apply *apply, const struct command
         return NULL;
     case RECORD_OWN:
         if (transaction->session != NULL)
-            session_run_own(apply->replica, transaction->session, "watches keys or has conditions",
-                            &transaction->reply);
+            run_own(apply, record);
         else if (apply->remote != NULL)
             apply_remote_cut_reply(apply);
         return NULL;
@@ -105,14 +119,6 @@ uint64_t transaction_name_case(const struct apply *apply) {
     struct bytes cases = buffer_bytes(&transaction->session->group_cases);
     size_t from_end = (transaction->left + (size_t)1) * sizeof(uint64_t);
     return from_end > cases.size ? 0 : load_u64(cases.data + cases.size - from_end);
-}
-
-/* A HELLO in the transaction changes the protocol when it is queued or, under a guard, when it
- * runs. Without one, the session may already have the protocol of a HELLO later in the pipeline. */
-static uint8_t protocol_of(const struct apply_transaction *transaction,
-                           const struct command_record *record) {
-    bool changes_now = transaction->has_own && transaction->session != NULL;
-    return changes_now ? transaction->session->protocol : record->flags & RECORD_PROTOCOL;
 }
 
 /* A change of subscriptions is confirmed even if CLIENT REPLY suppresses the reply to EXEC. */

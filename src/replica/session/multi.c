@@ -133,8 +133,9 @@ static struct command_call call_in_group(const struct replica *replica, struct s
     return call;
 }
 
-/* A command of the group that touches only this node runs now; its reply travels as a literal. */
-static void append_literal(struct replica *replica, struct session *session,
+/* A command of the group that touches only this node runs now; its reply travels as a literal.
+ * Returns true if it has logged a substitute instead. */
+static bool append_literal(struct replica *replica, struct session *session,
                            const struct request *request, size_t *literal_bytes) {
     struct buffer text = {0};
     struct reply reply = {.out = &text,
@@ -149,7 +150,7 @@ static void append_literal(struct replica *replica, struct session *session,
     if (call.instead != NULL) {
         (void)session_log_substitute(replica, session, request, &call);
         buffer_clear(&text);
-        return;
+        return true;
     }
     struct command_record fields = {
         .id = RECORD_LITERAL, .flags = RECORD_IN_GROUP, .client = session->id, .count = 1};
@@ -165,13 +166,15 @@ static void append_literal(struct replica *replica, struct session *session,
     struct bytes literal = fits ? buffer_bytes(&text) : too_large;
     batch_append(replica->open, &fields, &literal, NULL);
     buffer_clear(&text);
+    return false;
 }
 
 /* The session keeps a node-local command, and runs it when the apply reaches this record. */
 static void append_own(struct replica *replica, struct session *session,
                        const struct request *request) {
-    struct command_record fields = {
-        .id = RECORD_OWN, .flags = RECORD_IN_GROUP, .client = session->id};
+    struct command_record fields = {.id = RECORD_OWN,
+                                    .flags = (uint8_t)(request->protocol | RECORD_IN_GROUP),
+                                    .client = session->id};
     session_keep_own(session, request);
     batch_append(replica->open, &fields, NULL, NULL);
 }
@@ -181,6 +184,16 @@ static bool reads_slot(const struct replica *replica, const struct request *requ
     if (request->command->parts == NULL || !replica_is_in_cluster_mode(replica)) return false;
     const struct command *part = command_find_part(request->command, request->args[1]);
     return part != NULL && part->place == COMMAND_READ;
+}
+
+/* Whether a node-local command of a transaction without a guard has to wait for the apply. */
+static bool runs_in_turn(const struct replica *replica, const struct session *session,
+                         const struct request *request, bool follows_write) {
+    const struct command *command = request->command;
+    if ((command->flags & COMMAND_FOLLOWS_WRITES) != 0) return follows_write;
+    if (command->changes_only_node != NULL)
+        return session->own.size > 0 && command->changes_only_node(request->args, request->count);
+    return reads_slot(replica, request);
 }
 
 static void append_guard(struct replica *replica, const struct session *session,
@@ -261,15 +274,17 @@ static void append_group(struct replica *replica, struct session *session,
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
     size_t literal_bytes = 0;
+    bool has_write = false;
     if (session->multi_runs_alone) session_drop_own(session); /* as in append_guarded() */
     while (multi_next(replica, session, &rest, &queued)) {
-        if (reads_slot(replica, &queued.request)) {
-            append_own(replica, session, &queued.request);
-        } else if (queued.is_local) {
-            append_literal(replica, session, &queued.request, &literal_bytes);
-        } else {
+        if (!queued.is_local) {
             session_plan(replica, session, &queued.request);
             multi_append_record(replica, session, &queued.request);
+            has_write |= queued.request.command->place == COMMAND_LOG;
+        } else if (runs_in_turn(replica, session, &queued.request, has_write)) {
+            append_own(replica, session, &queued.request);
+        } else {
+            has_write |= append_literal(replica, session, &queued.request, &literal_bytes);
         }
         request_args_clear(&queued.args);
     }

@@ -416,6 +416,16 @@ static void try_set(struct file_work *tls_files, struct command_call *call) {
     config_clear(&wanted);
 }
 
+static bool sets_only_node(const struct bytes *args, uint32_t count) {
+    for (uint32_t i = 2; i < count; i += 2) {
+        enum config_id id = config_find(args[i]);
+        if (id == CONFIG_ROW_COUNT) continue;
+        if (id == CONFIG_REQUIREPASS_ROW || (config_rows[id].flags & CONFIG_CLUSTER) != 0)
+            return false;
+    }
+    return true;
+}
+
 static void run_set(struct command_call *call) {
     try_set(NULL, call);
 }
@@ -515,7 +525,7 @@ static const struct command config_commands[] = {
      .run = run_get,
      .arity = -3,
      .place = COMMAND_LOCAL,
-     .flags = CONFIG_FLAGS,
+     .flags = CONFIG_FLAGS | COMMAND_FOLLOWS_WRITES,
      .group = "server",
      .since = "2.0.0",
      .complexity = "O(N) when N is the number of configuration parameters provided",
@@ -526,6 +536,7 @@ static const struct command config_commands[] = {
      .run = run_set,
      .arity = -4,
      .place = COMMAND_SESSION,
+     .changes_only_node = sets_only_node,
      .waits = true,
      .flags = CONFIG_FLAGS,
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
@@ -539,7 +550,7 @@ static const struct command config_commands[] = {
      .run = run_resetstat,
      .arity = 2,
      .place = COMMAND_LOCAL,
-     .flags = CONFIG_FLAGS,
+     .flags = CONFIG_FLAGS | COMMAND_FOLLOWS_WRITES,
      .group = "server",
      .since = "2.0.0",
      .complexity = "O(1)",
@@ -550,7 +561,7 @@ static const struct command config_commands[] = {
      .arity = 2,
      .place = COMMAND_LOCAL,
      .waits = true,
-     .flags = CONFIG_FLAGS,
+     .flags = CONFIG_FLAGS | COMMAND_FOLLOWS_WRITES,
      .group = "server",
      .since = "2.8.0",
      .complexity = "O(1)",

@@ -71,7 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     config_init(&config);
     if (is_text && read_lines(&config, text)) {
         check_values(&config);
-        config_rewrite(&config, text, &written);
+        config_rewrite(&config, NULL, text, &written);
         config_init(&again);
         CHECK(read_lines(&again, buffer_bytes(&written)));
         for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)

@@ -216,7 +216,7 @@ Test(config, takes_lines_about_users, .init = begin, .fini = end) {
                      "");
     cr_expect_str_eq(CONFIG_STRING(&config, USER),
                      "default on nopass ~* &* +@all\nbob \">a b\" (+get ~a)\nbo");
-    config_rewrite(&config, BYTES("user bo off\nport 6379\nuser x\n"), &out);
+    config_rewrite(&config, NULL, BYTES("user bo off\nport 6379\nuser x\n"), &out);
     cr_expect_str_eq(text_of(&out), "user default on nopass ~* &* +@all\n"
                                     "user bob \">a b\" (+get ~a)\nuser bo\nport 6379\n");
     cr_expect_str_eq(read_text("user bob on\n", &error),
@@ -409,9 +409,9 @@ Test(config, rewrites_its_file_and_keeps_what_people_wrote, .init = begin, .fini
     cr_expect(config_assign(&config, CONFIG_PORT_ROW, CONFIG_FROM_CLIENT, &port, 1, &error));
     cr_expect(
         config_assign(&config, CONFIG_REQUIREPASS_ROW, CONFIG_FROM_CLIENT, &password, 1, &error));
-    config_rewrite(&config, bytes_of_text(old), &out);
+    config_rewrite(&config, NULL, bytes_of_text(old), &out);
     cr_expect_str_eq(text_of(&out), new);
-    config_rewrite(&config, buffer_bytes(&out), &again);
+    config_rewrite(&config, NULL, buffer_bytes(&out), &again);
     cr_expect_str_eq(text_of(&again), new, "a second rewrite changes nothing");
     config_words_clear(&words);
     buffer_clear(&error);

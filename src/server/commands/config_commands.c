@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/acl/auth_cache.h"
+#include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/config_transaction.h"
@@ -437,6 +438,35 @@ static void run_resetstat(struct command_call *call) {
     reply_ok(call->reply);
 }
 
+static bool has_line_for_default(const struct config *config) {
+    struct bytes rest = CONFIG_BYTES(config, USER);
+    for (struct bytes line; config_next_line(&rest, &line);)
+        if (bytes_equal(user_line_name(line), BYTES("default"))) return true;
+    return false;
+}
+
+/* A line for "default" would override a later edit of requirepass, so it is not added needlessly.
+ */
+static void set_user_lines(struct config *config, struct bytes users) {
+    struct buffer implied = {0}, kept = {0};
+    struct bytes password = CONFIG_BYTES(config, REQUIREPASS);
+    char rule[1 + PASSWORD_SIZE + 1] = "nopass";
+    if (password.size > 0) {
+        rule[0] = '#';
+        password_digest(password, rule + 1);
+    }
+    if (!has_line_for_default(config))
+        buffer_append_format(&implied, "user default on %s ~* &* +@all", rule);
+    for (struct bytes line; config_next_line(&users, &line);) {
+        if (bytes_equal(line, buffer_bytes(&implied))) continue;
+        buffer_append_bytes(&kept, line);
+        buffer_append_byte(&kept, '\n');
+    }
+    config_set_users(config, buffer_bytes(&kept));
+    buffer_clear(&implied);
+    buffer_clear(&kept);
+}
+
 /* The users in force take the place of the file's lines, but where an ACL file has them. Nothing is
  * said of "default" as long as requirepass says it all. While a node loads, the lines stay. */
 static void refresh_users(const struct command_call *call) {
@@ -448,7 +478,7 @@ static void refresh_users(const struct command_call *call) {
     if (!are_told && CONFIG_STRING(config, USER)[0] == '\0') return;
     struct buffer text = {0};
     acl_print_users(call, &text);
-    config_set_users(config, buffer_bytes(&text));
+    set_user_lines(config, buffer_bytes(&text));
     buffer_clear(&text);
 }
 

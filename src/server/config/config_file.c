@@ -318,8 +318,13 @@ bool config_store(const struct config *config, const struct config_validator *va
     }
     struct buffer wrong = {0};
     if (done) {
-        config_rewrite(config, lines, &text);
-        done = would_load(validator, buffer_bytes(&text), path, &wrong) &&
+        struct config environment;
+        config_init(&environment);
+        environment.system_memory = config->system_memory;
+        done = read_defaults(&environment, validator, &wrong);
+        config_rewrite(config, &environment, lines, &text);
+        config_clear(&environment);
+        done = done && would_load(validator, buffer_bytes(&text), path, &wrong) &&
                text_file_replace(path, buffer_bytes(&text), status.st_mode & 0777);
     }
     if (wrong.size > 0)

@@ -6,9 +6,7 @@
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/initial_users.h"
 #include "src/server/acl/user_files.h"
-#include "src/server/acl/user_lines.h"
 #include "src/server/client/client.h"
-#include "src/server/control/cluster_settings.h"
 #include "src/server/control/startup_proposals.h"
 #include "src/server/edits/edit_queue.h"
 #include "src/server/edits/record_file.h"
@@ -237,21 +235,7 @@ static void note_files(struct config_edits *edits) {
 }
 
 void config_edits_note_rewrite(struct server *server, const struct config *reloaded) {
-    struct configured *files = &server->edits->files;
-    const struct configured before = *files;
-    configured_set_directives(files, reloaded);
-    /* A value that the rewrite did not write is from an included file, and may be an edit. */
-    for (enum config_id id = 0; id < CONFIG_ROW_COUNT && server->edits->phase != PHASE_OFF; id++) {
-        if (!files->is_given[id] || files->values[id] == cluster_settings_value(server, id))
-            continue;
-        files->values[id] = before.values[id];
-        files->is_given[id] = before.is_given[id];
-    }
-    if (!files->has_acl_file) {
-        log_arguments_clear(&files->users);
-        user_lines_add(reloaded, &files->users);
-        log_arguments_end(&files->users);
-    }
+    configured_take_rewrite(&server->edits->files, server, reloaded);
     note_files(server->edits);
 }
 

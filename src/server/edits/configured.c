@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "src/server/acl/logins.h"
+#include "src/server/acl/user_lines.h"
 #include "src/server/control/cluster_settings.h"
 #include "storages/acl/users.h"
 #include "storages/command/module_table.h"
@@ -46,10 +47,48 @@ static struct bytes password_rule(const struct configured *files) {
                                : BYTES("nopass");
 }
 
-static const struct bytes *find_line(const struct configured *files, struct bytes user) {
-    for (uint32_t i = 0; i < files->users.count; i++)
-        if (bytes_equal(user_line_name(files->users.args[i]), user)) return &files->users.args[i];
+static const struct bytes *find_line(const struct log_arguments *users, struct bytes user) {
+    for (uint32_t i = 0; i < users->count; i++)
+        if (bytes_equal(user_line_name(users->args[i]), user)) return &users->args[i];
     return NULL;
+}
+
+static void list_users(const struct config *config, struct log_arguments *users) {
+    user_lines_add(config, users);
+    log_arguments_end(users);
+}
+
+static void take_written_users(struct configured *files, const struct server *server,
+                               const struct config *reloaded) {
+    struct log_arguments written = {0}, read = {0}, users = {0};
+    list_users(&server->config, &written);
+    list_users(reloaded, &read);
+    for (uint32_t i = 0; i < read.count; i++) {
+        struct bytes name = user_line_name(read.args[i]);
+        const struct bytes *line = find_line(&written, name);
+        if (line == NULL || !bytes_equal(*line, read.args[i]))
+            line = find_line(&files->users, name);
+        if (line != NULL) log_arguments_add(&users, *line);
+    }
+    log_arguments_end(&users);
+    configured_set_users(files, users.args, users.count);
+    log_arguments_clear(&written);
+    log_arguments_clear(&read);
+    log_arguments_clear(&users);
+}
+
+void configured_take_rewrite(struct configured *files, const struct server *server,
+                             const struct config *reloaded) {
+    const struct configured before = *files;
+    configured_set_directives(files, reloaded);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        if (!files->is_given[id] || config_is_equal(&server->config, reloaded, id)) continue;
+        files->values[id] = before.values[id];
+        files->is_given[id] = before.is_given[id];
+    }
+    if (!config_is_equal(&server->config, reloaded, CONFIG_REQUIREPASS_ROW))
+        memcpy(files->password, before.password, sizeof(files->password));
+    if (!files->has_acl_file) take_written_users(files, server, reloaded);
 }
 
 static struct bytes rules_of(struct bytes line) {
@@ -122,7 +161,7 @@ static void add_words(struct log_arguments *arguments, struct bytes rest) {
 
 static void add_user_command(const struct configured *files, struct bytes user,
                              struct log_arguments *arguments) {
-    const struct bytes *line = find_line(files, user);
+    const struct bytes *line = find_line(&files->users, user);
     bool is_deleted = line == NULL && !bytes_equal(user, BYTES("default"));
     add_words(arguments, is_deleted ? BYTES("acl deluser") : BYTES("raft user"));
     log_arguments_add(arguments, user);
@@ -181,16 +220,19 @@ static bool password_differs(const struct configured *files, const struct server
     struct user user;
     logins_take_default(server, &user);
     bool is_open = (user.flags & USER_NEEDS_NO_PASSWORD) != 0 && (user.flags & USER_ON) != 0;
-    bool is_overridden = find_line(files, BYTES("default")) != NULL;
+    bool is_overridden = find_line(&files->users, BYTES("default")) != NULL;
     bool is_accepted = user_accepts(&user, bytes_of(files->password + 1, PASSWORD_SIZE));
     user_clear(&user);
-    if (!is_open && (is_accepted || is_overridden)) return false;
+    if (!is_open && is_accepted && (is_overridden || !files->has_acl_file)) return false;
+    const char *state = is_open       ? "needs no password"
+                        : is_accepted ? "loses it at the next ACL LOAD"
+                                      : "does not accept it";
     if (log != NULL)
         log_line(log, LOG_LEVEL_WARNING,
-                 "Without effect: requirepass (the cluster's default user %s; %s)",
-                 is_open ? "needs no password" : "does not accept it",
+                 "Without effect: requirepass (the cluster's default user %s; %s)", state,
                  is_overridden || files->has_acl_file
-                     ? "as in Redis, aclfile and user default override it: put the password there"
+                     ? "as in Redis, aclfile and user default override it: put the password there, "
+                       "and remove requirepass"
                      : "CONFIG SET requirepass changes that");
     return true;
 }

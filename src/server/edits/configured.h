@@ -31,6 +31,10 @@ void configured_clear(struct configured *files);
 /* A password that requirepass-file names, and that `config` has not read, stays as it is. */
 void configured_set_directives(struct configured *files, const struct config *config);
 void configured_set_users(struct configured *files, const struct bytes *lines, uint32_t count);
+/* After CONFIG REWRITE, with what the next start would read. An item that the rewrite did not write
+ * stays as it was: it comes from an included file, and may be an edit. */
+void configured_take_rewrite(struct configured *files, const struct server *server,
+                             const struct config *reloaded);
 
 /* Replaces the items of the record. */
 void configured_describe(const struct configured *files, struct config_record *record);

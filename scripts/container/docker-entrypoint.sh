@@ -28,7 +28,8 @@ CLUSTER_VARIABLES=(NODES CLUSTER_{CREATOR,REPLICAS,DYNAMIC_IPS,PREFERRED_ENDPOIN
 SENTINEL_VARIABLES=(MASTER_SET SENTINEL_{QUORUM,DOWN_AFTER_MILLISECONDS,FAILOVER_TIMEOUT,PASSWORD,TLS_ENABLED}
     SENTINEL_{DATA_DIR,RESOLVE_HOSTNAMES} SENTINEL_ANNOUNCE_{IP,PORT,HOSTNAMES})
 # A server that a shell starts must not miss these.
-SHELL_VARIABLES=(ARGS EXTRA_FLAGS ACLFILE TLS_ENABLED DISABLE_COMMANDS REPLICATION_MODE NODES)
+SHELL_VARIABLES=(ARGS EXTRA_FLAGS ACLFILE TLS_ENABLED DISABLE_COMMANDS REPLICATION_MODE NODES CLUSTER_CREATOR
+    MASTER_SET)
 
 # Full names. The server warns about the modules that it lacks.
 MODULE_VARIABLES=(REDISEARCH_ARGS:redisearch.so REDISJSON_ARGS:rejson.so REDISBLOOM_ARGS:redisbloom.so
@@ -46,7 +47,7 @@ VOLUMES=(
 )
 
 # Programs that run the rest of their arguments. For others, such as redis-cli, "redis-server" may be a host name.
-WRAPPERS='env|nice|ionice|taskset|numactl|prlimit|setpriv|gosu|su-exec|tini|dumb-init'
+WRAPPERS='env|nohup|timeout|setsid|stdbuf|nice|ionice|chrt|taskset|numactl|prlimit|setpriv|gosu|su-exec|tini|dumb-init'
 
 NO_CLUSTER="asks for a node of a Redis Cluster (see docs/start/migrate-from-redis-cluster.md)"
 NO_SENTINEL="asks for a Redis Sentinel (see docs/start/sentinel-clients.md)"
@@ -259,25 +260,37 @@ set_tls() {
     read_variable TLS_CA_FILE || add_defaults TLS_CA_DIR:tls-ca-cert-dir
 }
 
+restrict_addresses() {
+    if read_variable ALLOW_REMOTE_CONNECTIONS && ! is_yes; then add_default bind 127.0.0.1 -::1; fi
+}
+
+# Users of Bitnami's images rely on this check when a password variable is empty by mistake.
+require_password() {
+    if read_variable PASSWORD || read_variable ACLFILE; then return; fi
+    [ -z "$(configured 'requirepass|requirepass-file|aclfile|user|include')" ] || return 0
+    variable=ALLOW_EMPTY_PASSWORD value=yes
+    [[ $volume != /bitnami/* ]] || value=no
+    value=${ALLOW_EMPTY_PASSWORD:-$value}
+    is_yes || fail "there is no password: set REDIS_PASSWORD, VALKEY_PASSWORD or ALLOW_EMPTY_PASSWORD=yes"
+}
+
 set_access() {
     local word
     read_variable DISABLE_COMMANDS || value=${DISABLE_COMMANDS-}
     split "${value//,/ }"
-    for word in "${words[@]}"; do add_default rename-command "$word" ""; done
-    if read_variable ALLOW_REMOTE_CONNECTIONS && ! is_yes; then add_default bind 127.0.0.1 -::1; fi
-
+    for word in "${words[@]}"; do
+        # A second line for a command would fail.
+        grep -Eiq "^\s*rename-command\s+[\"']?${word}[\"']?(\s|$)" <<<"$(given_lines)" ||
+            add_default rename-command "$word" ""
+    done
+    restrict_addresses
+    require_password
     if read_variable PASSWORD; then
         word=$(configured requirepass)
         if [ -z "$word" ] && grep -Eiq '^\s*requirepass(\s|$)' <<<"$(given_lines)"; then
             fail "an empty requirepass would override $variable: remove one of them"
         fi
         [[ -z $word || $word == "$value" ]] || warn "the directive requirepass overrides $variable"
-    elif ! read_variable ACLFILE && [ -z "$(configured 'requirepass|requirepass-file|aclfile|user|include')" ]; then
-        # Users of Bitnami's images rely on this check when a password variable is empty by mistake.
-        variable=ALLOW_EMPTY_PASSWORD value=yes
-        [[ $volume != /bitnami/* ]] || value=no
-        value=${ALLOW_EMPTY_PASSWORD:-$value}
-        is_yes || fail "there is no password: set REDIS_PASSWORD, VALKEY_PASSWORD or ALLOW_EMPTY_PASSWORD=yes"
     fi
 }
 
@@ -325,11 +338,14 @@ run_other() {
     local name
     [[ ${1##*/} =~ ^(ba|da)?sh$ && $* =~ (hamok|redis|valkey)-server && $* != *docker-entrypoint.sh* ]] || run "$@"
     for name in "${SHELL_VARIABLES[@]}"; do
-        if read_variable "$name" && [[ $* != *"$variable"* && ! $value =~ ^(no|master|primary)$ ]]; then
+        if read_variable "$name" && [[ $* != *"$variable"* && ! ${value,,} =~ ^(no|false|0|master|primary)$ ]]; then
             fail "$variable does not apply in a shell command: put docker-entrypoint.sh before the server's name"
         fi
     done
     set_directory
+    # The shell command may name users, or a file with them.
+    [[ $* =~ requirepass|aclfile|--user|\.conf ]] || require_password
+    restrict_addresses
     run "$@"
 }
 

@@ -41,7 +41,8 @@
         "local: there is no check, and reads may be stale.")                                       \
     DIRECTIVE(REPLICA_SERVE_STALE_DATA,                                                            \
         "If no, PING returns -MASTERDOWN while the node is not ready, which makes it a readiness " \
-        "probe. It does not affect reads: see raft-read-mode.")                                    \
+        "probe. So do reads while the link to a followed Redis is down. For other reads, see "     \
+        "raft-read-mode.")                                                                         \
     DIRECTIVE(RAFT_HEARTBEAT_INTERVAL,                                                             \
         "The interval between the leader's heartbeats, in milliseconds.")                          \
     DIRECTIVE(RAFT_ELECTION_TIMEOUT,                                                               \

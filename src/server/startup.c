@@ -43,6 +43,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
+#include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/marker_file.h"
@@ -266,7 +267,7 @@ static bool open_configured_parts(struct server *server, struct buffer *error) {
     server->registry = command_registry_create();
     registry_fill(server->registry);
     if (!registry_rename(server->registry, &server->config, error)) return false;
-    registry_warn_of_scripts(server->registry, &server->log);
+    registry_warn_of_renamings(server->registry, &server->log);
     if (!initial_users_open(server, error)) return false;
     config_edits_open(server);
     bootstrap_open(server);
@@ -393,6 +394,9 @@ void server_close(struct server *server) {
     admission_destroy(server->admission);
     profiles_destroy(server->profiles);
     membership_destroy(server->membership);
+    bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
+                    replica_state(server->replica) == REPLICA_RUNNING;
+    bool is_dump_current = is_clean && final_dump_is_current(server);
     saver_destroy(server->saver);
     evictor_destroy(server->evictor);
     migrations_clear(server);
@@ -401,10 +405,8 @@ void server_close(struct server *server) {
     verifier_destroy(server->verifier);
     graph_files_destroy(server->graph_files);
     import_destroy(server->import);
-    bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
-                    replica_state(server->replica) == REPLICA_RUNNING;
     marker_file_close(server);
-    last_run_close(server, is_clean);
+    last_run_close(server, is_clean, is_dump_current);
     if (server->disk != NULL) disk_close(server->disk);
     history_destroy(server->history);
     if (is_clean) unsynced_end();

@@ -108,6 +108,22 @@ Test(clocks, a_single_node_follows_its_clock_at_once, .fini = end) {
     redisFree(client);
 }
 
+/* The machine seems to have booted after the dump was written, as after a power failure. */
+Test(clocks, a_dump_from_before_the_boot_is_no_restore, .fini = end) {
+    begin(1);
+    node_signal(cluster, 0, SIGKILL);
+    char path[2 * CLUSTER_PATH_MAX];
+    snprintf(path, sizeof(path), "%s/dump.rdb", cluster->nodes[0].directory);
+    FILE *file = fopen(path, "w");
+    cr_assert_not_null(file);
+    cr_assert_gt(fprintf(file, "the output of a backup job"), 0);
+    cr_assert_eq(fclose(file), 0);
+    step_clocks(10 * YEAR);
+    node_start(cluster, 0);
+    node_await_serving(cluster, 0);
+    node_await_log(cluster, 0, "dump.rdb (of ");
+}
+
 Test(clocks, three_nodes_are_put_right, .fini = end) {
     expect_right_times(3);
 }

@@ -169,12 +169,21 @@ static uint64_t kill_matching(struct command_call *call, const struct client_fil
     return count;
 }
 
+static void warn_of_other_nodes(const struct server *server, const struct client_filter *filter) {
+    if (filter->required[CLIENT_FIELD_USER].values != NULL &&
+        identity_known(&server->identity).count > 1)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "CLIENT KILL USER covers this node only, and the user can still write through "
+                 "the others: repeat it there, or use ACL DELUSER");
+}
+
 static void run_kill(struct command_call *call) {
     bool is_old_form = call->count == 3; /* one address, which may be the caller's */
     struct client_filter filter = {.skips_caller = !is_old_form};
     if (!is_old_form) {
-        if (client_filter_parse(call, &filter))
-            reply_integer(call->reply, (int64_t)kill_matching(call, &filter));
+        if (!client_filter_parse(call, &filter)) return;
+        warn_of_other_nodes(call_server(call), &filter);
+        reply_integer(call->reply, (int64_t)kill_matching(call, &filter));
         return;
     }
     filter.required[CLIENT_FIELD_ADDR] =

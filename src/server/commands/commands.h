@@ -41,6 +41,7 @@ bool commands_turn_is_long(const struct session *session);
 extern const char commands_still_loading[];
 /* What CLUSTER replies instead of LOADING. */
 extern const char commands_cluster_loading[];
+extern const char commands_master_down[];
 /* Replica's admission (replica_config.admit): NOAUTH, OOM, DEBUG's lock. */
 struct verdict commands_admit(struct session *session, const struct command *command);
 /* A Redis replica may send only replication commands. False: it is being disconnected. */

@@ -28,8 +28,7 @@ static void run_ping(struct command_call *call) {
     if (call->count > 2) {
         reply_error(call->reply, "ERR wrong number of arguments for 'ping' command");
     } else if (fails_readiness_probe(call)) {
-        reply_error(call->reply, "MASTERDOWN Link with MASTER is down and replica-serve-stale-data "
-                                 "is set to 'no'.");
+        reply_error(call->reply, commands_master_down);
     } else if (session->protocol == 2 && session->subscriptions > 0) {
         /* A subscriber of RESP2 reads arrays only. */
         reply_array(call->reply, 2);

@@ -61,13 +61,31 @@ bool registry_rename(struct command_registry *registry, const struct config *con
     return wrong == NULL;
 }
 
-void registry_warn_of_scripts(const struct command_registry *registry, const struct log *log) {
+bool registry_is_renamed(const struct command_registry *registry, const char *name) {
+    return command_find(command_names(registry), bytes_of_text(name)) !=
+           command_find(registry, bytes_of_text(name));
+}
+
+static void warn_of_raft(const struct command_registry *registry, const struct log *log) {
+    static const char *const related[] = {"config",  "shutdown", "replicaof",
+                                          "slaveof", "failover", "cluster"};
+    bool is_restricted = false;
+    for (size_t i = 0; i < COUNT_OF(related); i++)
+        is_restricted |= registry_is_renamed(registry, related[i]);
+    if (is_restricted && !registry_is_renamed(registry, "raft"))
+        log_line(log, LOG_LEVEL_WARNING,
+                 "Clients can change the members and the leader despite rename-command: rename "
+                 "RAFT too, or deny it with the ACL rule -raft");
+}
+
+void registry_warn_of_renamings(const struct command_registry *registry, const struct log *log) {
+    warn_of_raft(registry, log);
     for (uint32_t i = 0; i < command_registry_count(registry); i++) {
         const struct command *command = command_registry_at(registry, i);
         struct bytes name = bytes_of_text(command->name);
         bool uses_data = command->place == COMMAND_LOG || command->place == COMMAND_READ;
         bool is_callable = (command->flags & COMMAND_NOSCRIPT) == 0 || command->blocks_on != 0;
-        if (uses_data && is_callable && command_find(command_names(registry), name) != command &&
+        if (uses_data && is_callable && registry_is_renamed(registry, command->name) &&
             config_script_denial(name) == CONFIG_ROW_COUNT)
             log_line(log, LOG_LEVEL_WARNING,
                      "Scripts can call %s despite rename-command: deny it with the ACL rule -%s",

@@ -10,5 +10,7 @@ void registry_fill(struct command_registry *registry);
 /* Gives commands the names that the file has for them. False with one line in `error`. */
 bool registry_rename(struct command_registry *registry, const struct config *config,
                      struct buffer *error) MUST_USE;
-/* Logs the renamed commands that scripts can still call by their original names. */
-void registry_warn_of_scripts(const struct command_registry *registry, const struct log *log);
+/* Whether `rename-command` has renamed or removed this command, which must exist. */
+bool registry_is_renamed(const struct command_registry *registry, const char *name);
+/* Logs the ways around `rename-command` that remain: scripts, and RAFT. */
+void registry_warn_of_renamings(const struct command_registry *registry, const struct log *log);

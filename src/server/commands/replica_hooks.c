@@ -3,6 +3,7 @@
 #include "src/server/commands/commands.h"
 
 #include "src/server/cluster/status.h"
+#include "src/server/commands/registry.h"
 #include "src/server/control/anonymous_gate.h"
 #include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
@@ -10,6 +11,7 @@
 #include "src/server/control/startup_proposals.h"
 #include "src/server/control/witness.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/replication/source.h"
 #include "src/server/state/process_memory.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/generic/settings_commands.h"
@@ -17,6 +19,8 @@
 #include "storages/shards/shard_commands.h"
 
 const char commands_cluster_loading[] = "CLUSTERDOWN this node has not loaded its data yet";
+const char commands_master_down[] =
+    "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.";
 
 static bool is_debug_allowed(const struct session *session) {
     const struct client *client = session->owner;
@@ -83,6 +87,27 @@ static const char *refuse_substitute(const struct command *command) {
            "CONFIG SET requirepass";
 }
 
+/* RAFT SET changes what CONFIG SET does, so it must not undo the renaming of CONFIG. */
+static struct verdict admit_raft_set(const struct server *server, const struct client *client) {
+    if (client->door != DOOR_ADMIN && registry_is_renamed(server->registry, "config") &&
+        !registry_is_renamed(server->registry, "raft"))
+        return not_allowed("ERR RAFT SET is disabled because CONFIG is renamed: edit the "
+                           "configuration and restart the node, or use the admin-socket");
+    if (cluster_settings_are_held_back(server))
+        return verdict_refuse(REASON_FEATURE_LEVEL, cluster_settings_older);
+    return verdict_run();
+}
+
+/* The replica has more specific errors for writes, and for a cluster that is loading. */
+static bool reads_stale_source(const struct server *server, const struct command *command) {
+    bool reads = command->place == COMMAND_READ
+                     ? (command->flags & COMMAND_STALE) == 0
+                     : (command->flags & (COMMAND_READONLY | COMMAND_SCRIPTED)) != 0;
+    const struct source_state *source = server_source(server);
+    return reads && (source->phase == SOURCE_CONNECTING || source->phase == SOURCE_STOPPED ||
+                     (source->phase == SOURCE_STREAMING && !source->is_linked));
+}
+
 struct verdict commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
     if (UNLIKELY(server->startup_gate.is_closed)) {
@@ -136,9 +161,11 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (UNLIKELY(server->write_refusal != NULL) && needs_log(command) &&
         !may_be_forwarded(session, command))
         return verdict_refuse(REASON_UNAVAILABLE, server->write_refusal);
-    bool sets = command->id == COMMAND_ID_RAFT_SET && client != NULL;
-    if (UNLIKELY(sets) && cluster_settings_are_held_back(server))
-        return verdict_refuse(REASON_FEATURE_LEVEL, cluster_settings_older);
+    if (UNLIKELY(!CONFIG_IS_ON(&server->config, REPLICA_SERVE_STALE_DATA)) && client != NULL &&
+        reads_stale_source(server, command))
+        return verdict_refuse(REASON_SOURCE, commands_master_down);
+    if (UNLIKELY(command->id == COMMAND_ID_RAFT_SET) && client != NULL)
+        return admit_raft_set(server, client);
     return verdict_run();
 }
 

@@ -3,6 +3,7 @@
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/replication/member_address.h"
 #include "src/server/replication/promotion.h"
+#include "src/server/replication/source.h"
 #include "storages/cluster/slot_rules.h"
 #include "storages/source/source_commands.h"
 
@@ -31,6 +32,10 @@ static void promote(struct command_call *call) {
     struct server *server = call_server(call);
     substitute(call);
     if (call->is_alone) return; /* The caller refuses it, or asks again. */
+    if (!source_is_followed(server_source(server)) && identity_known(&server->identity).count > 1)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "REPLICAOF NO ONE does not detach this node, so its writes still change the data "
+                 "of the whole cluster: use RAFT LEAVE to remove it");
     if (call->in_group) {
         promotion_expect(server);
         return;

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/commands/commands.h"
+#include "src/server/persistence/last_run.h"
 #include "src/server/persistence/saver.h"
 
 static bool refuse_if_saving(struct command_call *call) {
@@ -86,6 +87,7 @@ static void run_bgrewriteaof(struct command_call *call) {
     }
     bool waits = call->in_group || saver_is_saving(call_server(call)->saver);
     if (replica_applied_index(replica) > 0) replica_snapshot_ask(replica);
+    last_run_warn_of_aof(call_server(call));
     reply_simple(call->reply, waits ? "Background append only file rewriting scheduled"
                                     : "Background append only file rewriting started");
 }

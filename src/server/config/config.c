@@ -484,6 +484,10 @@ void config_set_password(struct config *config, struct bytes password) {
     set_text(&config->values[CONFIG_REQUIREPASS_ROW], password);
 }
 
+void config_set_source(struct config *config, struct bytes address) {
+    set_text(&config->values[CONFIG_REPLICAOF_ROW], address);
+}
+
 enum config_id config_secret_file(const struct config *config, enum config_id id) {
     static const struct {
         enum config_id secret, file;

@@ -128,6 +128,8 @@ bool config_next_user(const struct config *config, struct offset_index *index, s
                       struct bytes *line);
 /* requirepass; any text will do. */
 void config_set_password(struct config *config, struct bytes password);
+/* The value of `replicaof`: "host port", or empty. */
+void config_set_source(struct config *config, struct bytes address);
 
 /* The row that names the file from which this secret comes; CONFIG_ROW_COUNT if none is given. */
 enum config_id config_secret_file(const struct config *config, enum config_id id);

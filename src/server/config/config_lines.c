@@ -134,6 +134,7 @@ static void write_directive(const struct config *config, enum config_id id, stru
         write_users(config, out);
         return;
     }
+    if (id == CONFIG_REPLICAOF_ROW && config->values[id].size == 0) return;
     const struct config_row *row = &config_rows[id];
     struct buffer value = {0};
     if (config->values[id].percent != 0)
@@ -217,6 +218,8 @@ void config_rewrite(const struct config *config, const struct config *environmen
             id = config_find(words.at[0]);
         /* What is accepted without effect stays as its writer put it. */
         bool stays = id == CONFIG_ROW_COUNT || (config_rows[id].flags & CONFIG_FIXED) != 0;
+        /* With "yes" in place of "no", a Redis would ignore the dump and start empty. */
+        if (id == CONFIG_APPENDONLY_ROW) stays = true;
         if (!stays && !written[id] && says_the_same(config, &scratch, id, &words))
             stays = written[id] = true;
         if (stays) {

@@ -54,6 +54,8 @@ static const struct option options[] = {
     {"search-*workers*", "*WORKERS*", OPTION_IGNORED, threads},
     {"search-*threads", "*THREADS*", OPTION_IGNORED, threads},
     {"search.*-threads", NULL, OPTION_IGNORED, threads},
+    {"search.hnsw-block-size", NULL, OPTION_IGNORED, tuning},
+    {"search.log-level", NULL, OPTION_IGNORED, tuning},
     {NULL, "MT_MODE", OPTION_IGNORED, threads},
     {NULL, "SAFEMODE", OPTION_IGNORED_FLAG, threads},
     {"search-concurrent-write-mode", "CONCURRENT_WRITE_MODE", OPTION_IGNORED_FLAG, threads},

@@ -14,6 +14,7 @@
 #include "src/server/config/config_text.h"
 #include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
+#include "src/server/os/clock.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/text_file.h"
 
@@ -21,7 +22,7 @@ enum field {
     FIELD_DUMP, /* struct input.contents */
     FIELD_AOF,
     FIELD_INHERITS_DUMP,
-    /* Modification times at a clean shutdown, otherwise 0. */
+    /* Modification times at a clean shutdown, otherwise 0. A dump with all data has 0 too. */
     FIELD_DUMP_WRITTEN,
     FIELD_IDENTITY_WRITTEN,
     FIELD_COUNT
@@ -97,12 +98,18 @@ static bool is_directory_touched(void) {
     return known_dumps_look("node", &identity) && !has_written_since(identity.changed_ns - 1);
 }
 
+/* A power failure leaves no later write that could show that the node was still running. */
+static bool is_before_boot(int64_t time_ns) {
+    return time_ns / 1000000 < (int64_t)wall_clock_ms() - (int64_t)(clock_us() / 1000);
+}
+
 /* After a crash, the record is as old as the last start. A file that arrived during that run, such
  * as the output of a backup job, must not prevent the restart. */
 static bool is_new(const struct last_run *run, enum field field, struct input input) {
     if (!run->is_known || input.contents == 0 || input.contents == run->fields[field]) return false;
     if (run->fields[FIELD_IDENTITY_WRITTEN] == 0)
-        return !has_written_since(input.changed_ns) && !is_directory_touched();
+        return !is_before_boot(input.changed_ns) && !has_written_since(input.changed_ns) &&
+               !is_directory_touched();
     /* Deleting a part of an imported AOF changes its fingerprint too. */
     return field != FIELD_AOF || run->fields[field] == 0 || !has_written_since(input.changed_ns);
 }
@@ -113,15 +120,25 @@ bool last_run_has_new_dump(const struct server *server) {
     const struct last_run *run = server->last_run;
     const char *name = server->last_run->dump_name;
     struct input dump = find_dump(server);
-    if (known_dumps_judge(name) == DUMP_FOREIGN && is_new(run, FIELD_DUMP, dump)) return true;
     uint64_t identity_ns = run->fields[FIELD_IDENTITY_WRITTEN];
-    return run->is_known && dump.contents != 0 && identity_ns != 0 &&
-           identity_ns == written_ns("node") &&
-           run->fields[FIELD_DUMP_WRITTEN] != written_ns(name) && !is_directory_touched();
+    uint64_t dump_ns = run->fields[FIELD_DUMP_WRITTEN];
+    /* After a crash, the record lacks the dumps that the node itself has written. */
+    bool may_be_own = identity_ns == 0 && known_dumps_judge(name) != DUMP_FOREIGN;
+    if (!may_be_own && is_new(run, FIELD_DUMP, dump)) return true;
+    return run->is_known && dump.contents != 0 && dump_ns != 0 && dump_ns != written_ns(name) &&
+           identity_ns == written_ns("node") && !is_directory_touched();
 }
 
 bool last_run_has_new_aof(const struct server *server) {
     return is_new(server->last_run, FIELD_AOF, find_aof(server));
+}
+
+void last_run_warn_of_aof(const struct server *server) {
+    if (server->last_run->fields[FIELD_AOF] == 0) return;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "The AOF in %s is not updated, so a backup of it or a Redis that loads it lacks all "
+             "later writes: back up %s after BGSAVE, and move the AOF away",
+             server->directory, server->last_run->dump_name);
 }
 
 /* --- the file --------------------------------------------------------------------------------- */
@@ -165,13 +182,11 @@ static void store(struct server *server) {
     buffer_clear(&text);
 }
 
-static void record_files(struct server *server, bool is_final) {
+static void find_files(struct server *server) {
     uint64_t *fields = server->last_run->fields;
     fields[FIELD_DUMP] = find_dump(server).contents;
     fields[FIELD_AOF] = find_aof(server).contents;
-    fields[FIELD_DUMP_WRITTEN] = is_final ? written_ns(server->last_run->dump_name) : 0;
-    fields[FIELD_IDENTITY_WRITTEN] = is_final ? written_ns("node") : 0;
-    store(server);
+    fields[FIELD_DUMP_WRITTEN] = fields[FIELD_IDENTITY_WRITTEN] = 0;
 }
 
 void last_run_open(struct server *server) {
@@ -187,13 +202,35 @@ void last_run_begin(struct server *server) {
     run->has_begun = true;
     if (!run->is_known || server->founded_now)
         set_source(run, CONFIG_BYTES(&server->config, REPLICAOF));
-    record_files(server, false);
+    bool had_dump = run->fields[FIELD_DUMP] != 0;
+    find_files(server);
+    store(server);
+    if (had_dump && run->fields[FIELD_DUMP] == 0 && !server->founded_now)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "%s was removed, but this node keeps its data in the Raft log: to delete the "
+                 "data, run FLUSHALL",
+                 run->dump_name);
+    last_run_warn_of_aof(server);
 }
 
-void last_run_close(struct server *server, bool is_clean) {
+static void record_shutdown(struct server *server, bool is_dump_current) {
+    struct last_run *run = server->last_run;
+    find_files(server);
+    run->fields[FIELD_IDENTITY_WRITTEN] = written_ns("node");
+    if (run->fields[FIELD_DUMP] != 0 && !is_dump_current) {
+        run->fields[FIELD_DUMP_WRITTEN] = written_ns(run->dump_name);
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Shutdown: %s may lack the latest writes, which are in the Raft log: use SHUTDOWN "
+                 "SAVE if you copy that file",
+                 run->dump_name);
+    }
+    store(server);
+}
+
+void last_run_close(struct server *server, bool is_clean, bool is_dump_current) {
     struct last_run *run = server->last_run;
     if (run == NULL) return;
-    if (is_clean && run->has_begun) record_files(server, true);
+    if (is_clean && run->has_begun) record_shutdown(server, is_dump_current);
     buffer_clear(&run->source);
     buffer_clear(&run->stored);
     memory_release(run);
@@ -203,8 +240,9 @@ const char *last_run_source(const struct server *server) {
     return server->last_run->source.data;
 }
 
-void last_run_note_source(struct server *server) {
-    set_source(server->last_run, CONFIG_BYTES(&server->config, REPLICAOF));
+void last_run_note_source(struct server *server, const struct config *files) {
+    if (strcmp(last_run_source(server), CONFIG_STRING(files, REPLICAOF)) == 0) return;
+    set_source(server->last_run, CONFIG_BYTES(files, REPLICAOF));
     store(server);
 }
 

@@ -13,16 +13,18 @@ void last_run_open(struct server *server);
 /* When start-up has succeeded. */
 void last_run_begin(struct server *server);
 /* After the last write to the data directory. */
-void last_run_close(struct server *server, bool is_clean);
+void last_run_close(struct server *server, bool is_clean, bool is_dump_current);
 
 /* Whether the file was put there while the node was stopped. Ask only about a dump that is foreign
  * by known_dumps_judge_strictly(). */
 bool last_run_has_new_dump(const struct server *server);
 bool last_run_has_new_aof(const struct server *server);
+/* Logs it if the directory has had an AOF of Redis since the start. No file is accessed. */
+void last_run_warn_of_aof(const struct server *server);
 
 /* The value of `replicaof` that was last acted on; empty if there was none. */
 const char *last_run_source(const struct server *server);
-void last_run_note_source(struct server *server);
+void last_run_note_source(struct server *server, const struct config *files);
 
 /* The node is importing the files of a Redis. */
 void last_run_note_import(struct server *server);

@@ -27,6 +27,16 @@ void initial_source_begin(struct server *server) {
     if (is_given && !server->initial_source_waits) log_ignored(server);
 }
 
+void initial_source_refresh(struct server *server) {
+    if (server->initial_source_waits || !server->has_served) return;
+    const struct source_state *source = server_source(server);
+    struct buffer address = {0};
+    if (source_is_followed(source))
+        buffer_append_format(&address, "%s %u", source->host, source->port);
+    config_set_source(&server->config, buffer_bytes(&address));
+    buffer_clear(&address);
+}
+
 static bool is_open(const struct server *server) {
     return server->initial_source_waits;
 }
@@ -68,7 +78,7 @@ static bool edit_has_effect(const struct server *server) {
 }
 
 static void close_edit(struct server *server) {
-    last_run_note_source(server);
+    last_run_note_source(server, &server->config);
     server->source_edit = SOURCE_EDIT_NONE;
     server->initial_source_waits = false;
 }
@@ -102,8 +112,20 @@ static void accept_directive(struct server *server) {
     }
 }
 
+/* Another member may have applied the same edit, and the cut-over has happened since. */
+static bool is_edit_outdated(const struct server *server) {
+    const struct source_state *source = server_source(server);
+    return identity_known(&server->identity).count > 1 && source->generation > 0 &&
+           !source_is_followed(source);
+}
+
 static void refuse_directive(struct server *server, struct bytes reason) {
-    if (server->source_edit == SOURCE_EDIT_PENDING) {
+    if (server->source_edit == SOURCE_EDIT_PENDING && is_edit_outdated(server)) {
+        close_edit(server);
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "The directive replicaof is ignored: the cluster has made its cut-over, and "
+                 "accepts writes");
+    } else if (server->source_edit == SOURCE_EDIT_PENDING) {
         server->source_edit = SOURCE_EDIT_REFUSED;
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Exiting, because the edit of replicaof can't be applied. Undo it to start this "

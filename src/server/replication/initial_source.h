@@ -10,5 +10,7 @@
 
 /* At the end of start-up. */
 void initial_source_begin(struct server *server);
+/* Once the directive has been dealt with, sets it to the source that the cluster follows now. */
+void initial_source_refresh(struct server *server);
 
 extern const struct startup_proposal initial_source_proposal;

@@ -415,11 +415,11 @@ Test(json_limits, an_unsupported_regular_expression_is_an_error) {
         "b{1001}", "(a{1000}){17}", "<8193 a>", "<65 (><65 )>",
     };
     static const char *const commands[] = {"json.get k $[?(@=~'%s')]", "json.del k $[?(@=~'%s')]",
-                                           "json.set k $[?(@=='b'||match(@,'%s'))] 1"};
+                                           "json.set k $[?(@==0||match(@,'%s'))] 0"};
     for (size_t i = 0; i < COUNT_OF(patterns); i++) {
         char line[100];
         box.storages->level = LEVEL_OF_REGEX_ERRORS;
-        expect("json.set k $ ['b','-']", "+OK");
+        expect("json.set k $ [0,'-']", "+OK");
         for (size_t c = 0; c < COUNT_OF(commands); c++) {
             const char *hole = strstr(commands[c], "%s");
             snprintf(line, sizeof(line), "%.*s%s%s", (int)(hole - commands[c]), commands[c],

@@ -241,6 +241,7 @@ void clients_note_leader(struct server *server) {
     uint64_t term = replica_serves(replica) ? raft_term(replica_raft(replica)) : 0;
     if (LIKELY(term == server->client_list->served_term)) return;
     server->client_list->served_term = term;
+    hangups_poll(&server->client_list->hangups);
     for (struct client *client = server->clients; client != NULL; client = client->next)
         if (client->session->departure != DEPARTURE_NONE && is_about_to_pop(client))
             client_close_later(client);

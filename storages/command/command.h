@@ -238,9 +238,8 @@ struct command {
     /* LOG, with `waits`, or NULL: whether these arguments change what several shards share. The
      * command then runs in the log of the catalog's home (docs/internals/catalog.md). */
     bool (*changes_catalog)(const struct bytes *args, uint32_t count);
-    /* SESSION, or NULL: whether these arguments need no substitute. In a transaction, the command
-     * then does not overtake one with COMMAND_FOLLOWS_WRITES. */
-    bool (*changes_only_node)(const struct bytes *args, uint32_t count);
+    /* SESSION, or NULL: whether it does nothing with these arguments but name a substitute. */
+    bool (*only_substitutes)(const struct bytes *args, uint32_t count);
     /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
      * (task.h). LOG: it changes the users or settings by which those commands are admitted. */
     bool waits;

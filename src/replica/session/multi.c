@@ -186,14 +186,26 @@ static bool reads_slot(const struct replica *replica, const struct request *requ
     return part != NULL && part->place == COMMAND_READ;
 }
 
-/* Whether a node-local command of a transaction without a guard has to wait for the apply. */
-static bool runs_in_turn(const struct replica *replica, const struct session *session,
-                         const struct request *request, bool follows_write) {
+/* Whether it may change the node or the login when EXEC arrives, like CONFIG SET and AUTH. */
+static bool acts_early(const struct queued *queued) {
+    const struct request *request = &queued->request;
     const struct command *command = request->command;
-    if ((command->flags & COMMAND_FOLLOWS_WRITES) != 0) return follows_write;
-    if (command->changes_only_node != NULL)
-        return session->own.size > 0 && command->changes_only_node(request->args, request->count);
-    return reads_slot(replica, request);
+    if (!queued->is_local || (command->flags & COMMAND_FOLLOWS_WRITES) != 0) return false;
+    return (command->flags & (COMMAND_ADMIN | COMMAND_LOGS_IN)) != 0 &&
+           (command->only_substitutes == NULL ||
+            !command->only_substitutes(request->args, request->count));
+}
+
+/* The bytes of the queue behind the last such command. A command before it cannot wait for the
+ * apply, because it would be overtaken. */
+static size_t deferrable_bytes(const struct replica *replica, const struct session *session) {
+    struct bytes rest = buffer_bytes(&session->multi);
+    size_t size = rest.size;
+    for (struct queued queued; multi_next(replica, session, &rest, &queued);) {
+        if (acts_early(&queued)) size = rest.size;
+        request_args_clear(&queued.args);
+    }
+    return size;
 }
 
 static void append_guard(struct replica *replica, const struct session *session,
@@ -274,6 +286,7 @@ static void append_group(struct replica *replica, struct session *session,
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
     size_t literal_bytes = 0;
+    size_t deferrable = session->multi_runs_alone ? deferrable_bytes(replica, session) : 0;
     bool has_write = false;
     if (session->multi_runs_alone) session_drop_own(session); /* as in append_guarded() */
     while (multi_next(replica, session, &rest, &queued)) {
@@ -281,7 +294,9 @@ static void append_group(struct replica *replica, struct session *session,
             session_plan(replica, session, &queued.request);
             multi_append_record(replica, session, &queued.request);
             has_write |= queued.request.command->place == COMMAND_LOG;
-        } else if (runs_in_turn(replica, session, &queued.request, has_write)) {
+        } else if (reads_slot(replica, &queued.request) ||
+                   (has_write && rest.size < deferrable &&
+                    (queued.request.command->flags & COMMAND_FOLLOWS_WRITES) != 0)) {
             append_own(replica, session, &queued.request);
         } else {
             has_write |= append_literal(replica, session, &queued.request, &literal_bytes);

@@ -467,6 +467,12 @@ static void run_help(struct command_call *call) {
 /* --- rows ---------------------------------------------------------------------------------------
  */
 
+static bool always(const struct bytes *args, uint32_t count) {
+    (void)args;
+    (void)count;
+    return true;
+}
+
 #define OPEN_FLAGS (COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE)
 #define ADMIN_FLAGS (OPEN_FLAGS | COMMAND_ADMIN)
 
@@ -560,6 +566,7 @@ static const struct command acl_commands[] = {
      .arity = -3,
      .place = COMMAND_SESSION,
      .level = LEVEL_OF_USERS,
+     .only_substitutes = always,
      .flags = ADMIN_FLAGS,
      .group = "server",
      .since = "6.0.0",

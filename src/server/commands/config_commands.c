@@ -420,11 +420,11 @@ static void try_set(struct file_work *tls_files, struct command_call *call) {
     config_clear(&wanted);
 }
 
-static bool sets_only_node(const struct bytes *args, uint32_t count) {
+static bool sets_only_cluster(const struct bytes *args, uint32_t count) {
     for (uint32_t i = 2; i < count; i += 2) {
         enum config_id id = config_find(args[i]);
-        if (id == CONFIG_ROW_COUNT) continue;
-        if (id == CONFIG_REQUIREPASS_ROW || (config_rows[id].flags & CONFIG_CLUSTER) != 0)
+        if (id != CONFIG_ROW_COUNT && id != CONFIG_REQUIREPASS_ROW &&
+            (config_rows[id].flags & CONFIG_CLUSTER) == 0)
             return false;
     }
     return true;
@@ -571,7 +571,7 @@ static const struct command config_commands[] = {
      .run = run_set,
      .arity = -4,
      .place = COMMAND_SESSION,
-     .changes_only_node = sets_only_node,
+     .only_substitutes = sets_only_cluster,
      .waits = true,
      .flags = CONFIG_FLAGS,
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
@@ -585,7 +585,7 @@ static const struct command config_commands[] = {
      .run = run_resetstat,
      .arity = 2,
      .place = COMMAND_LOCAL,
-     .flags = CONFIG_FLAGS | COMMAND_FOLLOWS_WRITES,
+     .flags = CONFIG_FLAGS,
      .group = "server",
      .since = "2.0.0",
      .complexity = "O(1)",

@@ -16,7 +16,6 @@
 #include "src/server/edits/config_edits.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
-#include "src/server/persistence/last_run.h"
 #include "src/server/replication/initial_source.h"
 #include "storages/acl/users.h"
 #include "storages/command/module_table.h"
@@ -509,8 +508,7 @@ static void finish_rewrite(struct file_work *work, struct command_call *call) {
     if (work->has_succeeded) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
         if (error->size == 0) config_edits_note_rewrite(server, &work->config);
-        if (error->size == 0 && server->has_served && !server->initial_source_waits)
-            last_run_note_source(server, &work->config);
+        if (error->size == 0) initial_source_note_rewrite(server, &work->config);
         config_edits_reply_ok(call);
     } else {
         log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG REWRITE failed: %.*s", (int)error->size,

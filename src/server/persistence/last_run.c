@@ -207,7 +207,7 @@ void last_run_begin(struct server *server) {
     store(server);
     if (had_dump && run->fields[FIELD_DUMP] == 0 && !server->founded_now)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%s was removed, but this node keeps its data in the Raft log: to delete the "
+                 "%s is missing, but this node keeps its data in the Raft log: to delete the "
                  "data, run FLUSHALL",
                  run->dump_name);
     last_run_warn_of_aof(server);
@@ -240,9 +240,8 @@ const char *last_run_source(const struct server *server) {
     return server->last_run->source.data;
 }
 
-void last_run_note_source(struct server *server, const struct config *files) {
-    if (strcmp(last_run_source(server), CONFIG_STRING(files, REPLICAOF)) == 0) return;
-    set_source(server->last_run, CONFIG_BYTES(files, REPLICAOF));
+void last_run_note_source(struct server *server) {
+    set_source(server->last_run, CONFIG_BYTES(&server->config, REPLICAOF));
     store(server);
 }
 

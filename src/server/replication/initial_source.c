@@ -37,6 +37,14 @@ void initial_source_refresh(struct server *server) {
     buffer_clear(&address);
 }
 
+/* A removal is not recorded, so the line is no edit if a chart restores the file after a cut-over.
+ * Another value than the one written comes from an included file, and may be an edit. */
+void initial_source_note_rewrite(struct server *server, const struct config *reloaded) {
+    if (server->has_served && !server->initial_source_waits && directive(server)[0] != '\0' &&
+        config_is_equal(&server->config, reloaded, CONFIG_REPLICAOF_ROW))
+        last_run_note_source(server);
+}
+
 static bool is_open(const struct server *server) {
     return server->initial_source_waits;
 }
@@ -78,7 +86,7 @@ static bool edit_has_effect(const struct server *server) {
 }
 
 static void close_edit(struct server *server) {
-    last_run_note_source(server, &server->config);
+    last_run_note_source(server);
     server->source_edit = SOURCE_EDIT_NONE;
     server->initial_source_waits = false;
 }

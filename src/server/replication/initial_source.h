@@ -12,5 +12,7 @@
 void initial_source_begin(struct server *server);
 /* Once the directive has been dealt with, sets it to the source that the cluster follows now. */
 void initial_source_refresh(struct server *server);
+/* After CONFIG REWRITE, with what the next start would read. */
+void initial_source_note_rewrite(struct server *server, const struct config *reloaded);
 
 extern const struct startup_proposal initial_source_proposal;

@@ -396,7 +396,7 @@ void server_close(struct server *server) {
     membership_destroy(server->membership);
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
                     replica_state(server->replica) == REPLICA_RUNNING;
-    bool is_dump_current = is_clean && final_dump_is_current(server);
+    bool is_dump_current = is_clean && final_dump_has_all_writes(server);
     saver_destroy(server->saver);
     evictor_destroy(server->evictor);
     migrations_clear(server);

@@ -13,7 +13,14 @@ bool final_dump_is_default(const struct server *server) {
            identity_known(&server->identity).count == 1;
 }
 
-bool final_dump_is_current(const struct server *server) {
+bool final_dump_has_all_writes(const struct server *server) {
+    const struct saver_figures *figures = saver_figures(server->saver);
+    return figures->saves_finished > 0 && figures->last_save_error == ERROR_NONE &&
+           figures->changes_at_save == replica_statistics(server->replica)->commands_changing;
+}
+
+/* As after SHUTDOWN SAVE, which saves while it can still return an error. */
+static bool is_current(const struct server *server) {
     const struct saver_figures *figures = saver_figures(server->saver);
     return figures->saves_finished > 0 && figures->last_save_error == ERROR_NONE &&
            known_dumps_judge(CONFIG_STRING(&server->config, DBFILENAME)) == DUMP_OWN &&
@@ -42,8 +49,7 @@ bool final_dump_tend(struct final_dump *dump, struct server *server) {
     if (!can_save(server->replica) || now_us - dump->active_us > idle_limit_us) return fail(server);
     saver_hurry(server->saver);
     if (dump->saves_finished != 0 || saver_is_saving(server->saver)) return false;
-    /* SHUTDOWN SAVE has saved already, while it could still return an error. */
-    if (final_dump_is_current(server)) return true;
+    if (is_current(server)) return true;
     dump->saves_finished = figures->saves_finished + 1;
     saver_save(server->saver, false);
     return false;

@@ -13,7 +13,7 @@ struct final_dump {
 /* Without SAVE or NOSAVE. False for a member of a cluster: its snapshot would prolong a rolling
  * restart, and discard the log that a point-in-time restore needs from a stopped follower. */
 bool final_dump_is_default(const struct server *server);
-/* Whether this run has written the dump, and no data has changed since. */
-bool final_dump_is_current(const struct server *server);
+/* Whether this run has written the dump, and no command has changed data since. */
+bool final_dump_has_all_writes(const struct server *server);
 /* In each event-loop iteration after the last client write. True when it is done or has failed. */
 bool final_dump_tend(struct final_dump *dump, struct server *server);

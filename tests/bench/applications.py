@@ -130,7 +130,7 @@ def bullmq(directory):
     if shutil.which("node") is None or shutil.which("npm") is None:
         raise Void("BullMQ needs node and npm")
     os.makedirs(directory, exist_ok=True)
-    for source in ("cluster/clients/package.json", "bench/jobs.mjs"):
+    for source in ("harness/clients/package.json", "bench/jobs.mjs"):
         shutil.copy(os.path.join(servers.TESTS, source), directory)
     done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--no-package-lock", "--prefer-offline"],
                           cwd=directory, capture_output=True, text=True, timeout=TIMEOUT_S)

@@ -7,9 +7,8 @@ from figures import FAILURES, Summary, expect
 
 sys.path.insert(0, os.path.join(servers.TESTS, "cluster"))
 
-import packages  # noqa: E402
-import sentinels  # noqa: E402
-from talking import Connection  # noqa: E402
+from harness import packages, sentinels
+from harness.connection import Connection
 
 TIMEOUT_S = 2  # the clients' own, for data and for Sentinel connections
 GOAL_S = 2

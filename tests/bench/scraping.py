@@ -6,7 +6,7 @@ import threading
 import time
 
 import servers
-import web
+from harness import web
 from figures import FAILURES, Summary, Void, expect
 
 REQUESTS = 1_000_000

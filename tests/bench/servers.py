@@ -12,7 +12,8 @@ import time
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(TESTS, "cluster"))
 
-import nodes  # noqa: E402
+from harness import nodes
+from harness.process import die_with_parent
 
 # Where Hamok's log is synced to during a measurement: must be a real disk.
 DISK = os.environ.get("BENCH_DIRECTORY") or tempfile.gettempdir()
@@ -107,7 +108,7 @@ class Node:
         os.makedirs(self.directory, exist_ok=True)
         with open(os.path.join(self.directory, "..", f"{self.port}.log"), "ab") as log:
             self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, preexec_fn=nodes.die_with_parent)
+                                            stderr=log, preexec_fn=die_with_parent)
 
     def connect(self, timeout_s=60):
         return Connection(self.port, timeout_s)

@@ -12,7 +12,7 @@ import contenders
 import servers
 from figures import Summary, Void, expect
 
-import shards
+from harness import shards
 
 MODE = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
 GOAL_CPU, GOAL_P99, GOAL_WAIT_MS = 1.0, 2.0, 200

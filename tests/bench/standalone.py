@@ -15,7 +15,7 @@ import servers
 import sharding
 from figures import Void, expect
 
-import shards
+from harness import shards
 
 GOAL_CPU = 1.6
 CLIENTS, MANY_CLIENTS = 54, 540  # They are divided evenly among 1, 3 or 9 ports.

@@ -1,5 +1,5 @@
 """Sequences put to both servers, and the shortest that still shows a difference."""
-import corpus
+from harness import corpus
 
 SHOWN_MAX = 300
 

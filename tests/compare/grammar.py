@@ -1,6 +1,6 @@
 """Calls of commands as the server itself describes them: COMMAND says keys, flags and tips, COMMAND
 DOCS the tree of arguments. values.py fills in what the tree's leaves stand for."""
-import values
+from compare import values
 
 OPTIONAL_SHARE = 0.3    # of optional arguments that a call has
 OPTIONS_RICH = 0.8      # the same of one call in ten, so that options meet each other

@@ -3,8 +3,8 @@ import fnmatch
 import os
 import re
 
-import corpus
-import ties
+from compare import ties
+from harness import corpus
 
 PATH = os.path.join(os.path.dirname(os.path.abspath(__file__)), "named-differences")
 

@@ -3,9 +3,8 @@ import fnmatch
 import random
 import re
 
-import ties
-import values
-from grammar import Call
+from compare import ties, values
+from compare.grammar import Call
 
 FAMILIES = ["string", "list", "set", "sorted-set", "hash", "stream", "bitmap", "hyperloglog", "geo"]
 OTHERS = {"generic", "transactions"}

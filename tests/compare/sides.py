@@ -3,9 +3,8 @@ import os
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(os.path.dirname(HERE), "corpus"), os.path.join(os.path.dirname(HERE), "cluster")]
 
-import corpus  # noqa: E402
+from harness import corpus
 
 PATIENCE_SECONDS = 60
 # What both are told: the longest string is short, so that no call makes a large one.

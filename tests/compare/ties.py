@@ -2,7 +2,7 @@
 
 That depends on the data. The `probes()` of a call run right before it and read its source key, and `is_unordered()`
 decides from Redis's replies to them."""
-import corpus
+from harness import corpus
 
 SORTS = ("sort", "sort_ro")
 # The position of the source key.

@@ -7,9 +7,9 @@ import ssl
 import subprocess
 import time
 
-from runtime import ROOT
+from containers.runtime import ROOT
+from versions import released
 
-import released
 
 PROGRAMS = ["etcd", "helm", "kube-apiserver", "kubectl"]
 CHART = ROOT / "scripts/helm/hamok"

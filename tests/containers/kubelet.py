@@ -11,8 +11,8 @@ import threading
 import time
 import traceback
 
-from network import Host, Network
-from runtime import NO_PRIVILEGES, Container
+from containers.network import Host, Network
+from containers.runtime import NO_PRIVILEGES, Container
 
 CORE = "/api/v1/namespaces/default"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"

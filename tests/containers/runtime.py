@@ -10,9 +10,8 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/cluster"), str(ROOT / "tests/package"), str(ROOT / "tests/versions")]
 
-import machines  # noqa: E402
+from package import machines
 
 # Podman's default limits exceed what a sandbox may allow. The relative cgroup parent keeps each container within the
 # limits of the test itself, and leaves no cgroup behind.

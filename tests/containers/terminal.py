@@ -2,8 +2,8 @@
 import re
 import subprocess
 
-from examples import Section, run_in_terminal
-from talking import check
+from harness.checks import check
+from harness.examples import Section, run_in_terminal
 
 COMMAND_SECONDS = 600
 # These change the shell, so they are repeated before each later command.

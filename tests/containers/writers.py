@@ -3,7 +3,9 @@ import itertools
 import random
 import threading
 
-from talking import Connection, await_fact, check, expect
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.waits import await_fact
 
 COUNT = 3
 PAUSE_SECONDS = 0.03

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The corpus's own test: what is recorded is large enough, reads and writes back unchanged, and the
 comparisons let pass what they should and no more."""
 import glob
@@ -7,8 +6,7 @@ import sys
 import tempfile
 import unittest
 
-import corpus
-import references
+from harness import corpus, references
 
 DIRECTORY = os.path.dirname(os.path.abspath(__file__))
 FILES = sorted(glob.glob("**/*.corpus", root_dir=DIRECTORY, recursive=True))

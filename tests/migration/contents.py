@@ -1,7 +1,7 @@
 """Reads all data of a server through commands, in a form that is equal for Redis, Valkey and Hamok."""
 import json
 
-import corpus
+from harness import corpus
 
 DATABASES = (0, 5)
 

@@ -7,11 +7,10 @@ import time
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 RECORDINGS = TESTS / "data" / "servers"
-sys.path.insert(0, str(TESTS / "cluster"))
 
-import nodes  # noqa: E402
-
-import contents  # noqa: E402
+from harness import nodes
+from harness.waits import PATIENCE_SECONDS
+from migration import contents
 
 
 class StartFailure(Exception):
@@ -27,7 +26,7 @@ def prepare(node, files):
 
 
 def await_serving(node):
-    deadline = time.monotonic() + nodes.PATIENCE_SECONDS
+    deadline = time.monotonic() + PATIENCE_SECONDS
     while node.ask("DEL served") != b":0\r\n":
         if node.process.poll() is not None:
             raise StartFailure(node.log())

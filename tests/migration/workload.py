@@ -1,5 +1,5 @@
 """The commands whose results the recorded files hold. A command that one server lacks is marked with the other."""
-import corpus
+from harness import corpus
 
 YEAR_2100_MS = 4102444800000
 LONG_S = 2000000000  # a TTL that does not end while the recordings are in use

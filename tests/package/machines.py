@@ -9,9 +9,8 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 
-import nodes  # noqa: E402
+from harness.waits import timeout_error
 
 UNIT = "hamok-server.service"
 CONF = "etc/hamok/hamok.conf"
@@ -152,7 +151,7 @@ class Machine:
                 continue
         print(self.log())
         if self.process.poll() is None:
-            raise nodes.timeout_error(f"{self.name} does not become ready", [self])
+            raise timeout_error(f"{self.name} does not become ready", [self])
         return False
 
     def ask(self, *command):

@@ -13,7 +13,7 @@ import os
 import re
 import sys
 
-import purity
+from purity import purity
 
 TOPS = ["raft", "storages", "src/lua", "src/replica", "src/server"]
 FILES_MAX = 55

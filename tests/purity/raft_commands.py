@@ -9,7 +9,7 @@ import os
 import re
 import sys
 
-from compatibility import ROOT, commands_there, read
+from purity.compatibility import ROOT, commands_there, read
 
 PAGE = "docs/reference/raft-commands.md"
 

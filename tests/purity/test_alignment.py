@@ -1,8 +1,7 @@
-#!/usr/bin/python3
 """Runs the alignment check on declarations that it must reject, accept or ignore."""
 import sys
 
-from alignment import is_allowed, requests_in
+from purity.alignment import is_allowed, requests_in
 
 REJECTED, ACCEPTED, IGNORED = [False], [True], []
 CASES = (

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests of scripts/coverage on a small program: what is unreached is named unless it is explained,
 wherever its function stands. Ends with a line "N passed, N failed"."""
 import contextlib

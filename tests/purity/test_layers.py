@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests of layers.py: each kind of violation, added to a small tree, is found. Ends with a line
 "N passed, N failed"."""
 import json
@@ -8,7 +7,7 @@ import sys
 import tempfile
 import unittest
 
-import layers
+from purity import layers
 
 CLEAN = {
     "raft/README.md": "| `low/` | values |\n| `high/` | logic |\n",

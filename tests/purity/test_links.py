@@ -1,10 +1,9 @@
-#!/usr/bin/python3
 """Tests of links.py: it reports each kind of broken reference, and nothing else."""
 import pathlib
 import tempfile
 import unittest
 
-import links
+from purity import links
 
 DOCS = "docs"  # Paths are assembled, so that links.py does not check the cases in this file.
 PAGE = "# Title\n\n## The `-OOM` error (memory)\n\n## Title\n\n```\n# a comment\n```\n"

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests of scripts/lint: in a small tree each planted fault of a new file is found, older files and
 what is not meant are left alone. Ends with a line "N passed, N failed"."""
 import importlib.machinery

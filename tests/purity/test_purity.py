@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests of purity.py: every kind of violation, planted in a small tree, is found; a clean tree
 passes. Ends with a line "N passed, N failed"."""
 import os
@@ -7,7 +6,7 @@ import sys
 import tempfile
 import unittest
 
-import purity
+from purity import purity
 
 CLEAN = {
     "base/bytes.h": "#include <stdint.h>\n",

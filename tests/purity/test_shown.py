@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """What INFO and CLIENT LIST show has a test that moves it: each field's name stands, quoted, in a
 test; a field whose value never changes says why in its row (src/server/monitor/info_fields.c),
 which the compiler sees to. This looks for names only; whether the test moves the field is for its

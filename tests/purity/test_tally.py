@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Tests of tests/tally: small programs that fail as planned, run by meson as the real ones are. Ends
 with a line "N passed, N failed"."""
 import contextlib

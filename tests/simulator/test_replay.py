@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Checks that the command printed for a failed seed reproduces the failure in the same build."""
 import os
 import re

@@ -1,5 +1,5 @@
 /* test_cluster_mode.c: the setting cluster-enabled on three replicas: its rules, and switching it
- * with commands in flight, through leader changes and snapshots. tests/cluster/test-cluster-replies
+ * with commands in flight, through leader changes and snapshots. tests/cluster/cluster_mode/test_cluster_replies.py
  * compares the rules with Redis's. */
 #include <criterion/criterion.h>
 

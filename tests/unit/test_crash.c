@@ -1,4 +1,4 @@
-/* What a process that ends by a fault says of itself; what real servers say: cluster/test_server.c.
+/* What a process that ends by a fault says of itself; what real servers say: cluster/commands/test_server.c.
  */
 #include <criterion/criterion.h>
 #include <signal.h>

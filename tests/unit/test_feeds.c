@@ -135,7 +135,7 @@ Test(feeds, need_write_permission_for_their_key) {
     RUN_CASES(cases);
 }
 
-/* tests/cluster/test-indirect-access has the rules of level 13 for all commands. */
+/* tests/cluster/access/test_indirect_access.py has the rules of level 13 for all commands. */
 Test(feeds, keep_their_permissions_in_a_log_of_level_12) {
     static const struct fixture_case cases[] = {
         {"%level 12", NULL},

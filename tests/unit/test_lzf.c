@@ -1,5 +1,5 @@
 /* LZF: what was compressed comes back; what no compressor wrote is refused. The loads of Redis's
- * own files in tests/cluster/test-rdb show that the format is the same. */
+ * own files in tests/cluster/storage/test_rdb.py show that the format is the same. */
 #include "base/lzf.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /* RDB files: Redis's encodings by hand-made bytes, what is refused, our own files to the last
- * position. What Redis itself makes of them: tests/cluster/test-rdb. */
+ * position. What Redis itself makes of them: tests/cluster/storage/test_rdb.py. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 

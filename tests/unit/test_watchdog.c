@@ -1,5 +1,5 @@
 /* The watchdog reports a busy event loop, but not one that waits for a disk. Real nodes:
- * cluster/test_busy.c. */
+ * cluster/consensus/test_busy.c. */
 #include <criterion/criterion.h>
 #include <poll.h>
 #include <sched.h>

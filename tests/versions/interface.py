@@ -10,9 +10,9 @@ import sys
 import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "cluster"))
 
-import nodes  # noqa: E402
+from harness import nodes
+from harness.process import die_with_parent
 
 corpus = nodes.corpus
 PATIENCE_SECONDS = 60
@@ -179,7 +179,7 @@ def describe_endings(program, running):
         with tempfile.TemporaryDirectory() as directory:
             done = subprocess.run([program, *arguments], stdin=subprocess.DEVNULL, cwd=directory,
                                   capture_output=True, timeout=PATIENCE_SECONDS, check=False,
-                                  preexec_fn=nodes.die_with_parent)
+                                  preexec_fn=die_with_parent)
         says = "an error" if done.stderr else "no error"
         yield f"exit {line}", f"{done.returncode}, {says} is told"
 

@@ -13,11 +13,11 @@ import tempfile
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "cluster"))
 
-import nodes  # noqa: E402
+from harness import nodes
+from harness.waits import timeout_error
+from versions import released
 import redis  # noqa: E402
-import released  # noqa: E402
 
 # Each kind, and the feature level from which releases have it.
 KINDS = {"log": 3, "snapshot": 3, "killed": 3, "imported": 3, "cluster": 3, "witness": 16}
@@ -106,11 +106,11 @@ def unpack(name, directory):
 # --- nodes ---------------------------------------------------------------------------------------
 
 def until(condition, what, watched=None):
-    """With `watched`, a failure is a nodes.timeout_error()."""
+    """With `watched`, a failure is a timeout_error()."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not condition():
         if time.monotonic() > deadline:
-            raise TimeoutError(what) if watched is None else nodes.timeout_error(what, watched)
+            raise TimeoutError(what) if watched is None else timeout_error(what, watched)
         time.sleep(0.01)
 
 

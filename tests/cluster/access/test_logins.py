@@ -1,0 +1,208 @@
+"""Who could not log in, and what was refused: ACL LOG as Debian's redis-server has it, what INFO
+counts, and what the server's log tells.
+
+usage: tests/cluster/access/test_logins.py SERVER
+Ends with "N passed, N failed"."""
+import contextlib
+import os
+import re
+import signal
+import sys
+
+from harness import nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.nodes import RedisServer
+from harness.process import suspend
+from harness.waits import PATIENCE_SECONDS, await_fact
+
+SECRET = "a-secret-that-nobody-may-see"
+FAILED_LOGINS = 5 + 3  # of the story, and of try_counts()
+WRONGPASS = "-WRONGPASS invalid username-password pair or user is disabled."
+
+# Two clients: the operator, and "b>", who is refused.
+STORY = f"""
+ACL LOG
+ACL SETUSER alice on >{SECRET} ~a* &c +get +set +eval +publish +multi +exec +subscribe
+b> AUTH {SECRET}x
+b> AUTH alice {SECRET}x
+b> AUTH alice {SECRET}x
+b> auth alice {SECRET}x
+b> AUTH nobody {SECRET}
+b> HELLO 2 AUTH alice {SECRET}x
+ACL LOG
+b> AUTH alice {SECRET}
+b> GET b
+b> GET a
+b> SET b 1
+b> CONFIG GET port
+b> DEL a
+b> PUBLISH d x
+b> SUBSCRIBE d
+b> MULTI
+b> GET b
+b> EXEC
+b> EVAL return(redis.pcall('get','b')) 0
+ACL LOG 3
+ACL LOG 100
+ACL LOG 0
+ACL LOG -1
+ACL LOG x
+ACL LOG 1 2
+CONFIG SET acllog-max-len 2
+ACL LOG 100
+b> GET b
+ACL LOG 100
+b> GET bb
+ACL LOG 100
+CONFIG SET acllog-max-len 0
+b> GET bbb
+ACL LOG
+CONFIG SET acllog-max-len 5
+b> GET bbb
+ACL LOG
+ACL LOG reset
+ACL LOG
+ACL DELUSER alice
+"""
+
+
+def comparable(reply):
+    """Of ACL LOG: without what differs from run to run."""
+    if not isinstance(reply, list):
+        return reply
+    entries = []
+    for entry in reply:
+        fields = dict(zip(entry[::2], entry[1::2]))
+        check(0 <= float(fields.pop("age-seconds")) < PATIENCE_SECONDS, "its age")
+        client = fields.pop("client-info")
+        fields["client"] = re.findall(r"(?<= )(?:name|db|sub|multi|cmd|user|resp)=\S*", client)
+        entries.append((entry[::2], fields))
+    return entries
+
+
+def tell(server):
+    """The story's replies."""
+    operator, other = Connection(server), Connection(server)
+    replies = []
+    for line in STORY.strip().split("\n"):
+        client = other if line.startswith("b> ") else operator
+        reply = client.ask(line.removeprefix("b> "))
+        is_log = line.startswith("ACL LOG") and "reset" not in line
+        replies.append((line, comparable(reply) if is_log else reply))
+    return replies
+
+
+def try_story(node):
+    with RedisServer() as redis_server:
+        wanted = tell(redis_server)
+    for (line, got), (_, right) in zip(tell(node), wanted):
+        expect(got, right, line)
+
+
+def try_counts(node):
+    operator, client = Connection(node), Connection(node)
+    operator.ask("CONFIG RESETSTAT")
+    operator.ask("ACL SETUSER bob on nopass ~a +get +publish")
+    for _ in range(3):
+        expect(client.ask("AUTH default x y"), "-ERR syntax error", "no attempt")
+        expect(client.ask("AUTH nobody x"), WRONGPASS, "an attempt")
+    client.ask("AUTH bob x")
+    client.ask("SET a 1")
+    client.ask("GET b")
+    client.ask("GET c")
+    client.ask("PUBLISH c 1")
+    shown = [operator.info(field) for field in ("acl_access_denied_auth", "acl_access_denied_cmd",
+                                                "acl_access_denied_key", "acl_access_denied_channel")]
+    expect(shown, ["3", "1", "2", "1"], "INFO counts them")
+    operator.ask("CONFIG RESETSTAT")
+    expect(operator.info("acl_access_denied_auth"), "0", "until CONFIG RESETSTAT")
+    operator.ask("ACL DELUSER bob")
+
+
+def try_log(node):
+    """One line at once, one for the many behind it; all are counted."""
+    lines = re.findall(r"Failed login.*", node.log())
+    expect(lines[:1], ['Failed login from 127.0.0.1 as "alice"'], "the first is told")
+
+    def told():
+        later = re.findall(r"Failed logins from 127.0.0.1: (\d+) more", node.log())
+        return node.log().count("Failed login from") + sum(map(int, later))
+    await_fact(lambda: told() == FAILED_LOGINS, "all are counted")
+    check(SECRET not in node.log(), "no password is told")
+
+
+def connect_while_lagging(cluster, operator, change, commands):
+    """Sends each command on a new connection to a node that has missed an acknowledged change."""
+    lagging = cluster[-1]
+    lagging.kill()
+    await_fact(lambda: cluster[0].ask("DEL a") == b":0\r\n", "the other nodes serve")
+    expect(operator.ask(change), "+OK", change)
+    for node in cluster[:-1]:
+        suspend(node)
+    lagging.start()
+    await_fact(lambda: b"raft_state:up" in lagging.ask("INFO raft"), "the node has loaded")
+    clients = [Connection(lagging) for _ in commands]
+    for client, command in zip(clients, commands):
+        expect(client.ask("ECHO in"), "in", "without a leader, local commands work")
+        client.send(*command.split())
+    for node in cluster[:-1]:
+        node.process.send_signal(signal.SIGCONT)
+    return [client.read() for client in clients]
+
+
+def try_lagging_node(cluster):
+    operator = Connection(cluster[0])
+    expect(operator.ask("DBSIZE"), 0, "a connection from before the changes")
+    commands = ["DBSIZE", "SET a 1", "SUBSCRIBE c", "ACL SETUSER other on", "CONFIG SET requirepass other"]
+    for change in (f"CONFIG SET requirepass {SECRET}", "ACL SETUSER default off"):
+        replies = connect_while_lagging(cluster, operator, change, commands)
+        # CONFIG SET refuses a password with LOADING until the node knows the cluster's users.
+        if replies[-1].startswith("-LOADING"):
+            replies.pop()
+        expect(replies, ["-NOAUTH Authentication required."] * len(replies), change)
+        expect(operator.ask("ACL SETUSER default on nopass"), "+OK", "it stays authenticated")
+        await_fact(lambda: cluster[-1].ask("DBSIZE") == b":0\r\n", "the node is open again")
+
+
+def ask_while_loading(node, lines):
+    """Restarts the node. Returns the replies to a restricted user, or None if the load has ended first."""
+    node.kill()
+    node.start()
+    while node.process.poll() is None:
+        with contextlib.suppress(ConnectionRefusedError), Connection(node) as client:
+            if client.ask("AUTH bob pw") == "+OK":
+                replies = [client.ask(line) for line in lines]
+                return replies if b"loading:1" in node.ask("INFO persistence") else None
+    return None
+
+
+def try_loading_node(node):
+    """A single node runs pub/sub commands at once while it loads, and no apply checks them later."""
+    allowed = {"PUBLISH public x": "0", "MULTI": "+OK", "EXEC": "-EXECABORT"}
+    lines = ["PUBLISH public x", "PUBLISH secret x", "SPUBLISH secret x", "PUBSUB CHANNELS", "MULTI",
+             "PUBLISH secret x", "EXEC", "SUBSCRIBE secret", "SSUBSCRIBE secret", "PSUBSCRIBE *"]
+    with Connection(node) as operator:
+        expect(operator.ask("ACL SETUSER bob on >pw &public +@all -pubsub|channels"), "+OK", "a restricted user")
+        for round_number in range(30):
+            operator.do("MSET", *(word for key in range(10000) for word in (f"{round_number}:{key}", "x")))
+        expect(operator.ask("SAVE"), "+OK", "a snapshot that takes a while to load")
+    replies = next(filter(None, (ask_while_loading(node, lines) for _ in range(10))), [None] * len(lines))
+    for line, reply in zip(lines, replies):
+        check(str(reply).startswith(allowed.get(line, "-NOPERM")), f"{line} on a loading node: {reply}")
+
+
+def main(arguments):
+    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
+    with nodes.Cluster(program, 1) as members:
+        try_story(members[0])
+        try_counts(members[0])
+        try_log(members[0])
+        try_loading_node(members[0])
+    with nodes.Cluster(program, 3) as members:
+        try_lagging_node(members)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

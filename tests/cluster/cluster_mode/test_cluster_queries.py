@@ -1,0 +1,146 @@
+"""What clients ask a node in cluster mode: its subscribers, the keys of a slot, and the subcommands of CLUSTER.
+
+usage: tests/cluster/cluster_mode/test_cluster_queries.py SERVER
+Ends with "N passed, N failed"."""
+import os
+import pathlib
+import sys
+
+from harness import nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.nodes import RedisServer
+from harness.shards import do, key_slot
+from harness.waits import await_fact
+
+ON = ["--cluster-enabled", "yes"]
+SETTING = "cluster-shard-wide-numsub"
+SLOT = key_slot("{t}")
+COUNT, LIST = f"CLUSTER COUNTKEYSINSLOT {SLOT}", f"CLUSTER GETKEYSINSLOT {SLOT} 10"
+CALL = "return redis.call(unpack(ARGV))"
+STORE = "local reply = redis.call(unpack(ARGV)) redis.call('SET', KEYS[1], cjson.encode(reply)) return reply"
+
+
+def transaction(client, *lines):
+    """Pipelined, with a command after EXEC."""
+    for line in ("MULTI", *lines, "EXEC", "ECHO after"):
+        client.send(*line.split())
+    replies = [client.read() for _ in range(len(lines) + 3)]
+    expect(replies[-1], "after", "the command after EXEC")
+    return replies[-2]
+
+
+def subscribe(node, command):
+    client = Connection(node)
+    client.do(command, "news")
+    return client
+
+
+def await_setting(node, value):
+    await_fact(lambda: do(node, "CONFIG", "GET", SETTING) == [SETTING, value], f"{SETTING} is {value}")
+
+
+def try_subscribers(members):
+    for node in members:
+        await_setting(node, "no")
+    for command, query in (("SUBSCRIBE", "NUMSUB"), ("SSUBSCRIBE", "SHARDNUMSUB")):
+        subscribers = [subscribe(node, command) for own, node in enumerate(members) for _ in range(own)]
+        for own, node in enumerate(members):
+            client = Connection(node)
+            expect(client.ask(f"PUBSUB {query} news none"), ["news", own, "none", 0], query)
+            expect(transaction(client, "SET x 1", f"PUBSUB {query} news"), ["+OK", ["news", own]], f"{query} in MULTI")
+            expect(client.do("EVAL", STORE, 1, "x", "PUBSUB", query, "news"), ["news", 3], f"{query} in a script")
+            expect(client.do("EVAL_RO", CALL, 0, "PUBSUB", query, "news"), ["news", 3], f"{query} in EVAL_RO")
+        for name, other, usual in ((SETTING, "yes", "no"), ("cluster-enabled", "no", "yes")):
+            expect(do(members[0], "CONFIG", "SET", name, other), "+OK", "CONFIG SET")
+            expect([do(node, "PUBSUB", query, "news")[1] for node in members], [3, 3, 3], f"{query}, {name} {other}")
+            expect(do(members[0], "CONFIG", "SET", name, usual), "+OK", "CONFIG SET")
+        for client in subscribers:
+            client.close()
+
+
+def try_slot_keys(node):
+    client = Connection(node)
+    client.ask("FLUSHALL")
+    lines = (COUNT, "MSET {t}a 1 {t}b 2", COUNT, "DEL {t}a", LIST, "CLUSTER KEYSLOT {t}", "FLUSHALL", COUNT,
+             "CLUSTER COUNTKEYSINSLOT 16384")
+    replies = [0, "+OK", 2, 1, ["{t}b"], SLOT, "+OK", 0, "-ERR Invalid slot"]
+    expect(transaction(client, *lines), replies, "a transaction sees its writes")
+    client.ask("WATCH {t}c")
+    expect(transaction(client, *lines), replies, "and so does one that watches keys")
+    expect(transaction(client, "SET {t}a 1", "CONFIG SET lfu-decay-time 2", "CLIENT SETNAME n", COUNT, "DEL {t}a"),
+           ["+OK", "+OK", "+OK", 1, 1], "with other node-local commands")
+    script = ("redis.call('MSET', '{t}a', 1, '{t}b', 2, '{t}c', 3) redis.call('DEL', '{t}a', '{t}c') " + STORE)
+    expect(client.do("EVAL", script, 1, "{t}a", *COUNT.split()), 1, "a script counts its writes")
+    expect(client.do("EVAL", script, 1, "{t}a", *LIST.split()), ["{t}b"], "a script lists its writes")
+    expect(client.do("EVAL_RO", CALL, 0, *COUNT.split()), 2, "EVAL_RO")
+    check("Invalid slot" in client.do("EVAL", CALL, 0, "CLUSTER", "GETKEYSINSLOT", -1, 1), "a wrong slot in a script")
+    check("not allowed from script" in client.do("EVAL", CALL, 0, "CLUSTER", "MYID"), "MYID in a script")
+    client.ask("ACL SETUSER limited on nopass ~* +@all -cluster|countkeysinslot")
+    client.ask("AUTH limited any")
+    check("can't run this command" in client.do("EVAL", CALL, 0, *COUNT.split()), "permissions in a script")
+
+
+def try_descriptions(node):
+    def described(server):
+        return {row[0]: row for row in do(server, "COMMAND", "INFO", "cluster")[0][9]}
+
+    own = described(node)
+    with RedisServer() as redis:
+        of_redis = described(redis)
+    expect(sorted(own.keys() - of_redis.keys()),
+           [f"cluster|{name}" for name in ("backup", "cancelslotmigrations", "claimslots", "drain", "getslotmigrations",
+                                           "migrateslots", "myshardid", "rebalance", "unify")],
+           "subcommands that Redis 7.0 lacks")
+    for name in of_redis.keys() - own.keys():
+        check("is not supported" in do(node, *name.split("|")), f"{name} is not listed, because it is refused")
+    of_redis["cluster|forget"][1] = -3  # FORCE
+    for name in own.keys() & of_redis.keys():
+        expect(own[name], of_redis[name], name)
+    expect(do(node, "COMMAND", "INFO", "CLUSTER|Slots", "cluster|reset", "cluster|", "|", "get|slots"),
+           [own["cluster|slots"], None, None, None, None], "COMMAND INFO of a subcommand")
+    expect(do(node, "COMMAND", "LIST", "FILTERBY", "PATTERN", "cluster|*"), list(own), "COMMAND LIST")
+    docs = do(node, "COMMAND", "DOCS", "cluster")[1][-1]
+    expect(docs[::2], list(own), "COMMAND DOCS")
+    expect(do(node, "COMMAND", "DOCS", *own), docs, "COMMAND DOCS of the subcommands")
+    do(node, "ACL", "SETUSER", "plain", "+@all", "-@admin")
+    for name, row in own.items():
+        is_admin = "+@admin" in row[6]
+        expect(name in do(node, "ACL", "CAT", "admin"), is_admin, f"{name} in ACL CAT")
+        expect(do(node, "ACL", "DRYRUN", "plain", *name.split("|")) != "+OK", is_admin, f"-@admin and {name}")
+
+
+def try_upgrade(server):
+    cluster = nodes.Cluster(server, 1, [*ON, "--raft-peer-protocol", "13"])
+    path = pathlib.Path(cluster.root, "redis.conf")
+    path.touch()
+    cluster.nodes[0].command.insert(1, str(path))
+    with cluster as (node,):
+        await_setting(node, "yes")
+        check("older version" in do(node, "CONFIG", "SET", SETTING, "no"), "the setting needs level 14")
+        check("not allowed from script" in do(node, "EVAL", CALL, 0, *COUNT.split()), "scripts need level 14")
+        expect(transaction(Connection(node), "SET {t}a 1", COUNT), ["+OK", 1], "transactions do not")
+        expect(do(node, "CONFIG", "REWRITE"), "+OK", "CONFIG REWRITE")
+        check(SETTING not in path.read_text(), "the previous release can still read the file")
+        node.kill()
+        node.command[-1] = "14"
+        node.start()
+        await_fact(lambda: node.ask(f'EVAL "{CALL}" 0 {COUNT}') == b":1\r\n", "the level rises")
+        expect(do(node, "CONFIG", "GET", SETTING), [SETTING, "yes"], "after the upgrade")
+        check(SETTING not in node.log(), "the default is not reported as without effect")
+        expect(do(node, "CONFIG", "SET", SETTING, "no"), "+OK", "CONFIG SET after the upgrade")
+
+
+def main(server):
+    with nodes.Cluster(server, 3, ON) as members:
+        try_subscribers(members)
+        try_slot_keys(nodes.leader(members))
+        try_slot_keys(nodes.follower(members))
+        try_descriptions(members[0])
+        check(nodes.equal_states(members), "all nodes have the same state")
+    try_upgrade(server)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))

@@ -1,0 +1,423 @@
+"""An edit of a node's files takes effect on the cluster at the next start, and only once.
+
+usage: tests/cluster/config/test_config_edits.py SERVER
+
+Ends with "N passed, N failed"."""
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import sys
+
+import cases
+from harness import nodes, shards, web
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
+
+PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
+APPLIED, REPEATED, OUTDATED, REFUSED = (f"Configuration edit {outcome}"
+                                        for outcome in ("applied", "was already applied", "skipped", "refused"))
+ALL = "~* allchannels +@all"
+
+
+def path(node, name):
+    return pathlib.Path(node.directory, name)
+
+
+def write(node, *lines, name="redis.conf"):
+    os.makedirs(node.directory, exist_ok=True)
+    path(node, name).write_text("".join(line + "\n" for line in lines))
+
+
+def configure(node, *lines):
+    write(node, *lines)
+    node.command.insert(1, str(path(node, "redis.conf")))
+    node.command += ["--admin-socket", "yes"]
+
+
+def await_ready(*members):
+    for node in members:
+        wait_until(lambda node=node: node.process.poll() is not None or node.has_logged_ready(), "a start", members)
+        assert node.process.poll() is None, node.log()
+
+
+@contextlib.contextmanager
+def cluster(count, *lines, users=(), arguments=(), witnesses=0):
+    group = web.cluster(PROGRAM, count, arguments, witnesses)
+    try:
+        for node in group.nodes:
+            configure(node, *lines)
+            write(node, *users, name="users.acl")
+            node.start()
+        await_ready(*group.nodes)
+        for node in group.nodes[:count - witnesses]:
+            do(node, "DBSIZE")
+        yield group.nodes
+    finally:
+        group.__exit__()
+
+
+def do(node, line):
+    with Connection(str(path(node, "admin.sock"))) as admin:
+        return admin.ask(line)
+
+
+def setting(node, name="maxmemory-samples"):
+    do(node, "RAFT BARRIER")
+    return do(node, f"CONFIG GET {name}")[1]
+
+
+def log(node):
+    """Since the last start."""
+    return node.log().rpartition(", PID: ")[2]
+
+
+def restart(node):
+    node.kill()
+    node.start()
+    await_ready(node)
+    return log(node)
+
+
+def edit(node, *lines, name="redis.conf"):
+    write(node, *lines, name=name)
+    return restart(node)
+
+
+def failed_start(node):
+    node.kill()
+    before = len(node.log())
+    node.start()
+    expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status")
+    check("Ready to accept" not in node.log()[before:], "it never served")
+    return node.log()[before:]
+
+
+def logins(node, *candidates):
+    return [login for login in candidates if shards.do(node, "AUTH", *login.split()) == "+OK"]
+
+
+def is_open(node):
+    return shards.do(node, "SET", "anonymous", "1") == "+OK"
+
+
+# --- settings ---------------------------------------------------------------------------------------------------------
+
+
+def nothing_is_evicted_under_the_old_policy():
+    with cluster(1, "maxmemory-policy allkeys-lru") as (node,):
+        for number in range(300):
+            do(node, f"SETRANGE key{number} 100000 x")
+        check(f"{APPLIED} to the cluster: maxmemory-policy noeviction" in
+              edit(node, "maxmemory-policy noeviction", "maxmemory 16mb"), "the edit is logged")
+        await_fact(lambda: str(do(node, "SETRANGE key0 0 x")).startswith("-OOM"), "writes are refused")
+        expect(do(node, "DBSIZE"), 300, "the keys")
+        check("Configuration edit" not in restart(node), "it is applied once")
+
+
+def lines_are_added_changed_and_removed():
+    steps = [{"hash-max-listpack-entries": "7", "notify-keyspace-events": "gK", "bf-error-rate": "0.25",
+              "databases": "32", "enabled-modules": "json", "redis-compatibility": "8",
+              "raft-heartbeat-interval": "900", "raft-election-timeout": "1800"},
+             {"databases": "4", "cluster-enabled": "yes", "raft-heartbeat-interval": "20", "raft-election-timeout": "60"},
+             {}]
+    with cluster(1) as (node,):
+        defaults = {name: setting(node, name) for step in steps for name in step}
+        for step in steps:
+            edit(node, *(f"{name} {value}" for name, value in step.items()))
+            expect({name: setting(node, name) for name in defaults}, defaults | step, "the settings")
+        node.command += ["--maxmemory-samples", "9"]
+        restart(node)
+        expect(setting(node), "9", "an argument")
+        check("Without effect" not in node.log(), "no difference remains")
+
+
+def unchanged_line_undoes_nothing():
+    with cluster(1, "maxmemory-samples 6", "user a on >1") as (node,):
+        do(node, "CONFIG SET maxmemory-samples 7 lfu-log-factor 3")
+        do(node, "ACL SETUSER a resetpass >2")
+        edit(node, "# a comment", "user a  on >1", f"user b on >1 {ALL}", "MAXMEMORY-SAMPLES 6",
+             "lfu-log-factor 10", "acl-pubsub-default allchannels")
+        expect((setting(node), logins(node, "a 1", "a 2", "b 1")), ("7", ["a 2", "b 1"]), "the changes stay")
+        expect(setting(node, "lfu-log-factor"), "10", "a new line with the default value is an edit")
+        for what in ("maxmemory-samples 6", "user directives"):
+            await_fact(lambda what=what: f"# Without effect: {what} (" in log(node), f"a warning about {what}")
+        await_fact(lambda: "configuration differs" in web.summary(node), "the status page warns")
+        do(node, "CONFIG SET maxmemory-samples 6")
+        do(node, "ACL SETUSER a resetpass >1 allchannels")
+        await_fact(lambda: "configuration differs" not in web.summary(node), "until they agree")
+
+
+def unsafe_edit_stops_the_start():
+    with cluster(1) as (node,):
+        do(node, "SET key value")
+        do(node, "MOVE key 9")
+        do(node, "CONFIG SET requirepass p")
+        for line, remedy in (("databases 4", "databases 16"), ("cluster-enabled yes", "cluster-enabled no")):
+            write(node, "maxmemory-samples 6", "requirepass p", line)
+            for _ in range(2):
+                text = failed_start(node)
+                check(REFUSED in text and f"the cluster has {remedy}" in text and APPLIED not in text, text)
+            check(APPLIED not in edit(node) and not is_open(node), "what was not applied is not reverted")
+            check("db9:keys=1" in do(node, "INFO keyspace"), "it starts after the edit is undone")
+
+
+# --- users ------------------------------------------------------------------------------------------------------------
+
+
+def users_are_added_changed_and_removed():
+    candidates = ("a 1", "a 2", "b 1", "default p", "default q")
+    with cluster(1, users=("user default off", f"user a on >1 {ALL}", "user b on >1 (~b +get) (~c +set)")) as (node,):
+        for name, lines, wanted in (
+                ("redis.conf", ("user default off", f"user a on >2 {ALL}"), ["a 2"]),
+                ("redis.conf", ("aclfile users.acl",), ["a 1", "b 1"]),
+                ("users.acl", ("user default off", f"user a on >2 {ALL}"), ["a 2"]),
+                ("redis.conf", ("requirepass p",), ["default p"]),
+                ("redis.conf", ("requirepass q",), ["default q"]),
+                ("redis.conf", ("requirepass p", "user default on >q -@all"), ["default q"]),
+                ("redis.conf", ("requirepass p",), ["default p"])):
+            edit(node, *lines, name=name)
+            expect((logins(node, *candidates), is_open(node)), (wanted, False), f"{lines}")
+        edit(node)
+        check(is_open(node), "as in Redis, the password can be removed")
+        expect(set(re.findall(r"Without effect: (\S+)", node.log())) - {"requirepass"}, set(), "other differences")
+
+
+def overridden_password_is_a_warning():
+    with cluster(1, "requirepass p", f"user default on >q {ALL}") as (node,):
+        await_fact(lambda: "Without effect: requirepass" in log(node), "beside a line for the default user")
+        edit(node, "requirepass p")
+        edit(node, "requirepass p", "aclfile users.acl")
+        await_fact(lambda: "loses it at the next ACL LOAD" in log(node), "beside an ACL file without that user")
+        expect((is_open(node), do(node, "ACL LOAD"), is_open(node)), (False, "+OK", True), "which is true")
+
+
+def password_applies_when_the_acl_file_goes():
+    with cluster(1, "requirepass p", "aclfile users.acl") as (node,):
+        await_fact(lambda: "Without effect: requirepass" in log(node), "the ignored password is a warning")
+        edit(node, "requirepass p")
+        expect((logins(node, "p", "q"), is_open(node)), (["p"], False), "the password")
+
+
+def old_rights_do_not_apply_in_between():
+    """Without a quorum, the edit stays pending."""
+    kept = f"user kept on >1 {ALL}"
+    with cluster(3, kept, f"user removed on >1 {ALL}", f"user changed on >1 {ALL}") as members:
+        node = members[0]
+        await_fact(lambda: "kept" in path(node, "access").read_text(), "the node remembers its users")
+        for member in members:
+            member.kill()
+        write(node, kept, "requirepass p", f"user changed on >2 {ALL}")
+        node.start()
+        await_fact(lambda: node.ask("PING").startswith(b"-LOADING"), "an anonymous client is refused")
+        expect(logins(node, "kept 1", "removed 1", "changed 1"), ["kept 1"], "the logins")
+        with Connection(node) as early:
+            for command in ("CONFIG GET requirepass", "SHUTDOWN"):
+                check(shards.is_error(early.ask(command)), f"{command} is refused")
+            check(shards.is_error(do(node, "CONFIG REWRITE"), "-LOADING"), "the edit cannot be overwritten")
+            early.send("SET", "anonymous", "1")
+            members[1].start()
+            await_ready(node, members[1])
+            check(shards.is_error(early.read()), "a write that has waited is refused")
+            check(shards.is_error(early.ask("GET anonymous"), "-NOAUTH"), "its connection needs the password")
+        expect(logins(members[1], "p", "removed 1", "changed 1", "changed 2"), ["p", "changed 2"], "on another node")
+
+
+# --- files that the server writes or loads ----------------------------------------------------------------------------
+
+
+def config_rewrite_is_no_edit():
+    with cluster(1, "maxmemory-samples 6", arguments=("--lfu-log-factor", "1")) as (node,):
+        write(node, "lfu-decay-time 2", name="more.conf")
+        lines = ("maxmemory-samples 6", f"include {os.path.relpath(path(node, 'more.conf'))}")
+        edit(node, *lines)
+        for command in ("CONFIG SET maxmemory-samples 7 lfu-log-factor 2 lfu-decay-time 1", "ACL SETUSER a on >1",
+                        "CONFIG REWRITE", "CONFIG SET maxmemory-samples 8", "ACL SETUSER a >2"):
+            expect(do(node, command), "+OK", command)
+        check("Configuration edit" not in restart(node), log(node))
+        expect((setting(node), setting(node, "lfu-log-factor"), logins(node, "a 2")), ("8", "2", ["a 2"]), "all stays")
+        do(node, "ACL SETUSER b on >1")
+        do(node, "CONFIG REWRITE")
+        edit(node, *lines)
+        expect((setting(node), do(node, "ACL USERS")), ("6", ["default"]), "but undoing it is one")
+        write(node, "maxmemory-samples 3", name="more.conf")
+        do(node, "CONFIG REWRITE")
+        restart(node)
+        expect(setting(node), "3", "and so is an included file that was edited before the rewrite")
+
+
+def config_rewrite_leaves_the_password_editable():
+    for lines in (["requirepass p"], ["user a on"]):
+        with cluster(1, *lines) as (node,):
+            expect(do(node, "CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
+            rewritten = path(node, "redis.conf").read_text().splitlines()
+            check(not any(line.startswith("user default") for line in rewritten), f"{rewritten}")
+            edit(node, *rewritten, "requirepass q")
+            expect((logins(node, "p", "q"), is_open(node)), (["q"], False), f"the new password after {lines}")
+
+
+def config_rewrite_keeps_edits_of_included_files():
+    with cluster(1) as (node,):
+        write(node, f"user b on >1 {ALL}", name="more.conf")
+        edit(node, f"include {path(node, 'more.conf')}")
+        do(node, "ACL SETUSER b resetpass >2")
+        write(node, f"user b on >1 {ALL}", f"user c on >1 {ALL}", "requirepass p", name="more.conf")
+        expect(do(node, "CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
+        restart(node)
+        check(f"{APPLIED} to the cluster: requirepass" in log(node) and not is_open(node), log(node))
+        expect(logins(node, "b 1", "b 2", "c 1"), ["b 2", "c 1"], "the users")
+
+
+def acl_save_and_load_are_no_edits():
+    with cluster(1, "aclfile users.acl") as (node,):
+        for command in ("ACL SETUSER a on >1", "ACL SETUSER b on >1", "ACL SAVE", "ACL SETUSER a >2"):
+            expect(do(node, command), "+OK", command)
+        saved = path(node, "users.acl").read_text().splitlines()
+        edit(node, *(line for line in saved if not line.startswith("user b")), name="users.acl")
+        expect(logins(node, "a 2", "b 1"), ["a 2"], "only the removed line applies")
+        write(node, "user c on >1", "user d on >1", name="users.acl")
+        for command in ("ACL LOAD", "ACL SETUSER c >2"):
+            expect(do(node, command), "+OK", command)
+        await_fact(lambda: '"user:d"' in path(node, "configured").read_text(), "the load is recorded")
+        edit(node, "user c on >1", name="users.acl")
+        expect(logins(node, "c 2", "d 1"), ["c 2"], "the same after ACL LOAD")
+
+
+# --- the record -------------------------------------------------------------------------------------------------------
+
+
+def crash_between_applying_and_recording():
+    with cluster(1, "maxmemory-samples 6") as (node,):
+        record = path(node, "configured")
+        # What is on disk while the edit is in flight.
+        in_flight = record.read_text().splitlines()
+        in_flight = [line[:-1] + "1" if "maxmemory-samples" in line else line for line in in_flight]
+        edit(node, "maxmemory-samples 7")
+        do(node, "CONFIG SET maxmemory-samples 8")
+        do(node, "SAVE")
+        for value, wanted in (("7", "8"), ("6", "6")):
+            node.kill()
+            write(node, *in_flight, name=record.name)
+            edit(node, f"maxmemory-samples {value}")
+            expect(setting(node), wanted, f"with {value} in the file")
+
+
+def start_without_a_record_only_records():
+    with cluster(1, "maxmemory-samples 6", "requirepass p") as (node,):
+        await_fact(lambda: "default" in path(node, "access").read_text(), "the node remembers its users")
+        node.kill()
+        path(node, "configured").unlink()
+        edit(node, "maxmemory-samples 7", "requirepass q")
+        expect((setting(node), logins(node, "p", "q")), ("6", ["q"]), "only requirepass applies, as in older releases")
+        await_fact(lambda: "Without effect: maxmemory-samples 7" in log(node), "the difference is logged")
+        node.kill()
+        path(node, "configured").write_text(path(node, "configured").read_text()[:-10])
+        check("configured is corrupt" in restart(node), "a truncated record is reported")
+        edit(node, "maxmemory-samples 8", "requirepass q")
+        expect(setting(node), "8", "the next edit")
+
+
+# --- several nodes ----------------------------------------------------------------------------------------------------
+
+
+def rolling_restart_applies_once():
+    with cluster(3, "maxmemory-samples 6", "requirepass p", witnesses=1) as (first, second, witness):
+        for samples, password in (("7", "q"), ("6", "p"), ("7", "q")):
+            lines = (f"maxmemory-samples {samples}", f"requirepass {password}")
+            check("Configuration edit" not in edit(witness, *lines), "a witness applies nothing")
+            expect(logins(witness, "p", "q"), [password], "but has its own password")
+            expect(edit(first, *lines).count(APPLIED), 2, "the first data node applies the edits")
+            expect((setting(second), logins(second, "p", "q")), (samples, [password]), "to all nodes")
+            do(first, "CONFIG SET maxmemory-samples 9")
+            expect(edit(second, *lines).count(REPEATED), 2, "the second finds them applied")
+            expect(setting(second), "9", "and does not undo CONFIG SET")
+            first, second = second, first
+        check(nodes.equal_states([first, second]), "the nodes agree")
+
+
+def outdated_edit_is_skipped():
+    with cluster(3) as (first, second, late):
+        late.kill()
+        edit(first, "user a on >1", "maxmemory-samples 7")
+        edit(first, "maxmemory-samples 7")
+        text = edit(late, "user a on >1", "maxmemory-samples 6", "lfu-log-factor 2")
+        expect((text.count(OUTDATED), text.count(APPLIED)), (2, 1), "the outcomes")
+        expect((setting(second), logins(second, "a 1")), ("7", []), "the newer edits stay")
+        await_fact(lambda: "configuration differs" in web.summary(late), "the status page warns")
+        await_fact(lambda: '"position" 0 4' in path(second, "configured").read_text(), "a running node has seen them")
+        edit(second, "maxmemory-samples 8")
+        expect(setting(first), "8", "so its edit is newer")
+
+
+def old_password_does_not_return():
+    with cluster(3, "requirepass p") as (first, second, late):
+        do(second, "ACL SETUSER default -flushall")
+        do(second, "CONFIG REWRITE")
+        edit(first, "requirepass q")
+        await_fact(lambda: "Without effect: requirepass" in log(late), "a running node warns of its old file")
+        edit(second, "requirepass p")
+        expect(logins(first, "p", "q"), ["q"], "when the line from CONFIG REWRITE is removed")
+        late.kill()
+        edit(first, f"user default on >x {ALL}")
+        edit(late, "requirepass r")
+        expect(logins(first, "r", "x"), ["x"], "when requirepass is older than the user's line")
+
+
+def joining_node_only_records():
+    with cluster(3, "maxmemory-samples 6") as (first, _, new):
+        with Connection(new) as client:
+            old_id = client.info("raft_node_id")
+        new.kill()
+        shutil.rmtree(new.directory)
+        write(new, "maxmemory-samples 7")
+        new.start()
+        wait_until(lambda: do(first, "RAFT ADD %s:%d REPLACE %s" % (*new.address, old_id)) == 4, "RAFT ADD")
+        await_fact(lambda: "Without effect: maxmemory-samples 7" in log(new), "the difference is logged")
+        expect(setting(first), "6", "the cluster's value")
+        edit(new, "maxmemory-samples 8")
+        expect(setting(first), "8", "its next edit")
+
+
+def start_without_the_file_is_refused():
+    with cluster(3, "requirepass p") as (node, other, _):
+        file = node.command.pop(1)
+        check("would remove requirepass from the whole cluster" in failed_start(node), "the reason")
+        node.command.insert(1, file)
+        check("Configuration edit" not in restart(node) and not is_open(other), "nothing has changed")
+
+
+def older_feature_level():
+    with cluster(1, arguments=("--raft-peer-protocol", "21")) as (node,):
+        edit(node, "maxmemory-samples 7", "user a on >1", "requirepass p")
+        expect((setting(node), logins(node, "a 1", "p", "q")), ("7", ["a 1", "p"]), "edits apply without the history")
+
+
+def shards_share_the_history():
+    groups = shards.Shards(PROGRAM, [1, 1])
+    for (node,) in groups.groups:
+        configure(node)
+    with groups as ((home,), (other,)):
+        for number, (first, second) in enumerate(((other, home), (home, other))):
+            lines = (f"maxmemory-samples 1{number}", f"user a on >{number}", f"raft-election-timeout 90{number}")
+            edit(first, *lines)
+            await_fact(lambda: logins(second, "a 0", "a 1") == [f"a {number}"], "the other shard has the user")
+            expect(setting(second), f"1{number}", "and the setting")
+            expect(do(first, "CONFIG SET maxmemory-samples 9"), "+OK", "CONFIG SET")
+            edit(second, *lines)
+            expect(setting(second), "9", "a shared setting is applied once")
+            expect(setting(second, "raft-election-timeout"), f"90{number}", "and a group's own in each group")
+        other.command += ["--cluster-enabled", "no"]
+        check("while there are other shards" in failed_start(other), "cluster mode cannot end")
+
+
+sys.exit(cases.run([nothing_is_evicted_under_the_old_policy, lines_are_added_changed_and_removed,
+                    unchanged_line_undoes_nothing, unsafe_edit_stops_the_start, users_are_added_changed_and_removed,
+                    password_applies_when_the_acl_file_goes, old_rights_do_not_apply_in_between,
+                    overridden_password_is_a_warning, config_rewrite_leaves_the_password_editable,
+                    config_rewrite_keeps_edits_of_included_files,
+                    config_rewrite_is_no_edit, acl_save_and_load_are_no_edits, crash_between_applying_and_recording,
+                    start_without_a_record_only_records, rolling_restart_applies_once, outdated_edit_is_skipped,
+                    joining_node_only_records, start_without_the_file_is_refused, older_feature_level,
+                    old_password_does_not_return, shards_share_the_history], at_once=2))

@@ -1,0 +1,53 @@
+"""Survivors that all have raft-priority 0 name the trouble and a remedy that works.
+
+usage: tests/cluster/consensus/test_priority.py SERVER
+Ends with "N passed, N failed"."""
+import os
+import sys
+
+import cases
+from harness import nodes, web
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.waits import await_fact, wait_until
+
+TROUBLE = "No leader is being elected, and this node has raft-priority 0"
+REMEDY = "CONFIG SET raft-priority 1"
+
+
+def ask(node, line):
+    """On a new connection, as an operator would during the outage."""
+    with Connection(node) as client:
+        client.ask("AUTH secret")
+        return client.ask(line)
+
+
+def no_candidate(server, leader_returns):
+    with web.cluster(server, 3) as cluster:
+        survivors = cluster[1:]
+        for node in survivors:
+            nodes.await_ok(node, "CONFIG SET raft-priority 0")
+        wait_until(lambda: b"master" in cluster[0].ask("ROLE"), "the only node with priority 1 leads", cluster)
+        nodes.await_ok(cluster[0], "CONFIG SET requirepass secret")
+        cluster[0].kill()
+        if leader_returns:
+            cluster[0].command += ["--raft-priority", "0"]
+            cluster[0].start()
+
+        for node in survivors:
+            await_fact(lambda node=node: TROUBLE in web.summary(node), "the status page names the trouble")
+            health = web.status(node)["health"]
+            check(health["level"] == "critical" and REMEDY in health["advice"], f"the status page: {health}")
+            await_fact(lambda node=node: f"{TROUBLE}: run {REMEDY}" in ask(node, "RAFT STATUS"), "RAFT STATUS")
+            await_fact(lambda node=node: f"{TROUBLE}: run {REMEDY}" in node.log(), "the server log")
+
+        expect(ask(survivors[0], REMEDY), "+OK", "the remedy")
+        for node in survivors:
+            await_fact(lambda node=node: ask(node, "SET key value") == "+OK", "the cluster serves again")
+            await_fact(lambda node=node: TROUBLE not in ask(node, "RAFT STATUS") + web.summary(node), "no trouble")
+
+
+if __name__ == "__main__":
+    sys.exit(cases.run([cases.named("leader_fails", no_candidate, False),
+                        cases.named("leader_returns_with_priority_0", no_candidate, True)],
+                       os.path.abspath(os.environ.get("HAMOK_SERVER") or cases.ARGUMENTS[0]), at_once=2))

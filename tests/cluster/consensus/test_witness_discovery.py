@@ -1,0 +1,460 @@
+"""How witnesses appear in INFO, RAFT STATUS, the probes, the metrics and the verdict, and that Sentinel and cluster
+clients are never sent to one.
+
+usage: tests/cluster/consensus/test_witness_discovery.py SERVER FAULTY_DISK_LIBRARY OTHER_STRTOD_LIBRARY [--long PACKAGES_DIRECTORY]
+  --long  runs the slower cases instead, which include real client libraries
+
+Ends with "N passed, N failed"."""
+import contextlib
+import os
+import pathlib
+import re
+import sys
+import types
+
+import cases
+from harness import cluster_clients, nodes, packages, sentinels, shards, web
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.nodes import RedisServer
+from harness.sentinels import NAME, ask, fields
+from harness.waits import await_fact, wait_until
+
+MEGABYTE = "x" * 2 ** 20
+COMPACTS_AT_ONCE = ["--raft-log-retain", "0", "--raft-log-memory", "1mb"]
+
+
+def info(node):
+    """Empty while the node does not answer."""
+    return dict(re.findall(r"^(\w+):(.*)\r$", node.ask("INFO everything").decode(), re.M))
+
+
+def await_info(node, wanted):
+    await_fact(lambda: wanted.items() <= info(node).items(), f"INFO includes {wanted}")
+
+
+def await_metrics(node, wanted):
+    await_fact(lambda: wanted.items() <= web.metrics(node).items(), f"the metrics include {wanted}")
+
+
+def await_verdict(node, pattern):
+    await_fact(lambda: re.search(pattern, web.summary(node)), f"the verdict matches {pattern!r}")
+
+
+def await_probe(node, path, status):
+    await_fact(lambda: web.get(node, path).status == status, f"{path} returns {status}")
+
+
+def status_row(node, name):
+    row = re.search(rf"^{name} +(.*)\r$", ask(node, "RAFT STATUS"), re.M)
+    return row[1] if row else ""
+
+
+def id_of(node):
+    return info(node)["raft_node_id"]
+
+
+def by_role(members):
+    """The leader, the other data node and the witness."""
+    leader = nodes.leader(members)
+    return leader, next(node for node in members[:2] if node is not leader), members[2]
+
+
+def with_faulty_disks(cluster, setup):
+    for node in cluster.nodes:
+        node.command[:0] = ["env", f"LD_PRELOAD={setup.faulty_disk}", f"HAMOK_FAULTY_DISK={node.directory}"]
+    return cluster
+
+
+@contextlib.contextmanager
+def fault(node, kind, text=""):
+    """See faulty_disk.c."""
+    switch = pathlib.Path(f"{node.directory}.{kind}")
+    switch.write_text(text)
+    yield
+    switch.unlink()
+
+
+def master_port(node):
+    with contextlib.suppress(ConnectionError):
+        address = ask(node.sentinel, f"SENTINEL GET-MASTER-ADDR-BY-NAME {NAME}")
+        return address and int(address[1])
+    return None
+
+
+def listed_ports(node, kind):
+    return {int(fields(one)["port"]) for one in ask(node.sentinel, f"SENTINEL {kind} {NAME}")}
+
+
+def check_roles_of_members(node, witness_id):
+    roles = {member["id"]: member["node-role"] for member in map(fields, ask(node, "RAFT NODES"))}
+    expect(roles, {number: "witness" if str(number) == witness_id else "data" for number in (1, 2, 3)}, "RAFT NODES")
+    check(info(node)[f"raft_node{witness_id}"].endswith(",node_role=witness"), "the witness's line in INFO")
+    expect(info(node)["raft_num_witnesses"], "1", "the number of witnesses")
+    check(re.search(rf"^{witness_id} +\S+ +witness ", ask(node, "RAFT STATUS"), re.M), "its line in RAFT STATUS")
+    expect(node.ask("HELLO 3").count(b"witness"), int(node.is_witness), "HELLO")
+
+
+def roles(setup):
+    cluster = web.cluster(setup.server, 3, ["--maxmemory", "100mb"], witnesses=1)
+    cluster.nodes[2].command += ["--announce-as-master", "yes"]
+    with cluster as members:
+        leader, follower, witness = by_role(members)
+        for node in members:
+            await_probe(node, "/member", 200)
+            await_verdict(node, "^Healthy.*can tolerate 1 node failure")
+            await_metrics(node, {"hamok_witnesses": 1, "hamok_data_voters_serving": 2, "hamok_participates": 1})
+            check_roles_of_members(node, id_of(witness))
+        await_info(leader, {"raft_node_role": "data", "raft_participates": "1", "connected_slaves": "1"})
+        expect([int(port) for _, port, _ in ask(leader, "ROLE")[2]], [follower.address[1]], "the replicas in ROLE")
+        check(not any(name.startswith("raft_witness") for name in info(leader)), "a data node has no witness fields")
+
+        expect(ask(leader, "SET key value"), "+OK", "a write")
+        await_info(witness, {"raft_node_role": "witness", "role": "witness", "raft_serves": "0",
+                             "raft_participates": "1", "raft_last_applied_index": "0", "raft_state_digest": "",
+                             "master_port": str(leader.address[1]), "raft_witness_scrub_errors": "0"})
+        await_fact(lambda: info(witness)["raft_witness_scanned_index"] == info(leader)["raft_commit_index"],
+                   "the witness has scanned the log")
+        expect(ask(witness, "ROLE"), ["witness", *leader.address, "connected", 0], "ROLE")
+        expect([status_row(witness, name) for name in ("node-role", "participates", "applied-index", "trouble")],
+               ["witness", "1", "0", ""], "RAFT STATUS")
+        for path in ("/readyz", "/health", "/leader"):
+            expect(web.get(witness, path).status, 503, path)
+        check("[-]data_node failed" in web.get(witness, "/readyz").text, "/readyz gives the reason")
+        figures = web.metrics(witness)
+        expect([name for name in ("hamok_ready", "hamok_applied_index", 'redis_db_keys{db="db0"}',
+                                  "redis_memory_max_bytes", "redis_rdb_last_save_timestamp_seconds",
+                                  "redis_cluster_state") if name in figures], [], "samples that would set off alerts")
+        await_metrics(witness, {"hamok_is_witness": 1, "hamok_has_leader": 1, "redis_rdb_last_bgsave_status": 1,
+                                "hamok_witness_scrubs_total": 0, "hamok_witness_scrub_errors_total": 0})
+        check(figures["hamok_witness_scanned_index"] > 0, "the scanned index is a metric")
+
+
+def verdicts(setup):
+    with web.cluster(setup.server, 3, witnesses=1) as members:
+        leader, follower, witness = by_role(members)
+        witness_id = id_of(witness)
+        follower.kill()
+        for node in (leader, witness):
+            await_verdict(node, f"only node {id_of(leader)} has the data loaded.*stop the service.*no write would be")
+            await_metrics(node, {"hamok_data_voters_serving": 1, "hamok_voters_up": 2})
+        leader.kill()
+        await_verdict(witness, "^No quorum")
+        await_probe(witness, "/member", 503)
+        await_info(witness, {"raft_participates": "0", "raft_leader_id": "0"})
+        await_metrics(witness, {"hamok_participates": 0, "hamok_has_leader": 0})
+        leader.start()
+        follower.start()
+        await_probe(witness, "/member", 200)
+
+        # The data nodes restart without it, so they know its role only from the log.
+        for node in members:
+            node.kill()
+        for node in (leader, follower):
+            node.start()
+        for node in (leader, follower):
+            await_verdict(node, f"^Witness {witness_id} is unreachable.*stop the service.*no write would be lost")
+            check_roles_of_members(node, witness_id)
+
+
+def witness_that_leads(setup):
+    """It must send its snapshot to the only data node, and leads for as long as it cannot read the file."""
+    cluster = with_faulty_disks(sentinels.Cluster(setup.server, arguments=COMPACTS_AT_ONCE, witnesses=1), setup)
+    for node in cluster.nodes:
+        node.http_port = nodes.free_port([])
+        node.command += ["--http-port", str(node.http_port)]
+    with cluster:
+        leader, follower, witness = by_role(cluster.nodes)
+        follower.kill()
+        last_index = int(info(leader)["raft_current_index"])
+        with Connection(leader) as client:
+            for _ in range(6):
+                client.do("SET", "key", MEGABYTE)
+        ask(witness, "RAFT SNAPSHOT")
+        wait_until(lambda: int(info(witness)["raft_first_index"]) > last_index + 1, "the witness compacts its log")
+        leader.kill()
+        with fault(witness, "unreadable", "snapshot.rdb\n"):
+            follower.start()
+            await_info(witness, {"raft_role": "interim-leader", "raft_witness_replaces_files": "1"})
+            await_metrics(witness, {"hamok_witness_replaces_files": 1, "hamok_is_leader": 0, "hamok_has_leader": 0})
+            await_fact(lambda: "is a witness, and leads" in status_row(follower, "trouble"), "the data node's trouble")
+            check("unusable" in status_row(witness, "trouble"), "the witness's trouble")
+            await_verdict(witness, "^No data node has the newest writes.*unusable")
+            await_verdict(follower, f"^Witness {id_of(witness)} leads until|^This node is catching up")
+            for node in (follower, witness):
+                expect([info(node)[name] for name in ("raft_leader_id", "master_port")], ["0", "0"], "INFO")
+                expect(ask(node, "ROLE")[1:4], ["", 0, "connect"], "ROLE")
+                expect({fields(member)["role"] for member in ask(node, "RAFT NODES")}, {"follower"}, "RAFT NODES")
+                expect([web.get(node, path).status for path in ("/leader", "/member")], [503, 503], "probes")
+                expect(master_port(node), None, "the Sentinel's master")
+        for node in (follower, witness):
+            await_fact(lambda node=node: master_port(node) == follower.address[1], "the data node becomes the master")
+        await_info(witness, {"raft_witness_replaces_files": "0"})
+
+
+def failing_fetch(setup):
+    with with_faulty_disks(web.cluster(setup.server, 3, witnesses=1), setup) as members:
+        leader, follower, witness = by_role(members)
+        with fault(leader, "closed"), fault(follower, "closed"), Connection(witness) as operator:
+            operator.send("RAFT", "SNAPSHOT")
+            await_fact(lambda: "0" not in map(info(witness).get, ("raft_witness_wanted_index",
+                                                                   "raft_witness_snapshot_source")), "a fetch is due")
+            check(status_row(witness, "snapshot-fetch").startswith("up to index"), "RAFT STATUS shows the fetch")
+            await_verdict(witness, "cannot fetch a snapshot")
+            await_metrics(witness, {"redis_rdb_last_bgsave_status": 0, "hamok_participates": 1})
+            check(web.metrics(witness)["hamok_witness_wanted_index"] > 0, "the fetch is a metric")
+        await_metrics(witness, {"hamok_witness_wanted_index": 0, "redis_rdb_saves_total": 1})
+        await_verdict(witness, "^Healthy")
+
+
+def diverged_data_nodes(setup):
+    cluster, number = web.cluster(setup.server, 3, witnesses=1), "0.4242"
+    cluster.nodes[0].command[:0] = ["env", f"LD_PRELOAD={setup.other_strtod}", f"HAMOK_OTHER_STRTOD_ONLY={number}"]
+    with cluster as members:
+        leader, _, witness = by_role(members)
+        with Connection(leader) as client:
+            client.do("EVAL", "return redis.call('SET', KEYS[1], tostring(tonumber(ARGV[1])))", 1, "key", number)
+            client.send("RAFT", "VERIFY")
+            await_fact(lambda: info(witness)["raft_witness_disagreement_index"] != "0", "the witness hears the digests")
+        await_verdict(witness, "states differ")
+        check("digests differ" in status_row(witness, "trouble"), "RAFT STATUS gives the reason")
+        check(web.metrics(witness)["hamok_witness_disagreement_index"] > 0, "the disagreement is a metric")
+
+
+def sentinel_port(setup):
+    with sentinels.Cluster(setup.server, witnesses=1) as cluster:
+        cluster.settled_leader()
+        leader, follower, witness = by_role(cluster.nodes)
+        for node in cluster.nodes:
+            expect(listed_ports(node, "REPLICAS"), {follower.address[1]}, "the replicas")
+            await_fact(lambda node=node: listed_ports(node, "SENTINELS")
+                       == {other.sentinel[1] for other in cluster.nodes if other is not node}, "the Sentinels")
+        check(re.match("-ERR.*witness", ask(witness.sentinel, f"SENTINEL FAILOVER {NAME}")), "FAILOVER is refused")
+        check(ask(witness.sentinel, f"SENTINEL CKQUORUM {NAME}").startswith("+OK 3 usable"), "CKQUORUM")
+
+        with Connection(witness.sentinel) as subscriber:
+            subscriber.ask("SUBSCRIBE +switch-master")
+            expect(ask(leader.sentinel, f"SENTINEL FAILOVER {NAME}"), "+OK", "a data node accepts FAILOVER")
+            expect(subscriber.read()[2], "%s %s %d %s %d" % (NAME, *leader.address, *follower.address), "the event")
+        with cluster.kill(follower):
+            await_fact(lambda: master_port(witness) == leader.address[1], "the witness names the survivor")
+        cluster.settled_leader()
+
+        with cluster.kill(witness):
+            await_fact(lambda: "s_down" in str(ask(follower.sentinel, f"SENTINEL SENTINELS {NAME}")), "it is down")
+            check(witness.address[1] not in listed_ports(follower, "REPLICAS"), "a dead witness is no replica")
+            witness.set_role("data")
+        await_fact(lambda: witness.address[1] in listed_ports(follower, "REPLICAS"), "as a data node it is a replica")
+
+
+def sentinel_passwords(setup):
+    with sentinels.Cluster(setup.server, witnesses=1, sentinel_password="own") as cluster:
+        leader, witness = cluster.settled_leader(), cluster.nodes[2]
+        expect(ask(leader, "ACL SETUSER operator on >word +@all"), "+OK", "a user of the cluster")
+        with Connection(witness.sentinel) as client:
+            check(client.ask("SENTINEL MASTERS").startswith("-NOAUTH"), "a password is required")
+            check(client.ask("AUTH operator word").startswith("-WRONGPASS"), "the cluster's users are unknown")
+            expect(client.ask("AUTH own"), "+OK", "sentinel-requirepass")
+            check(re.match("-ERR.*witness", client.ask(f"SENTINEL FAILOVER {NAME}")), "FAILOVER is still refused")
+
+
+def followed_redis(setup):
+    with sentinels.Cluster(setup.server, witnesses=1) as cluster, RedisServer("repl-diskless-sync-delay 0") as redis:
+        leader, follower, witness = by_role(cluster.nodes)
+        expect(ask(leader, "REPLICAOF %s %d" % redis.address), "+OK", "REPLICAOF")
+        await_info(witness, {"source_state": "streaming", "role": "witness"})
+        witness.kill()
+        witness.start()
+        expect(wait_until(lambda: master_port(witness), "a master"), redis.address[1], "its first answer")
+        expect(listed_ports(witness, "REPLICAS"), {leader.address[1], follower.address[1]}, "the replicas")
+        expect(ask(leader, "REPLICAOF NO ONE"), "+OK", "the cut-over")
+        await_fact(lambda: master_port(witness) == nodes.leader(cluster.nodes).address[1], "the leader is the master")
+
+
+def bootstrap_from_redis(setup):
+    with RedisServer("repl-diskless-sync-delay 0") as redis:
+        cluster = sentinels.Cluster(setup.server, 2, witnesses=1)
+        data_node, witness = cluster.nodes
+        data_node.command += ["--replicaof", *map(str, redis.address)]
+        try:
+            for node in cluster.nodes:
+                node.start()
+            expect(wait_until(lambda: master_port(witness), "a master"), redis.address[1], "its first answer")
+            await_info(data_node, {"master_link_status": "up"})
+            witness.kill()
+            await_info(data_node, {"master_link_status": "down", "source_lag_bytes": "-1"})
+            expect(ask(data_node, "ROLE")[3], "connect", "ROLE without a quorum")
+        finally:
+            cluster.__exit__()
+
+
+def check_topology(groups):
+    hidden = [str(node.address[1]) for group in groups for node in group.witnesses]
+    for node in (node for group in groups for node in group.running()):
+        replies = [ask(node, f"CLUSTER {name}") for name in ("NODES", "SLOTS", "SHARDS")]
+        expect([port for port in hidden if re.search(rf"\b{port}\b", str(replies))], [], "witnesses in the topology")
+        check(f"cluster_known_nodes:{sum(map(len, groups))}\r" in ask(node, "CLUSTER INFO"), "the known nodes")
+    for group in groups:
+        expect(len(group.do("CLUSTER", "REPLICAS", group.node_id())), len(group) - 1, "CLUSTER REPLICAS")
+
+
+def two_shards(setup):
+    with shards.Shards(setup.server, [3, 3], meet=False, witnesses=1) as (first, second):
+        check("is a witness" in second.do("CLUSTER", "MEET", *first.witnesses[0].address), "MEET of a witness")
+        shards.meet(second, first)
+        shards.await_agreement([first, second])
+        keys = [f"key:{number}" for number in range(50)]
+        with shards.Client(first) as client:
+            for key in keys:
+                client.do("SET", key, key)
+        shards.migrate(first, second, (8192, 16383))
+        expect(info(first.leader())["cluster_migration_aborted_steps"], "0", "steps that waited in vain")
+        check_topology([first, second])
+
+        dead = second.kill_leader()
+        first.witnesses[0].kill()
+        shards.migrate(first, second, (4096, 8191))
+        second.restart(dead)
+        shards.await_agreement([first, second])
+        check_topology([first, second])
+        with shards.Client(first, second) as client:
+            expect([client.do("GET", key) for key in keys], keys, "the keys")
+
+
+def shard_contact_becomes_a_witness(setup):
+    """The other shard has been talking to that address."""
+    with shards.Shards(setup.server, [1, 3]) as (first, second):
+        former = second.kill_leader()
+        former.set_role("witness")
+        former.start()
+        second = shards.Group(second)
+        await_info(former, {"raft_participates": "1"})
+        shards.migrate(first, second, (0, 100))
+        shards.await_agreement([first, second])
+        check_topology([first, second])
+
+
+def three_and_two(setup):
+    with web.cluster(setup.server, 5, witnesses=2) as (first, second, third, witness, _):
+        await_verdict(witness, "^Healthy.*can tolerate 2 node failures")
+        first.kill()
+        await_verdict(witness, "can tolerate 1 more failure")
+        second.kill()
+        for node in (third, witness):
+            await_verdict(node, f"are unreachable.*only node {id_of(third)} has the data loaded.*no write would be")
+
+
+def loading_data_node(setup):
+    with with_faulty_disks(web.cluster(setup.server, 3, witnesses=1), setup) as members:
+        leader, follower, witness = by_role(members)
+        with Connection(follower) as client:
+            for number in range(30):
+                client.do("SET", number, os.urandom(2 ** 20))
+        follower.kill()
+        with fault(follower, "slow"):
+            follower.start()
+            await_info(follower, {"raft_state": "loading"})
+            for node in (leader, witness):
+                await_verdict(node, f"is not ready.*only node {id_of(leader)} has the data loaded")
+        await_verdict(witness, "^Healthy")
+
+
+def stalled_witness(setup):
+    with with_faulty_disks(web.cluster(setup.server, 3, witnesses=1), setup) as members:
+        leader, _, witness = by_role(members)
+        with fault(witness, "hung"):
+            expect(ask(leader, "SET key value"), "+OK", "a write")
+            await_verdict(leader, f"^Witness {id_of(witness)} is down with a stalled disk.*no write would be lost")
+            await_verdict(witness, "disk is stalled")
+            await_probe(witness, "/member", 503)
+            await_metrics(witness, {"hamok_disk_stalled": 1, "hamok_participates": 0})
+            await_info(witness, {"raft_participates": "0"})
+        await_probe(witness, "/member", 200)
+
+
+def full_leader_and_priority_zero(setup):
+    """The only other data node takes over in spite of its priority, until there is space again."""
+    with with_faulty_disks(web.cluster(setup.server, 3, witnesses=1), setup) as members:
+        leader, follower, _ = by_role(members)
+        expect(ask(follower, "CONFIG SET raft-priority 0"), "+OK", "the priority")
+        with fault(leader, "full"), Connection(follower) as client:
+            def has_taken_over():
+                expect(client.do("SET", "key", MEGABYTE), "+OK", "a write")
+                return info(follower)["raft_role"] == "leader"
+            await_fact(has_taken_over, "the other data node leads")
+            expect(client.do("SET", "after", "yes"), "+OK", "a write under the new leader")
+        await_info(leader, {"raft_role": "leader"})
+        expect(ask(leader, "GET after"), "yes", "the last write")
+
+
+def paced_successor(setup):
+    with with_faulty_disks(web.cluster(setup.server, 3, ["--raft-disk-timeout", "60000"], witnesses=1),
+                           setup) as members:
+        leader, follower, _ = by_role(members)
+        follower_id, seen = id_of(follower), set()
+        await_info(leader, {"raft_paced_successor": "0"})
+        with fault(follower, "late", "3000"), Connection(leader) as client:
+            def has_seen_all():
+                client.do("SET", "key", MEGABYTE)
+                reports = {"INFO": info(leader)["raft_paced_successor"] == follower_id,
+                           "RAFT STATUS": f"node {follower_id}: falling behind" in status_row(leader, "catch-up"),
+                           "verdict": "writes are slowed down" in web.summary(leader)}
+                seen.update(name for name, is_reported in reports.items() if is_reported)
+                return len(seen) == len(reports)
+            await_fact(has_seen_all, "the leader reports the slowdown")
+        check(web.metrics(leader)["hamok_successor_slowdowns_total"] > 0, "the slowdown is a metric")
+        await_info(leader, {"raft_paced_successor": "0"})
+
+
+def sentinel_libraries(setup):
+    """They are given only the witness's Sentinel port."""
+    with sentinels.Cluster(setup.server, witnesses=1) as cluster:
+        cluster.settled_leader()
+        with sentinels.Writers(cluster, ("redis-py", "ioredis", "redis"), setup.packages, timeout=30,
+                               known=cluster.nodes[2:]) as writers:
+            for _ in range(2):
+                outcome = sentinels.survive(cluster, writers, cluster.kill, cluster.settled_leader())
+                print({library: (round(pause, 2), errors[:2]) for library, (pause, errors) in outcome.items()})
+            writers.stop()
+            with Connection(cluster.settled_leader()) as connection:
+                for writer in writers:
+                    expect(set(writer.acknowledged) - set(writer.stored(connection)), set(), f"{writer.library} loses")
+
+
+def cluster_libraries(setup):
+    with shards.Shards(setup.server, [3, 3], witnesses=1) as groups:
+        first, second = groups
+        clients = [cluster_clients.Client(library, cluster_clients.LIBRARIES[library], first, setup.packages)
+                   for library in ("redis-py", "ioredis")]
+        try:
+            cluster_clients.await_progress(clients, "at the start")
+            shards.migrate(first, second, (8192, 16383))
+            cluster_clients.await_progress(clients, "after the migration")
+            for group in groups:
+                dead = group.kill_leader()
+                group.leader()
+                cluster_clients.await_progress(clients, "while a leader is dead")
+                group.restart(dead)
+            with shards.Client(*groups) as reader:
+                for client in clients:
+                    cluster_clients.check_data(reader, client, kills=len(groups))
+        finally:
+            for client in clients:
+                client.stop()
+        check_topology(groups)
+
+
+def main(server, faulty_disk, other_strtod, option=None, directory=None):
+    setup = types.SimpleNamespace(server=os.environ.get("HAMOK_SERVER") or server, packages=directory,
+                                  faulty_disk=os.path.abspath(faulty_disk), other_strtod=os.path.abspath(other_strtod))
+    if option != "--long":
+        return cases.run([roles, verdicts, witness_that_leads, failing_fetch, diverged_data_nodes, sentinel_port,
+                          sentinel_passwords, followed_redis, bootstrap_from_redis, two_shards,
+                          shard_contact_becomes_a_witness], setup, at_once=3)
+    packages.install(directory)
+    return cases.run([three_and_two, loading_data_node, stalled_witness, full_leader_and_priority_zero,
+                      paced_successor, sentinel_libraries, cluster_libraries], setup)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) in (3, 5) else __doc__)

@@ -1,0 +1,152 @@
+"""One client of the gateway cannot exhaust a shard's memory, and a full disk fails only writes.
+
+usage: tests/cluster/gateway/test_gateway_limits.py SERVER [FAULTY_DISK_LIBRARY | --long] [--case NAME]
+With the library, it tests the disk instead of the memory. With --long, it tests what takes 10 s.
+Ends with "N passed, N failed"."""
+import contextlib
+import os
+import pathlib
+import signal
+import sys
+import tempfile
+
+import cases
+from harness import shards
+from harness.checks import check, expect
+from harness.connection import Connection, request
+from harness.waits import await_fact, wait_until
+
+MIB = 1 << 20
+OWN, OTHER = (shards.tag_in(first + 1, last) for first, last in shards.even_ranges(2))
+
+
+def cluster(server, arguments=()):
+    return shards.Shards(server, [1, 1], arguments, spread=True, standalone=True)
+
+
+def is_disconnected_by(node, commands):
+    with Connection(node.standalone) as client:
+        with contextlib.suppress(ConnectionError):
+            client.socket.sendall(b"".join(request(*command) for command in commands))
+        return client.ends()
+
+
+def await_blocked(client, count):
+    await_fact(lambda: client.info("blocked_clients") == str(count), f"{count} blocked clients")
+
+
+def many_replies(server):
+    with cluster(server, ["--maxmemory-clients", "32mb"]) as (first, _):
+        with Connection(first[0].standalone) as client, Connection(first[0].standalone) as bystander:
+            bystander.send("BLPOP", f"{OTHER}list", 0)
+            await_blocked(client, 1)
+            client.do("SET", OTHER, "x" * 60000)
+            # Replies are kept for each part of a transaction between two node-local commands.
+            transaction = [("MULTI",), *[("GET", OTHER), ("PING",)] * 1000, ("EXEC",)]
+            check(is_disconnected_by(first[0], transaction), "the client with 60 MB of replies is disconnected")
+            client.ask(f"RPUSH {OTHER}list 1")
+            expect(bystander.read(), [f"{OTHER}list", "1"], "another client of that shard")
+
+
+def many_readers(server):
+    def outcome(reader):
+        try:
+            return "served" if isinstance(reader.read(), list) else "error"
+        except (ConnectionError, ValueError):
+            return "disconnected"
+
+    with cluster(server) as (first, second), contextlib.ExitStack() as stack:
+        second.do("CONFIG", "SET", "maxmemory-clients", "32mb")
+        client, *readers = (stack.enter_context(Connection(first[0].standalone)) for _ in range(31))
+        for reader in readers:
+            reader.send("XREAD", "BLOCK", 0, "STREAMS", OTHER, "$")
+        await_blocked(client, len(readers))
+        expect(client.do("XADD", OTHER, "1-1", "field", "x" * 2 * MIB), "1-1", "the writer")
+        expect({outcome(reader) for reader in readers}, {"served", "disconnected"}, "the readers")
+
+
+def small_process(server):
+    with tempfile.TemporaryDirectory() as directory:
+        limited = os.path.join(directory, "limited")
+        with open(os.open(limited, os.O_WRONLY | os.O_CREAT, 0o700), "w", encoding="utf-8") as file:
+            file.write(f'#!/bin/sh\nexec prlimit --data={256 * MIB} "{server}" "$@"\n')
+        with cluster(limited) as (first, _), Connection(first[0].standalone) as client:
+            for tag in OWN, OTHER:
+                client.do("SADD", tag, "x" * MIB)
+                read = ("SRANDMEMBER", tag, -180)
+                check(is_disconnected_by(first[0], [read]), "a large read")
+                check(is_disconnected_by(first[0], [("MULTI",), read, ("EXEC",)]), "a large read in the log")
+                expect(client.ask(f"SCARD {tag}"), 1, "the shard still serves")
+            check(is_disconnected_by(first[0], [("SET", OWN, "x" * 80 * MIB)]), "a large request")
+            expect(client.ask(f"TYPE {OWN}"), "+set", "it has not run")
+
+
+def small_owner(server):
+    """The client's node has room for the request, and the key's shard has not."""
+    with cluster(server) as (first, second), Connection(first[0].standalone) as client:
+        second[0].kill()
+        second[0].command[:0] = ["prlimit", f"--data={256 * MIB}"]
+        second.restart()
+        wait_until(lambda: client.do("SET", f"{OTHER}kept", "x" * 30 * MIB) == "+OK", "a large write that fits")
+        for _ in range(2):
+            check(client.do("SET", OTHER, "x" * 80 * MIB).startswith("-OOM"), "one that does not")
+        expect(client.ask(f"STRLEN {OTHER}kept"), 30 * MIB, "the shard still serves")
+        client.socket.sendall(request("SET", OTHER, "x" * 80 * MIB) + request("SET", OTHER, "small"))
+        expect([client.read()[:4] for _ in range(2)], ["-OOM", "+OK"], "a write behind it")
+
+
+def full_disk(server, library):
+    with cluster(server) as (first, second), Connection(first[0].standalone) as client:
+        owner = second[0]
+        owner.kill()
+        owner.command[:0] = ["env", f"LD_PRELOAD={library}", f"HAMOK_FAULTY_DISK={owner.directory}"]
+        second.restart()
+        wait_until(lambda: client.ask(f"PFADD {OTHER}count a b") == 1, "a write")
+        client.ask(f"SET {OTHER}kept 1")
+        full = pathlib.Path(owner.directory + ".full")
+        full.touch()
+        wait_until(lambda: shards.is_error(client.do("SET", OTHER, "x" * 500000), "-MISCONF"), "a full log")
+        commands = [("GET", f"{OTHER}kept"), ("DEL", f"{OTHER}kept"), ("GET", f"{OTHER}kept")]
+        client.socket.sendall(b"".join(request(*command) for command in commands))
+        expect([str(client.read())[:8] for _ in commands], ["1", "-MISCONF", "1"], "reads around a write")
+        expect(client.ask(f"PFCOUNT {OTHER}count"), 2, "a read that would cache its result")
+        with Connection(owner.standalone) as local:
+            expect(local.ask(f"SET {OWN} 1"), "+OK", "a write that the full node forwards")
+            for command in f"SET {OTHER} 1", "EVAL return 0", "FLUSHALL":
+                expect(local.ask(command)[:8], "-MISCONF", f"{command} on the full node")
+        full.unlink()
+        await_fact(lambda: client.ask(f"SET {OTHER} 1") == "+OK", "a write with space")
+
+
+def stalled_owner(server):
+    with cluster(server) as (first, second), Connection(first[0].standalone) as client:
+        with Connection(first[0].standalone) as blocked:
+            blocked.send("BLPOP", f"{OTHER}list", 0)
+            await_blocked(client, 1)
+            with Connection(second[0]) as owner:
+                await_fact(lambda: owner.info("gateway_reply_bytes") == "0", "all results are acknowledged")
+            # If it is stopped while it waits for events, it looks at the time before it reads again.
+            state = pathlib.Path(f"/proc/{second[0].process.pid}/stat")
+            wait_until(lambda: state.read_text(encoding="utf-8").rpartition(") ")[2][0] == "S", "an idle owner")
+            second[0].process.send_signal(signal.SIGSTOP)
+            client.send("INCR", OTHER)
+            check(blocked.read().startswith("-UNBLOCKED"), "the stall is as long as a gateway may be silent")
+        second[0].process.send_signal(signal.SIGCONT)
+        check(not shards.is_error(client.read(), "-UNKNOWN"), "the outcome of the write is known")
+
+
+def is_sanitized(program):
+    with open(program, "rb") as file:
+        image = file.read()
+    return b"__asan_init" in image or b"__tsan_init" in image
+
+
+if __name__ == "__main__":
+    SERVER = cases.ARGUMENTS[0]
+    if "--long" in cases.ARGUMENTS:
+        sys.exit(cases.run([stalled_owner], SERVER))
+    if len(cases.ARGUMENTS) > 1:
+        sys.exit(cases.run([full_disk], SERVER, os.path.abspath(cases.ARGUMENTS[1])))
+    # A sanitizer's shadow memory exceeds any limit.
+    LIMITED = [] if is_sanitized(SERVER) else [small_process, small_owner]
+    sys.exit(cases.run([many_replies, many_readers, *LIMITED], SERVER))

@@ -1,0 +1,189 @@
+"""Sharded channels, keyspace events and CLIENT TRACKING on the standalone port
+(docs/internals/gateway-listeners.md). Races and failures are in tests/unit/test_gateway_listeners.c.
+
+usage: tests/cluster/gateway/test_gateway_listeners.py SERVER [--libraries DIRECTORY] [--case NAME]
+  --libraries  ioredis and node-redis instead, which are installed there
+
+Ends with "N passed, N failed"."""
+import os
+import subprocess
+import sys
+
+import redis
+
+import cases
+from harness import packages, shards
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.process import die_with_parent
+from harness.waits import PATIENCE_SECONDS, await_fact
+
+# A shard that is silent for most of an election timeout invalidates all keys, which a busy machine must not cause.
+PATIENT = ["--raft-election-timeout", "30000", "--raft-unsealed-timeout", "60000"]
+
+
+class Resp3(Connection):
+    """Keeps the keys of invalidations, with None for all keys."""
+
+    def __init__(self, address):
+        super().__init__(address)
+        self.invalid = []
+        self.ask("HELLO 3")
+
+    def read(self):
+        value = super().read()
+        if isinstance(value, str) and value[:1] in ("%", ">") and value[1:].isdigit():
+            items = [self.read() for _ in range(int(value[1:]) * (2 if value[0] == "%" else 1))]
+            if items[0] != "invalidate":
+                return items
+            self.invalid += items[1] or [None]
+            return self.read()
+        return None if value == "_" else value
+
+    def take_invalid(self, last):
+        await_fact(lambda: self.ask("PING") and last in self.invalid, f"{last} is invalidated")
+        taken, self.invalid = self.invalid, []
+        return taken
+
+
+def cluster(server, sizes, arguments=()):
+    return shards.Shards(server, sizes, arguments, spread=True, standalone=True)
+
+
+def tags(count):
+    """One hash tag for each shard."""
+    return [shards.tag_in(first + 1, last) for first, last in shards.even_ranges(count)]
+
+
+def move(source, target, tag):
+    shards.migrate(source, target, (shards.key_slot(tag),) * 2)
+
+
+def library(node):
+    return redis.Redis(*node.standalone, decode_responses=True)
+
+
+def sharded_channels(server):
+    a, b = tags(2)
+    with cluster(server, [1, 3]) as (first, second), Connection(first[0].standalone) as writer:
+        with Connection(first[0].standalone) as plain, Resp3(first[0].standalone) as pushed:
+            for client in plain, pushed:
+                expect([client.ask(f"SSUBSCRIBE {a} {b}"), client.read()],
+                       [["ssubscribe", a, 1], ["ssubscribe", b, 2]], "confirmations")
+            expect(writer.ask(f"PUBSUB SHARDNUMSUB {a} {b}"), [a, 2, b, 2], "SHARDNUMSUB")
+            check(" ssub=2 " in writer.ask("CLIENT LIST"), "CLIENT LIST")
+            expect(writer.ask(f"SPUBLISH {b} 0"), 2, "the receivers")
+            for number, disturb in enumerate([second.kill_leader, lambda: move(second, first, b),
+                                              lambda: move(first, second, b)], 1):
+                disturb()
+                writer.ask(f"SPUBLISH {b} {number}")
+                await_fact(lambda: writer.ask(f"PUBSUB SHARDNUMSUB {b}") == [b, 2], "the subscriptions follow")
+            for client in plain, pushed:
+                expect([client.read() for _ in range(4)], [["smessage", b, str(n)] for n in range(4)], "messages")
+            expect(plain.ask("RESET"), "+RESET", "RESET")
+            await_fact(lambda: writer.ask(f"SPUBLISH {a} x") == 1, "RESET unsubscribes")
+            expect([plain.ask("MULTI"), plain.ask("SUNSUBSCRIBE")[:10]], ["+OK", "-CROSSSLOT"], "inside MULTI")
+
+
+def permissions(server):
+    _, b = tags(2)
+    with cluster(server, [1, 1]) as (first, _), Connection(first[0].standalone) as client:
+        first.do("ACL", "SETUSER", "ann", "on", ">a", "+@all", f"&{b}mine")
+        client.ask("AUTH ann a")
+        check(client.ask(f"SSUBSCRIBE {b}mine {b}other").startswith("-NOPERM"), "a forbidden channel")
+        expect(client.ask(f"SSUBSCRIBE {b}mine"), ["ssubscribe", f"{b}mine", 1], "an allowed one")
+        first.do("ACL", "SETUSER", "ann", "resetchannels")
+        check(client.ends(), "the subscriber is disconnected")
+
+
+def keyspace_events(server):
+    a, b = tags(2)
+    with shards.Shards(server, [1, 1], PATIENT, meet=False, standalone=True) as (first, second):
+        with library(first[0]) as writer, library(second[0]) as far, writer.pubsub() as early, far.pubsub() as late:
+            def received(pubsub, count):
+                messages = (pubsub.get_message(timeout=PATIENCE_SECONDS) for _ in range(count))
+                return sorted((message["channel"], message["data"]) for message in messages)
+
+            writer.config_set("notify-keyspace-events", "E$x")
+            early.psubscribe("*")
+            expect(received(early, 1), [("*", 1)], "a subscription before the second shard")
+            shards.meet(second, first)
+            shards.await_agreement([first, second])
+            move(first, second, b)
+            late.psubscribe("__keyevent@*")
+            late.subscribe("news")
+            received(late, 2)
+
+            writer.mset({a: 1, b: 1})
+            writer.set(f"{b}short", 1, px=1)
+            with Connection(second[0].standalone) as other:
+                other.ask("SELECT 1")
+                other.ask("SET whole 1")
+            expect(writer.pubsub_numsub("news"), [("news", 1)], "NUMSUB covers all shards")
+            expect(writer.publish("news", "text"), 1, "PUBLISH counts its own shard")
+            wanted = sorted([*(("__keyevent@0__:set", key) for key in (a, b, f"{b}short")), ("news", "text"),
+                             ("__keyevent@0__:expired", f"{b}short"), ("__keyevent@1__:set", "whole")])
+            for pubsub in early, late:
+                expect(received(pubsub, len(wanted)), wanted, "events and messages")
+            writer.mset({a: 2, b: 2})
+            for pubsub in early, late:
+                expect([key for _, key in received(pubsub, 2)], sorted([a, b]), "none is repeated")
+
+
+def tracking(server):
+    _, b = tags(2)
+    table = [  # options, commands, the keys that are invalidated
+        ("", [f"GET {b}1", f"MGET none {b}2"], "12"),
+        ("OPTIN", [f"GET {b}1", "CLIENT CACHING YES", f"GET {b}2", f"GET {b}3"], "2"),
+        ("OPTIN", ["CLIENT CACHING YES", "MULTI", f"PTTL {b}1", f"GET {b}2", "EXEC", f"GET {b}3"], "12"),
+        ("OPTIN", ["MULTI", "CLIENT CACHING YES", f"GET {b}1", "EXEC", f"GET {b}2"], "1"),
+        ("OPTOUT", [f"GET {b}1", "CLIENT CACHING NO", f"GET {b}2", f"GET {b}3"], "13"),
+        ("", [f"EVAL_RO return(redis.call('get',KEYS[1])) 1 {b}3"], "3"),
+        ("NOLOOP", [f"GET {b}1", f"SET {b}1 own", f"GET {b}2"], "2"),
+        (f"BCAST PREFIX {b}2 PREFIX {b}end", [], "2"),
+    ]
+    with cluster(server, [1, 1], PATIENT) as (first, second), Connection(second[0]) as writer:
+        for options, commands, wanted in table:
+            with Resp3(first[0].standalone) as client:
+                expect(client.ask(f"CLIENT TRACKING ON {options}"), "+OK", options)
+                for command in *commands, *(["CLIENT CACHING YES"] if options == "OPTIN" else []), f"GET {b}end":
+                    client.ask(command)
+                for name in "1", "2", "3", "end":
+                    writer.ask(f"SET {b}{name} x")
+                expect(client.take_invalid(f"{b}end"), [b + name for name in (*wanted, "end")], str(commands))
+
+        with Connection(first[0].standalone) as client, Connection(first[0].standalone) as target:
+            identity = target.ask("CLIENT ID")
+            target.ask("SUBSCRIBE __redis__:invalidate")
+            client.ask(f"CLIENT TRACKING ON REDIRECT {identity}")
+            client.ask(f"GET {b}1")
+            writer.ask(f"PEXPIRE {b}1 1")
+            expect(target.read(), ["message", "__redis__:invalidate", [f"{b}1"]], "REDIRECT in RESP2")
+            writer.ask("FLUSHDB")
+            expect(target.read(), ["message", "__redis__:invalidate", None], "a flush of another shard")
+
+
+def node_library(server, program, directory):
+    with cluster(server, [1, 1, 1], PATIENT) as groups:
+        def run(script, *arguments):
+            command = ["node", os.path.join(directory, script), program, *map(str, arguments)]
+            return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False,
+                                  timeout=4 * PATIENCE_SECONDS, preexec_fn=die_with_parent).stdout
+
+        groups[0].do("CONFIG", "SET", "notify-keyspace-events", "K$")
+        expect(run("listeners.mjs", groups[1][0].standalone[1]), "ok\n", "sharded channels and keyspace events")
+        others = [group[0].standalone[1] for group, (first, last) in zip(groups, shards.even_ranges(3))
+                  if not first <= shards.key_slot("cached") <= last]
+        expect(run("sessions.mjs", *others, "caches"), "ok caches\n", "a cache of a third shard's key")
+
+
+def main(server, *options):
+    if not options:
+        return cases.run([sharded_channels, permissions, keyspace_events, tracking], server, at_once=2)
+    _, directory = options
+    packages.install(directory)
+    return cases.run([cases.named(name, node_library, name, directory) for name in ("ioredis", "redis")], server)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) in (1, 3) else __doc__)

@@ -1,0 +1,151 @@
+"""Clients cannot exhaust a node's memory. A full cache runs in a limited process, and clients that
+read nothing make it hold far more than that limit. The node must disconnect them and keep its keys.
+
+usage: tests/cluster/memory/test_client_memory.py SERVER [--long]
+--long: 512 MB with maxmemory at 70 %, twice the clients, and all loads at once.
+Ends with "N passed, N failed"."""
+import contextlib
+import os
+import sys
+
+from harness import nodes
+from harness.checks import check, expect
+from harness.client_loads import LOCAL_LOADS, LOGGED_LOADS, MB, Crowd, create_keys, encode, number, peak_mb
+from harness.connection import Connection
+from harness.waits import await_fact
+
+THREADS = ("--io-threads", "3")
+CLOSED = (ConnectionError, ValueError)
+
+
+# --- the default limit ----------------------------------------------------------------------------
+
+def fill(control):
+    """Only the keys with an expiry can be evicted."""
+    create_keys(control)
+    key, replies = 0, set()
+    while number(control, "evicted_keys") == 0 and control.ask("DBSIZE") == key + 3:
+        for key in range(key + 1, key + 101):
+            control.send("SET", key, "v" * 10_000, "EX", 100_000)
+        replies |= {control.read() for _ in range(100)}
+    expect(replies, {"+OK"}, "the cache is filled")
+
+
+def try_loads(node, loads, scale):
+    control = Connection(node)
+    expect(control.ask("CLIENT NO-EVICT ON"), "+OK", "the control connection stays")
+    crowd = Crowd(node, control, scale)
+    for load in loads:
+        evicted, keys = number(control, "evicted_clients"), control.ask("DBSIZE")
+        load(crowd)
+        await_fact(lambda: number(control, "evicted_clients") > evicted,
+                   f"{load.__name__}: clients are evicted")
+        if load in LOCAL_LOADS:
+            expect(control.ask("SET small 1"), "+OK", f"{load.__name__}: the cache accepts writes")
+            check(control.ask("DBSIZE") > keys * 0.85, f"{load.__name__}: the keys stay")
+        if scale == 1:
+            crowd.leave()
+    crowd.leave()
+
+
+def try_tracked_keys(node, limit_mb):
+    client = Connection(node)
+    expect(client.ask("CLIENT TRACKING ON"), "+OK", "tracking")
+    count = limit_mb * 2
+    for key in range(count):
+        client.do("GET", f"{key:500000}")
+    check(number(client, "tracking_total_keys") < count / 2, "the node forgets tracked keys")
+    client.close()
+
+
+def try_limited(program, count, limit_mb, maxmemory_mb, *, loads=LOCAL_LOADS + LOGGED_LOADS,
+                scale=1, options=(), on_leader=False):
+    cluster = nodes.Cluster(program, count, [
+        "--maxmemory", f"{maxmemory_mb}mb", "--maxmemory-policy", "volatile-lru", *options])
+    for node in cluster.nodes:
+        node.command[:0] = ["prlimit", f"--data={limit_mb * MB}"]
+    with cluster as members:
+        try:
+            fill(Connection(nodes.leader(members)))
+            node = nodes.leader(members) if on_leader or count == 1 else nodes.follower(members)
+            try_loads(node, loads, scale)
+            try_tracked_keys(node, limit_mb)
+        except CLOSED:
+            print(*(member.log()[-3000:] for member in members), sep="\n")
+            raise
+        check(nodes.equal_states(members), "all nodes have the same state")
+        peaks = [peak_mb(member) for member in members]
+        print(f"{limit_mb} MB, maxmemory {maxmemory_mb} MB {' '.join(options)}: peaks {peaks}")
+        check(max(peaks) < limit_mb, "a control group would not have killed a node")
+
+
+# --- the directive --------------------------------------------------------------------------------
+
+def holding(node, size, *first):
+    """A client with so many bytes in its open transaction."""
+    client = Connection(node)
+    for command in (*first, "MULTI"):
+        client.ask(command)
+    expect(client.do("SET", "never", "v" * size), "+QUEUED", f"{size} bytes are queued")
+    return client
+
+
+def stays(client):
+    with contextlib.suppress(*CLOSED):
+        return client.ask("PING") == "+QUEUED"
+    return False
+
+
+def try_directive(node):
+    control = Connection(node)
+    clients = [holding(node, size * MB) for size in (1, 4, 2)]
+    clients.append(holding(node, 5 * MB, "CLIENT NO-EVICT ON"))
+    total = sum(int(line.split(" tot-mem=")[1].split()[0])
+                for line in control.ask("CLIENT LIST").splitlines())
+    check(12 * MB < total < 16 * MB, f"tot-mem shows the transactions: {total}")
+    check(abs(number(control, "mem_clients_normal") - total) < MB, "so does mem_clients_normal")
+    expect(control.ask("CONFIG SET maxmemory-clients 50%"), "+OK", "a percentage")
+    expect([stays(client) for client in clients], [True] * 4, "it has no effect without maxmemory")
+    expect(control.ask("CONFIG SET maxmemory 24mb"), "+OK", "maxmemory")
+    expect([stays(client) for client in clients], [True, False, True, True], "the largest goes")
+    expect(control.ask("CONFIG GET maxmemory-clients")[1], "50%", "CONFIG GET")
+    expect(control.ask("CONFIG SET maxmemory-clients 1mb maxmemory 0"), "+OK", "bytes")
+    expect([stays(client) for client in clients], [False, False, False, True], "NO-EVICT stays")
+    expect(control.info("evicted_clients"), "3", "INFO counts them")
+    expect(control.info("client_output_buffer_limit_disconnections"), "0", "and only there")
+    expect(node.log().count("Evicting client: id="), 3, "the log names them")
+    expect(control.ask("CONFIG RESETSTAT"), "+OK", "RESETSTAT")
+    expect(control.info("evicted_clients"), "0", "it resets the counter")
+
+    replica = Connection(node)
+    replica.send("SYNC")
+    await_fact(lambda: " flags=S " in control.ask("CLIENT LIST"), "a replica connects")
+    replica.socket.sendall(encode("PING", b"v" * 4 * MB)[:-MB])
+    await_fact(lambda: f" qbuf={3 * MB + 26} " in control.ask("CLIENT LIST"), "a replica stays")
+
+
+def try_large_reply(node):
+    control = Connection(node)
+    expect(control.ask("CONFIG SET maxmemory-clients 0 maxmemory 100mb"), "+OK", "ample memory")
+    control.do("SET", "big", "v" * MB)
+    check(control.do("MGET", *["big"] * 140) == ["v" * MB] * 140, "a reply above maxmemory arrives")
+
+
+def main(program, is_long):
+    if is_long:
+        try_limited(program, 1, 512, 358, scale=2, options=THREADS)
+        try_limited(program, 3, 512, 358, scale=2)
+        try_limited(program, 3, 512, 358, scale=2, options=THREADS, on_leader=True)
+        return finish()
+    with nodes.Cluster(program, 1) as (node,):
+        try_directive(node)
+        try_large_reply(node)
+    try_limited(program, 1, 200, 40, options=THREADS)
+    try_limited(program, 3, 200, 40, loads=LOCAL_LOADS[:5])
+    return finish()
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or sys.argv[2:] not in ([], ["--long"]):
+        sys.exit(__doc__)
+    sys.exit(main(sys.argv[1], len(sys.argv) > 2))

@@ -1,0 +1,230 @@
+"""No log entry takes a node far beyond maxmemory: on one node and on three, with maxmemory 100mb
+and 500 MB of memory for each process, and again when the log is replayed.
+
+usage: tests/cluster/memory/test_maxmemory.py SERVER
+Ends with "N passed, N failed"."""
+import os
+import socket
+import struct
+import sys
+
+from harness import nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.waits import await_fact
+
+MB = 1 << 20
+CAP = ["prlimit", f"--data={500 * MB}"]
+FULL = "-OOM command not allowed when used memory > 'maxmemory'."
+TOO_LARGE = "-OOM command not allowed when its result would far exceed 'maxmemory'."
+DISCARDED = "-EXECABORT Transaction discarded because of: " + TOO_LARGE[1:]
+STOPPED = "-OOM the script was stopped: its keys far exceed 'maxmemory'; what it wrote stays"
+# Takes up most of maxmemory at no cost, so that a case reaches the limit sooner.
+BALLAST = ["SETRANGE", "ballast", 75 * MB, "x"]
+# ARGV: a command, how many members to add to the key "source", and optionally their score.
+FILL = ("for i = 1, ARGV[2] + 0 do local member = string.rep('x', 1000) .. i "
+        "if ARGV[3] then redis.call(ARGV[1], 'source', ARGV[3], member) "
+        "else redis.call(ARGV[1], 'source', member) end end")
+
+
+def encode(words):
+    parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
+    return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(p), p) for p in parts)
+
+
+def send_all(client, commands):
+    client.socket.sendall(b"".join(encode(command) for command in commands))
+
+
+def pipeline(client, commands):
+    send_all(client, commands)
+    return [client.read() for _ in commands]
+
+
+def transaction(client, commands):
+    return pipeline(client, [["MULTI"], *commands, ["EXEC"]])[-1]
+
+
+def copies(prefix, count=100):
+    return [["COPY", "big", f"{prefix}:{n}"] for n in range(count)]
+
+
+def has_limits(client):
+    """Whether maxmemory is the nearest limit, and not the memory of a process."""
+    return TOO_LARGE in pipeline(client, [["SETRANGE", "probe", 210 * MB, "x"], ["DEL", "probe"]])
+
+
+def flush(client, members):
+    """Flushed values are freed in pieces. Until then they count against the memory of a process."""
+    client.ask("FLUSHALL")
+    await_fact(lambda: all(int(Connection(node).info("used_memory")) < 20 * MB for node in members),
+               "memory is freed")
+    await_fact(lambda: has_limits(client), "maxmemory is the nearest limit")
+
+
+def try_pipelined_copies(client, _members):
+    client.do("SET", "big", "x" * 10 * MB)
+    replies = pipeline(client, [*copies("copy"), ["FLUSHALL"], ["SET", "k", 1]])
+    done = replies.count(1)
+    check(7 <= done <= 10, f"about 9 copies fit: {done}")
+    expect(replies, [1] * done + [FULL] * (100 - done) + ["+OK", "+OK"], "the others are refused")
+
+
+def try_copies_in_many_batches(client, members):
+    """Each SET is large enough to end a batch, so several are in flight from each node."""
+    client.do("SETRANGE", "big", 10 * MB - 1, "x")
+    clients = [Connection(node) for node in members]
+    for n in range(30):
+        for number, other in enumerate(clients):
+            send_all(other, [["COPY", "big", f"{number}:{n}"], ["SET", "pad", "x" * 70000]])
+    replies = [other.read() for other in clients for _ in range(60)]
+    check(set(replies) <= {1, "+OK", FULL}, f"copies are made or refused: {set(replies)}")
+    check(7 <= replies.count(1) <= 9 + len(members), f"about 9 copies fit: {replies.count(1)}")
+
+
+def try_rounded_allocations(client, _members):
+    """The allocator rounds each of these values up by almost a quarter."""
+    replies = pipeline(client, [["SETRANGE", f"rounded:{n}", 2 * MB + 1000, "x"] for n in range(60)])
+    made = 60 - replies.count(FULL)
+    check(34 <= made <= 41, f"about 40 values of 2.5 MB fit: {made}")
+
+
+def try_eviction(client, _members):
+    """The first key has no expiry, so it is not evicted. The RPUSHes show the order."""
+    expect(client.ask("CONFIG SET maxmemory-policy volatile-lru"), "+OK", "the policy is set")
+    client.do("SETRANGE", "big", 10 * MB - 1, "x")
+    script = "redis.call('COPY', 'big', KEYS[1]) return redis.call('EXPIRE', KEYS[1], 1000)"
+    commands, wanted = [], []
+    for n in range(60):
+        commands += [["EVAL", script, 1, f"copy:{n}"], ["RPUSH", "order", n], ["LLEN", "order"]]
+        wanted += [1, n + 1, n + 1]
+    expect(pipeline(client, commands), wanted, "with eviction nothing is refused or reordered")
+    check(int(client.info("evicted_keys")) >= 45, "keys were evicted instead")
+    expect(client.ask("CONFIG SET maxmemory-policy noeviction"), "+OK", "the policy is reset")
+
+
+def try_endless_scripts(client, members):
+    for call in ("'RPUSH', 'list', v", "'SET', i, v", "'HSET', 'hash', i, v",
+                 "'XADD', 'stream', '*', 'f', v", "'RPUSH', 'list', unpack(many)"):
+        script = ("local v, i, many = string.rep('x', 100000), 0, {} "
+                  "for n = 1, 400 do many[n] = v end "
+                  f"while true do i = i + 1 redis.pcall({call}) end")
+        expect(client.do("EVAL", script, 0), STOPPED, f"a loop of {call}")
+        flush(client, members)
+
+
+def try_moderate_scripts(client, _members):
+    script = ("local v = string.rep('x', 1048576) "
+              "for i = 1, ARGV[1] + 0 do redis.call('SET', i % ARGV[2], v) end return 1")
+    expect(client.do("EVAL", script, 0, 600, 2), 1, "overwriting does not count as growth")
+    expect(client.do("EVAL", script, 0, 140, 140), 1, "a script may finish above maxmemory")
+    expect(client.ask("SET k 1"), FULL, "the next write is refused")
+
+
+def crc64(data):
+    table = []
+    for value in range(256):
+        for _ in range(8):
+            value = value >> 1 ^ (0x95AC9329AC4BC9B5 if value & 1 else 0)
+        table.append(value)
+    crc = 0
+    for byte in data:
+        crc = table[(crc ^ byte) & 0xFF] ^ crc >> 8
+    return crc
+
+
+def compressed_dump(size, opcode=b"\x00"):
+    """A string of about `size` equal bytes. Three bytes of LZF repeat the last one 264 times."""
+    repeats = size // 264
+    packed = b"\x00x" + b"\xe0\xff\x00" * repeats
+    body = (opcode + b"\xc3\x80" + struct.pack(">I", len(packed)) + b"\x80"
+            + struct.pack(">I", 1 + 264 * repeats) + packed + b"\x0a\x00")
+    return body + struct.pack("<Q", crc64(body))
+
+
+HUGE_DUMP, HUGE_LIBRARY = compressed_dump(510 * MB), compressed_dump(200 * MB, b"\xf5")
+
+
+def try_huge_results(client, _members):
+    client.do("SETRANGE", "big", 10 * MB - 1, "x")
+    client.ask("RPUSH list big big big")
+    for command in ("SETBIT k 4294967295 1".split(), "SETRANGE k 536870000 x".split(),
+                    "BITFIELD k SET u8 4294967000 1".split(), ["RESTORE", "k", 0, HUGE_DUMP],
+                    ["FUNCTION", "RESTORE", HUGE_LIBRARY],
+                    ("SORT list BY nosort" + " GET *" * 30 + " STORE k").split()):
+        expect(pipeline(client, [command, ["EXISTS", "k"]]), [TOO_LARGE, 0], command[0])
+    expect(pipeline(client, [["RESTORE", "k", 0, compressed_dump(MB)]]), ["+OK"], "a smaller one")
+    expect(client.do("SETBIT", "bits", 8 * 120 * MB, 1), 0, "one command may exceed maxmemory")
+
+
+def try_transactions(client, members):
+    for fill, command in ((["SETRANGE", "source", 10 * MB, "x"], "BITOP NOT {} source"),
+                          (["SETRANGE", "source", 10 * MB, "x"], "COPY source {}"),
+                          (["EVAL", FILL, 0, "SADD", 10000], "SUNIONSTORE {} source"),
+                          (["EVAL", FILL, 0, "ZADD", 10000, 1], "ZUNIONSTORE {} 1 source"),
+                          (["EVAL", FILL, 0, "RPUSH", 10000], "SORT source BY nosort STORE {}")):
+        client.do(*fill)
+        client.do(*BALLAST)
+        group = [["SET", "first", 1], *(command.format(n).split() for n in range(100))]
+        expect(transaction(client, group), DISCARDED, command)
+        expect(client.ask("DBSIZE"), 2, "nothing of it ran")
+        flush(client, members)
+    made = [["SETRANGE", "big", 10 * MB, "x"]]
+    expect(transaction(client, made + copies("copy")), DISCARDED, "it creates its source")
+    expect(transaction(client, made + copies("copy", 13)), [10 * MB + 1] + [1] * 13,
+           "one that exceeds maxmemory moderately runs completely")
+
+
+def try_blocked_clients(client, members):
+    """Each of 150 groups would get 100,000 pending entries."""
+    groups = range(150)
+    client.do(*BALLAST)
+    pipeline(client, [["XGROUP", "CREATE", "s", n, "$", "MKSTREAM"] for n in groups])
+    readers = [socket.create_connection(members[-1].address) for _ in groups]
+    for n, reader in enumerate(readers):
+        if n in (1, 149):  # Connections have no order among each other.
+            await_fact(lambda: client.info("blocked_clients") == str(n), "the earlier ones are blocked")
+        reader.sendall(encode(["CLIENT", "REPLY", "OFF"])
+                       + encode(["XREADGROUP", "GROUP", n, "c", "BLOCK", 0, "STREAMS", "s", ">"]))
+    await_fact(lambda: client.info("blocked_clients") == "150", "the readers are blocked")
+    client.do("EVAL", "for i = 1, 100000 do redis.call('XADD', 's', '*', 'f', 'v') end", 0)
+    pending = [reply[0] for reply in pipeline(client, [["XPENDING", "s", n] for n in groups])]
+    check(pending[0] == 100000 and 0 < pending[-1] < 100, f"the last get fewer: {pending[-1]}")
+    for reader in readers:
+        reader.close()
+
+
+CASES = (try_pipelined_copies, try_copies_in_many_batches, try_rounded_allocations, try_eviction,
+         try_endless_scripts, try_moderate_scripts, try_huge_results, try_transactions, try_blocked_clients)
+
+
+def try_cases(program, count):
+    # No snapshots: the restart has to replay every case, and a snapshot in progress keeps flushed data.
+    cluster = nodes.Cluster(program, count, ["--maxmemory", "100mb", "--save", "",
+                                             "--raft-snapshot-replay-time", "0"])
+    for node in cluster.nodes:
+        node.command = CAP + node.command
+    with cluster as members:
+        members = sorted(members, key=lambda node: b"slave" in node.ask("ROLE"))
+        client = Connection(members[-1])
+        await_fact(lambda: has_limits(client), "the cluster reaches the feature level of limits")
+        for case in CASES:
+            flush(client, members)
+            case(client, members)
+        check(nodes.equal_states(members), f"{count} nodes agree")
+        pending = client.ask("XPENDING s 149")
+        for node in members:
+            node.kill()
+        for node in members:
+            node.start()
+        await_fact(lambda: all(node.ask("DEL served") == b":0\r\n" for node in members),
+                   f"{count} nodes replay their logs")
+        for node in members:
+            check(node.process.poll() is None, f"the node is running:\n{node.log()[-2000:]}")
+        expect(Connection(members[0]).ask("XPENDING s 149"), pending, "with the same result")
+        check(nodes.equal_states(members), f"{count} nodes agree after the restart")
+
+
+for node_count in (1, 3):
+    try_cases(sys.argv[1], node_count)
+sys.exit(finish())

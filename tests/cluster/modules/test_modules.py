@@ -1,0 +1,469 @@
+"""The setting enabled-modules: when it starts on, what a module that is off looks like, how the modules' data comes
+in, and what is refused (docs/reference/modules.md).
+
+usage: tests/cluster/modules/test_modules.py SERVER [--case NAME]
+Ends with "N passed, N failed"."""
+import contextlib
+import os
+import pathlib
+import socket
+import sys
+import threading
+
+import cases
+from harness import nodes, references
+from harness.checks import check, expect
+from harness.connection import Connection, request
+from harness.replicas import await_log
+from harness.waits import await_fact, wait_until
+
+DUMPS = pathlib.Path(references.MODULE_DUMPS.directory)
+ALL = "json bloom search"
+OF_LEVEL_17 = "json bloom"
+ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+MISSING = {"TSDB-TYPE": "a time series", "TopK-TYPE": "a top-k sketch", "TDIS-TYPE": "a t-digest sketch",
+           "bloomfltr": "a Bloom filter in Valkey's format"}
+
+
+def module_id(name, encoding):
+    number = 0
+    for letter in name:
+        number = number << 6 | ALPHABET.index(letter)
+    return b"\x81" + (number << 10 | encoding).to_bytes(8, "big")
+
+
+def payload(value):
+    """For RESTORE: with an RDB version and a CRC-64."""
+    data, crc = value + b"\x0a\x00", 0
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
+    return data + crc.to_bytes(8, "little")
+
+
+def rdb(keys):
+    return b"REDIS0010" + keys + b"\xff" + bytes(8)
+
+
+def encode(*commands):
+    return b"".join(request(*(command.split() if isinstance(command, str) else command)) for command in commands)
+
+
+DOCUMENT = payload(b"\x07" + module_id("ReJSON-RL", 3) + b"\x05\x03[1]\x00")
+PLAIN = rdb(b"\x00\x03key\x05value")
+RESTORE = [b"RESTORE", b"doc", b"0", DOCUMENT]
+
+
+@contextlib.contextmanager
+def started(server, files=None, *arguments, count=1):
+    """Nodes that may not serve yet. The last one has the files."""
+    cluster = nodes.Cluster(server, count, arguments)
+    try:
+        os.mkdir(cluster.nodes[-1].directory)
+        for name, data in (files or {}).items():
+            pathlib.Path(cluster.nodes[-1].directory, name).write_bytes(data)
+        for node in cluster.nodes:
+            node.start()
+        yield cluster.nodes
+    finally:
+        cluster.__exit__()
+
+
+def first_reply(node, command):
+    """The first reply that is not about a start or an election."""
+    def attempt():
+        reply = node.ask(command)
+        return None if reply.startswith((b"-LOADING", b"-CLUSTERDOWN")) else reply
+    return wait_until(attempt, command, [node])
+
+
+def setting(node):
+    first_reply(node, "DBSIZE")
+    with Connection(node) as client:
+        return client.ask("CONFIG GET enabled-modules")[1]
+
+
+def restart(node, *arguments):
+    node.kill()
+    node.command += arguments
+    node.start()
+
+
+def expect_off(reply, title):
+    text = reply.decode() if isinstance(reply, bytes) else str(reply)
+    check(text.startswith("-ERR unknown command") and "enabled-modules" in text, f"{title}: {text}")
+
+
+def expect_no_start(server, files, text, *arguments):
+    with started(server, files, *arguments) as (node,):
+        check(node.process.wait(nodes.READY_SECONDS) == 1 and text in node.log(), f"{text}: {node.log()}")
+
+
+class Source(threading.Thread):
+    """Answers one PSYNC with a full sync of `data`. send() continues with the stream."""
+
+    def __init__(self, data):
+        super().__init__(daemon=True)
+        self.data, self.listener = data, socket.create_server(("127.0.0.1", nodes.free_port([])))
+        self.address = [str(part) for part in self.listener.getsockname()]
+        self.link = None
+        self.start()
+
+    def run(self):
+        while True:
+            threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
+
+    def serve(self, peer):
+        connection = Connection.__new__(Connection)
+        connection.file = peer.makefile("rb")
+        with peer, contextlib.suppress(OSError):
+            while (words := connection.read())[0].upper() != "PSYNC":
+                peer.sendall(b"+PONG\r\n" if words[0].upper() == "PING" else b"+OK\r\n")
+            peer.sendall(b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (b"a" * 40, len(self.data), self.data))
+            self.link = peer
+            connection.file.read()
+
+    def send(self, *commands):
+        wait_until(lambda: self.link, "the full sync").sendall(encode(*commands))
+
+
+def await_reply(node, command, reply):
+    await_fact(lambda: node.ask(command) == reply, f"{command} gives {reply}")
+
+
+def new_cluster(server, count, witnesses):
+    cluster = nodes.Cluster(server, count, witnesses=witnesses)
+    try:
+        for node in cluster.nodes:
+            node.start()
+        for node in cluster.nodes[:count - witnesses]:
+            expect(first_reply(node, "JSON.SET doc $ 1"), b"+OK\r\n", "the first command")
+        with Connection(cluster.nodes[0]) as client:
+            listed = [["name", name, "ver", version, "path", "", "args", []]
+                      for name, version in (("ReJSON", 80800), ("bf", 80800), ("search", 80002))]
+            expect(client.ask("MODULE LIST"), listed, "MODULE LIST")
+            expect(client.ask("HELLO 2")[-1], listed, "HELLO")
+            check("module:name=ReJSON,ver=80800," in client.ask("INFO modules"), "INFO")
+            check("module:name=search,ver=80002," in client.ask("INFO modules"), "INFO")
+            check("json.get" in client.ask("COMMAND LIST FILTERBY MODULE ReJSON"), "FILTERBY MODULE")
+    finally:
+        cluster.__exit__()
+
+
+def turned_off(server):
+    with nodes.Cluster(server, 1) as (node,), Connection(node) as client, Connection(node) as queued:
+        client.ask("CONFIG SET enabled-modules json,bloom")
+        count = client.ask("COMMAND COUNT") - len(client.ask("COMMAND LIST FILTERBY MODULE ReJSON"))
+        expect([client.ask("JSON.SET doc $ [1]"), queued.ask("MULTI"), queued.ask("JSON.SET doc $ 2"),
+                queued.ask("JSON.GET doc")], ["+OK", "+OK", "+QUEUED", "+QUEUED"], "while it is on")
+        expect(client.ask("CONFIG SET enabled-modules bf"), "+OK", "with keys")
+        for reply in queued.ask("EXEC"):
+            expect_off(reply, "queued before the change")
+        for command in ("JSON.GET doc", "JSON.SET doc $ 3", "JSON.SET", "JSON.DEBUG HELP"):
+            expect_off(client.ask(command), command)
+            client.ask("MULTI")
+            expect_off(client.ask(command), f"{command} in MULTI")
+            check(client.ask("EXEC").startswith("-EXECABORT"), "EXEC")
+        for call in ("call", "pcall"):
+            expect_off(client.do("EVAL", f"return redis.{call}('JSON.GET', 'doc')", 0), call)
+        check("enabled-modules" in client.do("RESTORE", "copy", 0, DOCUMENT), "RESTORE")
+        expect([client.ask(f"COMMAND {words}") for words in (
+            "COUNT", "INFO json.get", "DOCS json.get", "LIST FILTERBY PATTERN json*", "GETKEYS JSON.GET doc")],
+               [count, [None], [], [], "-ERR Invalid command specified"], "COMMAND")
+        expect([entry[1] for entry in client.ask("MODULE LIST")], ["bf"], "MODULE LIST")
+        expect([client.ask("BF.ADD filter a"), client.ask("TYPE doc")], [1, "+ReJSON-RL"], "what remains")
+        client.ask("ACL SETUSER reader on nopass ~* +@read")
+        queued.ask("AUTH reader any")
+        expect_off(queued.ask("JSON.SET doc $ 4"), "without permission")
+        restart(node)
+        expect(setting(node), "bloom", "after a restart")
+        nodes.await_ok(node, "CONFIG SET enabled-modules bloom,JSON")
+        expect(node.ask("JSON.GET doc"), b"$3\r\n[1]\r\n", "the key is unchanged")
+
+
+def other_nodes_are_never_stale(server):
+    with nodes.Cluster(server, 3) as cluster:
+        clients = [Connection(node) for node in cluster]
+        for turn in range(30):
+            changer, user = clients[turn % 3], clients[(turn + 1 + turn // 15) % 3]
+            command = "JSON.GET doc" if turn % 2 else "JSON.DEL doc"
+            changer.ask("CONFIG SET enabled-modules none")
+            expect_off(user.ask(command), command)
+            changer.ask("CONFIG SET enabled-modules all")
+            check(user.ask(command) in (None, 0), f"{command} right after CONFIG SET")
+        check(nodes.equal_states(cluster), "equal states")
+        for node in cluster:
+            node.kill()
+        cluster[0].start()
+        await_log(cluster[0], "Ready")
+        cluster[1].start()
+        expect(first_reply(cluster[0], "JSON.GET doc"), b"$-1\r\n", "after a restart")
+
+
+def directives(server):
+    module = ("--loadmodule", "/usr/lib/redis/modules/rejson.so")
+    for files, arguments, wanted in (({}, ("--enabled-modules", "none"), ""),
+                                     ({}, ("--enabled-modules", "bloom", *module), "bloom"),
+                                     ({"dump.rdb": PLAIN}, module, ALL),
+                                     ({"dump.rdb": PLAIN}, ("--enabled-modules", "ReJSON", "bf"), OF_LEVEL_17),
+                                     ({"dump.rdb": PLAIN}, ("--loadmodule", "redisearch.so"), ALL)):
+        with started(server, files, *arguments) as (node,):
+            expect(setting(node), wanted, arguments)
+    with nodes.Cluster(server, 1, ["--raft-peer-protocol", "16"]) as (node,):
+        expect_off(node.ask("JSON.GET doc"), "at level 16")
+        os.remove(os.path.join(node.directory, "configured"))  # as after an upgrade
+        restart(node, "--raft-peer-protocol", "17", *module)
+        await_log(node, "Without effect: loadmodule")
+        await_log(node, "peer protocol version 17")
+        expect_off(first_reply(node, "JSON.GET doc"), "after an upgrade")
+
+
+STACK_CONFIGURATION = """
+search-min-prefix 1
+loadmodule /opt/redis-stack/lib/rediscompat.so
+loadmodule /opt/redis-stack/lib/redisearch.so MAXSEARCHRESULTS 10000 NOGC MAXAGGREGATERESULTS 10000 MINPREFIX 3
+loadmodule /opt/redis-stack/lib/redistimeseries.so OSS_GLOBAL_PASSWORD hidden
+loadmodule /opt/redis-stack/lib/rejson.so
+loadmodule /opt/redis-stack/lib/redisbloom.so error_rate 0.1 INITIAL_SIZE 400
+loadmodule /opt/redis-stack/lib/redisgears.so v8-plugin-path /opt/redis-stack/lib/libredisgears_v8_plugin.so
+search-workers 4
+search-on-timeout return
+search-timeout 60000
+search-default-scorer bm25std
+search-ext-load ""
+search-_numeric-compress no
+ts-compaction-policy ""
+user suggester on nopass ~* +ft.sugget +tfcall -graph.query +ft.config|get +get
+"""
+
+
+def files_of_redis_stack(server):
+    wanted = {"search-max-search-results": "10000", "search-min-prefix": "1", "search-timeout": "2000",
+              "bf-error-rate": "0.1", "bf-initial-size": "400"}
+    text = STACK_CONFIGURATION
+    for title in ("the file", "the rewritten file"):
+        cluster = nodes.Cluster(server, 1)
+        path = pathlib.Path(cluster.nodes[0].directory).with_name("redis-stack.conf")
+        path.write_text(text)
+        cluster.nodes[0].command.insert(1, str(path))
+        with cluster as (node,), Connection(node) as client:
+            expect({name: client.do("CONFIG", "GET", name)[1] for name in wanted}, wanted, title)
+            for name in ("redistimeseries.so", "NOGC", "MAXAGGREGATERESULTS", "MINPREFIX", "search-workers",
+                         "search-on-timeout", "ts-compaction-policy"):
+                check(f"{name} is ignored: " in node.log(), f"a warning for {name}")
+            expect("search-timeout is limited to 2000" in node.log(), text == STACK_CONFIGURATION, "the limit")
+            check("hidden" not in node.log(), "no password is logged")
+            expect([client.ask(f"ACL DRYRUN suggester {name} k") == "+OK" for name in ("GET", "DEL")], [True, False],
+                   "the user")
+            wanted["bf-initial-size"] = "100"  # the default, which has to override the argument
+            expect([client.ask("CONFIG SET bf-initial-size 100"), client.ask("CONFIG REWRITE")], ["+OK"] * 2, title)
+            text = path.read_text()
+    with nodes.Cluster(server, 1, ["--raft-peer-protocol", "21"]) as (node,):
+        check(b"Unknown command" in node.ask("ACL SETUSER u +ft.sugget"), "a rule that older members do not know")
+
+
+def refused_module_lines(server):
+    for line, text in (("loadmodule libvalkey_ldap.so", "others cannot be loaded"),
+                       ("loadmodule redisearch.so DEFAULT_DIALEKT 2", "'DEFAULT_DIALEKT' is not supported"),
+                       ("loadmodule redisearch.so TIMEOUT", "'TIMEOUT' has no value"),
+                       ("loadmodule redisearch.so EXTLOAD scorer.so", "other results"),
+                       ("loadmodule redisbloom.so ERROR_RATE 2", "above 0 and below 1"),
+                       ("search-default-scorer TFIDF", "other results"), ("search-min-stem-len 2", "other results"),
+                       ("search-default-dialekt 2", "did you mean")):
+        expect_no_start(server, {}, text, *f"--{line}".split())
+
+
+def upgrade_during_bootstrap(server):
+    """The nodes that bootstrapped keep running until the last member is new enough."""
+    cluster = nodes.Cluster(server, 3)
+    cluster.nodes[2].command += ["--raft-peer-protocol", "16"]
+    with cluster as (first, second, old):
+        with Connection(first) as client:
+            client.ask("ACL SETUSER denied on nopass ~* +@all -@json")
+            client.ask("ACL SETUSER allowed on nopass ~* +@json")
+            client.ask("ACL SETUSER reader on nopass ~* +@all -@write")
+            expect(client.do("EVAL", "return redis.pcall('JSON.GET', 'doc')", 0),
+                   "-ERR Unknown Redis command called from script", "a script at level 16")
+        expect_off(second.ask("BF.ADD filter a"), "with an older member")
+        restart(old, "--raft-peer-protocol", "17")
+        await_log(first, "peer protocol version 17")
+        nodes.await_ok(first, "SET key value")
+        expect_off(first.ask("JSON.GET doc"), "after the upgrade")
+        nodes.await_ok(first, "CONFIG SET enabled-modules all")
+        with Connection(first) as client:
+            verdicts = [client.ask(f"ACL DRYRUN {words}") == "+OK" for words in (
+                "denied JSON.GET k", "denied BF.ADD k a", "allowed JSON.GET k", "allowed GET k",
+                "reader JSON.GET k", "reader JSON.DEL k")]
+            expect(verdicts, [False, True, True, False, True, False], "users from level 16")
+            expect(client.ask("ACL SETUSER new +json.get +ts.add -@cuckoo +ft.search"), "+OK", "rules of Redis 8")
+
+
+def level_17(server):
+    """Everything that means "all" means JSON and filters."""
+    older = ("--raft-peer-protocol", "17")
+    document = (DUMPS / "json.rdb").read_bytes()
+    with nodes.Cluster(server, 1) as (node,):
+        nodes.await_ok(node, "SAVE")
+        backup = pathlib.Path(node.directory, "dump.rdb").read_bytes()
+    for files, arguments in (({}, ("--enabled-modules", "all")), ({"dump.rdb": document}, ()),
+                             ({"dump.rdb": backup}, ())):
+        with started(server, files, *older, *arguments) as (node,):
+            expect(setting(node), OF_LEVEL_17, f"{list(files)} {arguments}")
+    with started(server, {}, *older, "--replicaof", *Source(document).address) as (node,):
+        await_reply(node, "JSON.GET int", b"$2\r\n-5\r\n")
+        expect(setting(node), OF_LEVEL_17, "from a source")
+    with nodes.Cluster(server, 1, ["--cluster-enabled", "yes"]) as (first,), \
+            nodes.Cluster(server, 1, ["--cluster-enabled", "yes", "--enabled-modules", "none", *older]) as (second,):
+        nodes.await_ok(second, "CLUSTER MEET {} {}".format(*first.address))
+        expect([setting(first), setting(second)], [ALL, OF_LEVEL_17], "from a newer shard")
+
+
+def upgrade_from_level_17(server):
+    cluster = nodes.Cluster(server, 3)
+    cluster.nodes[2].command += ["--raft-peer-protocol", "17"]
+    with cluster as (first, _, old), Connection(first) as client:
+        expect(setting(first), OF_LEVEL_17, "bootstrapped with an older member")
+        expect([client.ask(f"CONFIG SET enabled-modules {value}") for value in ("none", "all")], ["+OK"] * 2, "all")
+        check(client.ask("CONFIG SET enabled-modules json,bloom,search").endswith("json, bloom, all, none"), "search")
+        expect(client.ask("RAFT SET enabled-modules 7"), "-ERR enabled-modules must be between 0 and 3 inclusive", "7")
+        expect(client.do("EVAL", "return redis.pcall('FT._LIST')", 0),
+               "-ERR Unknown Redis command called from script", "a script")
+        check("upgrade all nodes" in client.ask("FT._LIST"), "the remedy")
+        restart(old, "--raft-peer-protocol", "18")
+        await_log(first, "peer protocol version 18")
+        nodes.await_ok(first, "SET key value")
+        expect(setting(first), OF_LEVEL_17, "after the upgrade")
+        expect_off(first.ask("FT._LIST"), "after the upgrade")
+        nodes.await_ok(first, "CONFIG SET enabled-modules all")
+        expect(setting(old), ALL, "turned on")
+
+
+def upgrade_from_level_18(server):
+    """Search is on, but FT.AGGREGATE has to stay out of the log."""
+    cluster = nodes.Cluster(server, 3)
+    cluster.nodes[2].command += ["--raft-peer-protocol", "18"]
+    with cluster as (first, _, old), Connection(first) as client:
+        nodes.await_ok(first, "FT.CREATE i SCHEMA n NUMERIC")
+        for line in ("FT.AGGREGATE i *", "FT.CURSOR READ i 1"):
+            check("not known to all nodes" in client.ask(line), line)
+            client.ask("MULTI")
+            check("not known to all nodes" in client.ask(line), f"{line} in a transaction")
+            check(client.ask("EXEC").startswith("-EXECABORT"), "which is aborted")
+            for script in ("EVAL", "EVAL_RO"):
+                expect(client.do(script, "return redis.pcall(unpack(ARGV))", 0, *line.split()),
+                       "-ERR Unknown Redis command called from script", f"{line} in {script}")
+        restart(old, "--raft-peer-protocol", "19")
+        await_reply(first, "FT.AGGREGATE i *", b"*1\r\n:0\r\n")
+
+
+def dumps(server):
+    document = (DUMPS / "json.rdb").read_bytes()
+    for data, count, wanted in ((PLAIN, 1, ""), (PLAIN, 3, ""), (document, 3, ALL)):
+        with started(server, {"dump.rdb": data}, count=count) as cluster:
+            expect([setting(node) for node in cluster], [wanted] * count, f"{count} nodes")
+    expect_no_start(server, {"dump.rdb": document}, "need feature level 17", "--raft-peer-protocol", "16")
+
+
+def backups(server):
+    for value in ("", "bloom"):
+        with nodes.Cluster(server, 1) as (node,), Connection(node) as client:
+            expect([client.ask("JSON.SET doc $ 1"), client.do("CONFIG", "SET", "enabled-modules", value),
+                    client.ask("SAVE")], ["+OK"] * 3, "the backup")
+            backup = pathlib.Path(node.directory, "dump.rdb").read_bytes()
+        with started(server, {"dump.rdb": backup}) as (node,):
+            expect([setting(node), node.ask("EXISTS doc")], [value, b":1\r\n"], "after the restore")
+
+
+def scan_dump(server):
+    """A Bloom filter with the item "a", as an AOF rewrite has it."""
+    with nodes.Cluster(server, 1) as (node,):
+        node.ask("BF.ADD loaded a")
+        commands, cursor = [], b"0"
+        while True:
+            _, cursor, _, chunk = node.ask(f"BF.SCANDUMP loaded {int(cursor)}").split(b"\r\n", 3)
+            if (cursor := cursor[1:]) == b"0":
+                return commands
+            commands.append([b"BF.LOADCHUNK", b"loaded", cursor, chunk[:-2]])
+
+
+WRITES = ("MULTI", "JSON.SET doc $ [1]", "JSON.ARRAPPEND doc $ 2", "EXEC", "CF.ADD cuckoo a", "CF.COMPACT cuckoo",
+          "BF.RESERVE small 0.001 1 NONSCALING", "BF.MADD small a b", "BF.ADD small c",
+          "CMS.INITBYDIM sketch 10 2", "CMS.INCRBY sketch a 3")
+
+
+def expect_writes(node):
+    await_reply(node, "CMS.QUERY sketch a", b"*1\r\n:3\r\n")
+    expect([node.ask(command) for command in ("JSON.GET doc", "CF.COUNT cuckoo a", "BF.CARD small")],
+           [b"$5\r\n[1,2]\r\n", b":1\r\n", b":1\r\n"], "the values")
+
+
+def append_only_files(server):
+    script = [b"EVAL", b"redis.call('JSON.SET', 'doc', '$', '1')", b"0"]
+    for data, wanted in ((encode("SET a 1"), ""), (PLAIN + encode(RESTORE), ALL), (encode(script), ALL),
+                         ((DUMPS / "cms.rdb").read_bytes() + encode("SET a 1"), ALL)):
+        with started(server, {"appendonly.aof": data}) as (node,):
+            expect(setting(node), wanted, data[-40:])
+    files = {"appendonly.aof": encode(*scan_dump(server), *WRITES)}
+    with started(server, files) as (node,):
+        expect_writes(node)
+        expect(node.ask("BF.EXISTS loaded a"), b":1\r\n", "LOADCHUNK")
+    expect_no_start(server, files, "need feature level 17", "--raft-peer-protocol", "16")
+
+
+def sources(server):
+    source = Source(PLAIN)
+    with started(server, {}, "--replicaof", *source.address, count=3) as cluster:
+        await_reply(cluster[0], "GET key", b"$5\r\nvalue\r\n")
+        expect_off(cluster[0].ask("JSON.SET doc $ 1"), "a source without modules")
+        source.send(*WRITES)
+        for node in cluster:
+            expect_writes(node)
+        check(nodes.equal_states(cluster), "equal states")
+    source = Source(PLAIN)
+    with nodes.Cluster(server, 1) as (node,):
+        nodes.await_ok(node, "REPLICAOF " + " ".join(source.address))
+        await_reply(node, "GET key", b"$5\r\nvalue\r\n")
+        expect(setting(node), "", "after REPLICAOF")
+        source.send(RESTORE)
+        await_reply(node, "JSON.GET doc", b"$3\r\n[1]\r\n")
+    with started(server, {}, "--replicaof", *Source((DUMPS / "json.rdb").read_bytes()).address) as (node,):
+        await_reply(node, "JSON.GET int", b"$2\r\n-5\r\n")
+    with started(server, {}, "--enabled-modules", "json", "--replicaof", *Source(PLAIN).address) as (node,):
+        await_reply(node, "GET key", b"$5\r\nvalue\r\n")
+        expect(setting(node), "json", "the directive takes precedence")
+
+
+def joining_shards(server):
+    for own, others in (("all", ""), ("none", "json")):
+        with nodes.Cluster(server, 1, ["--cluster-enabled", "yes", "--enabled-modules", others]) as (first,), \
+                nodes.Cluster(server, 1, ["--cluster-enabled", "yes", "--enabled-modules", own]) as (second,):
+            nodes.await_ok(second, "CLUSTER MEET {} {}".format(*first.address))
+            expect([setting(first), setting(second)], [others, others], "the cluster's value")
+            check("differ in" not in second.log(), second.log())
+
+
+def missing_types(server):
+    with nodes.Cluster(server, 1) as (node,), Connection(node) as client:
+        for name, words in (("TS.ADD", "time series"), ("topk.add", "top-k sketches"), ("ARSET", "arrays"),
+                            ("TDIGEST.ADD", "t-digest sketches"), ("VADD", "vector sets"),
+                            ("FT.SUGADD", "suggestions"), ("FT.SYNUPDATE", "synonyms")):
+            expect(client.do(name, "k"), f"-ERR unknown command '{name}': Hamok does not support {words}", name)
+        values = {b"\x07" + module_id(name, 0) + b"\x00": words for name, words in MISSING.items()}
+        for value, words in values.items():
+            check(words in client.do("RESTORE", "k", 0, payload(value)), f"RESTORE of {words}")
+    for value, words in values.items():
+        expect_no_start(server, {"dump.rdb": rdb(value[:1] + b"\x01k" + value[1:])}, words)
+
+
+def main(server):
+    return cases.run([cases.named("single_node", new_cluster, 1, 0), cases.named("three_nodes", new_cluster, 3, 0),
+                      cases.named("with_witness", new_cluster, 3, 1), turned_off, other_nodes_are_never_stale,
+                      directives, files_of_redis_stack, refused_module_lines, upgrade_during_bootstrap, level_17,
+                      upgrade_from_level_17, upgrade_from_level_18, dumps, backups,
+                      append_only_files, sources, joining_shards, missing_types],
+                     os.path.abspath(os.environ.get("HAMOK_SERVER") or server))
+
+
+if __name__ == "__main__":
+    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) == 1 else __doc__)

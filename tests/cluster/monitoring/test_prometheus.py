@@ -1,0 +1,105 @@
+"""promtool accepts the metrics and the rules' tests. A real Prometheus scrapes two data nodes and a witness,
+evaluates the dashboard's queries, and fires HamokNoLeader after two nodes are killed. Takes about 90 s, because the
+rules are used unchanged.
+
+usage: [HAMOK_PROMETHEUS=PATH HAMOK_PROMTOOL=PATH] tests/cluster/monitoring/test_prometheus.py SERVER
+Ends with "N passed, N failed"."""
+import contextlib
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import time
+import types
+import urllib.parse
+
+from harness import nodes, shards, web
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.process import die_with_parent
+from harness.programs import find_or_skip
+from harness.waits import await_fact
+
+MONITORING = pathlib.Path(__file__).resolve().parents[2] / "scripts/monitoring"
+FIRING_SECONDS = 180
+
+
+@contextlib.contextmanager
+def prometheus(program, members):
+    """Yields a function that returns the results of a query, or None if it fails."""
+    server = types.SimpleNamespace(http_port=nodes.free_port([]))
+    targets = [f"127.0.0.1:{node.http_port}" for node in members]
+    config = {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+              "rule_files": [str(MONITORING / "alerts.yml")],
+              "scrape_configs": [{"job_name": "test", "static_configs": [{"targets": targets}]}]}
+
+    def query(expression):
+        response = web.get(server, "/api/v1/query?" + urllib.parse.urlencode({"query": expression}))
+        return json.loads(response.text)["data"]["result"] if response.status == 200 else None
+
+    with tempfile.TemporaryDirectory() as directory:
+        pathlib.Path(directory, "config.yml").write_text(json.dumps(config))
+        with subprocess.Popen([program, f"--config.file={directory}/config.yml",
+                               f"--storage.tsdb.path={directory}/data",
+                               f"--web.listen-address=127.0.0.1:{server.http_port}", "--log.level=error"],
+                              preexec_fn=die_with_parent) as process:
+            try:
+                yield query
+            finally:
+                process.kill()
+
+
+def run_promtool(program, *arguments, text=None):
+    done = subprocess.run([program, *arguments], input=text, capture_output=True, text=True)
+    check(done.returncode == 0, f"promtool {' '.join(arguments)}: {done.stdout}{done.stderr}")
+
+
+def dashboard_queries_have_results(query, client):
+    def has_results(expression):
+        client.ask("INCR counter")
+        return query(expression)
+
+    for panel in json.loads((MONITORING / "dashboard.json").read_text())["panels"]:
+        for target in panel.get("targets", []):
+            expression = target["expr"].replace("$job", "test").replace("$instance", ".*")
+            expression = expression.replace("$__rate_interval", "30s")
+            await_fact(lambda expression=expression: has_results(expression), f"{panel['title']}: {expression}")
+
+
+def no_leader_fires(query, members):
+    def firing():
+        return [alert["metric"]["instance"] for alert in query('ALERTS{alertname="HamokNoLeader",alertstate="firing"}')]
+
+    expect(query('ALERTS{severity="critical",alertstate="firing",alertname!="HamokDiskFull"}'), [], "alerts at first")
+    for node in members[1:]:
+        node.kill()
+    deadline = time.monotonic() + FIRING_SECONDS
+    while not firing() and time.monotonic() < deadline:
+        time.sleep(1)
+    expect(firing(), [f"127.0.0.1:{members[0].http_port}"], "HamokNoLeader fires for the survivor")
+    members[1].start()
+    await_fact(lambda: not firing(), "the alert is resolved when a majority is back")
+
+
+def main(server):
+    program, promtool = find_or_skip("prometheus"), find_or_skip("promtool")
+    run_promtool(promtool, "test", "rules", str(MONITORING / "alerts-test.yml"))
+    arguments = ["--maxmemory", "1gb", "--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
+    with (web.cluster(server, 3, arguments, witnesses=1) as members,
+          nodes.Cluster(server, 1, arguments) as other_shard, prometheus(program, members) as query):
+        shards.meet(shards.Group(other_shard), shards.Group(members))
+        await_fact(lambda: len(query("hamok_participates == 1") or []) == 3, "Prometheus sees three nodes")
+        await_fact(lambda: len(query("hamok_ready == 1") or []) == 2, "two of them are ready for clients")
+        dashboard_queries_have_results(query, Connection(members[0]))
+        for node in members:
+            run_promtool(promtool, "check", "metrics", text=web.get(node, "/metrics").text)
+        await_fact(lambda: query(f'ALERTS{{instance="127.0.0.1:{members[2].http_port}",alertname!~"HamokDiskF.*"}}')
+                   == [], "no alert is pending for a healthy witness")
+        no_leader_fires(query, members)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))

@@ -1,0 +1,207 @@
+"""Hamok behind a real Redis holds the same data as a real replica, after random commands and after each write of the
+corpus. The source itself is no reference, because Redis does not replicate everything, such as a group's entries-read.
+
+usage: tests/cluster/replication/test_source_data.py SERVER [--source VARIABLE] [--corpus] [--seed N] [--sequences N]
+  VARIABLE   an environment variable with the path of another Redis or Valkey; default: Debian's redis-server
+Ends with "N passed, N failed"."""
+import argparse
+import glob
+import os
+import re
+import sys
+import time
+
+from compare import sides
+from compare.grammar import read_commands
+from compare.sequences import Sequences
+from compare.values import take_dumps
+from harness import corpus, dataset, nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.nodes import RedisServer
+from harness.replicas import info, normalize, server_program
+from harness.waits import PATIENCE_SECONDS, await_fact
+
+
+# These families change users, connections or the server, and no data of their own.
+LEFT_OUT = {"client-side-caching", "command-docs", "commands", "connection", "server", "users", "wire"}
+NOT_FOR_VALKEY = {"functions"}  # One of its scripts crashes Valkey 9.1.
+# Arguments with which Redis 6.2.6 crashes, or stores a result that later versions reject.
+NOT_FOR_REDIS_6 = {"setrange": rb"\d{19}", "hincrbyfloat": rb"(?i)[+-]?inf(inity)?", "decrby": rb"-9223372036854775808"}
+
+
+def read_digests(client):
+    """For Redis 6.2, which has neither PEXPIRETIME nor functions. A digest covers whether the key has an expiry."""
+    values = {}
+    for db in range(16):
+        keys = [key for _, key in dataset.ask_all(client, [[b"SELECT", b"%d" % db], [b"KEYS", b"*"]])[1][1]]
+        digests = dataset.ask_all(client, [[b"DEBUG", b"DIGEST-VALUE", *keys]])[0][1]
+        values.update({(db, key): digest for key, (_, digest) in zip(keys, digests, strict=True)})
+    return values
+
+
+def comparable(entry):
+    """Valkey computes a group's lag differently, and the last digit of a distance."""
+    entry = normalize(entry)
+    if isinstance(entry, tuple) and entry[0] == b"stream":
+        return (*entry[:2], corpus.without(entry[2], b"lag"))
+    if isinstance(entry, tuple) and entry[0] == b"zset":
+        return (*entry[:2], [(member, score if score.is_integer() else f"{score:.12g}") for member, score in entry[2]])
+    return entry
+
+
+def first_difference(here, there):
+    """Of two results of reading all values, or None."""
+    for key in sorted(here.keys() | there.keys(), key=repr):
+        if here.get(key) == there.get(key) or comparable(here.get(key)) == comparable(there.get(key)):
+            continue
+        ours, theirs = repr(comparable(here.get(key))), repr(comparable(there.get(key)))
+        start = max(0, len(os.path.commonprefix([ours, theirs])) - 70)
+        return f"{key}: {ours[start:start + 170]} here, {theirs[start:start + 170]} on the replica"
+    return None
+
+
+class Pair:
+    def __init__(self, redis, replica, node):
+        self.replica = Connection(replica)
+        self.redis, self.source, self.follower = redis, Connection(redis), Connection(node)
+        self.clients = [corpus.Client(server.address, 2, PATIENCE_SECONDS) for server in (node, replica)]
+        self.server = info(self.source, "server")
+        self.is_old = self.server["redis_version"].startswith("6.")
+        self.is_new = not self.server["redis_version"].startswith(("6.", "7.0."))
+        self.read = read_digests if self.is_old else dataset.read_values
+        self.offset = None
+        if self.is_new:
+            self.follower.ask("CONFIG SET redis-compatibility 8")
+        self.synchronize()
+
+    def synchronize(self):
+        self.replica.ask("REPLICAOF NO ONE")  # which changes its ID, so that it needs a full sync too
+        self.replica.ask("CONFIG RESETSTAT")
+        self.replica.do("REPLICAOF", *self.redis.address)
+        expect(self.follower.do("REPLICAOF", *self.redis.address, "DISCARD"), "+OK", "REPLICAOF")
+        await_fact(lambda: all(info(each)["master_link_status"] == "up" for each in (self.follower, self.replica)),
+                   "the full syncs end")
+
+    def reset(self):
+        self.source.ask("FLUSHALL")
+        self.source.ask("FUNCTION FLUSH")
+
+    def await_copy(self):
+        """The reason why there is none, or None."""
+        wanted, deadline = int(info(self.source)["master_repl_offset"]), time.monotonic() + PATIENCE_SECONDS
+        while True:
+            state = info(self.follower)
+            if min(int(each["slave_repl_offset"]) for each in (state, info(self.replica))) >= wanted:
+                return None
+            if state["source_state"] != "streaming" or time.monotonic() > deadline:
+                return f"{state['source_state']}: {state['source_error']}"
+            time.sleep(0.001)
+
+    def replica_has_errors(self):
+        await_fact(lambda: info(self.replica)["slave_repl_offset"] == info(self.source)["master_repl_offset"],
+                   "the replica catches up")
+        return info(self.replica, "stats")["unexpected_error_replies"] != "0"
+
+    def compare(self, title):
+        """A key may expire between the two readings, so a difference must persist."""
+        for _ in range(3):
+            if problem := self.await_copy():
+                # Redis 8.8 sends MSETEX with two expiry options, which its own replica skips with an error.
+                check("command failed" in problem and self.replica_has_errors(), f"{title}: {problem}")
+                self.reset()
+                self.synchronize()
+                return False
+            if not (found := first_difference(*map(self.read, self.clients))):
+                break
+        check(not found, f"{title}: {found}")
+        return not found
+
+    def has_new_writes(self):
+        before, self.offset = self.offset, info(self.source)["master_repl_offset"]
+        return before != self.offset
+
+
+def run_section(pair, name, section):
+    clients, protocol = {}, section.protocols[0]
+    pair.reset()
+    is_same = True
+    for line in section.lines:
+        if line.client not in clients or clients[line.client].closed:
+            clients[line.client] = corpus.Client(pair.redis.address, protocol)
+        client, reply = clients[line.client], line.replies[protocol]
+        if line.blocked() is not None:
+            client.wait_for_blocked(line.blocked())
+            continue
+        client.send(line.request())
+        count = len(corpus.parse_all(reply.removesuffix(corpus.CLOSED))[0])
+        if line.command != "@read" or name != "blocking":
+            count = 0 if line.command == "@read" else min(1, count)
+        client.receive(count, expect_end=reply.endswith(corpus.CLOSED))
+        if is_same and pair.has_new_writes():
+            is_same = pair.compare(f"{name}:{line.number} {line.command[:100]}")
+    for client in clients.values():
+        client.close()
+
+
+def run_corpus(pair):
+    """A newer server gets the families of its own folder too, and no section with several clients."""
+    folder = "valkey-9" if "valkey_version" in pair.server else "redis-8" if pair.is_new else None
+    left_out = LEFT_OUT | (NOT_FOR_VALKEY if folder == "valkey-9" else set())
+    root = os.path.dirname(corpus.__file__)
+    for path in sorted(glob.glob(f"{root}/*.corpus")) + sorted(glob.glob(f"{root}/{folder}/*.corpus")):
+        name = os.path.basename(path).removesuffix(".corpus")
+        for section in corpus.read(path) if name not in left_out else ():
+            if not pair.is_new or len({line.client for line in section.lines}) == 1:
+                run_section(pair, name, section)
+
+
+def breaks_redis_6(asked):
+    pattern = NOT_FOR_REDIS_6.get(asked.name)
+    return pattern is not None and any(re.fullmatch(pattern, word) for word in asked.words)
+
+
+def run_random_commands(pair, node, seed, count):
+    """Every tenth sequence also goes through a full sync."""
+    side = sides.Side("source", pair.redis.address)
+    known = read_commands(sides.Side("hamok", node.address).value)
+    theirs = known if pair.is_old else read_commands(side.value)
+    take_dumps(side)
+    sequences = Sequences({name: row for name, row in theirs.items() if name in known}, seed)
+    for number in range(count):
+        pair.reset()
+        for step in sequences.make(number):
+            if pair.is_old and any(map(breaks_redis_6, step)):
+                continue
+            dataset.ask_all(side.client(2), [asked.words for asked in step])
+            shown = [corpus.join_words(asked.words)[:200] for asked in step]
+            if pair.has_new_writes() and not pair.compare(f"seed {seed}, sequence {number}: {shown}"):
+                break
+        dataset.ask_all(side.client(2), [[b"DISCARD"], [b"SELECT", b"0"]])
+        if number % 10 == 0:
+            pair.synchronize()
+            pair.compare(f"seed {seed}, sequence {number}, after a full sync")
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("server")
+    parser.add_argument("--source")
+    parser.add_argument("--corpus", action="store_true")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--sequences", type=int, default=10)
+    options = parser.parse_args()
+    program = server_program(options.source)
+    server = os.path.abspath(os.environ.get("HAMOK_SERVER") or options.server)
+    with (nodes.Cluster(server, 1, ["--enable-debug-command", "yes"]) as (node,),
+          RedisServer("repl-diskless-sync no", "hz 500", program=program) as redis,
+          RedisServer(program=program) as replica):
+        pair = Pair(redis, replica, node)
+        if options.corpus and not pair.is_old:  # The corpus crashes Redis 6.2.
+            run_corpus(pair)
+        run_random_commands(pair, node, options.seed, options.sequences)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

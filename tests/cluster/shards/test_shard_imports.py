@@ -1,0 +1,108 @@
+"""Migrations to a target that is short of memory, is flushed, or has a Redis replica while a slot arrives in portions.
+tests/unit/test_shard_imports.c covers the races.
+
+usage: tests/cluster/shards/test_shard_imports.py SERVER
+Ends with "N passed, N failed"."""
+import os
+import resource
+import sys
+
+from harness import shards
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.replicas import Replica, await_log, check_same_data, info
+from harness.waits import await_fact
+
+MB = 1 << 20
+SLOT = (3300, 3300)  # of the keys {b}…
+OWN = (15495, 15495)  # of the keys {a}…
+FILL = "for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, string.rep('x', ARGV[2])) end"
+
+
+def fill(group, prefix, count, size):
+    expect(group.do("EVAL", FILL, 1, prefix, count, size), None, f"{count} keys {prefix}")
+
+
+def failure_of(source, target, *ranges):
+    """The message of a new job, if it fails."""
+    expect(shards.start_migration(source, target, *ranges), "+OK", "CLUSTER MIGRATESLOTS")
+    job = shards.await_jobs(source)[0]
+    return job["state"] == "failed" and job["message"]
+
+
+def limit_memory(node, size):
+    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (size, resource.RLIM_INFINITY))
+
+
+def try_process_limit(program):
+    """Only a follower is short of memory, and no node has a maxmemory."""
+    with shards.Shards(program, [1, 3], ["--raft-log-memory", "4mb"]) as (source, target):
+        small = next(node for node in target if node is not target.leader())
+        limit_memory(small, 256 * MB)
+        shards.migrate(source, target, OWN)
+        for part in range(9):
+            fill(target, f"{{a}}{part}:", 100, 100000)
+        for part in range(4):
+            fill(source, f"{{b}}{part}:", 130, 100000)
+        expect(failure_of(source, target, SLOT), "the target has too little memory on its smallest node", "the job")
+        expect(source.do("DBSIZE"), 520, "the source keeps the slot")
+        expect(shards.do(small, "SET", "{a}", "1"), "+OK", "the small node serves")
+        expect(target.do("FLUSHALL", "SYNC"), "+OK", "FLUSHALL")
+        limit_memory(small, 512 * MB)
+        await_fact(lambda: not failure_of(source, target, SLOT), "the slot moves when there is room")
+        expect(shards.do(small, "STRLEN", "{b}3:130"), 100000, "the small node has the slot")
+
+
+def try_maxmemory(program):
+    with shards.Shards(program, [1, 1], ["--cluster-migration-pace", "100"]) as (source, target):
+        fill(source, "key:", 30000, 1000)
+        shards.migrate(source, target, OWN)
+        expect(target.do("CONFIG", "SET", "maxmemory", "20mb"), "+OK", "maxmemory")
+        expect(failure_of(source, target, (0, 15000)), "the target would exceed 90% of its maxmemory", "the job")
+        check(target.do("DBSIZE") > 10000, "the job has used most of the memory")
+        client = Connection(target.leader())
+        replies = {client.do("SET", f"{{a}}{i}", "x" * 1000) for i in range(1000)}
+        expect(replies, {"+OK"}, "the target accepts writes to its own slots")
+
+
+def try_flushes(source, target):
+    for first, second in ((target, source), (source, target)):
+        fill(source, "key:", 20000, 1)
+        ranges = shards.await_agreement([source, target])[0]
+        expect(shards.start_migration(source, target, *ranges), "+OK", "CLUSTER MIGRATESLOTS")
+        await_fact(lambda: target.do("DBSIZE") > 0, "keys arrive")
+        expect((first.do("FLUSHALL"), second.do("FLUSHALL")), ("+OK", "+OK"), "FLUSHALL")
+        shards.await_jobs(source)
+        expect((source.do("DBSIZE"), target.do("DBSIZE")), (0, 0), "no keys are left")
+        shards.migrate(target, source, *shards.await_agreement([source, target])[1])
+
+
+def try_portions(source, target):
+    with Replica(source.leader()) as of_source, Replica(target.leader()) as of_target:
+        pairs = ((source.leader(), of_source), (target.leader(), of_target))
+        for _, replica in pairs:
+            await_fact(replica.is_linked, "the replica is linked")
+        fill(source, "{b}", 2000, 1000)
+        expect(target.do("CLIENT", "PAUSE", 60000, "WRITE"), "+OK", "CLIENT PAUSE")
+        expect(shards.start_migration(source, target, SLOT), "+OK", "CLUSTER MIGRATESLOTS")
+        await_log(source.leader(), "is waiting: the target's clients are paused")
+        expect(target.do("CLIENT", "UNPAUSE"), "+OK", "CLIENT UNPAUSE")
+        expect(shards.await_jobs(source)[0]["state"], "success", "the job")
+        for node, replica in pairs:
+            check_same_data(node, replica, "after a migration in portions")
+            expect(info(Connection(node), "stats")["sync_full"], "1", "no second full sync")
+        expect([replica.connection.do("DBSIZE") for _, replica in pairs], [0, 2000], "the keys of the replicas")
+
+
+def main():
+    program = os.environ.get("HAMOK_SERVER") or sys.argv[1]
+    try_process_limit(program)
+    try_maxmemory(program)
+    with shards.Shards(program, [1, 1]) as (source, target):
+        try_flushes(source, target)
+        try_portions(source, target)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

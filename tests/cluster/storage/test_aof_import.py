@@ -1,0 +1,310 @@
+"""An import of Redis's append-only files loses no write: it gives the same values, or it fails and says why.
+
+usage: tests/cluster/storage/test_aof_import.py SERVER [SEED [SEQUENCES]]
+
+The whole corpus and seeded random commands go to the redis-server on PATH. Its AOF is then loaded by a second
+redis-server and by SERVER, and all values are compared. Ends with "N passed, N failed"."""
+import contextlib
+import ctypes
+import glob
+import os
+import pwd
+import shutil
+import subprocess
+import sys
+import tempfile
+
+from compare import sides
+from compare.grammar import read_commands
+from compare.sequences import Sequences
+from compare.values import take_dumps
+from harness import corpus, nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.dataset import all_values, ask_all, normalize
+from harness.nodes import RedisServer
+from harness.process import die_with_parent
+from harness.waits import PATIENCE_SECONDS, await_fact
+
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+
+
+PROGRAM = os.path.abspath(sys.argv[1])
+SEED = int(sys.argv[2]) if len(sys.argv) > 2 else 1
+SEQUENCES = int(sys.argv[3]) if len(sys.argv) > 3 else 400
+MANY = 1_100_000
+USED_DATABASES = [db for db in range(16) if db != 11]
+
+# Later commands overwrite most values, so this copies the named keys to database 11, which no command under test
+# uses. ARGV: a unique prefix, then the names. A TTL that could end during the test is removed from the copy.
+ARCHIVE = b"""
+for db = 0, 15 do
+    redis.call('select', db)
+    for i = 2, (db == 11 or redis.call('dbsize') == 0) and 0 or #ARGV do
+        local copy = ARGV[1] .. ':' .. db .. ':' .. ARGV[i]
+        if redis.call('copy', ARGV[i], copy, 'db', 11) == 1 then
+            redis.call('select', 11)
+            if redis.call('pttl', copy) < 3600000 then redis.call('persist', copy) end
+            redis.call('select', db)
+        end
+    end
+end"""
+
+
+def encode(*commands):
+    return b"".join(sides.encode(corpus.split_words(command)) for command in commands)
+
+
+# --- importing -------------------------------------------------------------------------------
+
+def write(directory, name, data):
+    path = os.path.join(directory, name)
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, "wb") as file:
+        file.write(data)
+    return path
+
+
+@contextlib.contextmanager
+def new_node(aof=None):
+    """A node that has not been started."""
+    with tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
+        node = nodes.Node(PROGRAM, nodes.free_port([]), os.path.join(root, "node"), ["--save", ""])
+        os.mkdir(node.directory)
+        if aof is not None:
+            write(node.directory, "appendonly.aof", aof)
+        try:
+            yield node
+        finally:
+            node.kill()
+
+
+def serve(node):
+    node.start()
+    await_fact(lambda: node.process.poll() is not None or node.ask("DEL served") == b":0\r\n", "the node serves")
+    if node.process.poll() is not None:
+        sys.exit(node.log())
+    return Connection(node)
+
+
+def obey_permissions():
+    """Root ignores the modes of files, unless the program lacks these two capabilities."""
+    pr_capbset_drop, cap_dac_override, cap_dac_read_search = 24, 1, 2
+    die_with_parent()
+    for capability in (cap_dac_override, cap_dac_read_search):
+        ctypes.CDLL(None).prctl(pr_capbset_drop, capability, 0, 0, 0)
+
+
+def refusal(node):
+    """The output of a start that must fail, and must leave no file but the lock."""
+    before = set(os.listdir(node.directory))
+    done = subprocess.run(node.command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
+                          timeout=PATIENCE_SECONDS, preexec_fn=obey_permissions)
+    expect(done.returncode, 1, "the exit status")
+    expect(set(os.listdir(node.directory)), before | {"lock"}, "the files after a failed import")
+    return done.stdout
+
+
+# --- comparing values ------------------------------------------------------------------------
+
+def compare_import(aof, title):
+    """Returns the number of keys."""
+    with new_node(aof) as node, tempfile.TemporaryDirectory(prefix="hamok-test-") as directory:
+        write(directory, "appendonly.aof", aof)
+        with RedisServer("appendonly yes", f"dir {directory}") as redis:
+            serve(node).close()
+            loading = Connection(redis)
+            await_fact(lambda: loading.ask("PING") == "+PONG", "Redis has loaded its AOF")
+            wanted, got = all_values(redis.address), all_values(node.address)
+    for key in sorted(wanted.keys() | got.keys(), key=repr):
+        here, there = got.get(key), wanted.get(key)
+        if here != there:
+            expect(normalize(here), normalize(there), f"{title}: {key}")
+    expect(len(got), len(wanted), f"{title}: the number of keys")
+    return len(wanted) - 1
+
+
+class Source:
+    """A Redis that writes an AOF of commands only."""
+
+    SETTINGS = ("appendonly yes", "appendfsync no", "aof-use-rdb-preamble no", "auto-aof-rewrite-percentage 0",
+                "hz 500")  # so that blocking commands time out promptly
+
+    def __init__(self, redis):
+        self.address = redis.address
+        self.folder = os.path.join(redis.directory, "appendonlydir")
+        self.admin = corpus.Client(self.address, 2)
+        self.admin.ask("PING")
+        (self.increment,) = glob.glob(f"{self.folder}/*.incr.aof")
+        self.archived_size = 0
+
+    def ask(self, commands):
+        if not self.admin.closed:
+            self.admin.fetch(0)
+        if self.admin.closed:  # by CLIENT KILL
+            self.admin = corpus.Client(self.address, 2)
+        return ask_all(self.admin, commands)
+
+    def archive(self, prefix, names):
+        """Copies these keys, if anything was written since the last call."""
+        if os.path.getsize(self.increment) > self.archived_size:
+            reply = self.ask([[b"EVAL", ARCHIVE, b"0", prefix.encode(), *set(names)]])[0]
+            check(reply[0] != b"-", f"{prefix}: {reply}")
+            self.archived_size = os.path.getsize(self.increment)
+
+    def flush(self):
+        self.ask([command for db in USED_DATABASES for command in ([b"SELECT", b"%d" % db], [b"FLUSHDB"])])
+
+    def aof(self):
+        """Its base and its increment, followed by a flush of all but the archive: those keys may expire."""
+        data = b""
+        for path in sorted(glob.glob(f"{self.folder}/*.aof")):
+            with open(path, "rb") as file:
+                data += file.read()
+        return data + b"".join(encode(f"SELECT {db}", "FLUSHDB") for db in USED_DATABASES)
+
+    def rewrite(self):
+        self.ask([[b"BGREWRITEAOF"]])
+        await_fact(lambda: not os.path.exists(self.increment), "the AOF is rewritten")
+
+
+def flushes_all(line):
+    return "flushall" in line.command.lower() and not line.command.startswith("COMMAND")
+
+
+def run_section(source, name, section):
+    clients, protocol = {}, section.protocols[0]
+    source.flush()
+    for line in section.lines:
+        if flushes_all(line) and source.ask([[b"SELECT", b"11"], [b"DBSIZE"]])[1] != (b":", b"0"):
+            compare_import(source.aof(), f"before {name}:{line.number}")
+        if line.client not in clients or clients[line.client].closed:
+            clients[line.client] = corpus.Client(source.address, protocol)
+        client, reply = clients[line.client], line.replies[protocol]
+        if line.blocked() is not None:
+            client.wait_for_blocked(line.blocked())
+            continue
+        client.send(line.request())
+        # Archiving adds notifications, which may have been read along with an earlier reply.
+        count = 0 if line.command == "@read" else min(1, len(corpus.parse_all(reply.removesuffix(corpus.CLOSED))[0]))
+        if line.command == "@read" and name == "blocking":
+            count = len(corpus.parse_all(reply.removesuffix(corpus.CLOSED))[0])
+        client.receive(count, expect_end=reply.endswith(corpus.CLOSED))
+        if not line.command.startswith("@"):
+            source.archive(f"{name}:{line.number}", corpus.split_words(line.command)[1:])
+    for client in clients.values():
+        client.close()
+
+
+def test_corpus():
+    sections = [(os.path.basename(path).removesuffix(".corpus"), section)
+                for path in sorted(glob.glob(f"{TESTS}/corpus/*.corpus")) for section in corpus.read(path)]
+    # FLUSHALL deletes the archive, so each one needs an import before it. These are short while the AOF is.
+    sections.sort(key=lambda pair: not any(map(flushes_all, pair[1].lines)))
+    with RedisServer(*Source.SETTINGS) as redis:
+        source = Source(redis)
+        for name, section in sections:
+            run_section(source, name, section)
+        check(compare_import(source.aof(), "corpus") > 2000, "the corpus leaves thousands of values")
+
+
+def test_random_commands():
+    with RedisServer(*Source.SETTINGS) as redis, new_node() as node:
+        source, side = Source(redis), sides.Side("redis", redis.address)
+        serve(node).close()
+        known = read_commands(sides.Side("hamok", node.address).value)
+        take_dumps(side)
+        sequences = Sequences({name: row for name, row in read_commands(side.value).items() if name in known}, SEED)
+        for number in range(SEQUENCES):
+            source.flush()
+            commands = [asked.words for step in sequences.make(number) for asked in step]
+            ask_all(side.client(2), commands)
+            source.archive(f"sequence {number}", [word for words in commands for word in words if len(word) == 2])
+        check(compare_import(source.aof(), f"seed {SEED}") > SEQUENCES, "the sequences leave values")
+        source.rewrite()
+        compare_import(source.aof(), f"seed {SEED}, rewritten")
+
+
+# --- single cases ----------------------------------------------------------------------------
+
+def test_approximate_trimming():
+    with RedisServer("appendonly yes") as redis, new_node() as node:
+        source = Connection(redis)
+        for _ in range(1500):
+            source.ask("XADD s MAXLEN ~ 1000 LIMIT 100 * f 1")
+        source.ask("XTRIM s MAXLEN ~ 500 LIMIT 200")
+        shutil.copytree(f"{redis.directory}/appendonlydir", f"{node.directory}/appendonlydir")
+        client = serve(node)
+        check(client.ask("XRANGE s - +") == source.ask("XRANGE s - +"), "the trimmed stream")
+        refused = "XADD s MAXLEN = 5 LIMIT 1 * f 1"
+        expect(client.ask(refused), source.ask(refused), "a client's exact trim with LIMIT")
+
+
+def test_forms_of_other_versions():
+    aof = encode("SET k old", "SET k new IFEQ old", "HSETEX h KEEPTTL FIELDS 1 f 1.5",
+                 '''EVAL "redis.call('setbit', 'bits', 1, 1) redis.call('xadd', 's', '1-1', 'f', 'v')" 0''',
+                 "MULTI", '''EVAL "redis.call('set', 'half', 1) redis.call('lpush', 'k', 1)" 0''', "EXEC")
+    with new_node(aof) as node:
+        client = serve(node)
+        expect([client.ask(line) for line in ("GET k", "HGET h f", "GET bits", "XLEN s", "GET half")],
+               ["new", "1.5", "@", 1, "1"], "values from newer and older servers")
+        check("1 scripts in the AOF returned an error" in node.log(), node.log())
+
+
+def test_errors_fail_the_import():
+    good = encode("SET k v", "MULTI", "SET other v")
+    with new_node() as node:
+        write(node.directory, "appendonlydir/appendonly.aof.manifest", b"file one.aof seq 1 type i\n")
+        for command, text in [("LPUSH k 1", "LPUSH k failed: WRONGTYPE"),
+                              ("ARSET a 0 v", "ARSET a failed: this command is not supported"),
+                              (f"EVALSHA {'0' * 40} 0", "failed: NOSCRIPT"),
+                              ('''EVAL "return string.rep('x', 2e9)" 0''', "failed: ERR the script was stopped"),
+                              ('''EVAL "redis.call('expire', 'k', 86400)" 0''', "failed: it sets a TTL")]:
+            write(node.directory, "appendonlydir/one.aof", good + encode(command, "EXEC"))
+            output = refusal(node)
+            check(f"appendonlydir/one.aof can't be imported: byte {len(good)}: " in output and text in output, output)
+        write(node.directory, "appendonlydir/one.aof", good + encode("EXEC"))
+        expect(serve(node).ask("MGET k other"), ["v", "v"], "the import of the repaired file")
+
+
+def test_unreadable_files():
+    manifest, part = "appendonlydir/appendonly.aof.manifest", "appendonlydir/one.aof"
+    owner = f"uid {os.geteuid()}"
+    with contextlib.suppress(KeyError):
+        owner = f"{pwd.getpwuid(os.geteuid()).pw_name} ({owner})"
+    for name, locked in [("dump.rdb", "dump.rdb"), ("restore.rdb", "restore.rdb"), ("appendonly.aof", "appendonly.aof"),
+                         (part, part), (part, manifest), (part, "appendonlydir"), ("old/dump.rdb", "old")]:
+        with new_node() as node:
+            write(node.directory, name, b"REDIS0009\xff" + bytes(8))
+            if name == part:
+                write(node.directory, manifest, b"file one.aof seq 1 type b\n")
+            if locked == "old":
+                os.symlink(name, f"{node.directory}/dump.rdb")
+            os.chmod(f"{node.directory}/{locked}", 0)
+            output = refusal(node)
+            check(f"permission denied: {locked} is owned by {owner} with mode 0000" in output and "move" not in output,
+                  output)
+            os.chmod(f"{node.directory}/{locked}", 0o700)
+            expect(serve(node).ask("DBSIZE"), 0, f"the start after chmod of {locked}")
+
+
+def test_many_arguments():
+    members = b"".join(b"$8\r\nm%07d\r\n" % number for number in range(MANY))
+    with new_node(b"*%d\r\n$4\r\nSADD\r\n$1\r\ns\r\n" % (MANY + 2) + members) as node:
+        client = serve(node)
+        expect(client.ask("SCARD s"), MANY, "members from an AOF")
+        client.socket.sendall(b"*%d\r\n$4\r\nSADD\r\n$1\r\nt\r\n" % (MANY + 2) + members)
+        expect(client.read(), MANY, "members from a client")
+        # 12 MB on the wire, and 15 MB more in the parser
+        expect(client.ask("CONFIG SET client-query-buffer-limit 16mb"), "+OK", "a lower limit")
+        with contextlib.suppress(ConnectionError):
+            client.socket.sendall(b"*2147483647\r\n" + b"$0\r\n\r\n" * 2_000_000)
+        check(client.ends(), "the memory for arguments counts towards client-query-buffer-limit")
+
+
+if os.access("/dev/shm", os.W_OK):
+    tempfile.tempdir = "/dev/shm"
+for test in (test_approximate_trimming, test_forms_of_other_versions, test_errors_fail_the_import,
+             test_unreadable_files, test_many_arguments, test_random_commands, test_corpus):
+    test()
+sys.exit(finish())

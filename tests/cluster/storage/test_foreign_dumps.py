@@ -1,0 +1,205 @@
+"""RDB files with the records of modules, or of a newer version: as a dump, as the base of an AOF, in a full sync
+and in --convert-dump.
+
+usage: tests/cluster/storage/test_foreign_dumps.py SERVER
+Ends with "N passed, N failed"."""
+import contextlib
+import os
+import pathlib
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+
+from harness import module_values as values, nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.replicas import await_log
+from harness.waits import await_fact
+
+PAGE = "docs/start/migrate-from-redis.md"
+RECORDINGS = pathlib.Path(__file__).resolve().parent.parent / "data" / "search"
+RELAXED = ["--rdb-version-check", "relaxed"]
+# As Redis with RediSearch 2.2 writes them if there is no index: one without values, and one with a count of 0.
+EMPTY_RECORDS = bytes.fromhex("f7 81b1c76dca97b4d001 0201 00" "f7 817edfe29dd7b1d012 0201 0200 00")
+INDEX = bytes.fromhex("f7 817edfe29dd7b1d012 0201 0201 0503696478 00")
+JSON_KEY = b"\x07\x04doc\n" + bytes.fromhex("8145e25238df912c03") + b"\x05\x02{}\x00"
+PLAIN_KEY = b"\x00\x03key\x05value"
+VALUE = b"$5\r\nvalue\r\n"
+# Payloads in RDB version 15, with their checksums: the string "v", and an empty FUNCTION DUMP.
+NEWER_PAYLOAD = b"\x00\x01v\x0f\x00" + bytes.fromhex("8a8cabbeb7947736")
+NO_FUNCTIONS = b"\x0f\x00" + bytes.fromhex("461f394ca1d35f22")
+
+
+def rdb(*parts, magic=b"REDIS0010"):
+    return magic + b"".join(parts) + b"\xff" + bytes(8)
+
+
+STACK = rdb(EMPTY_RECORDS, PLAIN_KEY, EMPTY_RECORDS)
+WITH_DATA = rdb(EMPTY_RECORDS, INDEX, b"\xfe\x02", JSON_KEY, b"\xfe\x00", PLAIN_KEY)
+NEWER = rdb(PLAIN_KEY, magic=b"REDIS0015")
+
+
+def as_dump(data):
+    return {"dump.rdb": data}
+
+
+def as_aof(data):
+    return {"appendonlydir/appendonly.aof.manifest": b"file base.rdb seq 1 type b\n", "appendonlydir/base.rdb": data}
+
+
+@contextlib.contextmanager
+def started(server, files, *arguments):
+    with tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
+        node = nodes.Node(server, nodes.free_port([]), f"{root}/node", arguments)
+        for name, data in files.items():
+            path = pathlib.Path(node.directory, name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(data)
+        try:
+            node.start()
+            yield node
+        finally:
+            node.kill()
+
+
+def await_key(node, title):
+    await_fact(lambda: node.ask("GET key") == VALUE, f"{title}: the key is loaded")
+
+
+def expect_refusal(server, files, texts, *arguments):
+    with started(server, files, *arguments) as node:
+        status = node.process.wait(nodes.READY_SECONDS)
+        check(status == 1 and all(text in node.log() for text in [*texts, PAGE]), f"{texts}: {node.log()}")
+
+
+def imports(server, form):
+    with started(server, form(STACK)) as node:
+        await_key(node, "empty records")
+        check(": scdtype00, ft_index0\n" in node.log(), f"the log names each module once: {node.log()}")
+    expect_refusal(server, form(WITH_DATA), ["ft_index0", "--drop-modules"])
+    expect_refusal(server, form(NEWER), ["RDB version 15", "rdb-version-check relaxed"])
+    expect_refusal(server, form(rdb(b"\x40", magic=b"REDIS0015")), ["unknown type 64"], *RELAXED)
+    with started(server, form(NEWER), *RELAXED) as node:
+        await_key(node, "a newer version")
+
+
+def payloads(server):
+    words = [b"RESTORE", b"other", b"0", NEWER_PAYLOAD]
+    command = b"*4\r\n" + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+    files = {"appendonly.aof": rdb(PLAIN_KEY) + command}
+    expect_refusal(server, files, ["DUMP payload version"])
+    with started(server, files, *RELAXED) as node:
+        await_key(node, "a newer payload")
+        expect(node.ask("GET other"), b"$1\r\nv\r\n", "the restored key")
+        restore = 'FUNCTION RESTORE "%s"' % "".join(f"\\x{byte:02x}" for byte in NO_FUNCTIONS)
+        nodes.await_ok(node, restore)
+        nodes.await_ok(node, "CONFIG SET rdb-version-check strict")
+        check(b"payload version" in node.ask(restore), "FUNCTION RESTORE follows the setting")
+
+
+class Source(threading.Thread):
+    """Answers every PSYNC with a full sync of one file, and then the stream."""
+
+    def __init__(self, data, stream=b""):
+        super().__init__(daemon=True)
+        self.stream = stream
+        self.data, self.listener = data, socket.create_server(("127.0.0.1", nodes.free_port([])))
+        self.directive = ["--replicaof", *map(str, self.listener.getsockname())]
+        self.start()
+
+    def run(self):
+        while True:
+            threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
+
+    def serve(self, peer):
+        connection = Connection.__new__(Connection)
+        connection.file = peer.makefile("rb")
+        with peer, contextlib.suppress(OSError):
+            while (words := connection.read())[0].upper() != "PSYNC":
+                peer.sendall(b"+PONG\r\n" if words[0].upper() == "PING" else b"+OK\r\n")
+            peer.sendall(b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (b"a" * 40, len(self.data), self.data + self.stream))
+            connection.file.read()
+
+
+def full_syncs(server):
+    with started(server, {}, *Source(STACK).directive) as node:
+        await_key(node, "a full sync with empty records")
+        await_log(node, "in the full sync: scdtype00, ft_index0\n")
+    with started(server, {}, *Source(WITH_DATA).directive) as node:
+        await_log(node, f"--drop-modules (see {PAGE})")
+    source = Source(NEWER)
+    with started(server, {}, *source.directive) as node:
+        await_log(node, "set rdb-version-check relaxed")
+        nodes.await_ok(node, "CONFIG SET rdb-version-check relaxed")
+        nodes.await_ok(node, "REPLICAOF " + " ".join(source.directive[1:]))
+        await_key(node, "a repeated full sync of a newer version")
+    with started(server, as_dump(rdb(magic=b"REDIS0015")), *source.directive, *RELAXED) as node:
+        await_key(node, "the setting applies to the first full sync of a former replica")
+
+
+def indexes(server):
+    dump, lacking, aof = ((RECORDINGS / name).read_bytes()
+                          for name in ("hash-indexes.rdb", "synonyms-and-dictionary.rdb", "replicated.aof"))
+    # Without the commands of vector sets. The first three commands then create an index and its alias again.
+    commands = aof[:aof.index(b"*10\r\n$4\r\nVADD")] + aof[:aof.index(b"*3\r\n$15\r\n_FT.ALIASUPDATE")]
+    commands += b"*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n" + VALUE
+    for title, files, arguments in (("an AOF", {"appendonly.aof": dump + commands}, []),
+                                    ("a source", {}, Source(dump, commands).directive)):
+        with started(server, files, *arguments) as node:
+            await_key(node, title)
+            client = Connection(node)
+            expect(values.indexes(client), ["a", "full", "plain", "vectors"], f"the indexes of {title}")
+            expect([values.definition(client, alias)[1] for alias in ("current", "one")], ["+full", "+a"], "aliases")
+    expect_refusal(server, as_dump(lacking), ['"words" uses PHONETIC', "--drop-modules"])
+    for form in (as_dump, as_aof):
+        expect_refusal(server, form(dump), ["feature level 18"], "--raft-peer-protocol", "17")
+    with started(server, {}, *Source(dump).directive, "--raft-peer-protocol", "17") as node:
+        await_log(node, 'data of the module "ft_index0": not supported by this version')
+    printed, output = convert(server, lacking, "--keep-modules", "all", "--drop-modules")
+    check(printed.startswith('Dropped the search index "words": it uses PHONETIC') and output == convert(server, rdb())[1],
+          printed)
+    check('FILTER "@n > 0"' in convert(server, dump)[0], "the printed commands are quoted")
+
+
+def convert(server, data, *options):
+    with tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
+        pathlib.Path(root, "in.rdb").write_bytes(data)
+        done = subprocess.run([server, "--convert-dump", "in.rdb", "out.rdb", "--for", "redis-7.0", *options],
+                              cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        output = pathlib.Path(root, "out.rdb")
+        expect(output.exists(), done.returncode == 0, f"{options}: only a success has an output")
+        return done.stdout, output.read_bytes() if output.exists() else None
+
+
+def conversions(server):
+    _, plain = convert(server, rdb(PLAIN_KEY))
+    wrote = "Wrote 1 keys to out.rdb for Redis 7.0.\n"
+    skipped = "Skipped the empty records of these modules: scdtype00, ft_index0.\n"
+    expect(convert(server, STACK), (wrote + skipped, plain), "empty records")
+    dropped = ("Dropped data of the module ft_index0 that belongs to no key.\n"
+               'Dropped a key of the module ReJSON-RL in database 2: "doc\\n"\n')
+    expect(convert(server, WITH_DATA, "--drop-modules"),
+           (dropped + wrote + "Dropped 1 keys of modules.\n" + skipped, plain), "--drop-modules")
+    expect(convert(server, NEWER, *RELAXED), (wrote, plain), "a newer version")
+    for data, options, text in ((WITH_DATA, [], "add --drop-modules"), (NEWER, [], "add --rdb-version-check relaxed"),
+                                (NEWER, ["--rdb-version-check", "strict"], PAGE), (STACK, RELAXED[:1], "usage"),
+                                (STACK, ["--rdb-version-check", "no"], "usage"), (STACK, ["--drop"], "usage")):
+        printed, output = convert(server, data, *options)
+        check(text in printed and output is None, f"{options}: {printed}")
+
+
+def main(server):
+    server = os.path.abspath(os.environ.get("HAMOK_SERVER") or server)
+    imports(server, as_dump)
+    imports(server, as_aof)
+    payloads(server)
+    full_syncs(server)
+    conversions(server)
+    indexes(server)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)

@@ -1,0 +1,354 @@
+"""Checks the Helm chart with helm lint and a real kube-apiserver, with each of its options.
+
+usage: tests/containers/test_chart.py"""
+import json
+import subprocess
+import sys
+
+from containers import runtime
+from containers.control_plane import CHART, PROGRAMS, ControlPlane, old_chart
+from harness.checks import check, expect
+from harness.waits import await_fact
+
+
+IMAGE = {"image": {"repository": "localhost/hamok"}}
+EVERYTHING = {
+    "replicas": 5, "maxmemory": 1000000000, "config": "loglevel verbose\nlua-memory 64mb\n",
+    "fullnameOverride": "x" * 43,
+    "image": {"repository": "localhost/hamok", "digest": "sha256:" + "0" * 64, "pullSecrets": [{"name": "pull"}]},
+    "auth": {"existingSecret": "mine"}, "persistence": {"size": "1Ti", "storageClass": "fast"},
+    "service": {"type": "LoadBalancer", "annotations": {"a": "1"}}, "tls": {"enabled": True, "existingSecret": "tls"},
+    "sentinel": {"enabled": True}, "podAntiAffinity": "preferred", "networkPolicy": {"enabled": True, "clients": []},
+    "monitoring": {"serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
+                   "prometheusRule": {"enabled": True}},
+    "backup": {"enabled": True, "shell": True, "storageClass": "slow"}, "priorityClassName": "system-cluster-critical",
+    "podAnnotations": {"a": "true"}, "podLabels": {"b": "2", "app.kubernetes.io/name": "other"},
+    "nodeSelector": {"disk": "ssd"}, "tolerations": [{"operator": "Exists"}],
+    "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule",
+                                   "labelSelector": {}}]}
+SHARDED = {**EVERYTHING, "shards": 3, "sentinel": {"enabled": False}}
+WITNESS = {"witness": {"enabled": True}, "sentinel": {"enabled": True}, "networkPolicy": {"enabled": True},
+           "backup": {"enabled": True}}
+SHARDED_WITNESSES = {**SHARDED, "fullnameOverride": "x" * 40, "witness": {
+    "enabled": True, "persistence": {"size": "2Ti"}, "nodeSelector": {"size": "small"}}}
+STANDALONE = {**SHARDED_WITNESSES, "standalone": {"enabled": True}}
+MAIN_PORT = {"shards": 2, "standalone": {"enabled": True, "mainPort": True}, "sentinel": {"enabled": True},
+             "networkPolicy": {"enabled": True}}
+BASIC = ["ConfigMap", "Service", "Service", "StatefulSet"]
+# Values, and the kinds of objects that they add to BASIC.
+ACCEPTED = [
+    ({}, ["PodDisruptionBudget", "Secret"]),
+    ({"replicas": 1, "auth": {"enabled": False}, "shutdownDelaySeconds": 0, "affinity": {"nodeAffinity": {}},
+      "backup": {"enabled": True, "existingClaim": "mine"}}, ["CronJob", "Secret"]),
+    ({"maintenance": True, "podDisruptionBudget": {"enabled": False}, "networkPolicy": {"enabled": True},
+      "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None}}, ["NetworkPolicy", "Secret"]),
+    (EVERYTHING, ["CronJob", "NetworkPolicy", "PersistentVolumeClaim", "Pod", "PodDisruptionBudget", "PrometheusRule",
+                  "ServiceMonitor"]),
+    (SHARDED, ["CronJob", "NetworkPolicy", "PersistentVolumeClaim", "Pod", "PrometheusRule", "ServiceMonitor",
+               "Job", *["PodDisruptionBudget"] * 3, *["ConfigMap", "Service", "StatefulSet"] * 2]),
+    (WITNESS, ["CronJob", "NetworkPolicy", "PersistentVolumeClaim", "PodDisruptionBudget", "Secret", "Service",
+               "StatefulSet"]),
+    (SHARDED_WITNESSES, ["CronJob", "NetworkPolicy", "PersistentVolumeClaim", "Pod", "PrometheusRule", "ServiceMonitor",
+                         "Job", *["PodDisruptionBudget"] * 3, *["ConfigMap", "Service"] * 2, *["StatefulSet"] * 5]),
+    (STANDALONE, ["CronJob", "NetworkPolicy", "PersistentVolumeClaim", "Pod", "PrometheusRule", "ServiceMonitor", "Job",
+                  "Service", *["PodDisruptionBudget"] * 3, *["ConfigMap", "Service"] * 2, *["StatefulSet"] * 5]),
+    (MAIN_PORT, ["ConfigMap", "Job", "NetworkPolicy", "Secret", "StatefulSet",
+                 *["PodDisruptionBudget", "Service"] * 2]),
+    ({"shards": 2, "maintenanceShards": [1]}, ["ConfigMap", "Secret", "Service", "StatefulSet",
+                                               *["PodDisruptionBudget"] * 2]),
+]
+# Values, and a part of the error.
+REJECTED = [
+    ({"replicas": 2}, "replicas"),
+    ({"shards": 0}, "shards"),
+    ({"shards": 65}, "shards"),
+    ({"shards": 2, "sentinel": {"enabled": True}}, "cannot be combined with several shards"),
+    ({"standalone": {"mainPort": True}}, "requires standalone.enabled"),
+    ({"replicas": 1, "witness": {"enabled": True}}, "needs 3 or 5 replicas"),
+    ({"shards": 2, "fullnameOverride": "x" * 43, "witness": {"enabled": True}}, "more than 52 characters"),
+    ({"replicaCount": 3}, "replicaCount"),
+    ({"image": {"repository": ""}}, "image.repository is required"),
+    ({"tls": {"enabled": True}}, "requires tls.existingSecret"),
+    ({"auth": {"password": "a", "existingSecret": "b"}}, "both set"),
+    ({"maxmemory": "1Gi"}, "maxmemory"),
+    ({"maintenanceShards": ["hamok-s1"]}, "maintenanceShards"),
+    ({"backup": {"keep": 0}}, "keep"),
+    ({"fullnameOverride": "x" * 44}, "more than 43 characters"),
+]
+
+
+def run(*command, text=None):
+    return subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+
+
+def helm(*arguments, values):
+    return run("helm", *arguments, "--values", "-", text=json.dumps({**IMAGE, **values}))
+
+
+def define_operator_kinds(api):
+    """Without the Prometheus Operator's schemas, the server checks only the metadata of these kinds."""
+    for kind in ("PrometheusRule", "ServiceMonitor"):
+        plural = kind.lower() + "s"
+        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+        api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+            "metadata": {"name": f"{plural}.monitoring.coreos.com"},
+            "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"kind": kind, "plural": plural},
+                     "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
+        await_fact(lambda plural=plural: run("kubectl", "get", plural).returncode == 0, f"{kind} is defined")
+
+
+def validate(manifests):
+    return run("kubectl", "create", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "--output=json",
+               "--filename=-", text=manifests)
+
+
+def objects_in(text):
+    decoder = json.JSONDecoder()
+    while text := text.lstrip():
+        each, end = decoder.raw_decode(text)
+        text = text[end:]
+        yield each
+
+
+def check_everything(objects):
+    by_kind = {each["kind"]: each for each in objects}
+    check("\nmaxmemory 1000000000\n" in by_kind["ConfigMap"]["data"]["hamok.conf"], "a number is not printed as 1e+09")
+    rules = by_kind["NetworkPolicy"]["spec"]["ingress"]
+    check(all(rule.get("from") for rule in rules), "no rule of the NetworkPolicy admits every source")
+    monitor = by_kind["ServiceMonitor"]["spec"]
+    (service,) = (each for each in objects if each["kind"] == "Service"
+                  and monitor["selector"]["matchLabels"].items() <= each["metadata"]["labels"].items())
+    check(monitor["endpoints"][0]["port"] in [port["name"] for port in service["spec"]["ports"]], "the scraped port")
+    alerts = [rule["alert"] for group in by_kind["PrometheusRule"]["spec"]["groups"] for rule in group["rules"]]
+    shipped = (runtime.ROOT / "scripts/monitoring/alerts.yml").read_text().count("- alert:")
+    check(len(alerts) == shipped > 0, "the PrometheusRule has every shipped alert")
+    backup_labels = by_kind["CronJob"]["spec"]["jobTemplate"]["spec"]["template"]["metadata"]["labels"]
+    check(not service["spec"]["selector"].items() <= backup_labels.items(), "no Service selects a backup pod")
+
+
+def selects(selector, labels):
+    return (selector["matchLabels"].items() <= labels.items()
+            and all(labels.get(each["key"]) in each["values"] for each in selector.get("matchExpressions", [])))
+
+
+def specs_of(objects, kind):
+    return {each["metadata"]["name"]: each["spec"] for each in objects if each["kind"] == kind}
+
+
+def check_selectors(objects):
+    def specs(kind):
+        return specs_of(objects, kind)
+
+    def selected(selector):
+        return sorted(name for name, labels in pods.items() if selects(selector, labels))
+
+    def shard_of(name):
+        return [each for each in names if each.removesuffix("-witness") == name.removesuffix("-witness")]
+
+    pods = {name: spec["template"]["metadata"]["labels"] for name, spec in specs("StatefulSet").items()}
+    names = sorted(pods)
+    (backup,) = (spec["jobTemplate"]["spec"]["template"] for spec in specs("CronJob").values())
+    pods["backup"] = backup["metadata"]["labels"]
+    pods.update({"reshard": spec["template"]["metadata"]["labels"] for spec in specs("Job").values()})
+    for name, spec in specs("StatefulSet").items():
+        expect(selected(spec["selector"]), [name], f"the pods of the StatefulSet {name}")
+        ((term,),) = spec["template"]["spec"]["affinity"]["podAntiAffinity"].values()
+        expect(selected(term.get("podAffinityTerm", term)["labelSelector"]), shard_of(name), f"what {name} avoids")
+    for name, spec in specs("PodDisruptionBudget").items():
+        expect(selected(spec["selector"]), shard_of(name), f"the pods of the PodDisruptionBudget {name}")
+    for name, spec in specs("Service").items():
+        wanted = names if name.endswith(("-headless", "-sentinel")) else [name]
+        expect(selected({"matchLabels": spec["selector"]}), wanted, f"the pods of the Service {name}")
+    (policy,) = specs("NetworkPolicy").values()
+    (peers,) = (rule for rule in policy["ingress"] if 16379 in [port["port"] for port in rule["ports"]])
+    expect(selected(policy["podSelector"]), names, "the pods that the NetworkPolicy protects")
+    expect([selected(source["podSelector"]) for source in peers["from"]], [names], "the pods that reach the peer port")
+    clients = {name for rule in policy["ingress"] if rule["ports"] == [{"port": 6379, "protocol": "TCP"}]
+               for source in rule["from"] for name in selected(source["podSelector"])}
+    expect(clients, set(pods) - set(names), "the jobs reach the client port")
+    expect(sorted(set(names) & set(backup["spec"]["containers"][0]["args"])),
+           [name for name in names if not name.endswith("-witness")], "every shard is backed up from a data node")
+
+
+def check_witnesses(objects):
+    """For SHARDED_WITNESSES."""
+    def describe(spec):
+        pod, claim = spec["template"]["spec"], spec["volumeClaimTemplates"][0]["spec"]
+        (container,) = pod["containers"]
+        return (spec["replicas"], spec["updateStrategy"]["type"], "witness" in container["args"],
+                container["resources"]["limits"]["memory"], claim["resources"]["requests"]["storage"],
+                claim["storageClassName"], pod["nodeSelector"], pod["tolerations"])
+
+    sets = specs_of(objects, "StatefulSet")
+    for name, spec in sets.items():
+        wanted = ((2, "OnDelete", True, "256Mi", "2Ti", "fast", {"size": "small"}) if name.endswith("-witness")
+                  else (3, "RollingUpdate", False, "1Gi", "1Ti", "fast", {"disk": "ssd"}))
+        expect(describe(spec), (*wanted, EVERYTHING["tolerations"]), f"the StatefulSet {name}")
+    lines = [dict(line.split(" ", 1) for line in each["data"]["bootstrap.conf"].splitlines())
+             for each in objects if each["kind"] == "ConfigMap"]
+    members = [address.partition(".")[0] for each in lines for address in each["cluster"].split(",")]
+    first_pods = sorted(f"{name}-0" for name in sets if not name.endswith("-witness"))
+    expect([[address.partition(".")[0] for address in each["cluster-meet"].split()] for each in lines],
+           [first_pods] * 3, "every shard meets all shards")
+    expect([each.get("cluster-slots") for each in lines], ["0-16383", None, None], "only the first claims slots")
+    expect(sorted(members), sorted(f"{name}-{i}" for name, spec in sets.items() for i in range(spec["replicas"])),
+           "every pod is in one cluster list")
+    expect({spec["minAvailable"] for spec in specs_of(objects, "PodDisruptionBudget").values()}, {4}, "the budgets")
+
+
+def check_standalone(objects, port, directives):
+    sets, services = specs_of(objects, "StatefulSet"), specs_of(objects, "Service")
+    (service,) = (spec for name, spec in services.items() if name.endswith("-standalone"))
+    expect([name for name, spec in sets.items()
+            if service["selector"].items() <= spec["template"]["metadata"]["labels"].items()],
+           [name for name in sets if not name.endswith("-witness")], "the Service has the data nodes of all shards")
+    expect([(each["port"], each["targetPort"]) for each in service["ports"]], [(6379, port)], "its port")
+    named = {each["name"]: each["containerPort"]
+             for each in next(iter(sets.values()))["template"]["spec"]["containers"][0]["ports"]}
+    for name, spec in services.items():
+        if spec is not service:
+            check({6379, 6380} <= {named[each["targetPort"]] for each in spec["ports"]}, f"both ports in {name}")
+    for data in (each["data"] for each in objects if each["kind"] == "ConfigMap"):
+        check(set(directives) <= set(data["hamok.conf"].splitlines()), f"{directives} in {data['hamok.conf']}")
+        check(f" PORT={6380 if port == 6379 else 6379} " in data["reshard"], "the Job uses the cluster port")
+    (policy,) = specs_of(objects, "NetworkPolicy").values()
+    for ports in ({each["port"] for each in rule["ports"]} for rule in policy["ingress"]):
+        expect(6380 in ports, 6379 in ports, "the NetworkPolicy treats both ports alike")
+
+
+def check_witness_is_fixed():
+    for name, enabled in (("hamok-with", True), ("hamok-without", False)):
+        for verb in ("install", "upgrade"):
+            done = helm(verb, name, CHART, values={"witness": {"enabled": enabled}})
+            check(done.returncode == 0, f"helm {verb} {name}: {done.stderr}")
+        done = helm("upgrade", name, CHART, values={"witness": {"enabled": not enabled}})
+        check(done.returncode != 0 and "witness.enabled cannot change" in done.stderr, f"{name}: {done.stderr}")
+
+
+def check_announce_as_master():
+    def is_set(text):
+        return "announce-as-master yes" in text
+
+    def release(verb, name, values):
+        done = helm(verb, name, CHART, values=values)
+        check(done.returncode == 0, f"helm {verb} with {values}: {done.stderr}")
+        return is_set(run("kubectl", "get", "configmap", name, "--output", "jsonpath={.data}").stdout)
+
+    own_secret = {"auth": {"existingSecret": "mine"}}
+    for values, wanted in [({}, True), ({"sentinel": {"enabled": True}}, False), ({"shards": 2}, False),
+                           ({"config": "hz 10\ncluster-enabled yes"}, False), ({"config": "sentinel-port 1"}, False),
+                           ({"config": "# cluster-enabled yes"}, True), (own_secret, False),
+                           ({"shards": 2, "standalone": MAIN_PORT["standalone"]}, True), (MAIN_PORT, False)]:
+        expect(is_set(helm("template", "hamok", CHART, values=values).stdout), wanted, f"helm template with {values}")
+    check(release("install", "hamok-own", own_secret), "a new installation with its own Secret")
+    check(release("install", "hamok-new", {}), "a new installation")
+    check(not release("upgrade", "hamok-new", {"sentinel": {"enabled": True}}), "an upgrade that enables Sentinel")
+    check(release("upgrade", "hamok-new", {}), "an upgrade keeps the default")
+    # Charts before 0.14 did not write the annotation.
+    run("kubectl", "annotate", "configmap", "hamok-new", "hamok/announce-as-master-")
+    for _ in range(2):
+        check(not release("upgrade", "hamok-new", {}), "an upgrade of an older release does not add it")
+
+
+def check_restarts():
+    """An upgrade restarts the pods if it changes their template."""
+    def release(values):
+        done = helm("upgrade", "--install", "--no-hooks", "hamok-edited", CHART, values=values)
+        check(done.returncode == 0, f"helm upgrade with {values}: {done.stderr}")
+        return run("kubectl", "get", "statefulset", "hamok-edited", "--output", "jsonpath={.spec.template}").stdout
+
+    own_secret = {"auth": {"existingSecret": "edited"}}
+    run("kubectl", "create", "secret", "generic", "edited", "--from-literal=password=first")
+    before = release({})
+    for values, restarts in [({}, False), ({"config": "user a"}, True), ({"auth": {"password": "a"}}, True),
+                             ({"auth": {"password": "a"}}, False), ({"auth": {"password": "b"}}, True),
+                             ({"shards": 2}, True), ({}, False), ({}, False), (own_secret, True), (own_secret, False)]:
+        after = release(values)
+        expect(after != before, restarts, f"whether {values} restarts the pods")
+        before = after
+    run("kubectl", "patch", "secret", "edited", "--patch", '{"stringData": {"password": "second"}}')
+    check(release(own_secret) != before, "a new password in the user's Secret restarts the pods")
+
+
+def check_shards_are_kept(work):
+    """No controller runs, so the Job never succeeds."""
+    name = "hamok-kept"
+
+    def release(verb, chart, shards, *options, **values):
+        return helm(verb, name, chart, *options, values={"shards": shards, "witness": {"enabled": True}, **values})
+
+    def expect_shards(done, count, moment, succeeds=True):
+        check((done.returncode == 0) == succeeds, f"{moment}: {done.stderr}")
+        found = run("kubectl", "get", "statefulsets", "--selector", f"app.kubernetes.io/instance={name}", "--output",
+                    "jsonpath={.items[*].spec.replicas}").stdout.split()
+        expect(sorted(found), ["1"] * count + ["2"] * count, f"the StatefulSets after {moment}")
+
+    def hooks(*options, **values):
+        done = release("upgrade", CHART, *options, "--dry-run=server", "--output=json", **values)
+        return sorted((hook["kind"], hook["name"]) for hook in json.loads(done.stdout).get("hooks", [])
+                      if "post-upgrade" in hook["events"])
+
+    expect_shards(release("install", old_chart(work), 2), 2, "the installation of the old chart")
+    refused = release("upgrade", CHART, 1, "--no-hooks")
+    expect_shards(refused, 2, "fewer shards than the old chart had", succeeds=False)
+    check(f"delete statefulset {name}-s1 {name}-s1-witness" in refused.stderr, refused.stderr)
+    expect_shards(release("upgrade", CHART, 2, "--no-hooks"), 2, "the upgrade of the chart")
+    expect_shards(release("upgrade", CHART, 3, "--no-hooks"), 3, "a third shard")
+    expect(hooks(2), [("ConfigMap", f"{name}-s2"), ("Job", f"{name}-reshard"), ("StatefulSet", f"{name}-s2"),
+                      ("StatefulSet", f"{name}-s2-witness")], "the hooks that remove a shard")
+    expect(hooks(2, maintenance=True), [], "the hooks in maintenance mode")
+    old_image = {"image": {**IMAGE["image"], "tag": "0.18.0"}}
+    expect(hooks(3, **old_image), [], "the hooks with an old image")
+    expect_shards(release("upgrade", CHART, 2, **old_image), 3, "fewer shards with an old image", succeeds=False)
+    for revision, options in ((2, []), (2, ["--no-hooks"]), (1, []), (1, ["--no-hooks"])):
+        expect_shards(run("helm", "rollback", name, str(revision), *options), 3, f"a rollback to {revision} {options}")
+        expect(run("kubectl", "get", "configmap", f"{name}-s2").returncode, 0, "the kept shard's ConfigMap")
+        expect_shards(release("upgrade", CHART, 3, "--no-hooks"), 3, "the upgrade that adopts it")
+    expect_shards(release("upgrade", CHART, 1, "--timeout=1s"), 3, "a drain that has not finished", succeeds=False)
+    expect_shards(release("upgrade", CHART, 1, "--no-hooks"), 3, "fewer shards without hooks")
+    expect_shards(run("helm", "uninstall", name), 0, "helm uninstall")
+
+
+def main():
+    runtime.require(*PROGRAMS)
+    work = runtime.isolate()
+    define_operator_kinds(ControlPlane(work))
+    packaged = run("helm", "package", CHART, "--destination", work)
+    check(packaged.returncode == 0, f"helm package: {packaged.stderr}")
+    (archive,) = work.glob("hamok-*.tgz")
+
+    for values, kinds in ACCEPTED:
+        linted = helm("lint", "--strict", CHART, values=values)
+        check(linted.returncode == 0, f"helm lint with {values}: {linted.stdout}{linted.stderr}")
+        rendered = helm("template", "hamok", archive, values=values)
+        validated = validate(rendered.stdout)
+        check(rendered.returncode == validated.returncode == 0, f"{values}: {rendered.stderr}{validated.stderr}")
+        objects = list(objects_in(validated.stdout))
+        expect(sorted(each["kind"] for each in objects), sorted(BASIC + kinds), f"the objects for {values}")
+        if values in (EVERYTHING, SHARDED, SHARDED_WITNESSES):
+            check_everything(objects)
+        if values in (SHARDED, WITNESS, SHARDED_WITNESSES):
+            check_selectors(objects)
+        if values is SHARDED_WITNESSES:
+            check_witnesses(objects)
+        if values is STANDALONE:
+            check_standalone(objects, 6380, ["standalone-tls-port 6380"])
+        if values is MAIN_PORT:
+            check_standalone(objects, 6379, ["port-mode standalone", "cluster-client-port 6380"])
+
+    manifests = helm("template", "hamok", CHART, values={}).stdout
+    for right, wrong in (("periodSeconds", "periodSecond"), ("runAsNonRoot: true", "runAsNonRoot: false")):
+        check(validate(manifests.replace(right, wrong)).returncode != 0, f"the validation notices {wrong}")
+
+    for values, error in REJECTED:
+        rendered = helm("template", "hamok", CHART, values=values)
+        check(rendered.returncode != 0 and error in rendered.stderr, f"{values} is rejected: {rendered.stderr}")
+    check_announce_as_master()
+    check_witness_is_fixed()
+    check_restarts()
+    check_shards_are_kept(work)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

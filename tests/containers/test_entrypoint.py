@@ -1,0 +1,315 @@
+"""The image's entry point and health check as plain scripts, with a real server and without a container.
+
+usage: tests/containers/test_entrypoint.py SERVER [--case NAME]..."""
+import contextlib
+import functools
+import os
+import pathlib
+import re
+import ssl
+import subprocess
+import sys
+import tempfile
+
+from containers.runtime import ROOT
+from harness import nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.nodes import RedisServer
+from harness.process import die_with_parent
+from harness.waits import PATIENCE_SECONDS, await_fact
+
+import cases
+
+ENTRYPOINT = ROOT / "scripts/container/docker-entrypoint.sh"
+HEALTHCHECK = ROOT / "scripts/container/hamok-healthcheck"
+AWKWARD_PASSWORD = 'a "b" \\n #c\'\nport 1\r$HOME é'
+# As root, the entry point would change the owner of this machine's /data.
+NOT_ROOT = {"user": 65534, "group": 65534, "extra_groups": []} if os.geteuid() == 0 else {}
+
+# The container's arguments, and the command that must run.
+COMMANDS = [
+    ([], "hamok-server"),
+    (["--port", "1", "--save", ""], "hamok-server|--port|1|--save|"),
+    (["/etc/my redis.conf", "--port", "1"], "hamok-server|/etc/my redis.conf|--port|1"),
+    (["redis-server", "--appendonly", "yes"], "redis-server|--appendonly|yes"),
+    (["sh", "-c", "umask"], "0077"),
+    (["/opt/bitnami/scripts/valkey/run.sh", "--hz", "1"], "hamok-server|--hz|1"),
+    (["redis-stack-server", "my.conf"], "hamok-server|my.conf"),
+]
+# The environment, the container's arguments, and the server's.
+FLAGS = [
+    ({"REDIS_ARGS": ' --user a "b"\n* '}, ["a.conf", "--hz", "1"], 'a.conf|--hz|1|--user|a|"b"|*'),
+    ({"VALKEY_EXTRA_FLAGS": "--hz 2"}, ["--hz", "1"], "--hz|1|--hz|2"),
+    ({"VALKEY_EXTRA_FLAGS": "--hz 2"}, ["env", "A=1", "hamok-server"], "--hz|2"),
+    ({"REDIS_ARGS": "--hz 2"}, ["timeout", "600", "hamok-server"], "--hz|2"),
+    ({"REDIS_TLS_ENABLED": "False"}, ["sh", "-c", "hamok-server --hz 1"], "--hz|1"),
+    ({"ALLOW_EMPTY_PASSWORD": "no"}, ["sh", "-c", "hamok-server --requirepass a"], "--requirepass|a"),
+    ({"REDIS_EXTRA_FLAGS": "--hz 2"}, ["a.conf", "--hz", "1"], "a.conf|--hz|2|--hz|1"),
+    ({"REDIS_ARGS": "--user a"}, ["--user", "a"], "--user|a"),
+    ({"REDIS_ARGS": "--hz 2", "REDIS_NODES": "a"}, ["--dir", ".", "--list"], "--dir|.|--list"),
+    ({"ALLOW_EMPTY_PASSWORD": "no", "REDIS_ARGS": "--requirepass a"}, [], "--requirepass|a"),
+    ({"ALLOW_EMPTY_PASSWORD": "no"}, ["--include", "a"], "--include|a"),
+    ({"REDIS_ARGS": "--hz 2"}, ["sh", "-c", "hamok-server $REDIS_ARGS"], "--hz|2"),
+    ({"REDIS_MASTER_HOST": "a"}, ["--replicaof", "a", "1"], "--replicaof|a|1"),
+    ({"REDIS_MASTER_HOST": "a", "REDIS_REPLICATION_MODE": "master"}, ["--hz", "1"], "--hz|1"),
+]
+# A new node refuses each environment, and names its variables.
+REFUSED = [
+    {"REDIS_PASSWORD": "secret", "VALKEY_PASSWORD": "another secret"},
+    {"REDIS_ARGS": "requirepass secret"},
+    {"ALLOW_EMPTY_PASSWORD": "no", "REDIS_PASSWORD": ""},
+    {"REDIS_TLS_ENABLED": "maybe"},
+    {"REDIS_DATA_DIR": "missing"},
+    {"REDIS_NODES": "a b c"},
+    {"VALKEY_CLUSTER_CREATOR": "yes"},
+    {"REDIS_SENTINEL_QUORUM": "2"},
+    {"VALKEY_PRIMARY_SET": "main"},
+    {"REDIS_MASTER_HOST": "a"},
+    {"REDIS_REPLICATION_MODE": "slave"},
+    {"REDIS_REPLICATION_MODE": "follower"},
+    {"VALKEY_REPLICATION_MODE": "replica", "VALKEY_SENTINEL_HOST": "a"},
+]
+SERVICE_LINKS = {f"REDIS{service}_{name}": value
+                 for service in ("", "_MASTER", "_REPLICA", "_TLS", "_CLUSTER", "_SENTINEL", "_NODES")
+                 for name, value in (("PORT", "tcp://127.0.0.1:1"), ("SERVICE_HOST", "127.0.0.1"),
+                                     ("SERVICE_PORT", "1"))}
+
+
+def start(directory, arguments, environment):
+    """bash reads the script from its input, because the checkout may be closed to that user."""
+    with open(ENTRYPOINT, "rb") as script:
+        return subprocess.Popen(["bash", "-s", "--", *map(str, arguments)], stdin=script, stdout=subprocess.PIPE,
+                                stderr=subprocess.STDOUT, text=True, cwd=directory, umask=0o022,
+                                env={"PATH": f"{directory}:/usr/bin:/bin", **environment},
+                                preexec_fn=die_with_parent, **NOT_ROOT)
+
+
+def output_of(directory, arguments, **environment):
+    process = start(directory, arguments, environment)
+    return process.communicate()[0].rstrip("\n"), process.returncode
+
+
+def in_directory(case):
+    """Gives the case a directory whose hamok-server and redis-server only print their arguments."""
+    @functools.wraps(case)
+    def run(program):
+        with tempfile.TemporaryDirectory() as path:
+            directory = pathlib.Path(path).resolve()
+            directory.chmod(0o755)
+            for name in ("hamok-server", "redis-server"):
+                (directory / name).write_text(f'#!/bin/bash\nset -- {name} "$@"\nIFS="|"\necho "$*"\n')
+                (directory / name).chmod(0o755)
+            case(program, directory)
+    return run
+
+
+@in_directory
+def commands(_, directory):
+    for arguments, command in COMMANDS:
+        expect(output_of(directory, arguments), (command, 0), f"arguments {arguments}")
+    output, status = output_of(directory, [], REDIS_PASSWORD="secret", REDIS_PASSWORD_FILE="file")
+    check(status == 1 and "both set" in output and "secret" not in output, f"two passwords: {output}")
+    for path, error in (("/dev/null", "empty file"), (str(directory / "missing"), "can't read")):
+        output, status = output_of(directory, [], REDIS_PASSWORD_FILE=path)
+        check(status == 1 and error in output, f"the password file {path}: {output}")
+    for arguments, name, value in ((["sh", "-c", "exec redis-server"], "REDIS_ARGS", "--requirepass a"),
+                                   (["sh", "-c", "exec redis-server"], "ALLOW_EMPTY_PASSWORD", "no"),
+                                   (["--requirepass", ""], "REDIS_PASSWORD", "a")):
+        output, status = output_of(directory, arguments, **{name: value})
+        check(status == 1 and name in output, f"{arguments} would drop the password: {output}")
+    show = ["sh", "-c", 'echo "$HAMOK_DEFAULTS"']
+    for environment, defaults in (({}, 'http-port "9121"'), ({"KUBERNETES_SERVICE_HOST": "k"}, ""),
+                                  ({"KUBERNETES_SERVICE_HOST": "k", "HAMOK_HTTP_PORT": "80"}, 'http-port "80"')):
+        expect(output_of(directory, show, **environment), (defaults, 0), f"defaults with {environment}")
+
+
+@in_directory
+def flags(_, directory):
+    for environment, arguments, wanted in FLAGS:
+        expect(output_of(directory, arguments, **environment), (f"hamok-server|{wanted}", 0), f"{environment}")
+
+
+@in_directory
+def refusals(_, directory):
+    for environment in REFUSED:
+        output, status = output_of(directory, [], **environment)
+        check(status == 1 and all(name in output for name in environment) and "secret" not in output,
+              f"{environment}: {output}")
+    for command in ("/opt/bitnami/scripts/redis-cluster/run.sh", "/opt/bitnami/scripts/valkey-sentinel/run.sh"):
+        output, status = output_of(directory, [command])
+        check(status == 1 and f"{command} asks for" in output, output)
+
+
+@in_directory
+def warnings(_, directory):
+    def expect_warning(text, *arguments, **environment):
+        output, status = output_of(directory, arguments, **environment)
+        check(status == 0 and text in output, f"{arguments} with {environment}: {output}")
+
+    expect_warning("overrides REDIS_PASSWORD", "--requirepass", "a", REDIS_PASSWORD="b")
+    expect_warning("REDIS_NODES is ignored", REDIS_NODES="a b c", HAMOK_DEFAULTS="cluster a:1,b:1,c:1")
+    (directory / "node").touch()
+    expect_warning("REDIS_NODES is ignored", REDIS_NODES="a b c")
+    expect_warning(f"the data is in {directory}\nhamok-server", REDIS_DATA_DIR="missing")
+
+
+@contextlib.contextmanager
+def server(program, *arguments, context=None, **environment):
+    """Yields a connection to a server that the entry point has started. `context` is for TLS."""
+    port = int(environment.get("REDIS_PORT_NUMBER") or nodes.free_port([]))
+    with tempfile.TemporaryDirectory() as directory:
+        environment = {"HAMOK_HTTP_PORT": "0", "SKIP_DROP_PRIVS": "1", "REDIS_PORT_NUMBER": port,
+                       "REDIS_ALLOW_REMOTE_CONNECTIONS": "no", "PATH": os.environ["PATH"], **environment}
+        process = subprocess.Popen([ENTRYPOINT, program, *map(str, arguments)], cwd=directory,
+                                   env={name: str(value) for name, value in environment.items()},
+                                   stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
+        try:
+            await_fact(lambda: process.poll() is not None or not nodes.is_free(port), "the server listens")
+            yield Connection(("127.0.0.1", port), context)
+        finally:
+            process.kill()
+            process.wait()
+
+
+def authenticate(connection, password):
+    await_fact(lambda: not connection.do("AUTH", password).startswith("-LOADING"), "the server has loaded")
+    return connection.do("AUTH", password)
+
+
+@in_directory
+def defaults(program, directory):
+    configuration = directory / "redis.conf"
+    configuration.write_text("maxclients 20\ntimeout 20\n")
+    with server(program, configuration, "--timeout", 30, REDIS_PASSWORD=AWKWARD_PASSWORD,
+                HAMOK_DEFAULTS="hz 11\nmaxclients 10\ntimeout 10") as connection:
+        check(connection.do("GET", "key").startswith("-NOAUTH"), "REDIS_PASSWORD sets a password")
+        expect(authenticate(connection, AWKWARD_PASSWORD), "+OK", "the password arrives unchanged")
+        for name, value in (("hz", "11"), ("maxclients", "20"), ("timeout", "30")):
+            expect(connection.do("CONFIG", "GET", name), [name, value], "the later source wins")
+
+    for password in ("first", "second"):
+        with server(program, configuration, REDIS_PASSWORD=password) as connection:
+            expect(authenticate(connection, password), "+OK", "CONFIG REWRITE does not copy the password")
+            expect(connection.do("CONFIG", "REWRITE"), "+OK", "CONFIG REWRITE")
+        # The next server has another port and directory.
+        configuration.write_text(re.sub(r"(?m)^(port|dir) .*", "", configuration.read_text()))
+
+    (directory / "password").write_text("from a file\n")
+    with server(program, REDIS_PASSWORD_FILE=str(directory / "password")) as connection:
+        expect(authenticate(connection, "from a file"), "+OK", "REDIS_PASSWORD_FILE")
+    with server(program, "--requirepass", "argument", REDIS_PASSWORD_FILE=str(directory / "password")) as connection:
+        expect(authenticate(connection, "argument"), "+OK", "--requirepass overrides REDIS_PASSWORD_FILE")
+
+    done = subprocess.run([program], env={"HAMOK_DEFAULTS": "hz 11\nno-such-directive 1"}, cwd=directory,
+                          capture_output=True, text=True, check=False, timeout=PATIENCE_SECONDS)
+    check(done.returncode == 1 and "HAMOK_DEFAULTS, at line 2" in done.stderr, f"a bad default: {done.stderr}")
+
+
+def setting(connection, name):
+    await_fact(lambda: connection.do("DBSIZE") == 0, "the server has loaded")
+    return connection.do("CONFIG", "GET", name)[1]
+
+
+@in_directory
+def passwords_and_users(program, directory):
+    for name, text in (("password", "sesame"), ("users.acl", "user default on >sesame ~* +@all"),
+                       ("overrides.conf", "requirepass sesame")):
+        (directory / name).write_text(f"{text}\n")
+    for name, value in (("REDIS_ARGS", '--save "" --requirepass sesame'), ("REDIS_EXTRA_FLAGS", "--requirepass sesame"),
+                        ("VALKEY_EXTRA_FLAGS", "--user default on >sesame ~* +@all"), ("VALKEY_PASSWORD", "sesame"),
+                        ("VALKEY_PASSWORD_FILE", directory / "password"), ("REDIS_ACLFILE", directory / "users.acl"),
+                        ("REDIS_OVERRIDES_FILE", directory / "overrides.conf")):
+        with server(program, ALLOW_EMPTY_PASSWORD="no", **{name: value}) as connection:
+            await_fact(lambda: str(connection.do("GET", "key")).startswith("-NOAUTH"), f"{name} closes the server")
+            expect(authenticate(connection, "sesame"), "+OK", name)
+            shown = pathlib.Path(f"/proc/{connection.info('process_id')}/cmdline").read_text()
+            check("sesame" not in shown, f"ps does not show the password of {name}")
+
+
+def settings(program):
+    with server(program, "--rename-command", "flushall", "", REDIS_DISABLE_COMMANDS="FLUSHDB, FLUSHALL",
+                VALKEY_RDB_POLICY="900#1 60#5", REDIS_IO_THREADS=2,
+                REDIS_AOF_ENABLED="yes", REDIS_TLS_ENABLED="no", REDISEARCH_ARGS="MAXSEARCHRESULTS 5",
+                REDISTIMESERIES_ARGS="RETENTION_POLICY=20", **SERVICE_LINKS) as connection:
+        for name, value in (("save", "900 1 60 5"), ("io-threads", "2"), ("bind", "127.0.0.1 -::1"),
+                            ("replica-announce-port", "0"), ("appendfsync", "always"),
+                            ("search-max-search-results", "5")):
+            expect(setting(connection, name), value, name)
+        for command in ("FLUSHDB", "FLUSHALL"):
+            check(connection.do(command).startswith("-ERR unknown command"), f"{command} is disabled")
+
+
+@in_directory
+def data_directory(program, directory):
+    (directory / "included.conf").write_text(f"dir {directory}/own\n")
+    for arguments, wanted in (([], directory), (["--include", directory / "included.conf"], directory / "own")):
+        with server(program, *arguments, REDIS_DATA_DIR=directory) as connection:
+            expect(setting(connection, "dir"), str(wanted), f"the directory with {arguments}")
+
+
+@in_directory
+def tls(program, directory):
+    certificate, key = directory / "tls.crt", directory / "tls.key"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-subj", "/CN=localhost",
+                    "-passout", "pass:phrase", "-out", certificate, "-keyout", key], capture_output=True, check=True)
+    context = ssl.create_default_context(cafile=certificate)
+    context.load_cert_chain(certificate, key, "phrase")
+    port = nodes.free_port([])
+    environment = {"REDIS_TLS_ENABLED": "yes", "REDIS_TLS_CERT_FILE": certificate, "REDIS_TLS_KEY_FILE": key,
+                   "REDIS_TLS_KEY_FILE_PASS": "phrase", "REDIS_TLS_CA_FILE": certificate}
+    with server(program, context=context, REDIS_PORT_NUMBER=port, REDIS_TLS_PORT_NUMBER=port, **environment) as client:
+        expect([setting(client, "port"), setting(client, "tls-auth-clients")], ["0", "yes"], "TLS only")
+    port = nodes.free_port([])
+    with server(program, REDIS_TLS_PORT=port, VALKEY_TLS_AUTH_CLIENTS="no", **environment) as client:
+        expect([setting(client, "tls-port"), setting(client, "tls-auth-clients")], [str(port), "no"], "both ports")
+
+
+def replica(program):
+    with RedisServer("requirepass sesame", "repl-diskless-sync-delay 0") as master, Connection(master) as source:
+        expect([source.do("AUTH", "sesame"), source.do("SET", "key", "value")], ["+OK"] * 2, "a key on the master")
+        with server(program, VALKEY_REPLICATION_MODE="replica", VALKEY_PRIMARY_HOST=master.address[0],
+                    VALKEY_PRIMARY_PORT_NUMBER=master.address[1], REDIS_MASTER_PASSWORD="sesame") as connection:
+            await_fact(lambda: connection.do("GET", "key") == "value", "the replica has the key")
+            check(connection.do("SET", "key", "other").startswith("-READONLY"), "the replica refuses writes")
+
+
+def health(program):
+    def verdict(port):
+        done = subprocess.run([HEALTHCHECK], env={"PATH": os.environ["PATH"], "HAMOK_HTTP_PORT": str(port)},
+                              capture_output=True, text=True, check=False)
+        return done.stdout, done.returncode
+
+    port = nodes.free_port([])
+    with server(program, HAMOK_HTTP_PORT=str(port), REDIS_PASSWORD="secret"):
+        await_fact(lambda: not nodes.is_free(port), "the HTTP port opens")
+        await_fact(lambda: verdict(port) == ("/member: 200\n", 0), "a node that serves is healthy")
+    port = nodes.free_port([])
+    with server(program, "--join", f"127.0.0.1:{nodes.free_port([])}", HAMOK_HTTP_PORT=str(port)):
+        await_fact(lambda: not nodes.is_free(port), "the HTTP port opens")
+        expect(verdict(port), ("/member: 503\n", 1), "a node that waits for its cluster is not")
+    with nodes.Cluster(program, 1, ["--raft-secret", "secret"]) as (data_node,):
+        port = nodes.free_port([])
+        with server(program, "--raft-role", "witness", "--join", "%s:%d" % data_node.address, "--raft-secret", "secret",
+                    HAMOK_HTTP_PORT=str(port)):
+            await_fact(lambda: not nodes.is_free(port), "the HTTP port opens")
+            await_fact(lambda: verdict(port) == ("/member: 200\n", 0), "a witness that follows a data node is healthy")
+            data_node.kill()
+            await_fact(lambda: verdict(port) == ("/member: 503\n", 1), "a witness without a leader is not")
+
+
+def versions(program):
+    version = re.search(r" v=(\S+)", subprocess.check_output([program, "--version"], text=True))[1]
+    chart = (ROOT / "scripts/helm/hamok/Chart.yaml").read_text()
+    expect(re.findall(r'^(?:version|appVersion): "?([\d.]+)', chart, re.M), [version] * 2, "the versions in Chart.yaml")
+
+
+def main():
+    if len(cases.ARGUMENTS) != 1:
+        sys.exit(__doc__)
+    return cases.run([commands, flags, refusals, warnings, defaults, passwords_and_users, settings, tls, replica,
+                      data_directory, health, versions], os.path.abspath(cases.ARGUMENTS[0]))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,43 @@
+"""The build under test.
+
+HAMOK_BUILD names its directory, `build` by default. HAMOK_SERVER names another server to start instead of its own."""
+import functools
+import json
+import os
+import pathlib
+
+TESTS = pathlib.Path(__file__).resolve().parent.parent
+ROOT = TESTS.parent
+DIRECTORY = pathlib.Path(os.environ.get("HAMOK_BUILD") or ROOT / "build").resolve()
+SERVER = os.path.abspath(os.environ.get("HAMOK_SERVER") or DIRECTORY / "src/server/hamok-server")
+# All builds share these two caches.
+NPM = str(ROOT / "build/npm")
+RELEASED = str(ROOT / "build/released")
+
+
+def program(path):
+    """The program that is built in tests/, for example "simulator/simulate"."""
+    return str(DIRECTORY / "tests" / path)
+
+
+def preload(name):
+    """The library that is built from preload/NAME.c. A sanitizer's build has none."""
+    return program(f"harness/lib{name}.so")
+
+
+@functools.cache
+def introspect(what):
+    return json.loads((DIRECTORY / f"meson-info/intro-{what}.json").read_text(encoding="utf-8"))
+
+
+def option(name):
+    return next(row["value"] for row in introspect("buildoptions") if row["name"] == name)
+
+
+def is_sanitized():
+    """Since meson 1.8, the option is a list."""
+    return option("b_sanitize") not in ("none", [], ["none"])
+
+
+def has_http():
+    return any(row["name"] == "libmicrohttpd" for row in introspect("dependencies"))

@@ -1,0 +1,117 @@
+"""Reads the examples of a page of the manual, runs them, and compares their output with the page's.
+
+A ```console block holds commands and their output; a ```conf block holds a configuration file.
+docs/README.md explains the prompts."""
+import dataclasses
+import os
+import pathlib
+import re
+import select
+import subprocess
+import time
+
+from harness.checks import check
+from harness.waits import PATIENCE_SECONDS
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROMPT = re.compile(r"^(?:\$|root@(\w)#) ", re.MULTILINE)
+# The manual's sample values for what differs between runs: log index, term, time and digest.
+SAMPLE_VALUES = re.compile(r"\b5312\b|(?<=term )\d+|1700000000\.250|8bbec607ad1f5c51")
+# These only report a state, which may take a moment to settle, so they are repeated.
+STATUS_COMMANDS = re.compile(r"RAFT STATUS|INFO raft|INFO replication|INFO cluster|REBALANCE STATUS|CKQUORUM|"
+                             r"CLUSTER INFO|GETSLOTMIGRATIONS|NODES \| grep")
+
+
+@dataclasses.dataclass
+class Step:
+    machine: str | None  # None for the prompt "$"
+    command: str
+    output: str
+
+    def accepts(self, output):
+        pattern = ""
+        for line in self.output.splitlines():
+            if line == "...":
+                pattern += r"(?:.*\n)*"
+            else:
+                pattern += r"[0-9a-f.]+".join(map(re.escape, SAMPLE_VALUES.split(line))) + r"\n"
+        lines = output.rstrip().splitlines()
+        return re.fullmatch(pattern, "".join(f"{line.rstrip()}\n" for line in lines)) is not None
+
+
+class Section:
+    """The text from a heading to the next heading."""
+
+    def __init__(self, page, heading):
+        text = (ROOT / page).read_text(encoding="utf-8")
+        found = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#+ |\Z)", text, re.M | re.S)
+        if found is None:
+            raise LookupError(f"{page} has no heading '{heading}'")
+        self.text = found[1]
+
+    def blocks(self, language):
+        found = re.findall(rf"^```{language}\n(.*?)^```$", self.text, re.M | re.S)
+        if not found:
+            raise LookupError(f"no {language} block in: {self.text}")
+        return found
+
+    def configuration(self):
+        (text,) = self.blocks("conf")
+        return text
+
+    def sessions(self):
+        """A list of steps for each console block."""
+        return [parse_session(block) for block in self.blocks("console")]
+
+    def steps(self):
+        return [step for session in self.sessions() for step in session]
+
+
+def parse_session(block):
+    parts = PROMPT.split(block.replace("\\\n", ""))[1:]
+    return [Step(machine, *text.split("\n", 1)) for machine, text in zip(parts[::2], parts[1::2])]
+
+
+def run_in_terminal(arguments, **options):
+    """Returns the exit status and the output. redis-cli formats its replies only for a terminal."""
+    ours, theirs = os.openpty()
+    output = b""
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    with subprocess.Popen(arguments, stdin=subprocess.DEVNULL, stdout=theirs, stderr=theirs,
+                          **options) as process:
+        while True:
+            has_ended = process.poll() is not None
+            if select.select([ours], [], [], 0 if has_ended else 0.01)[0]:
+                output += os.read(ours, 4096)
+            elif has_ended:
+                break
+            if time.monotonic() > deadline:
+                process.kill()
+    os.close(ours)
+    os.close(theirs)
+    return process.returncode, output.decode(errors="replace").replace("\r", "")
+
+
+def check_step(step, execute):
+    """`execute` takes the command, and returns its exit status and output. A failure ends the
+    example, because its later steps depend on this one."""
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while True:
+        status, output = execute(step.command)
+        if status == 0 and step.accepts(output):
+            check(True, step.command)
+            return
+        may_repeat = STATUS_COMMANDS.search(step.command) or output.startswith("(error) LOADING")
+        if not may_repeat or time.monotonic() > deadline:
+            raise AssertionError(f"{step.command}\nexited with {status} and printed:\n{output}"
+                                 f"The manual has:\n{step.output}")
+        time.sleep(0.05)
+
+
+def check_recovery(inspection, confirmation, execute):
+    """The two steps of --recover. The first must fail, and prints the index for the second. `execute` is as above."""
+    status, output = execute(inspection.command)
+    output = re.sub(r"\S+Z$", "2023-11-14T22:13:20.250Z", output, flags=re.M)
+    assert status == 1 and inspection.accepts(output), f"{inspection.command}: status {status}\n{output}"
+    index = re.search(r"--confirm (\d+)", output)[1]
+    check_step(dataclasses.replace(confirmation, command=confirmation.command.replace("5312", index)), execute)

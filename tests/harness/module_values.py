@@ -1,0 +1,90 @@
+"""A small and a large value of each type of the built-in modules, for tests with real processes."""
+import json
+
+from harness import corpus
+from harness.checks import check, expect
+from harness.waits import PATIENCE_SECONDS
+
+
+KINDS = ("json", "bloom", "cuckoo", "cms")
+# The large values span several blocks.
+LARGE_DOCUMENT = json.dumps({"items": [], "records": [{"id": i, "name": f"é{i * 7919}"} for i in range(6000)]})
+CREATE = {
+    "json": lambda is_large: ("JSON.SET", "$", LARGE_DOCUMENT if is_large else '{"items":[]}'),
+    "bloom": lambda is_large: ("BF.RESERVE", 0.001, 100000 if is_large else 10),
+    "cuckoo": lambda is_large: ("CF.RESERVE", 200000 if is_large else 1000),
+    "cms": lambda is_large: ("CMS.INITBYDIM", 20000 if is_large else 200, 4),
+}
+INDEX = ("FT.CREATE products PREFIX 1 product: STOPWORDS 1 the SCHEMA name AS title TEXT WEIGHT 2 kind TAG SORTABLE "
+         "v VECTOR HNSW 8 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 M 8")
+
+
+def create_index(client):
+    for command in (INDEX, "FT.ALIASADD current products"):
+        expect(client.ask(command), "+OK", command)
+
+
+def indexes(client):
+    return sorted(name[1:] for name in client.ask("FT._LIST"))
+
+
+def definition(client, name="current"):
+    """The part of FT.INFO that does not depend on the node."""
+    reply = client.do("FT.INFO", name)
+    assert isinstance(reply, list), reply
+    return reply[:reply.index("+num_docs") + 2]
+
+
+def keys(prefix=""):
+    return [f"{prefix}{size}:{kind}" for size in ("small", "large") for kind in KINDS]
+
+
+def kind_of(key):
+    return key.rpartition(":")[2]
+
+
+def addition(key, item):
+    """The command that adds an item to the value."""
+    return {"json": ("JSON.ARRAPPEND", key, "$.items", f'"{item}"'), "bloom": ("BF.ADD", key, item),
+            "cuckoo": ("CF.ADD", key, item), "cms": ("CMS.INCRBY", key, item, 1)}[kind_of(key)]
+
+
+def has(client, key, item):
+    if kind_of(key) == "json":
+        return client.do("JSON.ARRINDEX", key, "$.items", f'"{item}"') not in ([-1], None)
+    query = {"bloom": "BF.EXISTS", "cuckoo": "CF.EXISTS", "cms": "CMS.QUERY"}[kind_of(key)]
+    return client.do(query, key, item) in (1, [1])
+
+
+def add(client, names, item):
+    for key in names:
+        reply = client.do(*addition(key, item))
+        assert not isinstance(reply, str), f"{key}: {reply}"
+
+
+def create(client, names):
+    """Each value gets the item "first"."""
+    for key in names:
+        command, *arguments = CREATE[kind_of(key)]("large" in key)
+        expect(client.do(command, key, *arguments), "+OK", f"{command} {key}")
+    add(client, names, "first")
+
+
+def expect_item(client, names, item):
+    expect([key for key in names if client.do("EXISTS", key) != 1 or not has(client, key, item)], [],
+           f"the keys without {item}")
+
+
+def payloads(node, names):
+    """The DUMP of each key."""
+    client = corpus.Client(node.address, 2, PATIENCE_SECONDS)
+    try:
+        return {key: corpus.parse(client.ask(f"DUMP {key}"))[0][1] for key in names}
+    finally:
+        client.close()
+
+
+def expect_payloads(node, wanted, text):
+    got = payloads(node, wanted)
+    check(all(payload[:1] == b"\x07" for payload in wanted.values()), f"{text}: these are values of modules")
+    expect([key for key in wanted if got[key] != wanted[key]], [], f"{text}: the keys that differ")

@@ -1,0 +1,46 @@
+"""A pytest plugin that decides which cases run, in which order, and which of them share a worker."""
+import os
+
+import pytest
+
+from harness import build, programs
+
+SHARED_BY_ALL = {"file_scope", "reference"}
+
+
+def pytest_sessionstart():
+    if not (build.DIRECTORY / "build.ninja").exists():
+        raise pytest.UsageError(f"there is no build in {build.DIRECTORY}: run scripts/build, or set HAMOK_BUILD")
+
+
+def shares_a_fixture(item):
+    definitions = getattr(item, "_fixtureinfo", None)
+    return definitions is not None and any(
+        found[-1].scope == "module" for name, found in definitions.name2fixturedefs.items()
+        if name not in SHARED_BY_ALL)
+
+
+def deselect_long(config, items):
+    """Without -m, long cases run only if nothing else is selected."""
+    others = [item for item in items if not item.get_closest_marker("long")]
+    if others and not config.option.markexpr:
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
+        items[:] = others
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection_modifyitems(config, items):
+    for item in items:
+        item.user_properties.append(("case", item.nodeid))  # xdist appends the group to the ID.
+        if shares_a_fixture(item):
+            item.add_marker(pytest.mark.xdist_group(os.path.relpath(item.path, build.TESTS)))
+    yield
+    deselect_long(config, items)
+    items.sort(key=lambda item: not item.get_closest_marker("starts_first"))
+
+
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("redis_7_0") and programs.redis_version() != (7, 0):
+        pytest.skip("needs redis-server 7.0, and this one is %d.%d" % programs.redis_version())
+    if item.get_closest_marker("no_sanitizers") and build.is_sanitized():
+        pytest.skip("does not run under a sanitizer")

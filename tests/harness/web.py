@@ -1,0 +1,50 @@
+"""Nodes with an HTTP port, and requests to it."""
+import collections
+import http.client
+import json
+import re
+
+from harness import nodes
+from harness.waits import PATIENCE_SECONDS
+
+Response = collections.namedtuple("Response", "status headers text")
+NO_RESPONSE = Response(0, {}, "")
+
+
+def cluster(program, count, arguments=(), witnesses=0):
+    """A nodes.Cluster whose nodes have an `http_port`."""
+    result = nodes.Cluster(program, count, ["--bind", "127.0.0.1", *arguments], witnesses)
+    for node in result.nodes:
+        node.http_port = nodes.free_port([])
+        node.command += ["--http-port", str(node.http_port)]
+    return result
+
+
+def get(node, path, method="GET", host="127.0.0.1"):
+    """NO_RESPONSE if the connection fails."""
+    connection = http.client.HTTPConnection(host, node.http_port, timeout=PATIENCE_SECONDS)
+    try:
+        connection.request(method, path)
+        response = connection.getresponse()
+        return Response(response.status, response.headers, response.read().decode())
+    except ConnectionError:
+        return NO_RESPONSE
+    finally:
+        connection.close()
+
+
+def status(node):
+    """Empty if the node does not provide it yet."""
+    response = get(node, "/status.json")
+    return json.loads(response.text) if response.status == 200 else {}
+
+
+def summary(node):
+    return status(node).get("health", {}).get("summary", "")
+
+
+def metrics(node):
+    """{'name{labels}': value}"""
+    response = get(node, "/metrics")
+    samples = re.findall(r"^([^#].*) (\S+)$", response.text, re.M) if response.status == 200 else []
+    return {name: float(value) for name, value in samples}

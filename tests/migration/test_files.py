@@ -1,0 +1,251 @@
+"""Hamok starts on the recorded files of Redis 8 and Valkey 9, and converts its own for the way back.
+
+usage: tests/migration/test_files.py SERVER [REDIS_8 VALKEY_9]
+
+Converted dumps are loaded by the redis-server 7.0 on PATH. If the paths of Redis 8 and Valkey 9 are given, they load
+our dumps and payloads too. Ends with "N passed, N failed"."""
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+from harness import nodes
+from harness.checks import check, expect
+from harness.waits import PATIENCE_SECONDS, await_fact
+from migration import contents, servers
+
+
+PROGRAM = str(pathlib.Path(sys.argv[1]).resolve())
+REDIS_8, VALKEY_9 = sys.argv[2:] or (None, None)
+REDIS, VALKEY = servers.RECORDINGS / "redis-8.8", servers.RECORDINGS / "valkey-9.1"
+
+
+def expect_contents(got, expected, text):
+    """Only Redis 8 shows the IDMP settings of a stream, so they count if both sides have them."""
+    if any(side == contents.without_idempotence(side) for side in (got, expected)):
+        got, expected = contents.without_idempotence(got), contents.without_idempotence(expected)
+    differences = contents.differences(got, expected)
+    check(not differences, "\n  ".join([text, *differences]))
+
+
+def hamok(files, arguments=(), configuration=None):
+    """A single node, which waits for one election timeout after an import."""
+    timing = ["--raft-heartbeat-interval", "10", "--raft-election-timeout", "40"]
+    return servers.running(PROGRAM, files, [*timing, *arguments], configuration=configuration)
+
+
+def expect_setting(node, value, text):
+    """The bootstrap logs its choice before the node serves, and writes it to the Raft log soon after."""
+    is_chosen = 'Bootstrap: redis-compatibility is "8"' in node.log()
+    expect(is_chosen, value == "8", f"{text}: the bootstrap chooses 8")
+    await_fact(lambda: node.client("CONFIG", "GET", "redis-compatibility")[1] == value,
+               f"{text}: redis-compatibility is {value}")
+
+
+def refusal(files, arguments=()):
+    try:
+        with hamok(files, arguments):
+            return "the node started"
+    except servers.StartFailure as failure:
+        return str(failure)
+
+
+def expect_in(text, part):
+    check(part in text, f"{part!r} is not in {text!r}")
+
+
+def save(node, path):
+    node.client("SAVE")
+    path.write_bytes(pathlib.Path(node.directory, "dump.rdb").read_bytes())
+    return path
+
+
+# --- their files -----------------------------------------------------------------------------
+
+def restore_all(client, payloads, expected):
+    client("FLUSHALL")
+    for name, payload in payloads.items():
+        database, key = name.split("/", 1)
+        client("SELECT", database)
+        client("RESTORE", key, max(expected[name][1], 0), bytes.fromhex(payload), "ABSTTL")
+
+
+def test_dump_and_payloads(recording, scratch):
+    """Returns our own dump of the data."""
+    expected = contents.load(recording / "dump.json")
+    with hamok({"dump.rdb": recording / "dump.rdb"}) as (node,):
+        expect_setting(node, "8", f"{recording.name}: dump.rdb")
+        expect_contents(contents.read(node.client), expected, f"{recording.name}: dump.rdb")
+        expect(node.client("FCALL", "answer", 0), 42, "a function of the dump")
+        backup = save(node, scratch / f"from-{recording.name}.rdb")
+        expect(backup.read_bytes()[:9], b"REDIS0012", "a dump with field expiry")
+
+        node.kill()
+        node.start()
+        servers.await_serving(node)
+        node.client = contents.Client(node.address)
+        expect_contents(contents.read(node.client), expected, f"{recording.name}: after a restart")
+        expect_setting(node, "8", "after a restart")
+
+        restore_all(node.client, contents.load(recording / "payloads.json"), expected)
+        expect_contents(contents.read(node.client), expected, f"{recording.name}: RESTORE")
+        if REDIS_8 is not None:
+            check_redis_8_restores(node, expected)
+
+        for _, key in contents.keys(node.client):
+            if node.client("TYPE", key) == "hash":
+                node.client("DEL", key)
+        expect(save(node, scratch / "lowest.rdb").read_bytes()[:9], b"REDIS0010", "a dump without field expiry")
+    return backup
+
+
+def check_redis_8_restores(node, expected):
+    payloads = {name: node.client("DUMP", key).encode("latin-1").hex() for name, key in contents.keys(node.client)}
+    with servers.running(REDIS_8, {}) as (redis,):
+        restore_all(redis.client, payloads, expected)
+        redis.client("FUNCTION", "RESTORE", node.client("FUNCTION", "DUMP"))
+        expect_contents(contents.read(redis.client), expected, "our payloads in Redis 8")
+
+
+def test_aof(recording):
+    """Only an RDB base selects the setting."""
+    for name, setting in (("appendonlydir", "8"), ("appendonly.aof", "7.0")):
+        with hamok({name: recording / name}) as (node,):
+            expect_setting(node, setting, f"{recording.name}: {name}")
+            expected = contents.load(recording / f"{name}.json")
+            expect_contents(contents.read(node.client), expected, f"{recording.name}: {name}")
+
+
+def test_cluster():
+    """Only one node has the dump, and the others fetch it."""
+    expected = contents.load(VALKEY / "dump.json")
+    with servers.running(PROGRAM, {"dump.rdb": VALKEY / "dump.rdb"}, count=3) as cluster:
+        for node in cluster:
+            expect_setting(node, "8", "three nodes")
+            expect_contents(contents.read(node.client), expected, "three nodes")
+        check(nodes.equal_states(cluster), "three nodes have one digest")
+
+
+def test_setting_is_kept(scratch):
+    """The directive has precedence over the dump, and so has the setting of a backup."""
+    with hamok({"dump.rdb": REDIS / "dump.rdb"}, ["--redis-compatibility", "7.0"]) as (node,):
+        expect_setting(node, "7.0", "the directive and a newer dump")
+        backup = save(node, scratch / "backup.rdb")
+    with hamok({"dump.rdb": backup}) as (node,):
+        expect_setting(node, "7.0", "a backup with field expiry")
+
+
+def test_refusals(scratch):
+    cut = scratch / "cut.rdb"
+    cut.write_bytes((VALKEY / "dump.rdb").read_bytes()[:9])
+    text = refusal({"dump.rdb": cut})
+    check("dump.rdb" in text and "byte 9" in text, f"file and offset: {text}")
+    expect_in(refusal({"dump.rdb": REDIS / "array.rdb"}), 'key "unsupported": an array')
+    expect_in(refusal({"dump.rdb": REDIS / "dump.rdb"}, ["--raft-peer-protocol", "8"]), "remove raft-peer-protocol")
+
+
+def expect_users(node, text):
+    """With an open default user, a node may serve just before the other users are in its log."""
+    await_fact(lambda: node.client("ACL", "USERS") == ["app", "default", "disabled", "monitor", "newer"], text)
+    expect(node.client("ACL", "DRYRUN", "app", "HSETEX", "app:1", "FIELDS", 1, "f", "v"), "OK", text)
+    expect_in(node.client("ACL", "DRYRUN", "app", "HEXPIRE", "app:1", 1, "FIELDS", 1, "f"), "no permissions")
+
+
+def test_configuration(recording, scratch):
+    """The stock file, every directive and the output of CONFIG REWRITE, as one file."""
+    joined = scratch / "joined.conf"
+    parts = [recording / name for name in ("stock.conf", "all.conf", "rewritten.conf")]
+    joined.write_text("".join(part.read_text() for part in parts if part.exists()))
+    with hamok({"file": joined}, configuration="file") as (node,):
+        expect_users(node, f"{recording.name}: CONFIG REWRITE")
+        expect_setting(node, "7.0", "a configuration file does not select the setting")
+        expect_in(node.log(), "locale-collate")
+        expect(node.client("CONFIG", "REWRITE"), "OK", "our CONFIG REWRITE of their file")
+    with hamok({"users.acl": recording / "users.acl"}, ["--aclfile", "users.acl"]) as (node,):
+        expect_users(node, f"{recording.name}: ACL SAVE")
+
+
+def test_newer_directives(scratch):
+    group = scratch.group()
+    arguments = ["--unixsocket", "socket", "--unixsocketgroup", group, "--primaryauth", "secret",
+                 "--slowlog-entry-max-argc", "3", "--slowlog-entry-max-string-len", "4"]
+    with hamok({}, arguments) as (node,):
+        client = node.client
+        expect(pathlib.Path(node.directory, "socket").group(), group, "unixsocketgroup")
+        expect(client("CONFIG", "GET", "masterauth"), ["masterauth", "secret"], "an alias")
+        client("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        client("MGET", "longer", "b", "c")
+        expect(client("SLOWLOG", "GET", 1)[0][3], ["MGET", "long... (2 more bytes)", "... (2 more arguments)"],
+               "the limits of the slow log")
+        expect(client("CONFIG", "GET", "lookahead"), ["lookahead", "16"], "a newer directive by name")
+        expect(client("CONFIG", "GET", "lookah*"), [], "by pattern under 7.0")
+        client("CONFIG", "SET", "redis-compatibility", 8)
+        expect(client("CONFIG", "GET", "lookah*"), ["lookahead", "16"], "by pattern under 8")
+    expect_in(refusal({}, ["--import-mode", "yes"]), "expiry and eviction cannot be suspended")
+    expect_in(refusal({}, ["--unixsocket", "socket", "--unixsocketgroup", "no-such-group"]), "there is no group")
+
+
+# --- the way back ----------------------------------------------------------------------------
+
+def convert(*arguments):
+    """(exit status, output)."""
+    done = subprocess.run([PROGRAM, "--convert-dump", *map(str, arguments)], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, check=False, timeout=PATIENCE_SECONDS)
+    return done.returncode, done.stdout
+
+
+def test_conversion(dump, expected, scratch):
+    converted = scratch / "converted.rdb"
+    files = {"dump.rdb": converted}
+    if REDIS_8 is not None:
+        expect_contents(contents.without_idempotence(servers.load(REDIS_8, {"dump.rdb": dump})), expected,
+                        "our dump in Redis 8")
+
+    status, output = convert(dump, converted, "--for", "redis-7.0")
+    expect(status, 0, output)
+    expect_in(output, f"Wrote {len(expected) - 1} keys")
+    expect_in(output, "Dropped the expiry of 8 hash fields")
+    expect("2 streams use idempotent XADD or XNACK" in output, "0/stream:nacked" in expected, output)
+    expect_contents(servers.load("redis-server", files), contents.without_field_expiry(expected), "for Redis 7.0")
+
+    status, output = convert(dump, converted, "--for", "valkey")
+    check(status == 0 and "Dropped" not in output, output)
+    expect(converted.read_bytes()[:9], b"VALKEY080", "the format for Valkey")
+    expect_contents(servers.load(VALKEY_9 or PROGRAM, files), expected, "for Valkey")
+
+
+def test_conversion_failures(scratch):
+    directory = scratch / "failures"
+    directory.mkdir()
+    source, target = directory / "in.rdb", directory / "out.rdb"
+    source.write_bytes((REDIS / "dump.rdb").read_bytes()[:-1])
+    target.write_bytes(b"kept")
+    for arguments, text in (((source, target, "--for", "valkey"), "in.rdb: byte "),
+                            ((REDIS / "array.rdb", target, "--for", "valkey"), 'key "unsupported"'),
+                            ((directory / "missing", target, "--for", "valkey"), "missing"),
+                            ((source, directory / "missing" / "out", "--for", "valkey"), "missing/out"),
+                            ((source, source, "--for", "valkey"), "the same file"),
+                            ((source, target, "--for", "redis"), "usage"),
+                            ((source, target), "usage")):
+        status, output = convert(*arguments)
+        check(status == 1 and text in output, f"{arguments}: {status}, {output}")
+    expect((sorted(directory.iterdir()), target.read_bytes()), ([source, target], b"kept"), "a failure changes nothing")
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="hamok-test-") as name:
+        scratch = pathlib.Path(name)
+        for recording in (REDIS, VALKEY):
+            dump = test_dump_and_payloads(recording, scratch)
+            test_conversion(dump, contents.load(recording / "dump.json"), scratch)
+            test_aof(recording)
+            test_configuration(recording, scratch)
+        test_cluster()
+        test_setting_is_kept(scratch)
+        test_refusals(scratch)
+        test_newer_directives(scratch)
+        test_conversion_failures(scratch)
+    return finish()
+
+
+sys.exit(main())

@@ -1,0 +1,168 @@
+"""The Debian package as people meet it: installed, started under its unit's restrictions, founding
+three nodes with the lines of its own hamok.conf, upgraded, removed, purged.
+
+usage: tests/package/test_package.py PACKAGE ROOT
+       tests/package/test_package.py BUILD
+
+ROOT is the root directory of a system that has what the package depends on. Nothing is changed there: what
+the test does lies above it, beside PACKAGE. With a build directory alone, the package is made of what was
+built there, and ROOT is this machine's own. The servers have networks of their own that lead nowhere else,
+and die with the test. It ends with "N passed, N failed", or exits with 77 (skipped) where the system doesn't
+let it."""
+import os
+import re
+import subprocess
+import sys
+
+from package.machines import CONF, UNIT, Machine, System, prepare, run
+
+passed = failed = 0
+
+
+def check(fact, text):
+    global passed, failed
+    if fact:
+        passed += 1
+    else:
+        failed += 1
+        print(f"FAILED {text}", flush=True)
+
+
+def changed_package(package, work, version, conf_line):
+    """The same package as a later version, whose hamok.conf ends with another line."""
+    tree, path = os.path.join(work, version), os.path.join(work, f"{version}.deb")
+    run("dpkg-deb", "--raw-extract", package, tree)
+    with open(f"{tree}/DEBIAN/control", "r+", encoding="utf-8") as file:
+        control = re.sub(r"(?m)^(Version: .*)$", rf"\1.{version}", file.read())
+        file.seek(0)
+        file.write(control)
+    with open(f"{tree}/{CONF}", "a", encoding="utf-8") as file:
+        file.write(conf_line)
+    run("dpkg-deb", "--build", "-Znone", "--root-owner-group", tree, path, stdout=subprocess.DEVNULL)
+    return path
+
+
+# --- what is tested ----------------------------------------------------------------------------------
+
+
+def test_installation(system, package):
+    check(system.install(package), "the package can be installed")
+    check(system.owner(CONF) == "hamok 640", f"others can't read {CONF}: {system.owner(CONF)}")
+    check(system.owner("var/lib/hamok") == "hamok 750", "the data directory is the server's")
+    symbols = subprocess.run(["nm", system.path("usr/bin/hamok-server")], text=True,
+                             capture_output=True, check=False).stdout
+    # Link-time optimization can make a static function global, and add a suffix.
+    check(re.search(r" [tT] on_fault(\.lto_priv\.\d+)?\n", symbols), "the program has the symbols that its crash report needs")
+    check(os.access(system.path("usr/bin/hamok-certificates"), os.X_OK), "the certificate helper")
+    check(os.path.exists(system.path("usr/share/doc/hamok-server/docs/start/cluster.md")), "the manual")
+    asked = system.asked()
+    check(not [line for line in asked if "start" in line or "enable" in line],
+          f"nothing is started before hamok.conf says what this node is: {asked}")
+    verified = subprocess.run(["systemd-analyze", "verify", "--man=no", f"--root={system.root}",
+                               UNIT], text=True, capture_output=True, check=False)
+    about = [line for line in verified.stderr.splitlines() if "hamok" in line]
+    check(verified.returncode == 0 and not about, f"systemd-analyze verify: {verified.stderr}")
+
+
+def test_one_node(machine):
+    machine.start()
+    serves = machine.await_ready()
+    check(serves, "one node serves under the unit's restrictions")
+    if not serves:
+        sys.exit("nothing more can be tested")
+    status = machine.status()
+    check(status["Seccomp"] == "2" and status["NoNewPrivs"] == "1" and int(status["CapBnd"], 16) == 0
+          and "0" not in status["Uid"].split(), f"the restrictions are in force: {status}")
+    check(machine.ask("set", "greeting", "hello") == "OK", "it takes a write")
+    check(machine.ask("raft", "snapshot").isdigit(), "its child writes a snapshot")
+    check("digest" in machine.ask("raft", "verify"), "its child computes a digest")
+    check(machine.ask("config", "set", "timeout", "17") == "OK"
+          and machine.ask("config", "rewrite") == "OK", "CONFIG REWRITE may write its file")
+    check("\ntimeout 17\n" in machine.system.read(CONF) and machine.system.owner(CONF) == "hamok 640",
+          "CONFIG REWRITE has written, and the file is as private as before")
+    check(machine.stop() == 0, "it stops when systemd asks")
+    for words in ("not permitted", "ermission denied", "ead-only file system"):
+        check(words not in machine.log(), f"nothing it wants is refused: {machine.log()}")
+
+
+def test_upgrade(machine, package, work):
+    """The second version brings another hamok.conf, which has not been edited yet; the third one meets
+    an edited one."""
+    system = machine.system
+    shipped = system.read(CONF)
+    newer = changed_package(package, work, "2", "# Of version 2.\n")
+    check(system.install(newer), "an upgrade")
+    asked = system.asked()
+    check([line for line in asked if "restart" in line or "stop" in line] == [f"try-restart {UNIT}"],
+          f"it restarts a server that runs, and nothing else: {asked}")
+    check(system.read(CONF) == shipped + "# Of version 2.\n", "it brings its hamok.conf")
+    check(system.owner(CONF) == "hamok 640", "which others can't read either")
+    test_one_node(machine)
+    edited = system.read(CONF)
+    newest = changed_package(newer, work, "3", "")
+    check(system.install(newest), "another upgrade, without a question")
+    check(system.read(CONF) == edited, "it keeps an edited hamok.conf")
+    machine.start()
+    check(machine.await_ready() and machine.ask("get", "greeting") == "hello", "and the data")
+    check(machine.stop() == 0, "the upgraded one stops")
+    return newest
+
+
+def test_removal(system, package):
+    check(system.run("dpkg", "--remove", "--no-triggers", "hamok-server"), "the package can be removed")
+    check(f"stop {UNIT}" in system.asked(), "the server is stopped")
+    check(not os.path.exists(system.path("usr/bin/hamok-server")), "the program goes")
+    check(os.path.exists(system.path("var/lib/hamok/vote")) and os.path.exists(system.path(CONF)),
+          "data and configuration stay")
+    check(system.install(package) and system.run("dpkg", "--purge", "--no-triggers", "hamok-server"),
+          "it can be installed again, and purged")
+    left = [path for path in ("var/lib/hamok", "etc/hamok", "lib/systemd/system/" + UNIT)
+            if os.path.exists(system.path(path))]
+    check(not left, f"nothing stays then: {left}")
+
+
+def use_section(system, title, words):
+    """What a person does to hamok.conf: uncomments the directives below a title, and fills in words."""
+    head, found, rest = system.read(CONF).partition(f"# --- {title} ---")
+    check(found, f"hamok.conf has a part for {title}")
+    part, rule, others = rest.partition("\n# --- ")
+    part = re.sub(r"(?m)^#(?=[a-z])", "", part)
+    for placeholder, word in words.items():
+        part = part.replace(placeholder, word)
+    system.write(CONF, head + found + part + rule + others)
+
+
+def test_three_nodes(machines):
+    names = "".join(f"{machine.address} {name}.example\n" for machine, name in zip(machines, "abc"))
+    password = ["-a", "sesame", "--no-auth-warning"]
+    for machine in machines:
+        machine.system.write("etc/hosts", "127.0.0.1 localhost\n" + names)
+        use_section(machine.system, "Bootstrap a three-node cluster", {"PASSWORD": "sesame", "SECRET": "a" * 64})
+        machine.start()
+    check(all([machine.await_ready() for machine in machines]), "three nodes found a cluster")
+    for machine in machines:
+        check(machine.ask(*password, "incr", "nodes").isdigit(), f"{machine.name} takes a write")
+    check({machine.ask(*password, "get", "nodes") for machine in machines} == {"3"},
+          "all see all writes")
+    check([machine.stop() for machine in machines] == [0, 0, 0], "they stop")
+
+
+def main():
+    if len(sys.argv) not in (2, 3):
+        sys.exit(__doc__)
+    package, root, work = prepare("package")
+
+    installed = System(work, "installed", root)
+    test_installation(installed, package)
+    test_three_nodes([Machine(System(work, f"three{number}", installed.root), number)
+                      for number in (1, 2, 3)])
+    alone = Machine(System(work, "alone", installed.root), 4)
+    newest = test_upgrade(alone, package, work)
+    test_removal(alone.system, newest)
+
+    print(f"{passed} passed, {failed} failed")
+    sys.exit(failed > 0)
+
+
+if __name__ == "__main__":
+    main()

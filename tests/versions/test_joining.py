@@ -1,0 +1,73 @@
+"""Empty nodes of this build, started with --cluster, join a cluster of an earlier release: as new
+members, and in the place of a member that has lost its volume.
+
+usage: tests/versions/test_joining.py SERVER FOLDER [RELEASE]
+  FOLDER   the release's server is built there, once. Without it, ends with 77: skipped
+  RELEASE  by default the last one"""
+import os
+import shutil
+import sys
+
+from harness import nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.waits import await_fact
+from versions import released
+
+
+SKIPPED = 77
+
+
+def expect_voters(cluster):
+    for node in cluster:
+        await_fact(lambda: node.ask("GET key") == b"$5\r\nvalue\r\n", f"{node.address} has the data")
+        client = Connection(node)
+        await_fact(lambda: client.info("raft_num_nodes") == client.info("raft_num_voting_nodes")
+                   == str(len(cluster)), f"{node.address} counts {len(cluster)} voters")
+
+
+def grow(cluster, program, count):
+    """The earlier nodes keep their list."""
+    ports = [node.address[1] for node in cluster]
+    while len(ports) < count:
+        ports.append(nodes.free_port(ports))
+    members = ",".join(f"127.0.0.1:{port}" for port in ports)
+    for port in ports[len(cluster):]:
+        directory = os.path.join(os.path.dirname(cluster[0].directory), f"node-{port}")
+        cluster.append(nodes.Node(program, port, directory,
+                                  ["--cluster", members, "--raft-secret", "secret"]))
+        cluster[-1].start()
+    expect_voters(cluster)
+
+
+def replace_lost_volume(cluster, program):
+    lost = cluster[1]
+    node_id = Connection(lost).info("raft_node_id")
+    lost.kill()
+    shutil.rmtree(lost.directory)
+    lost.command[0] = program
+    lost.start()
+    await_fact(lambda: f"REPLACE {node_id}" in lost.log(), "the empty node logs the remedy")
+    reply = Connection(cluster[0]).do("RAFT", "ADD", "%s:%d" % lost.address, "REPLACE", node_id)
+    check(isinstance(reply, int), f"RAFT ADD: {reply}")
+    expect_voters(cluster)
+
+
+def main(program, folder, release=released.NAMES[-1]):
+    new = os.path.abspath(os.environ.get("HAMOK_SERVER") or program)
+    try:
+        old = released.server(release, folder)
+    except released.Unavailable as reason:
+        print(f"*** SKIPPED, NOT TESTED: joining {release}: {reason} ***")
+        return SKIPPED
+    for count in (1, 3):
+        with nodes.Cluster(old, count, ["--raft-secret", "secret"]) as cluster:
+            expect(cluster[0].ask("SET key value"), b"+OK\r\n", "SET")
+            if count > 1:
+                replace_lost_volume(cluster, new)
+            grow(cluster, new, count + 2)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))

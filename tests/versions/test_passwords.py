@@ -1,0 +1,202 @@
+"""An upgrade of three nodes that have three passwords: a released version knew no users, so each node
+went by its own `requirepass`. It goes on so, whoever is new and whoever is not yet, until an operator
+sets one password for all. All the while somebody knocks at each node with all of the passwords, and
+with none: the right one is never refused, and nothing else lets in.
+
+usage: tests/versions/test_passwords.py SERVER FOLDER RELEASE
+  FOLDER   the release's server is built there, once. Without it, ends with 77: skipped
+  RELEASE  28c461f or 93116a8
+environment: HAMOK_SERVER, another build of the server to upgrade to"""
+import os
+import shutil
+import signal
+import sys
+import tempfile
+import threading
+
+from harness.checks import check, expect
+from harness.connection import Connection
+from versions import released, stored
+
+redis = stored.redis
+
+
+SKIPPED = 77
+OWN = ("own1", "own2", "own3")  # of each node
+ALL = "one for all"
+MEANWHILE = "for a while"
+ADDED = "beside the others"
+KNOWN = (None, *OWN, MEANWHILE, ADDED, ALL)  # None: without AUTH
+RAISED = "All members support peer protocol version"
+
+
+class Node(stored.Node):
+    """One that we know the password of."""
+
+    def __init__(self, program, port, directory, arguments, password):
+        super().__init__(program, port, directory, [*arguments, "--requirepass", password])
+        self.password = password
+
+    def connect(self):
+        return redis.Connection(*self.address, password=self.password,
+                                socket_timeout=stored.PATIENCE_SECONDS)
+
+    def lets_in(self, password):
+        """None while it says neither: it is away, or loads."""
+        try:
+            client = Connection(self)
+            answer = client.do("PING") if password is None else client.do("AUTH", password)
+            client.close()
+        except OSError:
+            return None
+        return {"+PONG": True, "+OK": True, "-NOAUTH": False, "-WRONGPASS": False}.get(
+            answer.split()[0])
+
+    def set_password(self, password):
+        """The connection that says so stays."""
+        expect(self.do("CONFIG", "SET", "requirepass", password), b"OK", "CONFIG SET requirepass")
+
+
+class Knocker(threading.Thread):
+    """Tries a node's doors, as long as it has the password that it began with."""
+
+    def __init__(self, node):
+        super().__init__(daemon=True)
+        self.node = node
+        self.ends = threading.Event()
+        self.opened = 0
+        self.wrong = set()
+
+    def run(self):
+        while not self.ends.is_set():
+            for password in KNOWN:
+                answer = self.node.lets_in(password)
+                is_right = password == self.node.password
+                self.opened += answer is True and is_right
+                if answer is not None and answer != is_right:
+                    self.wrong.add(f"{self.node.address}: {password} {answer}")
+
+
+def knock(nodes, act):
+    """Does it while somebody knocks at all of them; each lets its own in before and afterwards."""
+    knockers = [Knocker(node) for node in nodes]
+    for knocker in knockers:
+        knocker.start()
+    await_opened(knockers)
+    act()
+    await_opened(knockers)
+    for knocker in knockers:
+        knocker.ends.set()
+        knocker.join()
+        check(not knocker.wrong, f"each goes by its own: {knocker.wrong}")
+
+
+def await_opened(knockers):
+    wanted = [knocker.opened + 1 for knocker in knockers]
+    stored.until(lambda: all(knocker.wrong or knocker.opened >= count
+                             for knocker, count in zip(knockers, wanted)), "the right one lets in")
+
+
+def restart(node, program):
+    expect(node.end(signal.SIGTERM), 0, "a node stops as it should")
+    node.command[0] = program
+    node.start()
+    node.await_serving()
+    node.do("RAFT", "BARRIER", stored.PATIENCE_SECONDS * 1000)
+
+
+def expect_passwords(nodes, wanted, *added):
+    """Each has one of these, all have the rest."""
+    for node, password in zip(nodes, wanted):
+        expect([known for known in KNOWN if node.lets_in(known)], [password, *added],
+               f"{node.address}")
+
+
+def try_upgrade(nodes, old, new):
+    """There and, while that is possible, back."""
+    first, second, third = nodes
+    knock(nodes, lambda: restart(first, new))
+    first.set_password(MEANWHILE)
+    expect_passwords(nodes, (MEANWHILE, *OWN[1:]))  # it is that node's, and not written down
+    knock(nodes[1:], lambda: restart(first, old))
+    knock(nodes, lambda: restart(first, new))
+    knock(nodes, lambda: restart(second, new))
+    knock(nodes, lambda: restart(third, new))
+    stored.until(lambda: all(RAISED in node.log() for node in nodes), "all are new")
+    expect_passwords(nodes, OWN)
+    for node in nodes:
+        knock(nodes, lambda at=node: restart(at, new))
+
+
+def change_default(node, *rules):
+    expect(node.do("ACL", "SETUSER", "default", *rules), b"OK", f"ACL SETUSER default {rules}")
+
+
+def try_rules(nodes, new):
+    """What is said of the default user, but not of its password, opens no node; one more password
+    leaves the others, and whoever takes a node's own away means what all have of their own."""
+    change_default(nodes[0], "-debug")
+    expect_passwords(nodes, OWN)
+    for node in nodes:
+        knock(nodes, lambda at=node: restart(at, new))
+    change_default(nodes[1], ">" + ADDED)
+    expect_passwords(nodes, OWN, ADDED)
+    change_default(nodes[2], "<" + OWN[2])
+    for node in nodes:
+        node.password = ADDED
+    expect_passwords(nodes, (ADDED, ADDED, ADDED))
+
+
+def try_one_for_all(nodes, new):
+    """Set on one node, it counts on all, and no unchanged file brings an old one back."""
+    nodes[1].set_password(ALL)
+    for node in nodes:
+        node.password = ALL
+    expect_passwords(nodes, (ALL, ALL, ALL))
+    for node in nodes:
+        knock(nodes, lambda at=node: restart(at, new))
+    verdict = nodes[0].do("RAFT", "VERIFY", stored.PATIENCE_SECONDS * 1000)
+    expect(len(dict(zip(verdict[::2], verdict[1::2]))[b"agree"]), 3, "all nodes have one state")
+
+
+def main(arguments):
+    if len(arguments) != 3 or arguments[2] not in released.NAMES:
+        sys.exit(__doc__)
+    program, folder, release = arguments
+    new = os.path.abspath(os.environ.get("HAMOK_SERVER") or program)
+    try:
+        old = released.server(release, folder)
+    except released.Unavailable as reason:
+        print(f"*** SKIPPED, NOT TESTED: passwords from {release}: {reason} ***")
+        return SKIPPED
+    memory = "/dev/shm"
+    root = tempfile.mkdtemp(prefix="hamok-test-",
+                            dir=memory if os.access(memory, os.W_OK) else None)
+    ports = []
+    for _ in OWN:
+        ports.append(stored.nodes.free_port(ports))
+    members = ",".join(f"127.0.0.1:{port}" for port in ports)
+    nodes = [Node(old, port, os.path.join(root, f"node{port}"), ["--cluster", members], password)
+             for port, password in zip(ports, OWN)]
+    try:
+        for node in nodes:
+            node.start()
+        for node in nodes:
+            node.await_serving()
+        expect_passwords(nodes, OWN)
+        try_upgrade(nodes, old, new)
+        try_rules(nodes, new)
+        try_one_for_all(nodes, new)
+    except (OSError, RuntimeError, redis.RedisError) as error:
+        check(False, f"{type(error).__name__}: {error}")
+        for node in nodes:
+            print(f"--- {node.address}\n{node.log()[-3000:]}")
+    finally:
+        for node in nodes:
+            node.kill()
+        shutil.rmtree(root, ignore_errors=True)
+    return finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,129 @@
+"""Scripts over all commands in a cluster of two versions: the last release beside this build. What a
+command answers becomes state, since scripts store it. So a reply that changes needs a level
+(docs/internals/versioning.md), or the nodes part during an upgrade. Here each command of the corpus is called by a
+script that stores its reply, and the states are compared after each section. Then the old node is upgraded,
+and the scripts try the commands and options of Redis 8 and Valkey 9 again, under both values of redis-compatibility.
+That part is repeated from a82b1c9, which is several levels behind.
+
+usage: tests/versions/test_scripts.py SERVER FOLDER
+  FOLDER  the release's server is built there, once. Without it, ends with 77: skipped
+environment: HAMOK_SERVER, another build to compare"""
+import os
+import sys
+
+from harness import references
+from harness.waits import PATIENCE_SECONDS
+from versions import interface, released, stored
+
+nodes, corpus = stored.nodes, stored.nodes.corpus
+
+SKIPPED = 77
+LEVEL_OF_IFEQ = 9
+STORING = (b"redis.setresp(tonumber(KEYS[1])) local r = redis.pcall(unpack(ARGV)) "
+           b"redis.call('select', 15) redis.call('set', 'reply', cmsgpack.pack(r)) return 1")
+
+
+def request(line, protocol):
+    words = [b"EVAL", STORING, b"1", b"%d" % protocol, *corpus.split_words(line.command)]
+    return (b"*%d\r\n" % len(words)
+            + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words))
+
+
+def run_section(node, section):
+    """How many commands, and how many stored their reply; on one connection, without waiting."""
+    lines = [line for line in section.lines if not line.command.startswith("@")]
+    client = corpus.Client(node.address, 2, timeout=PATIENCE_SECONDS)
+    client.ask("FLUSHALL")
+    stored_replies = 0
+    for protocol in section.protocols:
+        client.send(b"".join(request(line, protocol) for line in lines))
+        stored_replies += client.receive(len(lines)).count(b":1\r\n")
+    client.close()
+    return len(lines) * len(section.protocols), stored_replies
+
+
+def names(rows):
+    """Of all commands, those of subcommands as "acl setuser"."""
+    for row in rows:
+        yield row[0].replace("|", " ")
+        yield from names(row[9])
+
+
+def every_command(node):
+    """The corpus may not know the newest, of which the older node says that there is none."""
+    client = corpus.Client(node.address, 2)
+    section = corpus.Section("names")
+    section.protocols = [2]
+    for name in names(interface.plain(interface.ask(client, "COMMAND"))):
+        section.lines += [corpus.Line(name + words) for words in ("", " a", " a b c d e")]
+    client.close()
+    return "COMMAND", [section]
+
+
+def families(*corpora):
+    return [(f"{reference.name}/{family}", corpus.read(reference.path(family)))
+            for reference in corpora for family in reference.families()]
+
+
+class Failure(Exception):
+    pass
+
+
+def run_families(members, chosen, when):
+    commands = stored_replies = 0
+    for name, sections in chosen:
+        for section in sections:
+            count, count_stored = run_section(members[1], section)
+            commands += count
+            stored_replies += count_stored
+            if not nodes.equal_states(members):
+                raise Failure(f"{when}, {name}, '{section.title}': the nodes' states differ. "
+                              "Has a reply changed without a level?")
+    print(f"{when}: {commands} commands in scripts, {stored_replies} replies stored")
+    if stored_replies <= commands // 2:
+        raise Failure(f"{when}: too few scripts ran")
+
+
+def check_newer_option(node, expected):
+    reply = node.ask("""EVAL "return redis.pcall('set', 'absent', 1, 'ifeq', 0)" 0""")
+    if reply != expected:
+        raise Failure(f"SET IFEQ in a script returned {reply!r} instead of {expected!r}")
+
+
+def upgrade(program, release, folder, older_families):
+    old = released.server(release, folder)
+    newer_families = families(references.REDIS_8, references.VALKEY_9)
+    cluster = nodes.Cluster(program, 2)
+    cluster.nodes[0].command[0] = old
+    with cluster as members:
+        run_families(members, [every_command(members[1]), *older_families, *newer_families],
+                     f"with {os.path.basename(old)}")
+        has_option = released.LEVELS[release] >= LEVEL_OF_IFEQ
+        check_newer_option(members[1], b"$-1\r\n" if has_option else b"-ERR syntax error\r\n")
+        members[0].kill()
+        members[0].command[0] = program
+        members[0].start()
+        cluster.wait_until_served()
+        run_families(members, newer_families, "after the upgrade")
+        nodes.await_ok(members[1], "CONFIG SET redis-compatibility 8")
+        check_newer_option(members[1], b"$-1\r\n")
+        run_families(members, newer_families, "with redis-compatibility 8")
+
+
+def main(arguments):
+    program = os.environ.get("HAMOK_SERVER") or arguments[0]
+    try:
+        upgrade(program, released.NAMES[-1], arguments[1], families(references.REDIS_7))
+        upgrade(program, "a82b1c9", arguments[1], [])
+    except released.Unavailable as reason:
+        print(f"skipped: {reason}")
+        return SKIPPED
+    except Failure as failure:
+        print(f"{failure}\n0 passed, 1 failed")
+        return 1
+    print("1 passed, 0 failed")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,156 @@
+"""Upgrades three shards of the last release before the standalone port, node by node, under a cluster client. A new
+shard's port refuses the keys of an old one with the reason. After the upgrade, every node serves every key.
+Then upgrades the newest release, whose gateways exchange commands with this build's.
+
+usage: tests/versions/test_shards.py SERVER FOLDER
+  FOLDER  the release's server is built there, once. If that is impossible, the test is skipped
+
+Ends with "N passed, N failed"."""
+import collections
+import os
+import signal
+import sys
+
+from harness import balancer, nodes, packages, shards
+from harness.checks import check, expect
+from harness.connection import Connection, request
+from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
+from versions import released
+
+import cases  # noqa: E402
+
+RELEASE = "c6d4864"
+# Two keys for each shard.
+KEYS = [f"{shards.tag_in(*slots)}:{name}" for slots in shards.even_ranges(3) for name in ("a", "b")]
+LIBRARY = "#!lua name=counting\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)"
+
+
+class Upgrade:
+    def __init__(self, server, groups):
+        self.server, self.groups = server, groups
+        self.counts = collections.Counter()
+        expect(groups[1].do("ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@read"), "+OK", "ACL SETUSER")
+        expect(groups[2].do("FUNCTION", "LOAD", LIBRARY), "counting", "FUNCTION LOAD")
+
+    def count(self, client, keys, when):
+        for key in keys:
+            self.counts[key] += 1
+            expect(client.do("INCR", key), self.counts[key], f"INCR {key} {when}")
+
+    def count_as_cluster_client(self, when):
+        with shards.Client(*self.groups) as client:
+            self.count(client, KEYS, when)
+
+    def upgrade(self, group):
+        """The leader comes last. The first node starts from a snapshot, and the others from their logs."""
+        leader = group.leader()
+        ordered = sorted(group, key=lambda node: node is leader)
+        expect(shards.do(ordered[0], "SAVE"), "+OK", "SAVE")
+        for node in ordered:
+            node.process.send_signal(signal.SIGTERM)
+            expect(node.process.wait(PATIENCE_SECONDS), 0, "the exit status")
+            node.command[0] = self.server
+            if node.standalone is None:
+                node.add_standalone_port()
+            group.restart(node)
+            self.count_as_cluster_client(f"after the upgrade of {node.address}")
+        for node in group:
+            wait_until(lambda node=node: "support peer protocol version 22" in node.log(), "the new level", group)
+
+    def mixed(self):
+        """Only the second shard is new."""
+        old, new, _ = self.groups
+        with Connection(nodes.follower(new).standalone) as client:
+            self.count(client, KEYS[2:4], "on the port of the new shard")
+            for command in ("INCR", "GET"):
+                reply = client.do(command, KEYS[0])
+                check("upgrade it to 0.20" in str(reply), f"{command} for an old shard: {reply}")
+            slot = shards.key_slot(KEYS[0])
+            shards.migrate(old, new, (slot, slot))
+            shards.await_agreement(self.groups)
+            self.count(client, KEYS[:2], "after their slot has come from an old shard")
+            shards.migrate(new, old, (slot, slot))
+        self.count_as_cluster_client("after the slot has returned")
+
+    def use_port(self, node):
+        with Connection(node.standalone) as client:
+            # The node may not have the other shards' new levels yet.
+            await_fact(lambda: not shards.is_error(client.do("MGET", *KEYS)), f"MGET on {node.standalone}")
+            self.count(client, KEYS, f"on {node.standalone}")
+            for key in KEYS:
+                self.counts[key] += 1
+                expect(client.do("FCALL", "count", 1, key), self.counts[key], "a function that the release has loaded")
+            expect(client.do("MGET", *KEYS), [str(self.counts[key]) for key in KEYS], "MGET")
+            expect([sorted(client.ask("KEYS *")), client.ask("DBSIZE")], [sorted(KEYS), len(KEYS)], "all keys")
+            expect(client.ask("SELECT 1"), "+OK", "SELECT")
+            self.count(client, ["in database 1"], f"on {node.standalone}")
+            expect([client.ask("SELECT 0"), client.ask("AUTH reader pw"), client.do("GET", KEYS[-1])],
+                   ["+OK", "+OK", str(self.counts[KEYS[-1]])], "a user that the release has created")
+            check(shards.is_error(client.do("INCR", KEYS[-1]), "-NOPERM"), "its permissions")
+
+    def use_all_ports(self):
+        for group in self.groups:
+            for node in group:
+                self.use_port(node)
+
+
+def rolling_upgrade(server, old_server):
+    with shards.Shards(old_server, [3, 3, 1], spread=True) as groups:
+        first, second, third = groups
+        upgrade = Upgrade(server, groups)
+        upgrade.count_as_cluster_client("on the release")
+        upgrade.upgrade(second)
+        upgrade.mixed()
+        upgrade.upgrade(first)
+        upgrade.upgrade(third)
+        upgrade.use_all_ports()
+        with Connection(first[0]) as operator:
+            balancer.ask(operator, "DRAIN", third.node_id())
+            expect(balancer.await_end(operator)["state"], "done", "CLUSTER DRAIN")
+        upgrade.use_port(second[0])
+        check(nodes.equal_states(first) and nodes.equal_states(second), "equal digests")
+
+
+def upgrade_of_gateways(server, old_server):
+    """The logs and snapshots have remote origins, and keys in database 1."""
+    with shards.Shards(old_server, [3, 3, 1], spread=True, standalone=True) as groups:
+        upgrade = Upgrade(server, groups)
+        upgrade.use_all_ports()
+        for group in groups:
+            upgrade.upgrade(group)
+            upgrade.use_all_ports()
+        check(all(nodes.equal_states(group) for group in groups), "equal digests")
+
+
+def port_beside_old_members(server, old_server):
+    """From level 20, MSET is logged with a flag by which an old member would exempt it from maxmemory."""
+    with nodes.Cluster(old_server, 3) as group:
+        new = nodes.follower(group)
+        new.kill()
+        new.command[0] = server
+        new.add_standalone_port()
+        new.start()
+        wait_until(lambda: new.ask("DBSIZE").startswith(b":"), "the new node serves", group)
+        with Connection(new.standalone) as client:
+            expect(client.do("CONFIG", "SET", "maxmemory", client.counted_memory() + (4 << 20)), "+OK", "maxmemory")
+            writes = [request("MSET", f"a{number}", 1, f"b{number}", "x" * 100000) for number in range(100)]
+            client.socket.sendall(b"".join(writes))
+            replies = [client.read()[:4] for _ in writes]
+        expect(set(replies), {"+OK", "-OOM"}, "writes up to maxmemory")
+        for node in group:
+            expect(shards.do(node, "DBSIZE"), 2 * replies.count("+OK"), f"the keys of {node.address}")
+
+
+def main(server, folder):
+    try:
+        old_server, newest = (released.server(name, folder) for name in (RELEASE, released.NAMES[-1]))
+    except released.Unavailable as reason:
+        print(f"*** SKIPPED, NOT TESTED: the upgrade of shards: {reason} ***")
+        return packages.SKIPPED
+    return cases.run([cases.named("rolling_upgrade", rolling_upgrade, old_server),
+                      cases.named("port_beside_old_members", port_beside_old_members, old_server),
+                      cases.named("upgrade_of_gateways", upgrade_of_gateways, newest)], os.path.abspath(server))
+
+
+if __name__ == "__main__":
+    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) == 2 else __doc__)

@@ -1,0 +1,217 @@
+"""What the released versions stored opens: on a copy of each recorded directory this build finds
+the recorded state (by digests, before it writes a word, and as clients see it), goes on writing,
+and has all of it after a restart from its log, and from a snapshot of its own. An export of
+the directory has the same keys, and a recovery from it the same state.
+
+usage: tests/versions/test_stored.py SERVER DIGEST [--quick] [NAME...]
+  --quick  check the digests of all releases, but start servers only for the oldest, the newest and a82b1c9
+environment: HAMOK_SERVER, another build of the server to start instead"""
+import itertools
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+from versions import released, stored
+
+# Behind what was stored: each command with its reply. What was there stays as it was.
+GOES_ON = (
+    (("SELECT", 9), b"OK"),
+    (("SET", "new", "text"), b"OK"),
+    (("RPUSH", "new:list", *range(1000)), 1000),
+    (("SADD", "new:set", 1, 2, "three"), 3),
+    (("HSET", "new:hash", "field", "value"), 1),
+    (("ZADD", "new:zset", 1.5, "member"), 1),
+    (("SELECT", 0), b"OK"),
+    (("COPY", "hash", "new:copy", "DB", 9), 1),
+    (("APPEND", "renamed", ""), 45),
+    (("INCR", "counter"), 43),
+    (("DECR", "counter"), 42),
+    (("RPUSH", "list:nodes", "one more"), 301),
+    (("RPOP", "list:nodes"), b"one more"),
+    (("SADD", "set:many integers", 10**6), 1),
+    (("SREM", "set:many integers", 10**6), 1),
+    (("HINCRBY", "hash", "number", 2), 7),
+    (("HINCRBY", "hash", "number", -2), 5),
+    (("ZADD", "zset:many", "CH", 3, "member:7"), 1),
+    (("ZADD", "zset:many", "CH", 0, "member:7"), 1),
+    (("PTTL", "until:none"), -1),
+    (("EXISTS", "until:past", "until:soon"), 0),
+)
+SINCE_LEVEL_4 = (
+    (("EVALSHA", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db", 0), 1),
+    (("FCALL", "count", 1, "stream"), 4),
+    (("XPENDING", "stream", "group"), [2, b"2-2", b"5-5", [[b"one", b"1"], [b"two", b"1"]]]),
+    (("GETBIT", "bits", 70), 1),
+    (("PFCOUNT", "log:sparse"), 3),
+    (("GEODIST", "places", "Berlin", "Rome", "km"), b"1180.9339"),
+    (("SELECT", 9), b"OK"),
+    (("COPY", "new:list", "new:waited for"), 1),
+    (("BLPOP", "new:waited for", 0), [b"new:waited for", b"0"]),
+    (("XADD", "new:stream", "1-1", "field", "value"), b"1-1"),
+    (("SELECT", 0), b"OK"),
+)
+SINCE_LEVEL_17 = (
+    (("JSON.ARRAPPEND", "json:large", "$.rows", 1), [352]),
+    (("JSON.ARRPOP", "json:large", "$.rows"), [b"1"]),
+    (("BF.MEXISTS", "bloom:grown", 0, 99), [1, 1]),
+    (("CF.EXISTS", "cuckoo:grown", 99), 1),
+)
+SINCE_LEVEL_18 = (
+    (("HSET", "offer:new", "name", "sandals", "price", 3), 2),
+    (("FT.SEARCH", "shop", "sandal", "NOCONTENT"), [1, b"offer:new"]),
+    (("DEL", "offer:new"), 1),
+    (("ACL", "DRYRUN", stored.SEARCHER, "FT.SEARCH", "shop", "*"), b"OK"),
+    (("ACL", "DRYRUN", "reporter", "FT.AGGREGATE", "shop", "*"), b"OK"),
+    (("ACL", "DRYRUN", "reporter", "FT.CURSOR", "READ", "shop", 1), b"OK"),
+)
+STEPS = {3: GOES_ON, 4: SINCE_LEVEL_4, 17: SINCE_LEVEL_17, 18: SINCE_LEVEL_18}
+# The users of level 18 whose rules deny these commands, which come with level 19.
+DENIED_USERS = (stored.SEARCHER, "no-reports")
+DENIED_COMMANDS = (("FT.AGGREGATE", "shop", "*"), ("FT.CURSOR", "READ", "shop", 1))
+DEADLINE = re.compile(r"(\w+ \w+ )(\d+)( .*)")  # type and encoding, deadline, value
+A_DAY_MS = 86400000
+
+
+def is_same(was, now):
+    """A deadline may move by a little: the clock is corrected while this runs."""
+    one, other = (DEADLINE.fullmatch(value or "") for value in (was, now))
+    if was == now or one is None or other is None:
+        return was == now
+    return (one[1], one[3]) == (other[1], other[3]) and abs(int(one[2]) - int(other[2])) < A_DAY_MS
+
+
+class Test:
+    def __init__(self, program, digest, started_releases):
+        self.program, self.digest, self.started_releases = program, digest, started_releases
+        self.passed = self.failed = 0
+
+    def check(self, fact, text):
+        self.passed += bool(fact)
+        self.failed += not fact
+        if not fact:
+            print(f"FAILED {text}")
+
+    def compare(self, what, expected, seen):
+        different = [f"{name}: was {expected.get(name)}, is {seen.get(name)}"
+                     for name in {**expected, **seen}
+                     if not is_same(expected.get(name), seen.get(name))]
+        self.check(not different, what + "".join("\n    " + line for line in different[:20]))
+
+    def go_on(self, name, node):
+        level = stored.level_of(name)
+        for words, reply in (step for since, steps in STEPS.items() if since <= level for step in steps):
+            got = node.do(*words)
+            self.check(got == reply, f"{name}: {words} answers {got}, not {reply}")
+
+    def check_denials(self, name, node):
+        for user, words in itertools.product(DENIED_USERS, DENIED_COMMANDS):
+            verdict = node.do("ACL", "DRYRUN", user, *words)
+            self.check(b"no permissions" in verdict, f"{name}: {words} by {user}: {verdict}")
+
+    def restart(self, name, copy, how):
+        level = stored.level_of(name)
+        before = stored.picture(copy.nodes[0], level)
+        for node in copy.nodes:
+            status = node.end(how)
+            self.check(status == (0 if how == signal.SIGTERM else -how),
+                       f"{name}: ended with {status}")
+        copy.start()
+        for node in copy.data_nodes:
+            self.compare(f"{name}: {node.directory} after {how.name}", before,
+                         stored.picture(node, level))
+            if level >= 18:
+                self.check_denials(name, node)
+
+    def export(self, name, copy, expected):
+        """An export of the first directory has the recorded keys and indexes. Encodings may differ."""
+        def keys(picture):
+            return {what: re.sub(r" \w+", " any", value, count=1) if what.startswith("key ") else value
+                    for what, value in picture.items() if what.startswith(("key ", "search "))}
+        node = stored.Node(self.program, stored.nodes.free_port([]), copy.root + "/exported")
+        os.mkdir(node.directory)
+        result = subprocess.run([self.program, "--dir", copy.nodes[0].directory, "--export",
+                                 node.directory + "/dump.rdb"], capture_output=True, check=False)
+        self.check(result.returncode == 0, f"{name}: export: {result.stderr}")
+        try:
+            node.start()
+            node.await_serving()
+            self.compare(f"{name}: exported", keys(expected),
+                         keys(stored.picture(node, stored.level_of(name))))
+        finally:
+            node.kill()
+
+    def recover(self, name, copy, expected):
+        node = stored.Node(self.program, stored.nodes.free_port([]), copy.root + "/recovered")
+        shutil.copytree(copy.nodes[-1].directory, node.directory)
+        command = [self.program, "--dir", node.directory, "--recover"]
+        inspection = subprocess.run(command, capture_output=True, text=True, check=False)
+        result = subprocess.run([*command, *inspection.stderr.split()[-2:]], capture_output=True, check=False)
+        self.check(result.returncode == 0, f"{name}: recovery: {inspection.stderr}, {result.stderr}")
+        try:
+            node.start()
+            node.await_serving()
+            self.compare(f"{name}: recovered", expected, stored.picture(node, stored.level_of(name)))
+        finally:
+            node.kill()
+
+    def run(self, name):
+        digests, expected = stored.read_state(name)
+        level = stored.level_of(name)
+        with stored.Copy(name, self.program) as copy:
+            self.compare(f"{name}: digests", digests, copy.digests(self.digest))
+            if os.path.dirname(name) not in self.started_releases:
+                return
+            self.export(name, copy, expected)
+            if os.path.basename(name) in ("cluster", "killed", "witness"):
+                self.recover(name, copy, expected)
+            copy.start()
+            for node in copy.data_nodes:
+                self.compare(f"{name}: {node.directory}", expected, stored.picture(node, level))
+            self.go_on(name, copy.data_nodes[-1])
+            self.restart(name, copy, signal.SIGTERM)
+            for node in copy.nodes:
+                self.check(node.do("RAFT", "SNAPSHOT") > 0, f"{name}: a snapshot")
+            self.restart(name, copy, signal.SIGKILL)
+            seen = {what: value for what, value in stored.picture(copy.nodes[0], level).items()
+                    if not what.startswith("key 9 ")}
+            self.compare(f"{name}: what was stored, at the end", expected, seen)
+            for node in copy.nodes:
+                log = node.log().lower()
+                self.check(not any(word in log for word in ("damaged", "corrupt", "storage fault")),
+                           f"{name}: nothing is damaged:\n{node.log()}")
+
+    def run_all(self, names):
+        for name in names:
+            try:
+                self.run(name)
+            except (OSError, RuntimeError, stored.redis.RedisError) as error:
+                self.check(False, f"{name}: {type(error).__name__}: {error}")
+
+
+def main(arguments):
+    if len(arguments) < 2:
+        sys.exit(__doc__)
+    started_releases = released.PREBUILT if "--quick" in arguments else released.NAMES
+    program, digest, *names = (argument for argument in arguments if argument != "--quick")
+    program = os.environ.get("HAMOK_SERVER") or program
+    # Nodes mostly wait for elections, so the kinds run in parallel. The clusters share their
+    # addresses, so they run one after another.
+    kinds = {}
+    for name in names or stored.NAMES:
+        kind = os.path.basename(name)
+        kinds.setdefault("cluster" if kind == "witness" else kind, []).append(name)
+    tests = [Test(program, digest, started_releases) for _ in kinds]
+    with ThreadPoolExecutor(len(kinds)) as pool:
+        list(pool.map(Test.run_all, tests, kinds.values()))  # raises what nobody expected
+    passed = sum(test.passed for test in tests)
+    failed = sum(test.failed for test in tests)
+    print(f"{passed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,21 @@
+"""Seeds for the random cases of scripts/test --long."""
+import itertools
+import os
+import random
+import time
+
+
+def fresh():
+    """A seed that differs from run to run, unless HAMOK_SEED names one. A failure's output shows it."""
+    seed = int(os.environ.get("HAMOK_SEED") or random.SystemRandom().randrange(10 ** 6, 10 ** 9))
+    print(f"HAMOK_SEED={seed}", flush=True)
+    return seed
+
+
+def for_seconds(seconds):
+    """Consecutive seeds from a fresh one, until the time is up."""
+    deadline = time.monotonic() + seconds
+    for seed in itertools.count(fresh()):
+        yield seed
+        if time.monotonic() > deadline:
+            return

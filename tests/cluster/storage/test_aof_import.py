@@ -1,37 +1,32 @@
 """An import of Redis's append-only files loses no write: it gives the same values, or it fails and says why.
 
-usage: tests/cluster/storage/test_aof_import.py SERVER [SEED [SEQUENCES]]
-
 The whole corpus and seeded random commands go to the redis-server on PATH. Its AOF is then loaded by a second
-redis-server and by SERVER, and all values are compared. Ends with "N passed, N failed"."""
+redis-server and by Hamok, and all values are compared."""
 import contextlib
-import ctypes
 import glob
 import os
 import pwd
 import shutil
 import subprocess
-import sys
 import tempfile
+from unittest import mock
+
+import pytest
 
 from compare import sides
 from compare.grammar import read_commands
 from compare.sequences import Sequences
-from compare.values import take_dumps
-from harness import corpus, nodes
+from compare.values import BY_NAME, take_dumps
+from harness import build, corpus, nodes, scope, seeds
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.dataset import all_values, ask_all, normalize
 from harness.nodes import RedisServer
-from harness.process import die_with_parent
+from harness.process import die_with_parent, prctl
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers]
 
-
-PROGRAM = os.path.abspath(sys.argv[1])
-SEED = int(sys.argv[2]) if len(sys.argv) > 2 else 1
-SEQUENCES = int(sys.argv[3]) if len(sys.argv) > 3 else 400
 MANY = 1_100_000
 USED_DATABASES = [db for db in range(16) if db != 11]
 
@@ -68,22 +63,21 @@ def write(directory, name, data):
 @contextlib.contextmanager
 def new_node(aof=None):
     """A node that has not been started."""
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
-        node = nodes.Node(PROGRAM, nodes.free_port([]), os.path.join(root, "node"), ["--save", ""])
-        os.mkdir(node.directory)
-        if aof is not None:
-            write(node.directory, "appendonly.aof", aof)
-        try:
-            yield node
-        finally:
-            node.kill()
+    cluster = nodes.Cluster(build.SERVER, 1, ["--save", ""])
+    (node,) = cluster.nodes
+    os.mkdir(node.directory)
+    if aof is not None:
+        write(node.directory, "appendonly.aof", aof)
+    try:
+        yield node
+    finally:
+        cluster.__exit__()
 
 
 def serve(node):
     node.start()
     await_fact(lambda: node.process.poll() is not None or node.ask("DEL served") == b":0\r\n", "the node serves")
-    if node.process.poll() is not None:
-        sys.exit(node.log())
+    check(node.process.poll() is None, node.log())
     return Connection(node)
 
 
@@ -92,7 +86,7 @@ def obey_permissions():
     pr_capbset_drop, cap_dac_override, cap_dac_read_search = 24, 1, 2
     die_with_parent()
     for capability in (cap_dac_override, cap_dac_read_search):
-        ctypes.CDLL(None).prctl(pr_capbset_drop, capability, 0, 0, 0)
+        prctl(pr_capbset_drop, capability, 0, 0, 0)
 
 
 def refusal(node):
@@ -109,7 +103,7 @@ def refusal(node):
 
 def compare_import(aof, title):
     """Returns the number of keys."""
-    with new_node(aof) as node, tempfile.TemporaryDirectory(prefix="hamok-test-") as directory:
+    with new_node(aof) as node, tempfile.TemporaryDirectory(dir=scope.directory()) as directory:
         write(directory, "appendonly.aof", aof)
         with RedisServer("appendonly yes", f"dir {directory}") as redis:
             serve(node).close()
@@ -196,9 +190,10 @@ def run_section(source, name, section):
         client.close()
 
 
+@pytest.mark.redis_7_0
 def test_corpus():
     sections = [(os.path.basename(path).removesuffix(".corpus"), section)
-                for path in sorted(glob.glob(f"{TESTS}/corpus/*.corpus")) for section in corpus.read(path)]
+                for path in sorted(build.TESTS.glob("corpus/*.corpus")) for section in corpus.read(path)]
     # FLUSHALL deletes the archive, so each one needs an import before it. These are short while the AOF is.
     sections.sort(key=lambda pair: not any(map(flushes_all, pair[1].lines)))
     with RedisServer(*Source.SETTINGS) as redis:
@@ -208,21 +203,32 @@ def test_corpus():
         check(compare_import(source.aof(), "corpus") > 2000, "the corpus leaves thousands of values")
 
 
-def test_random_commands():
-    with RedisServer(*Source.SETTINGS) as redis, new_node() as node:
+def compare_random_commands(seed, count):
+    payloads = {"serialized-value": BY_NAME["serialized-value"].copy()}  # take_dumps() adds to them
+    with RedisServer(*Source.SETTINGS) as redis, new_node() as node, mock.patch.dict(BY_NAME, payloads):
         source, side = Source(redis), sides.Side("redis", redis.address)
         serve(node).close()
         known = read_commands(sides.Side("hamok", node.address).value)
         take_dumps(side)
-        sequences = Sequences({name: row for name, row in read_commands(side.value).items() if name in known}, SEED)
-        for number in range(SEQUENCES):
+        sequences = Sequences({name: row for name, row in read_commands(side.value).items() if name in known}, seed)
+        for number in range(count):
             source.flush()
             commands = [asked.words for step in sequences.make(number) for asked in step]
             ask_all(side.client(2), commands)
             source.archive(f"sequence {number}", [word for words in commands for word in words if len(word) == 2])
-        check(compare_import(source.aof(), f"seed {SEED}") > SEQUENCES, "the sequences leave values")
+        check(compare_import(source.aof(), f"seed {seed}") > count, "the sequences leave values")
         source.rewrite()
-        compare_import(source.aof(), f"seed {SEED}, rewritten")
+        compare_import(source.aof(), f"seed {seed}, rewritten")
+
+
+def test_random_commands():
+    compare_random_commands(1, 400)
+
+
+@pytest.mark.long
+def test_random_commands_with_fresh_seeds():
+    for seed in seeds.for_seconds(20):
+        compare_random_commands(seed, 400)
 
 
 # --- single cases ----------------------------------------------------------------------------
@@ -300,11 +306,3 @@ def test_many_arguments():
         with contextlib.suppress(ConnectionError):
             client.socket.sendall(b"*2147483647\r\n" + b"$0\r\n\r\n" * 2_000_000)
         check(client.ends(), "the memory for arguments counts towards client-query-buffer-limit")
-
-
-if os.access("/dev/shm", os.W_OK):
-    tempfile.tempdir = "/dev/shm"
-for test in (test_approximate_trimming, test_forms_of_other_versions, test_errors_fail_the_import,
-             test_unreadable_files, test_many_arguments, test_random_commands, test_corpus):
-    test()
-sys.exit(finish())

@@ -1,34 +1,29 @@
-"""In a call trace, a directory sync follows each rename, and precedes the reply of the command that caused it.
-
-usage: tests/cluster/storage/test_durable_files.py SERVER TRACER
-
-Ends with "N passed, N failed"."""
+"""In a call trace, a directory sync follows each rename, and precedes the reply of the command that caused it."""
 import contextlib
 import os
 import pathlib
 import re
 import subprocess
-import sys
 
-import cases
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
-TRACER = os.path.abspath(cases.ARGUMENTS[1])
+pytestmark = pytest.mark.no_sanitizers
 
 
 @contextlib.contextmanager
 def traced_node():
     """Its configuration and ACL file are outside the data directory."""
-    cluster = nodes.Cluster(PROGRAM, 1)
+    cluster = nodes.Cluster(build.SERVER, 1)
     root, (node,) = pathlib.Path(cluster.root), cluster.nodes
     (root / "users.acl").write_text("user reader on nopass +get\n")
     (root / "hamok.conf").write_text(f"aclfile {root}/users.acl\n")
     node.trace = root / "trace"
-    node.traced = ["env", f"LD_PRELOAD={TRACER}", f"HAMOK_TRACE_FILE={node.trace}", PROGRAM]
+    node.traced = ["env", "LD_PRELOAD=" + build.preload("tracer"), f"HAMOK_TRACE_FILE={node.trace}", build.SERVER]
     node.command[:1] = [*node.traced, str(root / "hamok.conf")]
     with cluster:
         yield cluster, node
@@ -60,7 +55,7 @@ def expect_synced(node, *names):
     expect(set(names) - {name for name, _, _ in found}, set(), "renames that the trace lacks")
 
 
-def replies():
+def test_replies():
     with traced_node() as (_, node):
         for command, name in ("CONFIG REWRITE", "hamok.conf"), ("ACL SAVE", "users.acl"), ("SAVE", "dump.rdb"):
             start = len(read_trace(node))
@@ -70,7 +65,7 @@ def replies():
             check((name, True, True) in found, f"{command} replies when {name} is durable: {found}")
 
 
-def life_of_a_directory():
+def test_life_of_a_directory():
     with traced_node() as (cluster, node):
         def run_tool(*arguments):
             return subprocess.run([*node.traced, "--dir", node.directory, *arguments], capture_output=True, text=True,
@@ -95,12 +90,9 @@ def life_of_a_directory():
         expect_synced(node, "before-restore-1", "snapshot.rdb", "dump.rdb")
 
 
-def no_private_copies():
+def test_no_private_copies():
     """Covers the paths that the traces do not reach."""
-    sources = pathlib.Path(__file__).resolve().parents[2] / "src"
+    sources = build.ROOT / "src"
     callers = {path.name for path in sources.rglob("*.[ch]")
                if re.search(r"\b(rename|renameat2?|directory_sync)\(", path.read_text())}
     expect(callers, {"disk.c", "durable_file.c", "durable_file.h"}, "files that rename, or sync an open directory")
-
-
-sys.exit(cases.run([replies, life_of_a_directory, no_private_copies]))

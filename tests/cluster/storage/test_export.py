@@ -1,29 +1,28 @@
-"""hamok-server --export: an RDB file from a stopped node's directory, which stays as it is.
-
-usage: tests/cluster/storage/test_export.py SERVER
-
-Ends with "N passed, N failed"."""
+"""hamok-server --export: an RDB file from a stopped node's directory, which stays as it is."""
 import hashlib
 import os
 import pathlib
 import re
 import shutil
 import subprocess
-import sys
-import tempfile
 import time
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.process import suspend
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(sys.argv[1])
 NOBODY = 65534
-SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="hamok-test-"))
-FILE = SCRATCH / "out.rdb"
+FILE = pathlib.Path("out.rdb")
+
+
+@pytest.fixture(autouse=True)
+def working_directory(directory, monkeypatch):
+    monkeypatch.chdir(directory)
 
 
 def fingerprint(directory):
@@ -31,9 +30,9 @@ def fingerprint(directory):
             for path in pathlib.Path(directory).iterdir()}
 
 
-def run(*arguments, program=PROGRAM, **options):
+def run(*arguments, program=build.SERVER, **options):
     return subprocess.run([program, *map(str, arguments)], capture_output=True, text=True,
-                          check=False, cwd=SCRATCH, timeout=PATIENCE_SECONDS, **options)
+                          check=False, timeout=PATIENCE_SECONDS, **options)
 
 
 def export(directory, *arguments):
@@ -43,7 +42,7 @@ def export(directory, *arguments):
     result = run("--dir", directory, "--export", FILE.name, *arguments)
     expect((result.returncode, result.stderr), (0, ""), f"export {arguments}")
     expect(fingerprint(directory), before, "the directory is unchanged")
-    with RedisServer(f"dir {SCRATCH}", f"dbfilename {FILE.name}") as redis:
+    with RedisServer(f"dir {os.getcwd()}", f"dbfilename {FILE.name}") as redis:
         client = Connection(redis)
         await_fact(lambda: client.ask("PING") == "+PONG", "Redis loads the file")
         return {key: client.do("GET", key) for key in client.ask("KEYS *")}
@@ -54,7 +53,7 @@ def expect_refusal(text, *arguments):
     result = run(*arguments)
     check(result.returncode == 1 and text in result.stderr and result.stderr.count("\n") == 1,
           f"{arguments} is refused with {text!r}: {result.returncode}, {result.stderr}")
-    expect(list(SCRATCH.glob("out*")), [], "no file is left")
+    expect(list(FILE.parent.glob("out*")), [], "no file is left")
     return result.stderr
 
 
@@ -65,12 +64,11 @@ def flip(path, offset):
 
 
 def copy_of(node):
-    return pathlib.Path(shutil.copytree(node.directory, tempfile.mkdtemp(dir=SCRATCH),
-                                        dirs_exist_ok=True))
+    return pathlib.Path(shutil.copytree(node.directory, scope.directory(), dirs_exist_ok=True))
 
 
 def test_lost_majority():
-    with nodes.Cluster(PROGRAM, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         leader = nodes.leader(cluster)
         client = Connection(leader)
         client.do("EVAL", "redis.call('set', 'script', 'ran')", 0)
@@ -82,7 +80,7 @@ def test_lost_majority():
         found = [export(node.directory) for node in cluster]
         check(found.count({"script": "ran", "k": "v"}) >= 2, f"a majority has the write: {found}")
         export(cluster[found.index({"script": "ran", "k": "v"})].directory)
-    with nodes.Cluster(PROGRAM, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         node.kill()
         shutil.rmtree(node.directory)
         os.mkdir(node.directory)
@@ -99,7 +97,7 @@ def test_lost_majority():
 
 
 def test_uncommitted_entries():
-    with nodes.Cluster(PROGRAM, 3, ["--raft-election-timeout", "1000"]) as cluster:
+    with nodes.Cluster(build.SERVER, 3, ["--raft-election-timeout", "1000"]) as cluster:
         leader = nodes.leader(cluster)
         client = Connection(leader)
         for node in cluster:
@@ -121,7 +119,8 @@ def mark(client):
     return index, f"{moment:.3f}"
 
 
-def test_limits(node):
+def write_history(node):
+    """Returns the index before the first write, and a mark after each of the first two."""
     client = Connection(node)
     before_all = client.info("raft_last_applied_index")
     client.ask("SET early 1")
@@ -132,11 +131,31 @@ def test_limits(node):
     client.ask("FLUSHALL")
     client.ask("SET after the-mistake")
     client.ask("SET last 3")
+    return before_all, first, second
+
+
+def stop(node):
+    node.process.terminate()
+    node.process.wait()
+
+
+@pytest.fixture
+def node():
+    """A stopped node with that history."""
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        write_history(node)
+        stop(node)
+        yield node
+
+
+@pytest.mark.cluster(nodes=1)
+def test_limits(cluster):
+    (node,) = cluster
+    before_all, first, second = write_history(node)
     result = run("--dir", node.directory, "--export", FILE)
     check(result.stdout.startswith("Exported 2 keys") and "the node is running" in result.stderr,
           f"a running node: {result}")
-    node.process.terminate()
-    node.process.wait()
+    stop(node)
     expect(export(node.directory), {"after": "the-mistake", "last": "3"}, "without a limit")
     for (index, moment), keys in (first, {"early": "1"}), (second, {"early": "1", "late": "2"}):
         expect(export(node.directory, "--until-index", index), keys, "until an index")
@@ -146,7 +165,7 @@ def test_limits(node):
                    "--until-index", 10**6)
 
 
-def test_arguments(node):
+def test_arguments(node, directory):
     usual = ("--dir", node.directory, "--export", FILE)
     for text, arguments in (
             ("requires --dir", ("--export", FILE)),
@@ -160,11 +179,11 @@ def test_arguments(node):
             ("requires the index", (*usual, "--until-index", -1)),
             ("No such file", ("--dir", "missing", "--export", FILE)),
             ("No such file", (*usual[:3], "missing/out.rdb")),
-            ("not a regular file", (*usual[:3], SCRATCH)),
+            ("not a regular file", (*usual[:3], directory)),
             ("choose a path outside", (*usual[:3], f"{node.directory}/dump.rdb")),
-            ("'node' is missing", ("--dir", tempfile.mkdtemp(dir=SCRATCH), "--export", FILE))):
+            ("'node' is missing", ("--dir", scope.directory(), "--export", FILE))):
         expect_refusal(text, *arguments)
-    check(not (SCRATCH / "missing").exists(), "no directory is created")
+    check(not (directory / "missing").exists(), "no directory is created")
 
 
 def test_corruption(node):
@@ -181,22 +200,22 @@ def test_corruption(node):
     expect_refusal("'node' is corrupt", "--dir", copy, "--export", FILE)
 
 
-def test_read_only(node):
-    copy, target = copy_of(node), pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
+def test_read_only(node, directory):
+    copy, target = copy_of(node), pathlib.Path(scope.directory())
+    scope.on_exit(copy.chmod, 0o755)
     for path in copy.iterdir():
         path.chmod(0o444)
-    for path, mode in (copy, 0o555), (target, 0o777), (SCRATCH, 0o755):
+    for path, mode in (copy, 0o555), (target, 0o777), (directory, 0o755):
         path.chmod(mode)
-    unprivileged = {"user": NOBODY, "program": shutil.copy(PROGRAM, target)}
+    unprivileged = {"user": NOBODY, "program": shutil.copy(build.SERVER, target)}
     result = run("--dir", copy, "--export", target / "a.rdb",
                  **(unprivileged if os.geteuid() == 0 else {}))
     check(result.stdout.startswith("Exported 2 keys"), f"a read-only directory: {result}")
     expect((target / "a.rdb").stat().st_mode & 0o777, 0o600, "only the owner can read the file")
-    copy.chmod(0o755)
 
 
 def test_compacted_log():
-    with nodes.Cluster(PROGRAM, 1, ["--raft-log-retain", "0"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--raft-log-retain", "0"]) as (node,):
         client = Connection(node)
         while os.path.exists(os.path.join(node.directory, "log-0000000001")):
             client.do("SET", "large", "x" * 500000)
@@ -209,20 +228,3 @@ def test_compacted_log():
             check("large" in export(node.directory, *earliest.split()), f"{earliest} works")
         os.remove(os.path.join(node.directory, "snapshot.rdb"))
         expect_refusal("is missing", *usual)
-
-
-def main():
-    try:
-        test_lost_majority()
-        test_uncommitted_entries()
-        with nodes.Cluster(PROGRAM, 1) as (node,):
-            for test in test_limits, test_arguments, test_corruption, test_read_only:
-                test(node)
-        test_compacted_log()
-    finally:
-        shutil.rmtree(SCRATCH)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,25 +1,22 @@
 """RDB files with the records of modules, or of a newer version: as a dump, as the base of an AOF, in a full sync
-and in --convert-dump.
-
-usage: tests/cluster/storage/test_foreign_dumps.py SERVER
-Ends with "N passed, N failed"."""
+and in --convert-dump."""
 import contextlib
-import os
 import pathlib
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 
-from harness import module_values as values, nodes
+import pytest
+
+from harness import build, module_values as values, nodes, scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import await_log
 from harness.waits import await_fact
 
 PAGE = "docs/start/migrate-from-redis.md"
-RECORDINGS = pathlib.Path(__file__).resolve().parent.parent / "data" / "search"
+RECORDINGS = build.TESTS / "data" / "search"
 RELAXED = ["--rdb-version-check", "relaxed"]
 # As Redis with RediSearch 2.2 writes them if there is no index: one without values, and one with a count of 0.
 EMPTY_RECORDS = bytes.fromhex("f7 81b1c76dca97b4d001 0201 00" "f7 817edfe29dd7b1d012 0201 0200 00")
@@ -50,47 +47,48 @@ def as_aof(data):
 
 
 @contextlib.contextmanager
-def started(server, files, *arguments):
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
-        node = nodes.Node(server, nodes.free_port([]), f"{root}/node", arguments)
-        for name, data in files.items():
-            path = pathlib.Path(node.directory, name)
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_bytes(data)
-        try:
-            node.start()
-            yield node
-        finally:
-            node.kill()
+def started(files, *arguments):
+    cluster = nodes.Cluster(build.SERVER, 1, arguments)
+    (node,) = cluster.nodes
+    for name, data in files.items():
+        path = pathlib.Path(node.directory, name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(data)
+    try:
+        node.start()
+        yield node
+    finally:
+        cluster.__exit__()
 
 
 def await_key(node, title):
     await_fact(lambda: node.ask("GET key") == VALUE, f"{title}: the key is loaded")
 
 
-def expect_refusal(server, files, texts, *arguments):
-    with started(server, files, *arguments) as node:
+def expect_refusal(files, texts, *arguments):
+    with started(files, *arguments) as node:
         status = node.process.wait(nodes.READY_SECONDS)
         check(status == 1 and all(text in node.log() for text in [*texts, PAGE]), f"{texts}: {node.log()}")
 
 
-def imports(server, form):
-    with started(server, form(STACK)) as node:
+@pytest.mark.parametrize("form", [as_dump, as_aof])
+def test_imports(form):
+    with started(form(STACK)) as node:
         await_key(node, "empty records")
         check(": scdtype00, ft_index0\n" in node.log(), f"the log names each module once: {node.log()}")
-    expect_refusal(server, form(WITH_DATA), ["ft_index0", "--drop-modules"])
-    expect_refusal(server, form(NEWER), ["RDB version 15", "rdb-version-check relaxed"])
-    expect_refusal(server, form(rdb(b"\x40", magic=b"REDIS0015")), ["unknown type 64"], *RELAXED)
-    with started(server, form(NEWER), *RELAXED) as node:
+    expect_refusal(form(WITH_DATA), ["ft_index0", "--drop-modules"])
+    expect_refusal(form(NEWER), ["RDB version 15", "rdb-version-check relaxed"])
+    expect_refusal(form(rdb(b"\x40", magic=b"REDIS0015")), ["unknown type 64"], *RELAXED)
+    with started(form(NEWER), *RELAXED) as node:
         await_key(node, "a newer version")
 
 
-def payloads(server):
+def test_payloads():
     words = [b"RESTORE", b"other", b"0", NEWER_PAYLOAD]
     command = b"*4\r\n" + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
     files = {"appendonly.aof": rdb(PLAIN_KEY) + command}
-    expect_refusal(server, files, ["DUMP payload version"])
-    with started(server, files, *RELAXED) as node:
+    expect_refusal(files, ["DUMP payload version"])
+    with started(files, *RELAXED) as node:
         await_key(node, "a newer payload")
         expect(node.ask("GET other"), b"$1\r\nv\r\n", "the restored key")
         restore = 'FUNCTION RESTORE "%s"' % "".join(f"\\x{byte:02x}" for byte in NO_FUNCTIONS)
@@ -108,10 +106,18 @@ class Source(threading.Thread):
         self.data, self.listener = data, socket.create_server(("127.0.0.1", nodes.free_port([])))
         self.directive = ["--replicaof", *map(str, self.listener.getsockname())]
         self.start()
+        scope.on_exit(self.stop)
 
     def run(self):
-        while True:
-            threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
+
+    def stop(self):
+        """The thread of a connection ends with its node."""
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.join()
+        self.listener.close()
 
     def serve(self, peer):
         connection = Connection.__new__(Connection)
@@ -123,23 +129,23 @@ class Source(threading.Thread):
             connection.file.read()
 
 
-def full_syncs(server):
-    with started(server, {}, *Source(STACK).directive) as node:
+def test_full_syncs():
+    with started({}, *Source(STACK).directive) as node:
         await_key(node, "a full sync with empty records")
         await_log(node, "in the full sync: scdtype00, ft_index0\n")
-    with started(server, {}, *Source(WITH_DATA).directive) as node:
+    with started({}, *Source(WITH_DATA).directive) as node:
         await_log(node, f"--drop-modules (see {PAGE})")
     source = Source(NEWER)
-    with started(server, {}, *source.directive) as node:
+    with started({}, *source.directive) as node:
         await_log(node, "set rdb-version-check relaxed")
         nodes.await_ok(node, "CONFIG SET rdb-version-check relaxed")
         nodes.await_ok(node, "REPLICAOF " + " ".join(source.directive[1:]))
         await_key(node, "a repeated full sync of a newer version")
-    with started(server, as_dump(rdb(magic=b"REDIS0015")), *source.directive, *RELAXED) as node:
+    with started(as_dump(rdb(magic=b"REDIS0015")), *source.directive, *RELAXED) as node:
         await_key(node, "the setting applies to the first full sync of a former replica")
 
 
-def indexes(server):
+def test_indexes():
     dump, lacking, aof = ((RECORDINGS / name).read_bytes()
                           for name in ("hash-indexes.rdb", "synonyms-and-dictionary.rdb", "replicated.aof"))
     # Without the commands of vector sets. The first three commands then create an index and its alias again.
@@ -147,59 +153,44 @@ def indexes(server):
     commands += b"*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n" + VALUE
     for title, files, arguments in (("an AOF", {"appendonly.aof": dump + commands}, []),
                                     ("a source", {}, Source(dump, commands).directive)):
-        with started(server, files, *arguments) as node:
+        with started(files, *arguments) as node:
             await_key(node, title)
             client = Connection(node)
             expect(values.indexes(client), ["a", "full", "plain", "vectors"], f"the indexes of {title}")
             expect([values.definition(client, alias)[1] for alias in ("current", "one")], ["+full", "+a"], "aliases")
-    expect_refusal(server, as_dump(lacking), ['"words" uses PHONETIC', "--drop-modules"])
+    expect_refusal(as_dump(lacking), ['"words" uses PHONETIC', "--drop-modules"])
     for form in (as_dump, as_aof):
-        expect_refusal(server, form(dump), ["feature level 18"], "--raft-peer-protocol", "17")
-    with started(server, {}, *Source(dump).directive, "--raft-peer-protocol", "17") as node:
+        expect_refusal(form(dump), ["feature level 18"], "--raft-peer-protocol", "17")
+    with started({}, *Source(dump).directive, "--raft-peer-protocol", "17") as node:
         await_log(node, 'data of the module "ft_index0": not supported by this version')
-    printed, output = convert(server, lacking, "--keep-modules", "all", "--drop-modules")
-    check(printed.startswith('Dropped the search index "words": it uses PHONETIC') and output == convert(server, rdb())[1],
+    printed, output = convert(lacking, "--keep-modules", "all", "--drop-modules")
+    check(printed.startswith('Dropped the search index "words": it uses PHONETIC') and output == convert(rdb())[1],
           printed)
-    check('FILTER "@n > 0"' in convert(server, dump)[0], "the printed commands are quoted")
+    check('FILTER "@n > 0"' in convert(dump)[0], "the printed commands are quoted")
 
 
-def convert(server, data, *options):
+def convert(data, *options):
     with tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
         pathlib.Path(root, "in.rdb").write_bytes(data)
-        done = subprocess.run([server, "--convert-dump", "in.rdb", "out.rdb", "--for", "redis-7.0", *options],
+        done = subprocess.run([build.SERVER, "--convert-dump", "in.rdb", "out.rdb", "--for", "redis-7.0", *options],
                               cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         output = pathlib.Path(root, "out.rdb")
         expect(output.exists(), done.returncode == 0, f"{options}: only a success has an output")
         return done.stdout, output.read_bytes() if output.exists() else None
 
 
-def conversions(server):
-    _, plain = convert(server, rdb(PLAIN_KEY))
+def test_conversions():
+    _, plain = convert(rdb(PLAIN_KEY))
     wrote = "Wrote 1 keys to out.rdb for Redis 7.0.\n"
     skipped = "Skipped the empty records of these modules: scdtype00, ft_index0.\n"
-    expect(convert(server, STACK), (wrote + skipped, plain), "empty records")
+    expect(convert(STACK), (wrote + skipped, plain), "empty records")
     dropped = ("Dropped data of the module ft_index0 that belongs to no key.\n"
                'Dropped a key of the module ReJSON-RL in database 2: "doc\\n"\n')
-    expect(convert(server, WITH_DATA, "--drop-modules"),
+    expect(convert(WITH_DATA, "--drop-modules"),
            (dropped + wrote + "Dropped 1 keys of modules.\n" + skipped, plain), "--drop-modules")
-    expect(convert(server, NEWER, *RELAXED), (wrote, plain), "a newer version")
+    expect(convert(NEWER, *RELAXED), (wrote, plain), "a newer version")
     for data, options, text in ((WITH_DATA, [], "add --drop-modules"), (NEWER, [], "add --rdb-version-check relaxed"),
                                 (NEWER, ["--rdb-version-check", "strict"], PAGE), (STACK, RELAXED[:1], "usage"),
                                 (STACK, ["--rdb-version-check", "no"], "usage"), (STACK, ["--drop"], "usage")):
-        printed, output = convert(server, data, *options)
+        printed, output = convert(data, *options)
         check(text in printed and output is None, f"{options}: {printed}")
-
-
-def main(server):
-    server = os.path.abspath(os.environ.get("HAMOK_SERVER") or server)
-    imports(server, as_dump)
-    imports(server, as_aof)
-    payloads(server)
-    full_syncs(server)
-    conversions(server)
-    indexes(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)

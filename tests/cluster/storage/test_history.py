@@ -1,11 +1,5 @@
-"""raft-history, and --export and --list on it: point-in-time restore.
-
-usage: tests/cluster/storage/test_history.py SERVER [--long SHIFTED_CLOCK_LIBRARY]
-
---long runs the cases that write much or wait: a small volume, crashes, expiry and clock steps. With
-HAMOK_SERVER_0_9, the path of that release, it also runs a rollback.
-
-Ends with "N passed, N failed"."""
+"""raft-history, and --export and --list on it: point-in-time restore."""
+import concurrent.futures
 import contextlib
 import ctypes
 import datetime
@@ -13,23 +7,24 @@ import os
 import pathlib
 import random
 import re
+import shlex
 import shutil
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.examples import Section, check_step, run_in_terminal
 from harness.nodes import RedisServer
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(sys.argv[1])
-SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="hamok-test-"))
-FILE = SCRATCH / "dump.rdb"
+pytestmark = pytest.mark.no_sanitizers
+
+FILE = pathlib.Path("dump.rdb")
 PAGE = "docs/operate/point-in-time-restore.md"
 ISO_TIME = r"\d{4}-\d\d-\d\dT[\d:.]+Z"
 WITH_HISTORY = ["--raft-history", "1h", "--raft-log-retain", "0"]
@@ -38,8 +33,13 @@ MB = 1 << 20
 CLONE_NEWNS = 0x20000
 
 
+@pytest.fixture(autouse=True)
+def working_directory(directory, monkeypatch):
+    monkeypatch.chdir(directory)
+
+
 def run(directory, *arguments):
-    return subprocess.run([PROGRAM, "--dir", str(directory), *map(str, arguments)], capture_output=True,
+    return subprocess.run([build.SERVER, "--dir", str(directory), *map(str, arguments)], capture_output=True,
                           text=True, check=False, timeout=PATIENCE_SECONDS)
 
 
@@ -93,14 +93,14 @@ def restart(node):
 
 
 @contextlib.contextmanager
-def writing(node, command, count_max=100000):
+def writing(node, command, count_max=100000, pause_seconds=0):
     """Sends command(1), command(2), ... one after the other. Yields the list of their replies."""
     replies, stop = [], threading.Event()
 
     def write():
         with contextlib.suppress(OSError):
             client = Connection(node)
-            while not stop.is_set() and len(replies) < count_max:
+            while not stop.wait(pause_seconds) and len(replies) < count_max:
                 replies.append(client.do(*command(len(replies) + 1)))
 
     thread = threading.Thread(target=write)
@@ -128,15 +128,16 @@ class Manual:
             if "--no-block" not in command:
                 await_fact(lambda: node.ask("DEL served") == b":0\r\n", "the cluster serves")
             return 0, ""
-        for text, real in {**self.samples, "/backup": SCRATCH, "/var/lib/hamok": node.directory,
-                           "hamok-server": PROGRAM, "redis-cli": f"redis-cli -p {node.address[1]}"}.items():
+        for text, real in {**self.samples, "/backup": os.getcwd(), "/var/lib/hamok": node.directory,
+                           "hamok-server": shlex.quote(build.SERVER),
+                           "redis-cli": f"redis-cli -p {node.address[1]}"}.items():
             command = re.sub(f"(?<![^ ]){re.escape(text)}", str(real), command)
         status, output = run_in_terminal(["bash", "-ec", command])
         if found := re.search(r"--before \S+", output):
             self.samples["--before 5312:7"] = found[0]
         for pattern, sample in ((ISO_TIME, "2023-11-14T22:13:20.250Z"), (r"\d+:\d+(?=  )", "5312:7"),
                                 (r"\d+ keys", "20000 keys"), (r"since:[1-9]\d+", "since:1700000000"),
-                                (re.escape(str(SCRATCH)), "/backup")):
+                                (re.escape(os.getcwd()), "/backup")):
             output = re.sub(pattern, sample, output)
         return status, output
 
@@ -153,12 +154,12 @@ def send_together(node, *commands):
     return [client.read() for _ in commands]
 
 
-def test_manual():
+def test_manual(directory):
     """A FLUSHALL under load, followed by BGSAVE, is undone to the last write before it."""
-    cluster = nodes.Cluster(PROGRAM, 3, ["--raft-log-retain", "0", "--raft-election-timeout", "1000"])
+    cluster = nodes.Cluster(build.SERVER, 3, ["--raft-log-retain", "0", "--raft-election-timeout", "1000"])
     for number, node in enumerate(cluster.nodes):
-        (SCRATCH / f"{number}.conf").touch()
-        node.command.insert(1, str(SCRATCH / f"{number}.conf"))
+        (directory / f"{number}.conf").touch()
+        node.command.insert(1, str(directory / f"{number}.conf"))
     with cluster as members:
         manual = Manual(members)
         for machine in "abc":
@@ -168,7 +169,7 @@ def test_manual():
                         "CONFIG SET maxmemory-samples 9"):
             expect(client.ask(command), "+OK", command)
         with contextlib.ExitStack() as stack:
-            counters = [stack.enter_context(writing(node, lambda _, n=n: ("INCR", f"counter:{n}")))
+            counters = [stack.enter_context(writing(node, lambda _, n=n: ("INCR", f"counter:{n}"), pause_seconds=0.005))
                         for n, node in enumerate(members)]
             await_fact(lambda: all(len(replies) > 50 for replies in counters), "the load runs")
             compact(members[0])
@@ -199,7 +200,7 @@ def test_manual():
 
 
 def test_list():
-    with nodes.Cluster(PROGRAM, 1, WITH_HISTORY) as (node,):
+    with nodes.Cluster(build.SERVER, 1, WITH_HISTORY) as (node,):
         client = Connection(node)
         send_together(node, "MSET a 1 b 2", "SELECT 3", "SET c 3", "FLUSHDB", "SWAPDB 0 1", "SWAPDB 0 999",
                       "FLUSHALL NONSENSE", "WATCH w", "SET w 1", "MULTI", "FLUSHALL", "EXEC",
@@ -212,7 +213,7 @@ def test_list():
                 ("SWAPDB 0 1 (user default)", 2),
                 ("FLUSHALL removed 4 keys (in MULTI, user default)", 3),
                 ("FLUSHALL removed 2 keys (in a script, user default)", 1)], "the commands that took effect")
-        piped = subprocess.run([PROGRAM, "--dir", node.directory, "--export", "-", *lines[0][0]],
+        piped = subprocess.run([build.SERVER, "--dir", node.directory, "--export", "-", *lines[0][0]],
                                capture_output=True, check=False)
         check(piped.stdout.startswith(b"REDIS") and piped.stdout[-9] == 0xff
               and piped.stderr.startswith(b"Exported 3 keys"), f"standard output: {piped.stderr}")
@@ -238,7 +239,7 @@ def test_list():
 
 
 def test_limits_and_corruption():
-    with nodes.Cluster(PROGRAM, 1, [*WITH_HISTORY, "--raft-history-max-size", "12mb"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, [*WITH_HISTORY, "--raft-history-max-size", "12mb"]) as (node,):
         client, indexes = Connection(node), []
         for number in range(3):
             indexes.append(add_key(client, number))
@@ -297,7 +298,7 @@ def test_limits_and_corruption():
 
 def test_gap():
     """A leader is killed with an uncommitted entry, and returns when the others have compacted."""
-    with nodes.Cluster(PROGRAM, 3, [*WITH_HISTORY, "--raft-election-timeout", "1000"]) as members:
+    with nodes.Cluster(build.SERVER, 3, [*WITH_HISTORY, "--raft-election-timeout", "1000"]) as members:
         node = nodes.leader(members)
         others = [other for other in members if other is not node]
         client = Connection(node)
@@ -332,7 +333,7 @@ def test_gap():
 
 
 def test_followed_redis():
-    with RedisServer("repl-diskless-sync-delay 0") as redis, nodes.Cluster(PROGRAM, 1, WITH_HISTORY) as (node,):
+    with RedisServer("repl-diskless-sync-delay 0") as redis, nodes.Cluster(build.SERVER, 1, WITH_HISTORY) as (node,):
         client, source = Connection(node), Connection(redis)
         client.ask("SET own 1")
         source.ask("MSET a 1 b 2")
@@ -359,9 +360,10 @@ def large_write(number):
     return "SET", f"large:{number % 20}", FILLER
 
 
+@pytest.mark.long
 def test_crashes():
     """Kills at random moments of compaction, and exports while the log is written and compacted."""
-    with nodes.Cluster(PROGRAM, 1, [*WITH_HISTORY, "--raft-snapshot-log-min", "2mb"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, [*WITH_HISTORY, "--raft-snapshot-log-min", "2mb"]) as (node,):
         client, indexes = Connection(node), []
         for number in range(20):
             client.do(*large_write(number))
@@ -380,11 +382,12 @@ def test_crashes():
             expect(exported_keys(node.directory, "--until-index", index), 21 + number, "every moment")
 
 
-def test_expiry_and_clock_steps(library):
-    shift = SCRATCH / "shift"
-    os.environ.update(LD_PRELOAD=library, HAMOK_CLOCK_FILE=str(shift))
-    with nodes.Cluster(PROGRAM, 1, WITH_HISTORY) as (node,):
-        del os.environ["LD_PRELOAD"]
+@pytest.mark.long
+def test_expiry_and_clock_steps(directory):
+    shift = directory / "shift"
+    cluster = nodes.Cluster(build.SERVER, 1, WITH_HISTORY)
+    cluster.nodes[0].command[:0] = ["env", "LD_PRELOAD=" + build.preload("shifted_clock"), f"HAMOK_CLOCK_FILE={shift}"]
+    with cluster as (node,):
         client = Connection(node)
         index = add_key(client, 0)
         compact(node)
@@ -397,12 +400,19 @@ def test_expiry_and_clock_steps(library):
         await_fact(lambda: not retained(node.directory), "the history of an idle node expires")
 
 
+@pytest.mark.long
 def test_small_volume():
-    if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
-        print("skipped: the small volume needs a mount namespace")
-        return
+    """A mount namespace belongs to a thread, so the case has a thread of its own."""
+    thread = concurrent.futures.ThreadPoolExecutor(1)
+    scope.on_exit(thread.shutdown)
+    if thread.submit(ctypes.CDLL(None).unshare, CLONE_NEWNS).result() != 0:
+        pytest.skip("the small volume needs a mount namespace, which only root can create")
+    thread.submit(fill_small_volume).result()
+
+
+def fill_small_volume():
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)
-    cluster = nodes.Cluster(PROGRAM, 1, ["--raft-history", "1h"])
+    cluster = nodes.Cluster(build.SERVER, 1, ["--raft-history", "1h"])
     directory = cluster.nodes[0].directory
     os.mkdir(directory)
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=160m", "none", directory], check=True)
@@ -433,8 +443,10 @@ def test_small_volume():
         subprocess.run(["umount", directory], check=True)
 
 
-def test_rollback(old_program):
-    with nodes.Cluster(PROGRAM, 1, [*WITH_HISTORY, "--raft-peer-protocol", "9"]) as (node,):
+@pytest.mark.long
+def test_rollback():
+    old_program = os.environ.get("HAMOK_SERVER_0_9") or pytest.skip("set HAMOK_SERVER_0_9 to the path of that release")
+    with nodes.Cluster(build.SERVER, 1, [*WITH_HISTORY, "--raft-peer-protocol", "9"]) as (node,):
         before = add_key(Connection(node), 0)
         compact(node)
         new_command = node.command
@@ -448,25 +460,3 @@ def test_rollback(old_program):
         await_fact(lambda: figure(client, "raft_history_gaps") == 1, "the rollback left a gap")
         expect([exported_keys(node.directory, "--until-index", index) for index in (before, after)], [1, 3],
                "both sides of the rollback")
-
-
-def main():
-    try:
-        if "--long" not in sys.argv:
-            for test in test_manual, test_list, test_limits_and_corruption, test_gap, test_followed_redis:
-                test()
-            return finish()
-        test_crashes()
-        test_expiry_and_clock_steps(os.path.abspath(sys.argv[-1]))
-        if "HAMOK_SERVER_0_9" in os.environ:
-            test_rollback(os.environ["HAMOK_SERVER_0_9"])
-        else:
-            print("skipped: the rollback needs HAMOK_SERVER_0_9")
-        test_small_volume()
-        return finish()
-    finally:
-        shutil.rmtree(SCRATCH)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,24 +1,23 @@
-"""Hamok starts with the directory and the configuration file of a Redis Cluster node, or of a replica.
-
-usage: tests/cluster/storage/test_image_swap.py SERVER [VARIABLE]
-  VARIABLE  an environment variable with the path of another Redis or Valkey; default: Debian's redis-server
-Ends with "N passed, N failed"."""
+"""Hamok starts with the directory and the configuration file of a Redis Cluster node, or of a replica."""
 import contextlib
 import os
 import pathlib
 import shutil
 import subprocess
-import sys
-import tempfile
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, programs, scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.process import die_with_parent
-from harness.replicas import await_log, info, server_program
+from harness.replicas import await_log, info
 from harness.shards import do
 from harness.waits import await_fact
+
+pytestmark = pytest.mark.no_sanitizers
+
+with_each_reference = programs.with_reference("debian", "redis_8", "valkey")
 
 READ_ONLY = b"-READONLY You can't write against a read only replica.\r\n"
 CLUSTER_PAGE = "docs/start/cluster-mode.md#move-from-redis-cluster"
@@ -37,9 +36,9 @@ def files_in(directory):
             if path.is_file() and path.name != "lock"}
 
 
-def swap(server, redis, *arguments):
+def swap(redis, *arguments):
     """A node with the directory and the configuration file of a Redis that has stopped."""
-    node = nodes.Node(server, redis.address[1], redis.directory, arguments)
+    node = nodes.Node(build.SERVER, redis.address[1], redis.directory, arguments)
     node.command.insert(1, f"{redis.directory}/redis.conf")
     return node
 
@@ -48,12 +47,12 @@ def swap(server, redis, *arguments):
 def running(*cluster):
     try:
         for node in cluster:
+            pathlib.Path(node.log_path).unlink(missing_ok=True)
             node.start()
         yield cluster[0]
     finally:
         for node in cluster:
             node.kill()
-            os.remove(node.log_path)
 
 
 def expect_refusal(node, texts, title):
@@ -77,8 +76,8 @@ def first_reply(node, command):
     return replies[-1]
 
 
-def write_backup(server, directory):
-    with nodes.Cluster(server, 1) as (node,):
+def write_backup(directory):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         expect([do(node, "SET", "restored", 1), do(node, "SAVE")], ["+OK"] * 2, "a backup")
         shutil.copy(f"{node.directory}/dump.rdb", directory)
 
@@ -94,58 +93,59 @@ def form_cluster(first, second, replica):
     await_fact(lambda: do(first, "SET", "b", 1) == do(second, "SET", "a", 1) == "+OK", "Redis Cluster accepts writes")
 
 
-def cluster_nodes(server, program):
+@with_each_reference
+def test_cluster_nodes(reference):
     lines = ["cluster-enabled yes", f"cluster-config-file {CLUSTER_FILE}", "repl-diskless-sync-delay 0"]
-    with RedisServer(*lines, program=program) as first, RedisServer(*lines, program=program) as replica, \
-            RedisServer(*lines, "appendonly yes", program=program) as second:
+    with RedisServer(*lines, program=reference) as first, RedisServer(*lines, program=reference) as replica, \
+            RedisServer(*lines, "appendonly yes", program=reference) as second:
         form_cluster(first, second, replica)
         for redis, option in ((replica, "SAVE"), (first, "SAVE"), (second, "NOSAVE")):
             stop(redis, option)
         texts = [CLUSTER_FILE, "another master", CLUSTER_PAGE]
-        expect_refusal(swap(server, first), texts, "a master with a dump")
-        expect_refusal(swap(server, second), texts, "a master with an AOF")
-        expect_refusal(swap(server, replica), texts, "a replica")
+        expect_refusal(swap(first), texts, "a master with a dump")
+        expect_refusal(swap(second), texts, "a master with an AOF")
+        expect_refusal(swap(replica), texts, "a replica")
         peers = ["--cluster", f"127.0.0.1:{replica.address[1]},127.0.0.1:{nodes.free_port([])}"]
-        expect_refusal(swap(server, replica, *peers), texts, "one of several nodes")
+        expect_refusal(swap(replica, *peers), texts, "one of several nodes")
         os.remove(f"{replica.directory}/dump.rdb")
-        expect_refusal(swap(server, replica), texts, "a node without persistence")
-        with running(swap(server, replica, *peers)) as node:
+        expect_refusal(swap(replica), texts, "a node without persistence")
+        with running(swap(replica, *peers)) as node:
             await_log(node, "Bootstrapping the cluster")
 
-        first.process = subprocess.Popen(first.process.args, stdout=subprocess.DEVNULL,
-                                         preexec_fn=die_with_parent)
-        await_fact(lambda: swap(server, first).ask("DBSIZE") == b":1\r\n", "Redis starts again with its key")
+        first.start()
+        await_fact(lambda: swap(first).ask("DBSIZE") == b":1\r\n", "Redis starts again with its key")
         stop(first, "NOSAVE")
 
-        write_backup(server, first.directory)
-        with running(swap(server, first)) as node:
+        write_backup(first.directory)
+        with running(swap(first)) as node:
             expect(first_reply(node, "GET restored"), b"$1\r\n1\r\n", "a backup is restored beside the old file")
-        with running(swap(server, second, "--cluster-enabled", "no")) as node:
+        with running(swap(second, "--cluster-enabled", "no")) as node:
             expect(first_reply(node, "GET a"), b"$1\r\n1\r\n", "without cluster mode, one shard is imported")
-        with running(swap(server, second)) as node:
+        with running(swap(second)) as node:
             expect(first_reply(node, "SET a 2"), b"+OK\r\n", "an existing data directory starts")
 
 
-def only_master(server, program):
-    with RedisServer("cluster-enabled yes", program=program) as redis:
+@with_each_reference
+def test_only_master(reference):
+    with RedisServer("cluster-enabled yes", program=reference) as redis:
         do(redis, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         stop(redis, "SAVE")
         with open(f"{redis.directory}/nodes.conf", "a", encoding="ascii") as file:
             file.write(f"{'a' * 40} 127.0.0.1:1@10001 master - 0 0 0 connected\n")
-        expect_refusal(swap(server, redis, "--cluster-config-file", "."), ["can't read", CLUSTER_PAGE], "unreadable")
-        with running(swap(server, redis)) as node:
+        expect_refusal(swap(redis, "--cluster-config-file", "."), ["can't read", CLUSTER_PAGE], "unreadable")
+        with running(swap(redis)) as node:
             expect(first_reply(node, "SET a 1"), b"+OK\r\n", "the only master with slots is imported")
 
 
 # --- replicas --------------------------------------------------------------------------------------------------------
 
 @contextlib.contextmanager
-def stopped_replica(program, directive, *lines):
+def stopped_replica(reference, directive, *lines):
     """Yields a primary whose key has changed since its replica stopped, and which now requires a password."""
-    with RedisServer("repl-diskless-sync-delay 0", "hz 100", program=program) as primary:
+    with RedisServer("repl-diskless-sync-delay 0", "hz 100", program=reference) as primary:
         source = Connection(primary)
         source.ask("SET key stale")
-        with RedisServer(f"{directive} 127.0.0.1 {primary.address[1]}", "hz 100", *lines, program=program) as replica:
+        with RedisServer(f"{directive} 127.0.0.1 {primary.address[1]}", "hz 100", *lines, program=reference) as replica:
             await_fact(lambda: do(replica, "GET", "key") == "stale", "the replica has the key")
             await_fact(lambda: info(Connection(replica), "persistence")["aof_rewrite_in_progress"] == "0", "its AOF")
             stop(replica, "NOSAVE" if lines else "SAVE")
@@ -169,12 +169,14 @@ def sync_and_cut_over(source, cluster, title):
     nodes.await_ok(cluster[-1], "SET key mine")
 
 
-def single_replica(server, program, directive, *lines):
-    with stopped_replica(program, directive, *lines) as (source, replica):
-        expect_refusal(swap(server, replica, "--raft-peer-protocol", "9"), ["can't follow", "#replace-a-replica"],
+@with_each_reference
+@pytest.mark.parametrize("directive, lines", [("replicaof", []), ("slaveof", ["appendonly yes"])], ids=["dump", "aof"])
+def test_single_replica(reference, directive, lines):
+    with stopped_replica(reference, directive, *lines) as (source, replica):
+        expect_refusal(swap(replica, "--raft-peer-protocol", "9"), ["can't follow", "#replace-a-replica"],
                        "below the feature level of replication")
         before = files_in(replica.directory)
-        with running(swap(server, replica)) as node:
+        with running(swap(replica)) as node:
             expect_stale_replica([node], directive)
             node.kill()
             node.start()
@@ -186,12 +188,12 @@ def single_replica(server, program, directive, *lines):
             check(before.items() <= files_in(replica.directory).items(), "Redis's files are kept")
 
 
-def three_nodes(server, program):
-    with stopped_replica(program, "replicaof") as (source, replica), \
-            tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
+@with_each_reference
+def test_three_nodes(reference, directory):
+    with stopped_replica(reference, "replicaof") as (source, replica):
         ports = [nodes.free_port([]) for _ in range(3)]
         members = ["--cluster", ",".join(f"127.0.0.1:{port}" for port in ports)]
-        cluster = [nodes.Node(server, port, f"{root}/{port}", members) for port in ports]
+        cluster = [nodes.Node(build.SERVER, port, f"{directory}/{port}", members) for port in ports]
         for node in cluster[:2]:  # The third has neither the file nor the directive.
             os.mkdir(node.directory)
             shutil.copy(f"{replica.directory}/dump.rdb", node.directory)
@@ -202,12 +204,13 @@ def three_nodes(server, program):
             check(nodes.equal_states(cluster), "three nodes: equal states")
 
 
-def unreachable_primary(server, program):
-    with RedisServer(program=program) as redis:
+@with_each_reference
+def test_unreachable_primary(reference):
+    with RedisServer(program=reference) as redis:
         do(redis, "SET", "key", "stale")
         stop(redis, "SAVE")
         directive = ["--replicaof", "127.0.0.1", str(nodes.free_port([]))]
-        with running(swap(server, redis, *directive)) as node:
+        with running(swap(redis, *directive)) as node:
             expect_stale_replica([node], "an unreachable primary")
             await_log(node, "cannot connect to the source")
             expect([node.ask("REPLICAOF NO ONE FORCE"), node.ask("APPEND key !")], [b"+OK\r\n", b":6\r\n"],
@@ -216,16 +219,17 @@ def unreachable_primary(server, program):
             shutil.copy(f"{redis.directory}/dump.rdb", f"{redis.directory}/restore.rdb")
             node.start()
             expect(first_reply(node, "APPEND key ?"), b":6\r\n", "restore.rdb is a restore, whoever wrote it")
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as directory:
-        write_backup(server, directory)
-        with running(nodes.Node(server, nodes.free_port([]), directory, directive)) as node:
-            expect(first_reply(node, "INCR restored"), b":2\r\n", "beside a backup, the directive is ignored")
+    directory = f"{scope.directory()}/node"
+    os.mkdir(directory)
+    write_backup(directory)
+    with running(nodes.Node(build.SERVER, nodes.free_port([]), directory, directive)) as node:
+        expect(first_reply(node, "INCR restored"), b":2\r\n", "beside a backup, the directive is ignored")
 
 
-def interrupted_bootstrap(server):
+def test_interrupted_bootstrap():
     """Empty nodes are killed after their bootstrap, before the directive can be in the log."""
     slow = ["--raft-election-timeout", "600000"]
-    group = nodes.Cluster(server, 2, ["--replicaof", "127.0.0.1", str(nodes.free_port([])), *slow])
+    group = nodes.Cluster(build.SERVER, 2, ["--replicaof", "127.0.0.1", str(nodes.free_port([])), *slow])
     try:
         for node in group.nodes:
             node.start()
@@ -240,19 +244,3 @@ def interrupted_bootstrap(server):
             expect(first_reply(node, "SET key mine"), READ_ONLY, "the directive survives a restart")
     finally:
         group.__exit__()
-
-
-def main(server, variable=None):
-    server, program = os.path.abspath(os.environ.get("HAMOK_SERVER") or server), server_program(variable)
-    cluster_nodes(server, program)
-    only_master(server, program)
-    single_replica(server, program, "replicaof")
-    single_replica(server, program, "slaveof", "appendonly yes")
-    three_nodes(server, program)
-    unreachable_primary(server, program)
-    interrupted_bootstrap(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) in (2, 3) else __doc__)

@@ -1,7 +1,6 @@
 """The event loop of a running node touches no file, and does not wait for a blocked log.
 
-usage: test-loop-and-disk SERVER [--traced]
---traced runs the cases that need strace, or that take seconds. Real frozen and hung volumes are in tests/torture."""
+Real frozen and hung volumes are in tests/torture."""
 import contextlib
 import os
 import pathlib
@@ -10,17 +9,16 @@ import resource
 import signal
 import socket
 import subprocess
-import sys
 
-import cases
-from harness import nodes, web
+import pytest
+
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.packages import SKIPPED
 from harness.process import die_with_parent
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-CERTIFICATES = pathlib.Path(__file__).resolve().parents[2] / "scripts" / "certificates"
+CERTIFICATES = build.ROOT / "scripts" / "certificates"
 END_OF_START_UP = re.compile(r'unlink(?:at)?\(.*"unsynced".*')
 
 
@@ -103,8 +101,13 @@ def exercise(node):
     await_fact(lambda: node.log().count("use the reloaded certificate") == 2, "a changed certificate is reloaded")
 
 
-def loop_touches_no_file(program, count):
-    cluster = web.cluster(program, count)
+def loop_touches_no_file(count):
+    """A sanitizer's runtime opens files of its own."""
+    if not build.has_http():
+        pytest.skip("this build has no HTTP port")
+    if subprocess.run(["strace", "-D", "-o", os.devnull, "true"], check=False).returncode != 0:
+        pytest.skip("this machine does not permit ptrace")
+    cluster = web.cluster(build.SERVER, count)
     keys = pathlib.Path(cluster.root, "keys")
     subprocess.run([CERTIFICATES, keys, "server"], check=True, capture_output=True)
     for node in cluster.nodes:
@@ -121,19 +124,22 @@ def loop_touches_no_file(program, count):
             expect(file_calls(node), [], "file system calls of the event loop")
 
 
-def one_node(program):
-    loop_touches_no_file(program, 1)
+@pytest.mark.no_sanitizers
+def test_one_node():
+    loop_touches_no_file(1)
 
 
-def three_nodes(program):
-    loop_touches_no_file(program, 3)
+@pytest.mark.no_sanitizers
+def test_three_nodes():
+    loop_touches_no_file(3)
 
 
 # --- commands whose file does not answer ---
 
-def blocked_file(program):
+@pytest.mark.threaded
+def test_blocked_file():
     """Opening a FIFO blocks until it has a writer."""
-    cluster = nodes.Cluster(program, 1, ["--aclfile", "users.acl"])
+    cluster = nodes.Cluster(build.SERVER, 1, ["--aclfile", "users.acl"])
     os.makedirs(cluster.nodes[0].directory)
     file = pathlib.Path(cluster.nodes[0].directory, "users.acl")
     file.touch()
@@ -165,13 +171,14 @@ def blocked_file(program):
 # --- a log that nobody reads ---
 
 @contextlib.contextmanager
-def unread_log(program):
+def unread_log():
     """A node whose standard output is a pipe, and a client."""
-    cluster = nodes.Cluster(program, 1)
+    cluster = nodes.Cluster(build.SERVER, 1)
     node = cluster.nodes[0]
     try:
         pathlib.Path(node.log_path).touch()
         node.process = subprocess.Popen(node.command, stdout=subprocess.PIPE, preexec_fn=die_with_parent)
+        resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (0, 0))
         cluster.wait_until_served()
         yield node, Connection(node)
     finally:
@@ -188,13 +195,16 @@ def line_numbers(text):
     return [int(number) for number in re.findall(rb"line (\d+)\.", text)]
 
 
-def blocked_log_drops_lines(program):
-    with unread_log(program) as (node, client):
+@pytest.mark.threaded
+def test_blocked_log_drops_lines():
+    with unread_log() as (node, client):
         log_lines(client, 3000)
         expect(client.do("SET", "key", 2), "+OK", "the node serves")
         text = b""
         while b"Dropped" not in text[-2000:]:
-            text += node.process.stdout.readline()
+            line = node.process.stdout.readline()
+            assert line, "the node has exited"
+            text += line
         kept, dropped = line_numbers(text), int(re.findall(rb"Dropped (\d+) log lines", text)[0])
         expect(kept, list(range(1, len(kept) + 1)), "the first lines are kept in order")
         check(200 < len(kept) < 1500, f"the queue is limited: {len(kept)} lines")
@@ -204,32 +214,19 @@ def blocked_log_drops_lines(program):
         expect(line_numbers(node.process.stdout.read()), [1], "later lines are written")
 
 
-def queued_lines_precede_the_end(program):
+@pytest.mark.threaded
+def test_queued_lines_precede_the_end():
     for number, last_words in ((signal.SIGTERM, b"bye bye"), (signal.SIGABRT, b"crashed by signal")):
-        with unread_log(program) as (node, client):
+        with unread_log() as (node, client):
             log_lines(client, 200)
             node.process.send_signal(number)
             before, found, _ = node.process.stdout.read().partition(last_words)
             expect((found, line_numbers(before)), (last_words, list(range(1, 201))), number.name)
 
 
-def blocked_log_lets_the_node_stop(program):
-    with unread_log(program) as (node, client):
+@pytest.mark.no_sanitizers
+def test_blocked_log_lets_the_node_stop():
+    with unread_log() as (node, client):
         log_lines(client, 200)
         node.process.terminate()
         expect(node.process.wait(PATIENCE_SECONDS), 0, "the exit status")
-
-
-def main():
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    chosen = [blocked_file, blocked_log_drops_lines, queued_lines_precede_the_end]
-    if "--traced" in sys.argv:
-        chosen = [one_node, three_nodes, blocked_log_lets_the_node_stop]
-        if subprocess.run(["strace", "-D", "-o", os.devnull, "true"], check=False).returncode != 0:
-            print("*** SKIPPED, NOT TESTED: this machine does not permit ptrace ***")
-            return SKIPPED
-    return cases.run(chosen, cases.ARGUMENTS[0], at_once=3)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

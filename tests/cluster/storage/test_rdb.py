@@ -5,25 +5,22 @@ are saved to is loaded by a second Redis, whose data has to equal the first one'
 deadlines included.
 Theirs: a Redis saves; our reader loads the file and saves it again; a Redis that loads that has to
 have equal data.
-Data is equal when DEBUG DIGEST is.
-
-usage: tests/cluster/storage/test_rdb.py RDB_TOOL
-environment: SEED, of the random commands
-"""
+Data is equal when DEBUG DIGEST is."""
+import itertools
 import os
 import random
 import shutil
 import subprocess
-import sys
-import tempfile
-import time
 
-from harness import nodes
-from harness.process import die_with_parent
+import pytest
+
+from harness import build, corpus, nodes, scope, seeds
+from harness.checks import check
+from harness.process import Process
+from harness.waits import PATIENCE_SECONDS, wait_until
 
 NOW_MS = 1700000000000
 FAR_MS = 33177117420000  # the year 3021
-REDIS_READY_SECONDS = 20
 DATABASES = (0, 3)
 
 
@@ -33,43 +30,31 @@ class Reply(Exception):
     """An error reply."""
 
 
-class Redis:
+class Redis(Process):
     """A redis-server in a directory of its own; loads the dump.rdb that is there."""
 
-    def __init__(self, root, name, dump=None, arguments=()):
-        self.directory = os.path.join(root, name)
-        os.makedirs(self.directory)
+    def __init__(self, dump=None, arguments=()):
+        self.directory = scope.directory()
         if dump is not None:
             shutil.copy(dump, self.dump)
         self.port = nodes.free_port([])
-        self.log = os.path.join(self.directory, "log")
-        with open(self.log, "wb") as log:
-            self.process = subprocess.Popen(
-                ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir",
-                 self.directory, "--save", "", "--appendonly", "no", "--enable-debug-command",
-                 "yes", "--sanitize-dump-payload", "yes", *arguments],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                preexec_fn=die_with_parent)
+        super().__init__(["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir",
+                          self.directory, "--save", "", "--appendonly", "no", "--enable-debug-command",
+                          "yes", "--sanitize-dump-payload", "yes", *arguments], os.path.join(self.directory, "log"))
+        self.start()
         self.client = None
-        self.connect()
+        wait_until(self.connect, "redis-server does not serve", [self])
 
     @property
     def dump(self):
         return os.path.join(self.directory, "dump.rdb")
 
     def connect(self):
-        deadline = time.monotonic() + REDIS_READY_SECONDS
-        while True:
-            try:
-                self.client = nodes.corpus.Client(("127.0.0.1", self.port), 2)
-                if self.ask("PING") == b"PONG":
-                    return
-            except (OSError, Reply, IndexError):
-                pass
-            if time.monotonic() > deadline or self.process.poll() is not None:
-                with open(self.log, encoding="utf-8", errors="replace") as log:
-                    sys.exit(f"redis-server does not serve:\n{log.read()}")
-            time.sleep(0.02)
+        try:
+            self.client = corpus.Client(("127.0.0.1", self.port), 2, PATIENCE_SECONDS)
+            return self.ask("PING") == b"PONG"
+        except (OSError, Reply, IndexError):
+            return False
 
     def ask(self, *words):
         return self.ask_all([words])[0]
@@ -84,10 +69,6 @@ class Redis:
                 raise reply
             replies.append(reply)
         return replies
-
-    def stop(self):
-        self.process.kill()
-        self.process.wait()
 
 
 def encode(words):
@@ -163,7 +144,7 @@ def text(chance, longest):
     size = min(size, longest)
     if kind < 5:
         return chance.randbytes(size)
-    return bytes(chance.choice(b"ab") for _ in range(size))
+    return chance.randbytes(size).translate(b"ab" * 128)
 
 
 def number(chance):
@@ -254,114 +235,64 @@ REDIS_KINDS = (
 
 # --- the test -----------------------------------------------------------------------------------
 
-class Test:
-    def __init__(self, tool, root):
-        self.tool, self.root, self.count = tool, root, 0
-        self.passed = self.failed = 0
-
-    def path(self, name):
-        self.count += 1
-        return os.path.join(self.root, f"{self.count}-{name}")
-
-    def redis(self, dump=None, arguments=()):
-        self.count += 1
-        return Redis(self.root, f"redis-{self.count}", dump, arguments)
-
-    def run_tool(self, *words, given=b"", compress=True):
-        environment = dict(os.environ, COMPRESS="yes" if compress else "no")
-        result = subprocess.run([self.tool, *map(str, words)], input=given, env=environment,
-                                capture_output=True, timeout=120, check=False)
-        if result.returncode != 0:
-            raise AssertionError(f"rdb_tool {' '.join(map(str, words))}: "
-                                 + result.stderr.decode("latin-1"))
-
-    def expect_equal(self, what, wanted, found):
-        if wanted != found:
-            differences = [f"  {db} {key}: {wanted[db].get(key)} became {found[db].get(key)}"
-                           for db in wanted if db != "digest"
-                           for key in sorted(set(wanted[db]) | set(found[db]))
-                           if wanted[db].get(key) != found[db].get(key)]
-            raise AssertionError(f"{what}: the data differs ({wanted['digest']} became "
-                                 f"{found['digest']})\n" + "\n".join(differences[:20]))
-
-    def check_rdb(self, path):
-        result = subprocess.run(["redis-check-rdb", path], capture_output=True, timeout=60,
-                                check=False)
-        if result.returncode != 0 or b"RDB looks OK" not in result.stdout:
-            raise AssertionError("redis-check-rdb: " + result.stdout.decode("latin-1")[-2000:])
-
-    def saved_by_us(self, chance, compress):
-        """Redis loads what we save, as if it had run the commands itself."""
-        commands = list(random_commands(chance, 150))
-        wanted = self.redis()
-        for at in range(0, len(commands), 50):
-            wanted.ask_all(commands[at:at + 50])
-        wanted.ask("DEBUG", "RELOAD")  # a file has no room for some encodings
-        path = self.path("ours.rdb")
-        self.run_tool("run", NOW_MS, path, given=b"".join(map(encode, commands)),
-                      compress=compress)
-        self.check_rdb(path)
-        found = self.redis(path)
-        self.expect_equal("saved by us", picture(wanted), picture(found))
-        # What a literal load gives is saved to the same file again.
-        again = self.path("again.rdb")
-        self.run_tool("copy", "literal", NOW_MS, path, again, compress=compress)
-        with open(path, "rb") as first, open(again, "rb") as second:
-            if first.read() != second.read():
-                raise AssertionError("a literal copy is another file")
-        wanted.stop()
-        found.stop()
-
-    def saved_by_redis(self, chance, arguments, extra):
-        """We load what a Redis saves, as another Redis does."""
-        commands = list(random_commands(chance, 60)) + list(extra)
-        redis = self.redis(arguments=arguments)
-        for at in range(0, len(commands), 50):
-            redis.ask_all(commands[at:at + 50])
-        redis.ask("SELECT", 0)
-        redis.ask("SAVE")
-        wanted = self.redis(redis.dump)
-        path = self.path("imported.rdb")
-        self.run_tool("copy", "import", NOW_MS, redis.dump, path)
-        self.check_rdb(path)
-        found = self.redis(path)
-        self.expect_equal("saved by Redis", picture(wanted), picture(found))
-        for server in (redis, wanted, found):
-            server.stop()
-
-    def run(self, what, function, *arguments):
-        try:
-            function(*arguments)
-            self.passed += 1
-        except (AssertionError, Reply, OSError, subprocess.SubprocessError) as failure:
-            self.failed += 1
-            print(f"{what}: {failure}")
+def run_tool(*words, given=b"", compress=True):
+    environment = dict(os.environ, COMPRESS="yes" if compress else "no")
+    result = subprocess.run([build.program("cluster/storage/rdb_tool"), *map(str, words)], input=given,
+                            env=environment, capture_output=True, timeout=120, check=False)
+    check(result.returncode == 0, f"rdb_tool {' '.join(map(str, words))}: " + result.stderr.decode("latin-1"))
 
 
-def main(arguments):
-    if len(arguments) != 1:
-        sys.exit(__doc__)
-    for program in ("redis-server", "redis-check-rdb"):
-        if shutil.which(program) is None:
-            sys.exit(f"test-rdb: {program} is missing: scripts/install build test")
-    seed = int(os.environ.get("SEED", random.randrange(10**6)))
-    memory = "/dev/shm"
-    root = tempfile.mkdtemp(prefix="hamok-rdb-", dir=memory if os.access(memory, os.W_OK) else None)
-    test = Test(arguments[0], root)
-    try:
-        chance = random.Random(seed)
-        for compress in (True, False):
-            test.run(f"saved by us, compress {compress}", test.saved_by_us, chance, compress)
-        for arguments, extra in REDIS_KINDS:
-            test.run("saved by Redis " + " ".join(arguments), test.saved_by_redis, chance,
-                     arguments, extra)
-    finally:
-        shutil.rmtree(root, ignore_errors=True)
-    if test.failed > 0:
-        print(f"SEED={seed}")
-    print(f"{test.passed} passed, {test.failed} failed")
-    return 1 if test.failed > 0 else 0
+def expect_equal(what, wanted, found):
+    differences = (f"  {db} {key}: {wanted[db].get(key)} became {found[db].get(key)}"
+                   for db in (*DATABASES, "libraries")
+                   for key in sorted(set(wanted[db]) | set(found[db]))
+                   if wanted[db].get(key) != found[db].get(key))
+    check(wanted == found, f"{what}: the data differs ({wanted['digest']} became {found['digest']})\n"
+          + "\n".join(itertools.islice(differences, 20)))
 
 
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+def check_rdb(path):
+    result = subprocess.run(["redis-check-rdb", path], capture_output=True, timeout=60,
+                            check=False)
+    check(result.returncode == 0 and b"RDB looks OK" in result.stdout,
+          "redis-check-rdb: " + result.stdout.decode("latin-1")[-2000:])
+
+
+@pytest.fixture(params=["fixed_seed", pytest.param("fresh_seed", marks=pytest.mark.long)])
+def chance(request):
+    """The fixed seed is the case's name, so that each case has other data."""
+    return random.Random(request.node.name if request.param == "fixed_seed" else seeds.fresh())
+
+
+@pytest.mark.parametrize("compress", [True, False], ids=["compressed", "plain"])
+def test_saved_by_us(directory, chance, compress):
+    """Redis loads what we save, as if it had run the commands itself."""
+    commands = list(random_commands(chance, 150))
+    wanted = Redis()
+    for at in range(0, len(commands), 50):
+        wanted.ask_all(commands[at:at + 50])
+    wanted.ask("DEBUG", "RELOAD")  # a file has no room for some encodings
+    path = directory / "ours.rdb"
+    run_tool("run", NOW_MS, path, given=b"".join(map(encode, commands)), compress=compress)
+    check_rdb(path)
+    expect_equal("saved by us", picture(wanted), picture(Redis(path)))
+    # What a literal load gives is saved to the same file again.
+    again = directory / "again.rdb"
+    run_tool("copy", "literal", NOW_MS, path, again, compress=compress)
+    check(path.read_bytes() == again.read_bytes(), "a literal copy is another file")
+
+
+@pytest.mark.parametrize("arguments, extra", REDIS_KINDS, ids=["lfu", "uncompressed", "unpacked", "packed"])
+def test_saved_by_redis(directory, chance, arguments, extra):
+    """We load what a Redis saves, as another Redis does."""
+    commands = list(random_commands(chance, 60)) + list(extra)
+    redis = Redis(arguments=arguments)
+    for at in range(0, len(commands), 50):
+        redis.ask_all(commands[at:at + 50])
+    redis.ask("SELECT", 0)
+    redis.ask("SAVE")
+    wanted = Redis(redis.dump)
+    path = directory / "imported.rdb"
+    run_tool("copy", "import", NOW_MS, redis.dump, path)
+    check_rdb(path)
+    expect_equal("saved by Redis", picture(wanted), picture(Redis(path)))

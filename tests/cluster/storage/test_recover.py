@@ -1,10 +1,4 @@
-"""hamok-server --recover: a survivor's directory becomes a new cluster of one.
-
-usage: tests/cluster/storage/test_recover.py SERVER [--shards | --interrupted [--long] LIBRARY]
-  --shards       a shard among others
-  --interrupted  a crash or a full disk at each step, and both with --long; LIBRARY is failing_step.c
-
-Ends with "N passed, N failed"."""
+"""hamok-server --recover: a survivor's directory becomes a new cluster of one."""
 import hashlib
 import itertools
 import os
@@ -12,10 +6,10 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 
-import cases
-from harness import nodes, shards
+import pytest
+
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -23,9 +17,14 @@ from harness.process import suspend
 from harness.replicas import Stream, await_log, info
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
 NOBODY = 65534
 LIBRARY = "#!lua name=kept\nredis.register_function('answer', function() return 42 end)"
+
+
+@pytest.fixture
+def node():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        yield node
 
 
 def fingerprint(directory):
@@ -34,7 +33,7 @@ def fingerprint(directory):
 
 
 def run(directory, *arguments, **options):
-    return subprocess.run([PROGRAM, "--dir", directory, *map(str, arguments)], capture_output=True, text=True,
+    return subprocess.run([build.SERVER, "--dir", directory, *map(str, arguments)], capture_output=True, text=True,
                           check=False, timeout=PATIENCE_SECONDS, **options)
 
 
@@ -93,8 +92,8 @@ def check_contents(client, script):
     expect(client.ask("AUTH reports secret"), "+OK", "the user")
 
 
-def lost_quorum():
-    with nodes.Cluster(PROGRAM, 3, ["--raft-history", "1h", "--raft-election-timeout", "1000"]) as cluster:
+def test_lost_quorum():
+    with nodes.Cluster(build.SERVER, 3, ["--raft-history", "1h", "--raft-election-timeout", "1000"]) as cluster:
         survivor = nodes.leader(cluster)
         lost = [node for node in cluster if node is not survivor]
         client, waiter, subscriber = Connection(survivor), Connection(lost[0]), Connection(lost[1])
@@ -151,10 +150,10 @@ def cluster_id(node):
     return re.search(r"^cluster (\w+)$", pathlib.Path(node.directory, "node").read_text("ascii"), re.M)[1]
 
 
-def joined_node_with_source():
+def test_joined_node_with_source():
     """The survivor has --join in its command line, and an id other than 1."""
-    with nodes.Cluster(PROGRAM, 1, ["--raft-secret", shards.SECRET]) as (first,), RedisServer() as redis:
-        node = nodes.Node(PROGRAM, nodes.free_port([]), first.directory + "-joined",
+    with nodes.Cluster(build.SERVER, 1, ["--raft-secret", shards.SECRET]) as (first,), RedisServer() as redis:
+        node = nodes.Node(build.SERVER, nodes.free_port([]), first.directory + "-joined",
                           ["--raft-secret", shards.SECRET, "--join", "%s:%d" % first.address])
         try:
             client, source = start(node), Connection(redis)
@@ -172,7 +171,7 @@ def joined_node_with_source():
             node.kill()
 
 
-def corrupt_log(node):
+def test_corrupt_log(node):
     client = Connection(node)
     for value in ("intact", "to-be-corrupted", "after-the-corruption"):
         client.do("SET", "key", value)
@@ -187,7 +186,7 @@ def corrupt_log(node):
     node.kill()
 
 
-def bad_input(node):
+def test_bad_input(node):
     node.kill()
     recover(node)
     start(node)
@@ -211,8 +210,13 @@ def bad_input(node):
 
 # --- interruptions -------------------------------------------------------------------------------
 
-def interruptions(node, library):
-    """After any failure the directory is the old one, or a start or another run makes it the new one."""
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("tries_both", [pytest.param(False, id="in_turn"),
+                                        pytest.param(True, id="both", marks=pytest.mark.long)])
+def test_interruptions(node, tries_both):
+    """After any failure the directory is the old one, or a start or another run makes it the new one.
+    Each step fails by a crash or a full disk, or by both."""
+    library = build.preload("failing_step")
     client = Connection(node)
     for command in ("SET early 1", "RAFT SNAPSHOT", "SET late 2"):
         client.ask(command)
@@ -223,7 +227,7 @@ def interruptions(node, library):
     confirmation = ("--recover", "--confirm", index)
     outcomes = set()
     steps = (sign * number for number in itertools.count(1) for sign in (-1, 1))
-    for step in (step for step in steps if "--long" in sys.argv or (step < 0) == (step % 2 == 0)):
+    for step in (step for step in steps if tries_both or (step < 0) == (step % 2 == 0)):
         shutil.rmtree(node.directory, ignore_errors=True)
         shutil.copytree(original, node.directory, copy_function=os.link)
         result = run(node.directory, *confirmation, env={"LD_PRELOAD": library, "HAMOK_FAILING_STEP": str(step)})
@@ -255,8 +259,9 @@ def interruptions(node, library):
 
 # --- shards --------------------------------------------------------------------------------------
 
-def one_of_three_shards():
-    with shards.Shards(PROGRAM, [3, 1, 1]) as (group, target, third):
+@pytest.mark.no_sanitizers
+def test_one_of_three_shards():
+    with shards.Shards(build.SERVER, [3, 1, 1]) as (group, target, third):
         moved, kept = shards.tag_in(0, 99), shards.tag_in(1000, 1999)
         for key in moved, kept:
             expect(group.do("SET", key, "old"), "+OK", "SET")
@@ -291,22 +296,3 @@ def one_of_three_shards():
         shards.migrate(target, group, (0, 99))
         expect(shards.await_agreement([group, target, third]), [[(0, 16383)], [], []], "with three nodes again")
         expect(group.do("GET", moved), "new", "slots move to the new shard")
-
-
-def on_single_node(case, *arguments):
-    with nodes.Cluster(PROGRAM, 1) as (node,):
-        case(node, *arguments)
-
-
-def main():
-    if "--shards" in sys.argv:
-        return cases.run([one_of_three_shards])
-    if "--interrupted" in sys.argv:
-        library = os.path.abspath(cases.ARGUMENTS[-1])
-        return cases.run([cases.named("interruptions", on_single_node, interruptions, library)])
-    return cases.run([lost_quorum, joined_node_with_source, cases.named("corrupt_log", on_single_node, corrupt_log),
-                      cases.named("bad_input", on_single_node, bad_input)])
-
-
-if __name__ == "__main__":
-    sys.exit(main())

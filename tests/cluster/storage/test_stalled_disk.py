@@ -1,21 +1,20 @@
-"""Real nodes whose syncs do not return: what they report, and what becomes of their clients.
-
-usage: tests/cluster/storage/test_stalled_disk.py SERVER FAULTY_DISK_LIBRARY [--long]
-With --long, it tests what takes the default time limits instead.
-Ends with "N passed, N failed"."""
-import os
+"""Real nodes whose syncs do not return: what they report, and what becomes of their clients."""
 import pathlib
 import re
 import subprocess
-import sys
 import time
 
-import cases
-from harness import hanging, nodes, web
+import pytest
+
+from harness import build, hanging, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
 
+pytestmark = [pytest.mark.no_sanitizers,
+              pytest.mark.skipif(not build.has_http(), reason="this build has no HTTP port")]
+
+LIBRARY = build.preload("faulty_disk")
 SOON = ["--raft-disk-timeout", "1000"]
 
 
@@ -79,8 +78,8 @@ def follower_is_reported(leader, hung, other):
     check("disk is stalled" in Connection(hung).ask("CLUSTER SLOTS"), "its error")
 
 
-def three_nodes(server, library):
-    cluster = hanging.cluster(server, library, 3, [*SOON, "--cluster-enabled", "yes"])
+def test_three_nodes():
+    cluster = hanging.cluster(build.SERVER, LIBRARY, 3, [*SOON, "--cluster-enabled", "yes"])
     for node in cluster.nodes:
         node.sentinel_port = nodes.free_port([])
         node.command += ["--sentinel-port", str(node.sentinel_port)]
@@ -113,9 +112,11 @@ def three_nodes(server, library):
         check("since start-up" not in leader.log()[survivor_log:], "it does not log that it has seen no leader")
 
 
-def full_follower(server, library, copies_on_write):
+@pytest.mark.parametrize("copies_on_write", [pytest.param(True, id="copy_on_write"),
+                                             pytest.param(False, id="in_place", marks=pytest.mark.long)])
+def test_full_follower(copies_on_write):
     """It counts as failed too, but its disk needs another remedy."""
-    with hanging.cluster(server, library, 3, SOON) as members:
+    with hanging.cluster(build.SERVER, LIBRARY, 3, SOON) as members:
         leader, full, _ = roles(members)
         full_id, worker = info(full, "raft_node_id"), Connection(full)
         worker.send("BLPOP", "jobs", 0)
@@ -140,8 +141,8 @@ def full_follower(server, library, copies_on_write):
         check("is stalled" not in full.log(), "its log does not call the disk stalled")
 
 
-def single_node(server, library):
-    with hanging.cluster(server, library, 1, [*SOON, "--shutdown-timeout", "1"]) as (node,):
+def test_single_node():
+    with hanging.cluster(build.SERVER, LIBRARY, 1, [*SOON, "--shutdown-timeout", "1"]) as (node,):
         hanging.hang(node)
         writer = Connection(node)
         writer.send("SET", "a", 1)
@@ -152,9 +153,10 @@ def single_node(server, library):
         check("Exiting without closing the Raft log" in node.log(), "the log says why")
 
 
-def new_cluster(server, library):
+@pytest.mark.long
+def test_new_cluster():
     """Commands wait for a new cluster's settings, which take a few slow commits here."""
-    cluster = hanging.cluster(server, library, 3)
+    cluster = hanging.cluster(build.SERVER, LIBRARY, 3)
     cluster.nodes[0].command += ["--maxmemory-policy", "allkeys-lru"]
     for node in cluster.nodes:
         hanging.slow_down(node, 300)
@@ -166,14 +168,16 @@ def new_cluster(server, library):
         cluster.__exit__()
 
 
-def short_timeout_is_refused(server, _):
-    done = subprocess.run([server, "--port", "0", "--raft-disk-timeout", "4"], capture_output=True, text=True,
+def test_short_timeout_is_refused():
+    done = subprocess.run([build.SERVER, "--port", "0", "--raft-disk-timeout", "4"], capture_output=True, text=True,
                           timeout=PATIENCE_SECONDS, check=False)
     check(done.returncode == 1 and "at least 500 milliseconds" in done.stderr, f"seconds given by mistake: {done}")
 
 
-def clients_move(server, library, arguments):
-    with hanging.cluster(server, library, 3, arguments) as members:
+@pytest.mark.long
+@pytest.mark.parametrize("arguments", [[], ["--io-threads", "2"]], ids=["plain", "io_threads"])
+def test_clients_move(arguments):
+    with hanging.cluster(build.SERVER, LIBRARY, 3, arguments) as members:
         hung, other, _ = roles(members)
         subscriber, worker, idle = Connection(hung), Connection(hung), Connection(hung)
         subscriber.ask("SUBSCRIBE c")
@@ -193,8 +197,9 @@ def clients_move(server, library, arguments):
         expect(Connection(hung).ask("LPOP jobs"), "x", "the job is still there")
 
 
-def slow_disks(server, library):
-    with hanging.cluster(server, library, 3) as members:
+@pytest.mark.long
+def test_slow_disks():
+    with hanging.cluster(build.SERVER, LIBRARY, 3) as members:
         for node in members:
             await_probe(node, 200)
         term = info(members[0], "raft_current_term")
@@ -210,17 +215,3 @@ def slow_disks(server, library):
         expect(serves, {"1"}, "raft_serves with syncs of 1.5 s")
         expect(info(members[0], "raft_current_term"), term, "the term")
         check(all("stalled" not in node.log() for node in members), "no disk was reported")
-
-
-CASES = [three_nodes, cases.named("full_copy_on_write", full_follower, True), single_node, short_timeout_is_refused]
-LONG_CASES = [cases.named("clients_move", clients_move, []),
-              cases.named("clients_move_with_io_threads", clients_move, ["--io-threads", "2"]),
-              cases.named("full_follower", full_follower, False), slow_disks, new_cluster]
-
-
-def main(server, library, *options):
-    return cases.run(LONG_CASES if "--long" in options else CASES, server, os.path.abspath(library))
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS))

@@ -1,25 +1,24 @@
 """Runs JSONTestSuite's texts and the valid queries of the JSONPath Compliance Test Suite on one node.
 
-usage: tests/cluster/modules/test_json_suites.py SERVER
-environment: HAMOK_JSON_SUITES, the directory with the suites; the default is ../shared/types/public
-             next to the checkout
-
-The suites are not part of the repository. Ends with "N passed, N failed", or exits with 77 (skipped)
-if the directory is missing."""
+The suites are not part of the repository. HAMOK_JSON_SUITES names their directory; the default is
+../shared/types/public next to the checkout."""
+import contextlib
 import json
 import os
 import pathlib
 import re
-import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
-import cases
-from harness import corpus, nodes, references
-from harness.checks import check
+import pytest
 
-DEFAULT_SUITES = pathlib.Path(__file__).resolve().parents[3] / "shared" / "types" / "public"
-SKIPPED = 77
+from harness import build, corpus, nodes, references
+from harness.checks import check
+from harness.waits import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.no_sanitizers
+
+DEFAULT_SUITES = build.ROOT.parent / "shared" / "types" / "public"
 
 Case = dict[str, Any]
 
@@ -34,12 +33,27 @@ INTENDED_DIFFERENCES: dict[str, Callable[[Case], bool]] = {
 }
 
 
+@pytest.fixture
+def suites() -> pathlib.Path:
+    path = pathlib.Path(os.environ.get("HAMOK_JSON_SUITES", DEFAULT_SUITES))
+    if not path.is_dir():
+        pytest.skip(f"the public JSON suites are not in {path}: set HAMOK_JSON_SUITES")
+    return path
+
+
+@pytest.fixture
+def client(suites: pathlib.Path) -> Iterator[corpus.Client]:
+    with nodes.Cluster(build.SERVER, 1, references.MODULES.hamok_arguments) as (node,):
+        with contextlib.closing(corpus.Client(node.address, 2, PATIENCE_SECONDS)) as client:
+            yield client
+
+
 def ask(client: corpus.Client, *words: bytes) -> tuple[bytes, Any]:
     reply: tuple[bytes, Any] = corpus.parse(client.ask(corpus.join_words(words)))[0]
     return reply
 
 
-def texts(client: corpus.Client, suites: pathlib.Path) -> None:
+def test_texts(client: corpus.Client, suites: pathlib.Path) -> None:
     """An accepted text must come back as from RedisJSON."""
     for section in corpus.read(suites / "json-parsing.corpus"):
         for line in section.lines:
@@ -58,7 +72,7 @@ def query_failure(client: corpus.Client, case: Case) -> str | None:
     return f"{case['name']}: {case['selector']!r} gives {text[:200]!r}, not {json.dumps(allowed[0])[:200]}"
 
 
-def queries(client: corpus.Client, suites: pathlib.Path) -> None:
+def test_queries(client: corpus.Client, suites: pathlib.Path) -> None:
     counts = dict.fromkeys(INTENDED_DIFFERENCES, 0)
     for case in json.loads((suites / "jsonpath-cts.json").read_text(encoding="utf-8"))["tests"]:
         if case.get("invalid_selector"):
@@ -70,23 +84,4 @@ def queries(client: corpus.Client, suites: pathlib.Path) -> None:
         else:
             check(failure is None, failure)
     for name, count in counts.items():
-        print(f"{count} intended differences: {name}")
         check(count > 0, f"no case differs because {name}")
-
-
-def main(arguments: list[str]) -> int:
-    if len(arguments) != 1:
-        sys.exit(__doc__)
-    suites = pathlib.Path(os.environ.get("HAMOK_JSON_SUITES", DEFAULT_SUITES))
-    if not suites.is_dir():
-        print(f"*** SKIPPED, NOT TESTED: the public JSON suites are not in {suites} ***")
-        return SKIPPED
-    with nodes.Cluster(arguments[0], 1, references.MODULES.hamok_arguments) as cluster:
-        client = corpus.Client(cluster[0].address, 2)
-        status = cases.run([texts, queries], client, suites)
-        client.close()
-    return status
-
-
-if __name__ == "__main__":
-    sys.exit(main(cases.ARGUMENTS))

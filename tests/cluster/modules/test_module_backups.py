@@ -1,20 +1,18 @@
-"""JSON documents, filters, sketches and search indexes in DUMP payloads, backups, exports and converted dumps.
-
-usage: tests/cluster/modules/test_module_backups.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
+"""JSON documents, filters, sketches and search indexes in DUMP payloads, backups, exports and converted dumps."""
 import contextlib
 import io
 import pathlib
 import shutil
 import subprocess
-import sys
 
-import cases
-from harness import corpus, module_values as values, nodes, references
+import pytest
+
+from harness import build, corpus, module_values as values, nodes, references
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.no_sanitizers
 
 KEYS = values.keys()
 DUMPS = pathlib.Path(references.MODULE_DUMPS.directory)
@@ -70,10 +68,11 @@ def recorded_payloads(name):
     return {words[1].decode(): words[3] for words in commands}
 
 
-def filters_as_recorded(server, name):
+@pytest.mark.parametrize("name", ["bloom", "cuckoo", "cms"])
+def test_filters_as_recorded(name):
     """The commands that made the recorded values make the same fields here."""
     wanted = recorded_payloads(name)
-    with nodes.Cluster(server, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = Connection(node)
         for line in corpus.read(DUMPS / f"{name}-payloads.corpus")[0].lines:
             client.do(*corpus.split_words(line.command))
@@ -86,9 +85,9 @@ def filters_as_recorded(server, name):
             expect(fields_of(b"\x07" + file[start:]), fields_of(wanted[key]), f"{key} in the backup")
 
 
-def documents_as_recorded(server):
+def test_documents_as_recorded():
     """Encoding 3, which valkey-json writes, is the one that both modules load."""
-    with nodes.Cluster(server, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = Connection(node)
         for key, payload in recorded_payloads("valkey-json").items():
             expect(client.do("RESTORE", key, 0, payload), "+OK", f"RESTORE {key}")
@@ -103,8 +102,8 @@ def run(*words):
 
 
 @contextlib.contextmanager
-def started_from(server, path):
-    cluster = nodes.Cluster(server, 1)
+def started_from(path):
+    cluster = nodes.Cluster(build.SERVER, 1)
     directory = pathlib.Path(cluster.nodes[0].directory)
     directory.mkdir()
     shutil.copy(path, directory / "dump.rdb")
@@ -112,37 +111,37 @@ def started_from(server, path):
         yield node
 
 
-def expect_file(server, path, wanted):
+def expect_file(path, wanted):
     status, output = run("redis-check-rdb", path)
     check(status == 0 and "RDB looks OK" in output, f"redis-check-rdb {path.name}: {output}")
-    with started_from(server, path) as node:
+    with started_from(path) as node:
         values.expect_payloads(node, wanted, path.name)
 
 
-def backup_and_export(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_backup_and_export():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client, directory = Connection(node), pathlib.Path(node.directory)
         values.create(client, KEYS)
         earlier, index = values.payloads(node, KEYS), client.info("raft_last_applied_index")
         values.add(client, KEYS, "second")
         latest = values.payloads(node, KEYS)
         for name, options, wanted in (("all.rdb", [], latest), ("earlier.rdb", ["--until-index", index], earlier)):
-            status, output = run(server, "--dir", directory, "--export", directory.parent / name, *options)
+            status, output = run(build.SERVER, "--dir", directory, "--export", directory.parent / name, *options)
             expect(status, 0, output)
-            expect_file(server, directory.parent / name, wanted)
+            expect_file(directory.parent / name, wanted)
         expect(client.ask("SAVE"), "+OK", "SAVE")
-        expect_file(server, directory / "dump.rdb", latest)
+        expect_file(directory / "dump.rdb", latest)
 
 
-def conversion(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_conversion():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = Connection(node)
         values.create(client, KEYS)
         expect(client.ask("SAVE"), "+OK", "SAVE")
         out = pathlib.Path(node.directory).parent / "out.rdb"
 
         def convert(target, *options):
-            return run(server, "--convert-dump", f"{node.directory}/dump.rdb", out, "--for", target, *options)
+            return run(build.SERVER, "--convert-dump", f"{node.directory}/dump.rdb", out, "--for", target, *options)
 
         for arguments in (["redis-7.0"], ["valkey"], ["valkey", "--keep-modules", "json"]):
             status, output = convert(*arguments)
@@ -152,19 +151,19 @@ def conversion(server):
         check("Dropped 8 keys of modules" in convert("redis-7.0", "--drop-modules")[1], "all keys are dropped")
         output = convert("valkey", "--keep-modules", "json", "--drop-modules")[1]
         check("Wrote 2 keys" in output and "Dropped 6 keys of modules" in output, output)
-        with started_from(server, out) as other:
+        with started_from(out) as other:
             values.expect_payloads(other, values.payloads(node, ["small:json", "large:json"]), "for Valkey")
         expect(convert("redis-7.0", "--keep-modules", "all")[0], 0, "--keep-modules all")
-        expect_file(server, out, values.payloads(node, KEYS))
+        expect_file(out, values.payloads(node, KEYS))
 
 
-def expect_index(server, path, wanted):
-    with started_from(server, path) as node:
+def expect_index(path, wanted):
+    with started_from(path) as node:
         expect(values.definition(Connection(node)), wanted, f"the index in {path.name}")
 
 
-def indexes_in_backups(server):
-    with nodes.Cluster(server, 1, ["--raft-history", "1h"]) as (node,):
+def test_indexes_in_backups():
+    with nodes.Cluster(build.SERVER, 1, ["--raft-history", "1h"]) as (node,):
         client, root = Connection(node), pathlib.Path(node.directory).parent
         values.create_index(client)
         client.ask("HSET product:1 name hat")
@@ -175,42 +174,36 @@ def indexes_in_backups(server):
         expect(run("redis-cli", "-h", host, "-p", str(port), "--rdb", root / "fetched.rdb")[0], 0, "redis-cli --rdb")
         client.ask("FT.DROPINDEX products")
         expect(client.ask("SAVE"), "+OK", "the second SAVE")
-        status, output = run(server, "--dir", node.directory, "--export", root / "earlier.rdb", "--until-index", index)
+        status, output = run(build.SERVER, "--dir", node.directory, "--export", root / "earlier.rdb",
+                             "--until-index", index)
         expect(status, 0, output)
         for name in ("saved.rdb", "fetched.rdb", "earlier.rdb"):
-            expect_index(server, root / name, wanted)
+            expect_index(root / name, wanted)
         check("RDB looks OK" in run("redis-check-rdb", root / "saved.rdb")[1], "redis-check-rdb")
         status, output = run("redis-server", "--port", "0", "--unixsocket", root / "socket", "--dir", root,
                              "--dbfilename", "saved.rdb")
         check(status == 1 and "ft_index0" in output, f"a Redis without the query engine refuses the file: {output}")
 
 
-def indexes_in_conversions(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_indexes_in_conversions():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client, out = Connection(node), pathlib.Path(node.directory).parent / "out.rdb"
         values.create_index(client)
         wanted = values.definition(client)
         expect(client.ask("SAVE"), "+OK", "SAVE")
-        convert = (server, "--convert-dump", f"{node.directory}/dump.rdb", out, "--for", "redis-7.0")
+        convert = (build.SERVER, "--convert-dump", f"{node.directory}/dump.rdb", out, "--for", "redis-7.0")
         check("Kept 1 search indexes" in run(*convert, "--keep-modules", "search")[1], "the index is kept")
-        expect_index(server, out, wanted)
+        expect_index(out, wanted)
         status, output = run(*convert)
         expect((status, output.splitlines()[2:]), (0, [values.INDEX, "FT.ALIASADD current products"]), output)
         check(b"products" not in out.read_bytes(), "the index is dropped")
 
 
-def migrate(server):
-    with nodes.Cluster(server, 1) as (node,), nodes.Cluster(server, 1) as (target,):
+def test_migrate():
+    with nodes.Cluster(build.SERVER, 1) as (node,), nodes.Cluster(build.SERVER, 1) as (target,):
         client = Connection(node)
         values.create(client, KEYS)
         wanted = values.payloads(node, KEYS)
         expect(client.do("MIGRATE", *target.address, "", 0, 60000, "KEYS", *KEYS), "+OK", "MIGRATE")
         expect(client.do("EXISTS", *KEYS), 0, "the keys that are left")
         values.expect_payloads(target, wanted, "on the target")
-
-
-CASES = [*(cases.named(f"{name}_as_recorded", filters_as_recorded, name) for name in ("bloom", "cuckoo", "cms")),
-         documents_as_recorded, backup_and_export, conversion, indexes_in_backups, indexes_in_conversions, migrate]
-
-if __name__ == "__main__":
-    sys.exit(cases.run(CASES, *cases.ARGUMENTS, at_once=3) if cases.ARGUMENTS else __doc__)

@@ -1,16 +1,15 @@
-"""Hamok's features with JSON documents, filters and sketches, as real processes.
-
-usage: tests/cluster/modules/test_module_features.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
+"""Hamok's features with JSON documents, filters and sketches, as real processes."""
 import json
-import sys
 
-import cases
-from harness import module_values as values, nodes, shards
+import pytest
+
+from harness import build, module_values as values, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.sentinels import fields
 from harness.waits import await_fact, wait_until
+
+pytestmark = pytest.mark.no_sanitizers
 
 KEYS = values.keys()
 SHORT_LOG = ["--raft-snapshot-log-min", "256kb", "--raft-log-retain", "0"]
@@ -39,8 +38,8 @@ def expect_error(reply, prefix, text):
 
 # --- replication and persistence -----------------------------------------------------------------
 
-def leader_kill(server):
-    with nodes.Cluster(server, 3) as cluster:
+def test_leader_kill():
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         leader, client = nodes.leader(cluster), filled(nodes.follower(cluster))
         leader.kill()
         values.add(client, KEYS, "second")
@@ -50,8 +49,8 @@ def leader_kill(server):
         expect_agreement(leader, 3)
 
 
-def restarts(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_restarts():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         filled(node)
         wanted = values.payloads(node, KEYS)
         client = restart(node)
@@ -63,10 +62,10 @@ def restarts(server):
         values.expect_payloads(node, wanted, "from the snapshot and the log")
 
 
-def snapshot_under_writes(server):
+def test_snapshot_under_writes():
     """A write that leaked into the snapshot would be replayed twice."""
     names = [key for copy in range(8) for key in values.keys(f"{copy}:") if "large" in key]
-    with nodes.Cluster(server, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client, number = filled(node, names), 0
 
         def writes_during_snapshot():
@@ -92,8 +91,8 @@ def snapshot_under_writes(server):
         values.expect_payloads(node, wanted, "after the restart")
 
 
-def snapshot_install(server):
-    with nodes.Cluster(server, 3, SHORT_LOG) as cluster:
+def test_snapshot_install():
+    with nodes.Cluster(build.SERVER, 3, SHORT_LOG) as cluster:
         leader, behind = nodes.leader(cluster), nodes.follower(cluster)
         behind.kill()
         client = filled(leader)
@@ -108,8 +107,8 @@ def snapshot_install(server):
         expect_agreement(leader, 3)
 
 
-def witness(server):
-    with nodes.Cluster(server, 3, witnesses=1) as (*data, _):
+def test_witness():
+    with nodes.Cluster(build.SERVER, 3, witnesses=1) as (*data, _):
         leader = nodes.leader(data)
         (other,) = (node for node in data if node is not leader)
         client = filled(other)
@@ -122,8 +121,8 @@ def witness(server):
 
 # --- expiry and memory ---------------------------------------------------------------------------
 
-def expiry(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_expiry():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = filled(node)
         for key in KEYS:
             client.do("EXPIRE", key, 1000)
@@ -135,16 +134,16 @@ def expiry(server):
         expect(client.do("EXISTS", *KEYS), 0, "the keys that are left")
 
 
-def memory_usage(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_memory_usage():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = filled(node)
         for kind in values.KINDS:
             small, large = (client.do("MEMORY", "USAGE", f"{size}:{kind}") for size in ("small", "large"))
             check(0 < small < 8192 and 32768 < large < 1 << 20, f"MEMORY USAGE of {kind}: {small}, {large}")
 
 
-def eviction(server):
-    with nodes.Cluster(server, 1, ["--maxmemory", "4mb", "--maxmemory-policy", "volatile-ttl"]) as (node,):
+def test_eviction():
+    with nodes.Cluster(build.SERVER, 1, ["--maxmemory", "4mb", "--maxmemory-policy", "volatile-ttl"]) as (node,):
         client = Connection(node)
         for kind in values.KINDS:
             client.ask("FLUSHALL")
@@ -155,8 +154,8 @@ def eviction(server):
             await_fact(lambda names=names: 0 < client.do("EXISTS", *names) < len(names), f"some of {kind} are evicted")
 
 
-def out_of_memory(server):
-    with nodes.Cluster(server, 1, ["--maxmemory", "8mb"]) as (node,):
+def test_out_of_memory():
+    with nodes.Cluster(build.SERVER, 1, ["--maxmemory", "8mb"]) as (node,):
         client = filled(node)
         wanted = values.payloads(node, KEYS)
         text = json.dumps("v" * 30000)  # 180 MB for all matches, which is beyond the overshoot
@@ -175,8 +174,8 @@ def out_of_memory(server):
 
 # --- transactions and observers ------------------------------------------------------------------
 
-def transactions(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_transactions():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client, other = filled(node), Connection(node)
         for key in KEYS:
             for disturbs in (True, False):
@@ -193,8 +192,8 @@ def transactions(server):
             values.expect_item(client, KEYS, item)
 
 
-def client_side_caching(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_client_side_caching():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         writer, reader, listener = filled(node), Connection(node), Connection(node)
         expect(reader.do("CLIENT", "TRACKING", "ON", "REDIRECT", listener.ask("CLIENT ID")), "+OK", "CLIENT TRACKING")
         listener.ask("SUBSCRIBE __redis__:invalidate")
@@ -204,8 +203,8 @@ def client_side_caching(server):
             expect(listener.read()[2], [key], "the invalidation")
 
 
-def change_feed(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_change_feed():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = filled(node)
         old = {key: client.do("JSON.GET", key) for key in ("small:json", "large:json")}
         expect(client.ask("RAFT FEED CREATE feed MATCH * MAXLEN 100"), "+OK", "RAFT FEED CREATE")
@@ -221,8 +220,8 @@ def change_feed(server):
 
 # --- cluster mode --------------------------------------------------------------------------------
 
-def cluster_mode(server):
-    with shards.Shards(server, [1]) as ((node,),):
+def test_cluster_mode():
+    with shards.Shards(build.SERVER, [1]) as ((node,),):
         client = filled(node, values.keys("{a}") + ["{b}small:json", "{b}small:cms"])
         for line in ("JSON.MGET {a}small:json %slarge:json $.items", "JSON.MSET {a}new $ 1 %snew2 $ 2",
                      "CMS.MERGE {a}small:cms 1 %ssmall:cms"):
@@ -232,9 +231,9 @@ def cluster_mode(server):
         check(isinstance(client.ask("JSON.DEBUG HELP"), list), "JSON.DEBUG HELP")
 
 
-def slot_migration(server):
+def test_slot_migration():
     names, slot = values.keys("{a}"), shards.key_slot("{a}")
-    with shards.Shards(server, [1, 1]) as (source, target):
+    with shards.Shards(build.SERVER, [1, 1]) as (source, target):
         filled(source[0], names).do("EXPIRE", names[0], 1000)
         wanted = values.payloads(source[0], names)
         shards.migrate(source, target, (slot, slot))
@@ -247,9 +246,9 @@ def slot_migration(server):
         values.expect_payloads(target[0], wanted, "on the target")
 
 
-def migration_to_an_older_shard(server):
+def test_migration_to_an_older_shard():
     names, slot = values.keys("{a}"), shards.key_slot("{a}")
-    with shards.Shards(server, [1, 1], ["--raft-peer-protocol", "16"]) as (source, target):
+    with shards.Shards(build.SERVER, [1, 1], ["--raft-peer-protocol", "16"]) as (source, target):
         source[0].kill()
         source[0].command += ["--raft-peer-protocol", "17"]
         source.restart()
@@ -260,11 +259,3 @@ def migration_to_an_older_shard(server):
         values.add(client, names, "second")
         values.expect_item(client, names, "first")
         expect(target.do("DBSIZE"), 0, "the keys of the target")
-
-
-CASES = [leader_kill, restarts, snapshot_under_writes, snapshot_install, witness, expiry, memory_usage, eviction,
-         out_of_memory, transactions, client_side_caching, change_feed, cluster_mode, slot_migration,
-         migration_to_an_older_shard]
-
-if __name__ == "__main__":
-    sys.exit(cases.run(CASES, *cases.ARGUMENTS, at_once=3) if cases.ARGUMENTS else __doc__)

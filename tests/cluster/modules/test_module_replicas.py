@@ -1,16 +1,14 @@
 """JSON documents, filters, sketches and search indexes in the replication stream. Debian's redis-server is the replica
-without the modules; a raw connection and another Hamok are the ones with them.
+without the modules; a raw connection and another Hamok are the ones with them."""
+import pytest
 
-usage: tests/cluster/modules/test_module_replicas.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
-import sys
-
-import cases
-from harness import module_values as values, nodes, shards
+from harness import build, module_values as values, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import Replica, Stream, await_log, info
 from harness.waits import await_fact, wait_until
+
+pytestmark = pytest.mark.no_sanitizers
 
 KEYS = values.keys()
 JSON_ID = bytes.fromhex("8145e25238df912c03")  # ReJSON-RL, encoding 3
@@ -31,8 +29,8 @@ def await_sync(replica, client):
     await_fact(lambda: replica.has_caught_up(client), "the replica catches up")
 
 
-def redis_without_modules(server):
-    with nodes.Cluster(server, 1, ["--repl-check-features", "no"]) as (node,), Replica(node) as replica:
+def test_redis_without_modules():
+    with nodes.Cluster(build.SERVER, 1, ["--repl-check-features", "no"]) as (node,), Replica(node) as replica:
         client = Connection(node)
         client.ask("SET plain 1")
         await_sync(replica, client)
@@ -49,8 +47,8 @@ def redis_without_modules(server):
         expect(replica.errors(), {}, "it has received no unknown command")
 
 
-def each_write_ends_the_stream(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_each_write_ends_the_stream():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = Connection(node)
         values.create(client, KEYS[:4])
         payloads = values.payloads(node, KEYS[:4])
@@ -69,8 +67,8 @@ def each_write_ends_the_stream(server):
             check(as_server(node).psync(replid, offset + 1).startswith("+FULLRESYNC"), f"no partial sync: {words[0]}")
 
 
-def the_setting_lists_modules(server):
-    with nodes.Cluster(server, 1, ["--replica-modules", "json"]) as (node,):
+def test_the_setting_lists_modules():
+    with nodes.Cluster(build.SERVER, 1, ["--replica-modules", "json"]) as (node,):
         client = Connection(node)
         expect(client.ask("CONFIG GET replica-modules"), ["replica-modules", "json"], "CONFIG GET")
         values.create(client, ["small:json"])
@@ -97,9 +95,9 @@ def the_setting_lists_modules(server):
         expect_refusal(as_server(node).psync(), "bloom")
 
 
-def a_key_arrives_during_the_full_sync(server):
+def test_a_key_arrives_during_the_full_sync():
     """The file can have a key that was created after the request, and is deleted before the transfer."""
-    with nodes.Cluster(server, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = Connection(node)
         for _ in range(20):
             stream = as_server(node)
@@ -115,8 +113,8 @@ def a_key_arrives_during_the_full_sync(server):
             stream.close()
 
 
-def tools_get_everything(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_tools_get_everything():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client = Connection(node)
         values.create(client, KEYS)
         backup, stream = Stream(node), Stream(node)
@@ -128,9 +126,9 @@ def tools_get_everything(server):
         expect(stream.command()[0], "JSON.ARRAPPEND", "the stream")
 
 
-def hamok_needs_no_setting(server):
+def test_hamok_needs_no_setting():
     """A hash field with an expiry makes the node transcode the file."""
-    with nodes.Cluster(server, 1) as (node,), nodes.Cluster(server, 1) as (follower,):
+    with nodes.Cluster(build.SERVER, 1) as (node,), nodes.Cluster(build.SERVER, 1) as (follower,):
         client, other = Connection(node), Connection(follower)
         values.create(client, KEYS)
         client.ask("HSETEX hash EX 1000 FIELDS 1 field value")
@@ -147,8 +145,8 @@ def hamok_needs_no_setting(server):
         expect(info(client, "stats")["sync_full"], "1", "the number of full syncs")
 
 
-def indexes_need_the_query_engine(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_indexes_need_the_query_engine():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client, stream = Connection(node), as_server(node)
         replid, offset = stream.full_sync()
         values.create_index(client)
@@ -165,9 +163,9 @@ def indexes_need_the_query_engine(server):
         check(INDEXES_ID not in stream.rdb(), "the file has no record of indexes")
 
 
-def hamok_gets_indexes(server):
+def test_hamok_gets_indexes():
     """The second full sync is transcoded, because a hash field has an expiry."""
-    with nodes.Cluster(server, 1) as (node,), nodes.Cluster(server, 1) as (follower,):
+    with nodes.Cluster(build.SERVER, 1) as (node,), nodes.Cluster(build.SERVER, 1) as (follower,):
         client, other = Connection(node), Connection(follower)
         values.create_index(client)
         other.ask("FT.CREATE own SCHEMA t TAG")
@@ -187,9 +185,9 @@ def hamok_gets_indexes(server):
         expect(values.definition(other), values.definition(client), "the new definition")
 
 
-def slot_import(server):
+def test_slot_import():
     slot = shards.key_slot("{a}")
-    with shards.Shards(server, [1, 1]) as (source, target):
+    with shards.Shards(build.SERVER, [1, 1]) as (source, target):
         values.create(Connection(source[0]), ["{a}small:cms"])
         stream = as_server(target[0])
         stream.full_sync()
@@ -197,11 +195,3 @@ def slot_import(server):
         check(b"small:cms" not in stream.file.read(), "the imported key is not sent")
         expect_refusal(as_server(target[0]).psync(), "bloom")
         await_fact(lambda: as_server(source[0]).psync().startswith("+FULLRESYNC"), "the source has no such key left")
-
-
-CASES = [redis_without_modules, each_write_ends_the_stream, the_setting_lists_modules,
-         a_key_arrives_during_the_full_sync, tools_get_everything, hamok_needs_no_setting,
-         indexes_need_the_query_engine, hamok_gets_indexes, slot_import]
-
-if __name__ == "__main__":
-    sys.exit(cases.run(CASES, *cases.ARGUMENTS, at_once=3) if cases.ARGUMENTS else __doc__)

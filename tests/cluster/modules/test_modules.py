@@ -1,17 +1,14 @@
 """The setting enabled-modules: when it starts on, what a module that is off looks like, how the modules' data comes
-in, and what is refused (docs/reference/modules.md).
-
-usage: tests/cluster/modules/test_modules.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
+in, and what is refused (docs/reference/modules.md)."""
 import contextlib
 import os
 import pathlib
 import socket
-import sys
 import threading
 
-import cases
-from harness import nodes, references
+import pytest
+
+from harness import build, nodes, references, scope
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.replicas import await_log
@@ -56,9 +53,9 @@ RESTORE = [b"RESTORE", b"doc", b"0", DOCUMENT]
 
 
 @contextlib.contextmanager
-def started(server, files=None, *arguments, count=1):
+def started(files=None, *arguments, count=1):
     """Nodes that may not serve yet. The last one has the files."""
-    cluster = nodes.Cluster(server, count, arguments)
+    cluster = nodes.Cluster(build.SERVER, count, arguments)
     try:
         os.mkdir(cluster.nodes[-1].directory)
         for name, data in (files or {}).items():
@@ -95,8 +92,8 @@ def expect_off(reply, title):
     check(text.startswith("-ERR unknown command") and "enabled-modules" in text, f"{title}: {text}")
 
 
-def expect_no_start(server, files, text, *arguments):
-    with started(server, files, *arguments) as (node,):
+def expect_no_start(files, text, *arguments):
+    with started(files, *arguments) as (node,):
         check(node.process.wait(nodes.READY_SECONDS) == 1 and text in node.log(), f"{text}: {node.log()}")
 
 
@@ -109,10 +106,18 @@ class Source(threading.Thread):
         self.address = [str(part) for part in self.listener.getsockname()]
         self.link = None
         self.start()
+        scope.on_exit(self.stop)
 
     def run(self):
-        while True:
-            threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.serve, args=[self.listener.accept()[0]], daemon=True).start()
+
+    def stop(self):
+        """The thread of a connection ends with its node."""
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.join()
+        self.listener.close()
 
     def serve(self, peer):
         connection = Connection.__new__(Connection)
@@ -132,8 +137,10 @@ def await_reply(node, command, reply):
     await_fact(lambda: node.ask(command) == reply, f"{command} gives {reply}")
 
 
-def new_cluster(server, count, witnesses):
-    cluster = nodes.Cluster(server, count, witnesses=witnesses)
+@pytest.mark.parametrize("count, witnesses", [(1, 0), (3, 0), (3, 1)],
+                         ids=["single_node", "three_nodes", "with_witness"])
+def test_new_cluster(count, witnesses):
+    cluster = nodes.Cluster(build.SERVER, count, witnesses=witnesses)
     try:
         for node in cluster.nodes:
             node.start()
@@ -151,8 +158,8 @@ def new_cluster(server, count, witnesses):
         cluster.__exit__()
 
 
-def turned_off(server):
-    with nodes.Cluster(server, 1) as (node,), Connection(node) as client, Connection(node) as queued:
+def test_turned_off():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client, Connection(node) as queued:
         client.ask("CONFIG SET enabled-modules json,bloom")
         count = client.ask("COMMAND COUNT") - len(client.ask("COMMAND LIST FILTERBY MODULE ReJSON"))
         expect([client.ask("JSON.SET doc $ [1]"), queued.ask("MULTI"), queued.ask("JSON.SET doc $ 2"),
@@ -182,8 +189,8 @@ def turned_off(server):
         expect(node.ask("JSON.GET doc"), b"$3\r\n[1]\r\n", "the key is unchanged")
 
 
-def other_nodes_are_never_stale(server):
-    with nodes.Cluster(server, 3) as cluster:
+def test_other_nodes_are_never_stale():
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         clients = [Connection(node) for node in cluster]
         for turn in range(30):
             changer, user = clients[turn % 3], clients[(turn + 1 + turn // 15) % 3]
@@ -201,16 +208,16 @@ def other_nodes_are_never_stale(server):
         expect(first_reply(cluster[0], "JSON.GET doc"), b"$-1\r\n", "after a restart")
 
 
-def directives(server):
+def test_directives():
     module = ("--loadmodule", "/usr/lib/redis/modules/rejson.so")
     for files, arguments, wanted in (({}, ("--enabled-modules", "none"), ""),
                                      ({}, ("--enabled-modules", "bloom", *module), "bloom"),
                                      ({"dump.rdb": PLAIN}, module, ALL),
                                      ({"dump.rdb": PLAIN}, ("--enabled-modules", "ReJSON", "bf"), OF_LEVEL_17),
                                      ({"dump.rdb": PLAIN}, ("--loadmodule", "redisearch.so"), ALL)):
-        with started(server, files, *arguments) as (node,):
+        with started(files, *arguments) as (node,):
             expect(setting(node), wanted, arguments)
-    with nodes.Cluster(server, 1, ["--raft-peer-protocol", "16"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--raft-peer-protocol", "16"]) as (node,):
         expect_off(node.ask("JSON.GET doc"), "at level 16")
         os.remove(os.path.join(node.directory, "configured"))  # as after an upgrade
         restart(node, "--raft-peer-protocol", "17", *module)
@@ -238,12 +245,12 @@ user suggester on nopass ~* +ft.sugget +tfcall -graph.query +ft.config|get +get
 """
 
 
-def files_of_redis_stack(server):
+def test_files_of_redis_stack():
     wanted = {"search-max-search-results": "10000", "search-min-prefix": "1", "search-timeout": "2000",
               "bf-error-rate": "0.1", "bf-initial-size": "400"}
     text = STACK_CONFIGURATION
     for title in ("the file", "the rewritten file"):
-        cluster = nodes.Cluster(server, 1)
+        cluster = nodes.Cluster(build.SERVER, 1)
         path = pathlib.Path(cluster.nodes[0].directory).with_name("redis-stack.conf")
         path.write_text(text)
         cluster.nodes[0].command.insert(1, str(path))
@@ -259,11 +266,11 @@ def files_of_redis_stack(server):
             wanted["bf-initial-size"] = "100"  # the default, which has to override the argument
             expect([client.ask("CONFIG SET bf-initial-size 100"), client.ask("CONFIG REWRITE")], ["+OK"] * 2, title)
             text = path.read_text()
-    with nodes.Cluster(server, 1, ["--raft-peer-protocol", "21"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--raft-peer-protocol", "21"]) as (node,):
         check(b"Unknown command" in node.ask("ACL SETUSER u +ft.sugget"), "a rule that older members do not know")
 
 
-def refused_module_lines(server):
+def test_refused_module_lines():
     for line, text in (("loadmodule libvalkey_ldap.so", "others cannot be loaded"),
                        ("loadmodule redisearch.so DEFAULT_DIALEKT 2", "'DEFAULT_DIALEKT' is not supported"),
                        ("loadmodule redisearch.so TIMEOUT", "'TIMEOUT' has no value"),
@@ -271,12 +278,12 @@ def refused_module_lines(server):
                        ("loadmodule redisbloom.so ERROR_RATE 2", "above 0 and below 1"),
                        ("search-default-scorer TFIDF", "other results"), ("search-min-stem-len 2", "other results"),
                        ("search-default-dialekt 2", "did you mean")):
-        expect_no_start(server, {}, text, *f"--{line}".split())
+        expect_no_start({}, text, *f"--{line}".split())
 
 
-def upgrade_during_bootstrap(server):
+def test_upgrade_during_bootstrap():
     """The nodes that bootstrapped keep running until the last member is new enough."""
-    cluster = nodes.Cluster(server, 3)
+    cluster = nodes.Cluster(build.SERVER, 3)
     cluster.nodes[2].command += ["--raft-peer-protocol", "16"]
     with cluster as (first, second, old):
         with Connection(first) as client:
@@ -299,28 +306,29 @@ def upgrade_during_bootstrap(server):
             expect(client.ask("ACL SETUSER new +json.get +ts.add -@cuckoo +ft.search"), "+OK", "rules of Redis 8")
 
 
-def level_17(server):
+def test_level_17():
     """Everything that means "all" means JSON and filters."""
     older = ("--raft-peer-protocol", "17")
     document = (DUMPS / "json.rdb").read_bytes()
-    with nodes.Cluster(server, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         nodes.await_ok(node, "SAVE")
         backup = pathlib.Path(node.directory, "dump.rdb").read_bytes()
     for files, arguments in (({}, ("--enabled-modules", "all")), ({"dump.rdb": document}, ()),
                              ({"dump.rdb": backup}, ())):
-        with started(server, files, *older, *arguments) as (node,):
+        with started(files, *older, *arguments) as (node,):
             expect(setting(node), OF_LEVEL_17, f"{list(files)} {arguments}")
-    with started(server, {}, *older, "--replicaof", *Source(document).address) as (node,):
+    with started({}, *older, "--replicaof", *Source(document).address) as (node,):
         await_reply(node, "JSON.GET int", b"$2\r\n-5\r\n")
         expect(setting(node), OF_LEVEL_17, "from a source")
-    with nodes.Cluster(server, 1, ["--cluster-enabled", "yes"]) as (first,), \
-            nodes.Cluster(server, 1, ["--cluster-enabled", "yes", "--enabled-modules", "none", *older]) as (second,):
+    with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes"]) as (first,), \
+            nodes.Cluster(build.SERVER, 1,
+                          ["--cluster-enabled", "yes", "--enabled-modules", "none", *older]) as (second,):
         nodes.await_ok(second, "CLUSTER MEET {} {}".format(*first.address))
         expect([setting(first), setting(second)], [ALL, OF_LEVEL_17], "from a newer shard")
 
 
-def upgrade_from_level_17(server):
-    cluster = nodes.Cluster(server, 3)
+def test_upgrade_from_level_17():
+    cluster = nodes.Cluster(build.SERVER, 3)
     cluster.nodes[2].command += ["--raft-peer-protocol", "17"]
     with cluster as (first, _, old), Connection(first) as client:
         expect(setting(first), OF_LEVEL_17, "bootstrapped with an older member")
@@ -339,9 +347,9 @@ def upgrade_from_level_17(server):
         expect(setting(old), ALL, "turned on")
 
 
-def upgrade_from_level_18(server):
+def test_upgrade_from_level_18():
     """Search is on, but FT.AGGREGATE has to stay out of the log."""
-    cluster = nodes.Cluster(server, 3)
+    cluster = nodes.Cluster(build.SERVER, 3)
     cluster.nodes[2].command += ["--raft-peer-protocol", "18"]
     with cluster as (first, _, old), Connection(first) as client:
         nodes.await_ok(first, "FT.CREATE i SCHEMA n NUMERIC")
@@ -357,27 +365,27 @@ def upgrade_from_level_18(server):
         await_reply(first, "FT.AGGREGATE i *", b"*1\r\n:0\r\n")
 
 
-def dumps(server):
+def test_dumps():
     document = (DUMPS / "json.rdb").read_bytes()
     for data, count, wanted in ((PLAIN, 1, ""), (PLAIN, 3, ""), (document, 3, ALL)):
-        with started(server, {"dump.rdb": data}, count=count) as cluster:
+        with started({"dump.rdb": data}, count=count) as cluster:
             expect([setting(node) for node in cluster], [wanted] * count, f"{count} nodes")
-    expect_no_start(server, {"dump.rdb": document}, "need feature level 17", "--raft-peer-protocol", "16")
+    expect_no_start({"dump.rdb": document}, "need feature level 17", "--raft-peer-protocol", "16")
 
 
-def backups(server):
+def test_backups():
     for value in ("", "bloom"):
-        with nodes.Cluster(server, 1) as (node,), Connection(node) as client:
+        with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
             expect([client.ask("JSON.SET doc $ 1"), client.do("CONFIG", "SET", "enabled-modules", value),
                     client.ask("SAVE")], ["+OK"] * 3, "the backup")
             backup = pathlib.Path(node.directory, "dump.rdb").read_bytes()
-        with started(server, {"dump.rdb": backup}) as (node,):
+        with started({"dump.rdb": backup}) as (node,):
             expect([setting(node), node.ask("EXISTS doc")], [value, b":1\r\n"], "after the restore")
 
 
-def scan_dump(server):
+def scan_dump():
     """A Bloom filter with the item "a", as an AOF rewrite has it."""
-    with nodes.Cluster(server, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         node.ask("BF.ADD loaded a")
         commands, cursor = [], b"0"
         while True:
@@ -398,22 +406,22 @@ def expect_writes(node):
            [b"$5\r\n[1,2]\r\n", b":1\r\n", b":1\r\n"], "the values")
 
 
-def append_only_files(server):
+def test_append_only_files():
     script = [b"EVAL", b"redis.call('JSON.SET', 'doc', '$', '1')", b"0"]
     for data, wanted in ((encode("SET a 1"), ""), (PLAIN + encode(RESTORE), ALL), (encode(script), ALL),
                          ((DUMPS / "cms.rdb").read_bytes() + encode("SET a 1"), ALL)):
-        with started(server, {"appendonly.aof": data}) as (node,):
+        with started({"appendonly.aof": data}) as (node,):
             expect(setting(node), wanted, data[-40:])
-    files = {"appendonly.aof": encode(*scan_dump(server), *WRITES)}
-    with started(server, files) as (node,):
+    files = {"appendonly.aof": encode(*scan_dump(), *WRITES)}
+    with started(files) as (node,):
         expect_writes(node)
         expect(node.ask("BF.EXISTS loaded a"), b":1\r\n", "LOADCHUNK")
-    expect_no_start(server, files, "need feature level 17", "--raft-peer-protocol", "16")
+    expect_no_start(files, "need feature level 17", "--raft-peer-protocol", "16")
 
 
-def sources(server):
+def test_sources():
     source = Source(PLAIN)
-    with started(server, {}, "--replicaof", *source.address, count=3) as cluster:
+    with started({}, "--replicaof", *source.address, count=3) as cluster:
         await_reply(cluster[0], "GET key", b"$5\r\nvalue\r\n")
         expect_off(cluster[0].ask("JSON.SET doc $ 1"), "a source without modules")
         source.send(*WRITES)
@@ -421,30 +429,30 @@ def sources(server):
             expect_writes(node)
         check(nodes.equal_states(cluster), "equal states")
     source = Source(PLAIN)
-    with nodes.Cluster(server, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         nodes.await_ok(node, "REPLICAOF " + " ".join(source.address))
         await_reply(node, "GET key", b"$5\r\nvalue\r\n")
         expect(setting(node), "", "after REPLICAOF")
         source.send(RESTORE)
         await_reply(node, "JSON.GET doc", b"$3\r\n[1]\r\n")
-    with started(server, {}, "--replicaof", *Source((DUMPS / "json.rdb").read_bytes()).address) as (node,):
+    with started({}, "--replicaof", *Source((DUMPS / "json.rdb").read_bytes()).address) as (node,):
         await_reply(node, "JSON.GET int", b"$2\r\n-5\r\n")
-    with started(server, {}, "--enabled-modules", "json", "--replicaof", *Source(PLAIN).address) as (node,):
+    with started({}, "--enabled-modules", "json", "--replicaof", *Source(PLAIN).address) as (node,):
         await_reply(node, "GET key", b"$5\r\nvalue\r\n")
         expect(setting(node), "json", "the directive takes precedence")
 
 
-def joining_shards(server):
+def test_joining_shards():
     for own, others in (("all", ""), ("none", "json")):
-        with nodes.Cluster(server, 1, ["--cluster-enabled", "yes", "--enabled-modules", others]) as (first,), \
-                nodes.Cluster(server, 1, ["--cluster-enabled", "yes", "--enabled-modules", own]) as (second,):
+        with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes", "--enabled-modules", others]) as (first,), \
+                nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes", "--enabled-modules", own]) as (second,):
             nodes.await_ok(second, "CLUSTER MEET {} {}".format(*first.address))
             expect([setting(first), setting(second)], [others, others], "the cluster's value")
             check("differ in" not in second.log(), second.log())
 
 
-def missing_types(server):
-    with nodes.Cluster(server, 1) as (node,), Connection(node) as client:
+def test_missing_types():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
         for name, words in (("TS.ADD", "time series"), ("topk.add", "top-k sketches"), ("ARSET", "arrays"),
                             ("TDIGEST.ADD", "t-digest sketches"), ("VADD", "vector sets"),
                             ("FT.SUGADD", "suggestions"), ("FT.SYNUPDATE", "synonyms")):
@@ -453,17 +461,4 @@ def missing_types(server):
         for value, words in values.items():
             check(words in client.do("RESTORE", "k", 0, payload(value)), f"RESTORE of {words}")
     for value, words in values.items():
-        expect_no_start(server, {"dump.rdb": rdb(value[:1] + b"\x01k" + value[1:])}, words)
-
-
-def main(server):
-    return cases.run([cases.named("single_node", new_cluster, 1, 0), cases.named("three_nodes", new_cluster, 3, 0),
-                      cases.named("with_witness", new_cluster, 3, 1), turned_off, other_nodes_are_never_stale,
-                      directives, files_of_redis_stack, refused_module_lines, upgrade_during_bootstrap, level_17,
-                      upgrade_from_level_17, upgrade_from_level_18, dumps, backups,
-                      append_only_files, sources, joining_shards, missing_types],
-                     os.path.abspath(os.environ.get("HAMOK_SERVER") or server))
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) == 1 else __doc__)
+        expect_no_start({"dump.rdb": rdb(value[:1] + b"\x01k" + value[1:])}, words)

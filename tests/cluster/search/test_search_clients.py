@@ -1,22 +1,21 @@
-"""Programs that rely on FT.SEARCH, unchanged and with their defaults, on three nodes while the leader is killed.
-
-usage: tests/cluster/search/test_search_clients.py SERVER PACKAGES_DIRECTORY [--long] [--case NAME]
-  --long  instead of node-redis and LangGraph: LangGraph's validation suite and the manual's guide, LangChain, redis-om
-Ends with "N passed, N failed", or exits with 77 (skipped) if npm can't be reached."""
+"""Programs that rely on FT.SEARCH, unchanged and with their defaults, on three nodes while the leader is killed."""
+import contextlib
 import json
 import os
 import pathlib
 import re
 import subprocess
-import sys
 
-import cases
-from harness import nodes, packages
+import pytest
+
+from harness import build, nodes, packages
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.examples import Section, check_step, run_in_terminal
 from harness.process import die_with_parent
 from harness.waits import PATIENCE_SECONDS, wait_until
+
+pytestmark = [pytest.mark.libraries, pytest.mark.full, pytest.mark.no_sanitizers]
 
 FRAMEWORKS = pathlib.Path(packages.CLIENTS, "frameworks")
 ROUNDS = 3  # before the kill, after it, and after the restart
@@ -26,9 +25,15 @@ def url_of(node):
     return "redis://{}:{}".format(*node.address)
 
 
+@contextlib.contextmanager
 def start(command, **options):
-    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                            preexec_fn=die_with_parent, **options)
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                          preexec_fn=die_with_parent, **options) as process:
+        try:
+            yield process
+        except BaseException:
+            process.kill()
+            raise
 
 
 def restart(node):
@@ -36,8 +41,8 @@ def restart(node):
     nodes.await_ok(node, "SET back yes")
 
 
-def install_frameworks(directory, with_dev):
-    directory += "-frameworks-long" if with_dev else "-frameworks"
+def install_frameworks(with_dev):
+    directory = build.NPM + ("-frameworks-long" if with_dev else "-frameworks")
     packages.install(directory, FRAMEWORKS, with_dev)
     return directory
 
@@ -47,9 +52,9 @@ def leader_and_follower(cluster):
     return leader, next(node for node in cluster if node is not leader)
 
 
-def run_rounds(server, directory, name):
+def run_rounds(directory, name):
     """The program runs on a follower. The former leader then answers the same queries from the index that it builds."""
-    with nodes.Cluster(server, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         leader, follower = leader_and_follower(cluster)
         command = ["node", os.path.join(directory, name)]
         with start([*command, url_of(follower)]) as process:
@@ -65,20 +70,25 @@ def run_rounds(server, directory, name):
         check(nodes.equal_states(cluster), "equal states")
 
 
-def node_redis(server, directory):
-    packages.install(directory)
-    run_rounds(server, directory, "search.mjs")
+def test_node_redis():
+    packages.install(build.NPM)
+    run_rounds(build.NPM, "search.mjs")
 
 
-def framework(server, directory, name, with_dev):
-    run_rounds(server, install_frameworks(directory, with_dev), name)
+@pytest.mark.parametrize("name, with_dev", [
+    pytest.param("langgraph.mjs", False, id="langgraph"),
+    pytest.param("langchain.mjs", True, id="langchain", marks=pytest.mark.long),
+    pytest.param("redis-om.mjs", True, id="redis_om", marks=pytest.mark.long)])
+def test_framework(name, with_dev):
+    run_rounds(install_frameworks(with_dev), name)
 
 
-def validation_suite(server, directory):
-    directory = install_frameworks(directory, with_dev=True)
+@pytest.mark.long
+def test_validation_suite():
+    directory = install_frameworks(with_dev=True)
     command = ["node", "node_modules/vitest/vitest.mjs", "run", "--globals", "--reporter=json",
                "--testTimeout=60000", "--hookTimeout=60000"]
-    with nodes.Cluster(server, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         leader, follower = leader_and_follower(cluster)
         with start(command, cwd=directory, env={**os.environ, "URL": url_of(follower)}) as process, \
                 Connection(follower) as client:
@@ -93,31 +103,20 @@ def validation_suite(server, directory):
         check(nodes.equal_states(cluster), "equal states")
 
 
-def guide(server, directory):
+@pytest.mark.long
+def test_guide():
     """docs/start/langgraph.md, on the test's own nodes and packages."""
-    directory = install_frameworks(directory, with_dev=True)
+    directory = install_frameworks(with_dev=True)
     page = "docs/start/langgraph.md"
     (install,) = Section(page, "Set up").sessions()[-1]
     pinned = json.loads((FRAMEWORKS / "package.json").read_text())["dependencies"]
     check(set(install.command.split()[2:]) <= set(pinned), f"the test has the packages of: {install.command}")
     (program,) = Section(page, "Write the agent").blocks("js")
     pathlib.Path(directory, "agent.mjs").write_text(program)
-    with nodes.Cluster(server, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         def execute(command):
             command = re.sub(r"\b700(\d)\b", lambda port: str(cluster[int(port[1]) - 1].address[1]), command)
             return run_in_terminal(["bash", "-ec", command], cwd=directory)
 
         for step in Section(page, "Resume after a node failure").steps():
             check_step(step, execute)
-
-
-def main(server, directory, *options):
-    short = [node_redis, cases.named("langgraph", framework, "langgraph.mjs", False)]
-    long = [validation_suite, guide, cases.named("langchain", framework, "langchain.mjs", True),
-            cases.named("redis_om", framework, "redis-om.mjs", True)]
-    return cases.run(long if "--long" in options else short,
-                     os.path.abspath(os.environ.get("HAMOK_SERVER") or server), os.path.abspath(directory))
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) >= 2 else __doc__)

@@ -1,11 +1,6 @@
-"""The cursors of FT.AGGREGATE on real nodes (docs/reference/aggregate.md).
+"""The cursors of FT.AGGREGATE on real nodes (docs/reference/aggregate.md)."""
 
-usage: tests/cluster/search/test_search_cursors.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
-import sys
-
-import cases
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact, wait_until
@@ -43,8 +38,8 @@ def number(client, field):
     return int(client.info(field))
 
 
-def pool_and_permissions(server):
-    with nodes.Cluster(server, 1) as (node,), Connection(node) as admin, Connection(node) as other:
+def test_pool_and_permissions():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as admin, Connection(node) as other:
         fill(admin)
         with Connection(node) as opener:
             page, cursor = opener.ask(OPEN)
@@ -64,8 +59,8 @@ def pool_and_permissions(server):
         await_fact(lambda: number(admin, "search_used_memory_cursors") == 0, "it goes with its index")
 
 
-def expiry_and_deletion(server):
-    with nodes.Cluster(server, 1) as (node,), Connection(node) as client:
+def test_expiry_and_deletion():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
         fill(client)
         _, lasting = client.ask(OPEN)
         _, brief = client.ask(f"{OPEN} MAXIDLE 50")
@@ -75,8 +70,8 @@ def expiry_and_deletion(server):
         expect(client.ask(f"FT.CURSOR DEL i {lasting}"), "-Cursor does not exist", "until it is deleted")
 
 
-def transactions_scripts_and_failover(server):
-    with nodes.Cluster(server, 3) as cluster:
+def test_transactions_scripts_and_failover():
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
         with Connection(leader) as writer, Connection(follower) as client:
             fill(writer)
@@ -104,9 +99,9 @@ def transactions_scripts_and_failover(server):
             check(client.ask(OPEN)[1] != lost and is_unknown(client, lost), "and in the next process")
 
 
-def client_memory(server):
+def test_client_memory():
     whole = "FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 1"
-    with nodes.Cluster(server, 1, ["--maxmemory-clients", "8mb"]) as (node,), Connection(node) as client:
+    with nodes.Cluster(build.SERVER, 1, ["--maxmemory-clients", "8mb"]) as (node,), Connection(node) as client:
         with Connection(node) as writer:  # Its buffers may stay large.
             fill(writer, 300, 10000)
         await_fact(lambda: number(client, "mem_clients_normal") < 1000000, "the writer has left")
@@ -120,8 +115,3 @@ def client_memory(server):
         expect(read(client, small)[1], small, "the small one stays")
         expect(number(client, "evicted_clients"), 0, "no client is evicted")
         await_fact(lambda: number(client, "mem_clients_normal") < 1000000, "the memory is free")
-
-
-if __name__ == "__main__":
-    sys.exit(cases.run([pool_and_permissions, expiry_and_deletion, transactions_scripts_and_failover,
-                        client_memory], cases.ARGUMENTS[0]))

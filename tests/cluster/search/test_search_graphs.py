@@ -1,22 +1,20 @@
-"""Vector graphs and their files on real nodes (docs/operate/search-indexes.md).
-
-usage: tests/cluster/search/test_search_graphs.py SERVER [--sanitized] [--case NAME]
---sanitized omits the case with a memory limit, which a sanitizer would exceed.
-Ends with "N passed, N failed"."""
+"""Vector graphs and their files on real nodes (docs/operate/search-indexes.md)."""
 import contextlib
 import os
 import pathlib
 import random
 import signal
 import struct
-import sys
 
-import cases
-from harness import nodes, web
+import pytest
+
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.nodes import compact_log
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
+
+pytestmark = pytest.mark.skipif(not build.has_http(), reason="this build has no HTTP port")
 
 COUNT, DIMENSION = 2000, 512
 FIELD = f"v VECTOR HNSW 12 TYPE FLOAT32 DIM {DIMENSION} DISTANCE_METRIC COSINE M 6 EF_CONSTRUCTION 20 EF_RUNTIME 30"
@@ -78,8 +76,8 @@ def saved_most(node):
     return max(counts, default=0) > COUNT * 0.96
 
 
-def through_failover(server):
-    with web.cluster(server, 3, ["--loglevel", "verbose"]) as cluster:
+def test_through_failover():
+    with web.cluster(build.SERVER, 3, ["--loglevel", "verbose"]) as cluster:
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
         create_after_filling(leader)
         for node in cluster:
@@ -99,8 +97,8 @@ def through_failover(server):
         check(nodes.equal_states(cluster), "the states are equal")
 
 
-def after_a_snapshot(server):
-    with web.cluster(server, 3, ["--loglevel", "verbose", "--raft-log-retain", "0"]) as cluster:
+def test_after_a_snapshot():
+    with web.cluster(build.SERVER, 3, ["--loglevel", "verbose", "--raft-log-retain", "0"]) as cluster:
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
         create_after_filling(leader)
         await_file(follower)
@@ -130,9 +128,9 @@ def make_fifo(path):
     return path.is_fifo()
 
 
-def blocked_file(server):
+def test_blocked_file():
     """Opening a FIFO blocks until it has a reader, and it cannot be synced."""
-    with nodes.Cluster(server, 1, ["--loglevel", "verbose"]) as (node,), Connection(node) as client:
+    with nodes.Cluster(build.SERVER, 1, ["--loglevel", "verbose"]) as (node,), Connection(node) as client:
         create_after_filling(node)
         await_file(node)
         (file,) = files(node)
@@ -148,8 +146,8 @@ def blocked_file(server):
         check(file.read_bytes() == saved, "the old file stays")
 
 
-def life_of_a_file(server):
-    with web.cluster(server, 1, ["--loglevel", "verbose"]) as (node,):
+def test_life_of_a_file():
+    with web.cluster(build.SERVER, 1, ["--loglevel", "verbose"]) as (node,):
         create_after_filling(node)
         await_file(node)
         (file,) = files(node)
@@ -169,8 +167,8 @@ def life_of_a_file(server):
         await_fact(lambda: not file.parent.exists(), "the file goes with its index")
 
 
-def without_graphs(server):
-    with nodes.Cluster(server, 1, ["--search-vector-graphs", "no"]) as (node,):
+def test_without_graphs():
+    with nodes.Cluster(build.SERVER, 1, ["--search-vector-graphs", "no"]) as (node,):
         create_after_filling(node)
         with Connection(node) as client:
             expect(nearest(client, 5), [1, "k:5"], "the query is exact")
@@ -178,8 +176,8 @@ def without_graphs(server):
         check(number(node, "search_used_memory_vector_index") < COUNT * (DIMENSION * 4 + 160), "the memory")
 
 
-def crash_while_linking(server):
-    with web.cluster(server, 1, ["--enable-debug-command", "yes"]) as (node,):
+def test_crash_while_linking():
+    with web.cluster(build.SERVER, 1, ["--enable-debug-command", "yes"]) as (node,):
         with Connection(node) as client:
             fill(client, 100)
             client.send(*f"FT.CREATE raft:crash-graph SCHEMA {FIELD}".split())
@@ -195,8 +193,10 @@ def crash_while_linking(server):
         await_fact(lambda: web.status(node).get("search", {}).get("graphs_crashed"), "the status page")
 
 
-def as_a_full_cache(server):
-    with nodes.Cluster(server, 1, ["--maxmemory-policy", "allkeys-random"]) as (node,), Connection(node) as client:
+@pytest.mark.no_sanitizers
+def test_as_a_full_cache():
+    with nodes.Cluster(build.SERVER, 1, ["--maxmemory-policy", "allkeys-random"]) as (node,), \
+            Connection(node) as client:
         create_after_filling(node)
         await_linked(node)
         limit = client.counted_memory()
@@ -208,9 +208,3 @@ def as_a_full_cache(server):
         client.ask("DEL k:0")  # Evictions that are under way come before it.
         check(client.ask("DBSIZE") > COUNT / 3, f"{client.ask('DBSIZE')} keys are left")
         expect_found(node, [int(key[2:]) for key in client.ask("KEYS k:*")[:50]], "after evictions")
-
-
-if __name__ == "__main__":
-    WITH_LIMITS = [] if "--sanitized" in cases.ARGUMENTS else [as_a_full_cache]
-    sys.exit(cases.run([through_failover, after_a_snapshot, blocked_file, life_of_a_file, without_graphs,
-                        crash_while_linking, *WITH_LIMITS], cases.ARGUMENTS[0]))

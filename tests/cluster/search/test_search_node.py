@@ -1,17 +1,15 @@
-"""Search indexes on real nodes: waiting, readiness, memory, time-outs and crashes (docs/operate/search-indexes.md).
-
-usage: tests/cluster/search/test_search_node.py SERVER [--sanitized] [--case NAME]
---sanitized omits the cases with memory limits, which a sanitizer would exceed.
-Ends with "N passed, N failed"."""
+"""Search indexes on real nodes: waiting, readiness, memory, time-outs and crashes (docs/operate/search-indexes.md)."""
 import signal
-import sys
 
-import cases
-from harness import nodes, web
+import pytest
+
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import compact_log
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
+
+pytestmark = pytest.mark.skipif(not build.has_http(), reason="this build has no HTTP port")
 
 COUNT = "FT.SEARCH i * LIMIT 0 0"
 COUNT_IN_LUA = "return redis.call('FT.SEARCH', 'i', '*', 'LIMIT', 0, 0)[1]"
@@ -39,9 +37,9 @@ def await_served(node):
     wait_until(lambda: node.ask("EXISTS k:0").startswith(b":"), "the node serves", [node])
 
 
-def on_a_follower(server):
+def test_on_a_follower():
     arguments = ["--raft-log-retain", "0"]
-    with nodes.Cluster(server, 3, arguments) as cluster:
+    with nodes.Cluster(build.SERVER, 3, arguments) as cluster:
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
         with Connection(leader) as writer:
             wait_until(lambda: writer.ask(CREATE) == "+OK", "the module is on", cluster)
@@ -68,8 +66,8 @@ def on_a_follower(server):
         check(nodes.equal_states(cluster), "the states are equal")
 
 
-def restricted_user(server):
-    with nodes.Cluster(server, 1) as (node,), Connection(node) as admin, Connection(node) as client:
+def test_restricted_user():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as admin, Connection(node) as client:
         admin.ask(CREATE)
         admin.ask("FT.CREATE secret PREFIX 1 s: SCHEMA n NUMERIC")
         admin.ask("ACL SETUSER reader on nopass ~k:* +@all")
@@ -89,8 +87,8 @@ def start_scan(node, admin, command):
     return client
 
 
-def long_scan(server):
-    with web.cluster(server, 1) as (node,), Connection(node) as admin:
+def test_long_scan():
+    with web.cluster(build.SERVER, 1) as (node,), Connection(node) as admin:
         fill(admin, SLOW_KEYS)
         await_fact(lambda: web.get(node, "/readyz").status == 200, "the node is ready")
         with start_scan(node, admin, "HGET k:1 n\r\nINFO search clients") as client:
@@ -135,8 +133,9 @@ def limit_memory(client, more):
     return counted + more
 
 
-def without_eviction(server):
-    with web.cluster(server, 1) as (node,), Connection(node) as client:
+@pytest.mark.no_sanitizers
+def test_without_eviction():
+    with web.cluster(build.SERVER, 1) as (node,), Connection(node) as client:
         fill(client, 300, variants=300)
         limit_memory(client, 1 << 20)
         client.ask(CREATE)
@@ -150,8 +149,10 @@ def without_eviction(server):
         await_fact(lambda: client.ask(COUNT) == [300], "it is built when there is memory")
 
 
-def with_eviction(server):
-    with nodes.Cluster(server, 1, ["--maxmemory-policy", "allkeys-random"]) as (node,), Connection(node) as client:
+@pytest.mark.no_sanitizers
+def test_with_eviction():
+    with nodes.Cluster(build.SERVER, 1, ["--maxmemory-policy", "allkeys-random"]) as (node,), \
+            Connection(node) as client:
         fill(client, 300, variants=10000)
         limit = limit_memory(client, 3 << 20)
         client.ask(CREATE)
@@ -164,8 +165,9 @@ def with_eviction(server):
         await_fact(lambda: client.ask(COUNT) == [client.ask("DBSIZE")], "the index has the remaining keys")
 
 
-def with_too_few_volatile_keys(server):
-    with nodes.Cluster(server, 1, ["--maxmemory-policy", "volatile-lru"]) as (node,), Connection(node) as client:
+@pytest.mark.no_sanitizers
+def test_with_too_few_volatile_keys():
+    with nodes.Cluster(build.SERVER, 1, ["--maxmemory-policy", "volatile-lru"]) as (node,), Connection(node) as client:
         fill(client, 300, variants=300)
         # With these, the whole index is smaller than maxmemory, so it fits however slow eviction is.
         for n in range(50):
@@ -181,8 +183,9 @@ def with_too_few_volatile_keys(server):
         await_fact(lambda: isinstance(client.ask(COUNT), list), "it is built when more keys may be evicted")
 
 
-def restart_at_maxmemory(server):
-    with nodes.Cluster(server, 1) as (node,):
+@pytest.mark.no_sanitizers
+def test_restart_at_maxmemory():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         with Connection(node) as client:
             fill(client, 300, variants=300)
             client.ask(CREATE)
@@ -197,8 +200,9 @@ def restart_at_maxmemory(server):
             expect(client.ask(COUNT), [300], "a full node gets its index back")
 
 
-def outgrows_the_process(server):
-    cluster = nodes.Cluster(server, 1)
+@pytest.mark.no_sanitizers
+def test_outgrows_the_process():
+    cluster = nodes.Cluster(build.SERVER, 1)
     cluster.nodes[0].command[:0] = ["prlimit", f"--data={160 << 20}"]
     with cluster as (node,), Connection(node) as client:
         client.ask(CREATE)
@@ -211,8 +215,8 @@ def outgrows_the_process(server):
         expect(client.ask("DBSIZE"), keys, "the keys are served")
 
 
-def crash_while_indexing(server):
-    with web.cluster(server, 1, ["--enable-debug-command", "yes"]) as (node,):
+def test_crash_while_indexing():
+    with web.cluster(build.SERVER, 1, ["--enable-debug-command", "yes"]) as (node,):
         with Connection(node) as client:
             client.ask(CREATE)
             client.ask("FT.CREATE raft:crash PREFIX 1 k: SCHEMA n NUMERIC")
@@ -236,10 +240,3 @@ def crash_while_indexing(server):
         node.command += ["--enable-debug-command", "local"]  # Any client could create such an index.
         node.start()
         await_fact(lambda: node.ask("FT.SEARCH raft:crash * LIMIT 0 0") == b"*1\r\n:1\r\n", "a restart enables it")
-
-
-if __name__ == "__main__":
-    WITH_LIMITS = [] if "--sanitized" in cases.ARGUMENTS else [
-        without_eviction, with_eviction, with_too_few_volatile_keys, restart_at_maxmemory, outgrows_the_process]
-    sys.exit(cases.run([on_a_follower, restricted_user, long_scan, crash_while_indexing, *WITH_LIMITS],
-                       cases.ARGUMENTS[0]))

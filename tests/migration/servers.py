@@ -2,15 +2,13 @@
 import contextlib
 import pathlib
 import shutil
-import sys
 import time
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-RECORDINGS = TESTS / "data" / "servers"
-
-from harness import nodes
+from harness import build, nodes
 from harness.waits import PATIENCE_SECONDS
 from migration import contents
+
+RECORDINGS = build.TESTS / "data" / "servers"
 
 
 class StartFailure(Exception):

@@ -1,23 +1,20 @@
 """Hamok starts on the recorded files of Redis 8 and Valkey 9, and converts its own for the way back.
 
-usage: tests/migration/test_files.py SERVER [REDIS_8 VALKEY_9]
-
-Converted dumps are loaded by the redis-server 7.0 on PATH. If the paths of Redis 8 and Valkey 9 are given, they load
-our dumps and payloads too. Ends with "N passed, N failed"."""
+Converted dumps are loaded by the redis-server on PATH. In the long cases, Redis 8 and Valkey 9 load our dumps and
+payloads too."""
 import pathlib
 import subprocess
-import sys
-import tempfile
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, programs
 from harness.checks import check, expect
 from harness.waits import PATIENCE_SECONDS, await_fact
 from migration import contents, servers
 
-
-PROGRAM = str(pathlib.Path(sys.argv[1]).resolve())
-REDIS_8, VALKEY_9 = sys.argv[2:] or (None, None)
 REDIS, VALKEY = servers.RECORDINGS / "redis-8.8", servers.RECORDINGS / "valkey-9.1"
+
+with_each_recording = pytest.mark.parametrize("recording", [REDIS, VALKEY], ids=lambda path: path.name)
 
 
 def expect_contents(got, expected, text):
@@ -31,7 +28,7 @@ def expect_contents(got, expected, text):
 def hamok(files, arguments=(), configuration=None):
     """A single node, which waits for one election timeout after an import."""
     timing = ["--raft-heartbeat-interval", "10", "--raft-election-timeout", "40"]
-    return servers.running(PROGRAM, files, [*timing, *arguments], configuration=configuration)
+    return servers.running(build.SERVER, files, [*timing, *arguments], configuration=configuration)
 
 
 def expect_setting(node, value, text):
@@ -70,14 +67,14 @@ def restore_all(client, payloads, expected):
         client("RESTORE", key, max(expected[name][1], 0), bytes.fromhex(payload), "ABSTTL")
 
 
-def test_dump_and_payloads(recording, scratch):
-    """Returns our own dump of the data."""
+@with_each_recording
+def test_dump_and_payloads(recording, directory):
     expected = contents.load(recording / "dump.json")
     with hamok({"dump.rdb": recording / "dump.rdb"}) as (node,):
         expect_setting(node, "8", f"{recording.name}: dump.rdb")
         expect_contents(contents.read(node.client), expected, f"{recording.name}: dump.rdb")
         expect(node.client("FCALL", "answer", 0), 42, "a function of the dump")
-        backup = save(node, scratch / f"from-{recording.name}.rdb")
+        backup = save(node, directory / f"from-{recording.name}.rdb")
         expect(backup.read_bytes()[:9], b"REDIS0012", "a dump with field expiry")
 
         node.kill()
@@ -89,24 +86,26 @@ def test_dump_and_payloads(recording, scratch):
 
         restore_all(node.client, contents.load(recording / "payloads.json"), expected)
         expect_contents(contents.read(node.client), expected, f"{recording.name}: RESTORE")
-        if REDIS_8 is not None:
-            check_redis_8_restores(node, expected)
 
         for _, key in contents.keys(node.client):
             if node.client("TYPE", key) == "hash":
                 node.client("DEL", key)
-        expect(save(node, scratch / "lowest.rdb").read_bytes()[:9], b"REDIS0010", "a dump without field expiry")
-    return backup
+        expect(save(node, directory / "lowest.rdb").read_bytes()[:9], b"REDIS0010", "a dump without field expiry")
 
 
-def check_redis_8_restores(node, expected):
-    payloads = {name: node.client("DUMP", key).encode("latin-1").hex() for name, key in contents.keys(node.client)}
-    with servers.running(REDIS_8, {}) as (redis,):
+@programs.with_reference("redis_8")
+@with_each_recording
+def test_redis_8_restores(recording, reference):
+    expected = contents.load(recording / "dump.json")
+    with hamok({"dump.rdb": recording / "dump.rdb"}) as (node,), servers.running(reference, {}) as (redis,):
+        restore_all(node.client, contents.load(recording / "payloads.json"), expected)
+        payloads = {name: node.client("DUMP", key).encode("latin-1").hex() for name, key in contents.keys(node.client)}
         restore_all(redis.client, payloads, expected)
         redis.client("FUNCTION", "RESTORE", node.client("FUNCTION", "DUMP"))
         expect_contents(contents.read(redis.client), expected, "our payloads in Redis 8")
 
 
+@with_each_recording
 def test_aof(recording):
     """Only an RDB base selects the setting."""
     for name, setting in (("appendonlydir", "8"), ("appendonly.aof", "7.0")):
@@ -119,24 +118,24 @@ def test_aof(recording):
 def test_cluster():
     """Only one node has the dump, and the others fetch it."""
     expected = contents.load(VALKEY / "dump.json")
-    with servers.running(PROGRAM, {"dump.rdb": VALKEY / "dump.rdb"}, count=3) as cluster:
+    with servers.running(build.SERVER, {"dump.rdb": VALKEY / "dump.rdb"}, count=3) as cluster:
         for node in cluster:
             expect_setting(node, "8", "three nodes")
             expect_contents(contents.read(node.client), expected, "three nodes")
         check(nodes.equal_states(cluster), "three nodes have one digest")
 
 
-def test_setting_is_kept(scratch):
+def test_setting_is_kept(directory):
     """The directive has precedence over the dump, and so has the setting of a backup."""
     with hamok({"dump.rdb": REDIS / "dump.rdb"}, ["--redis-compatibility", "7.0"]) as (node,):
         expect_setting(node, "7.0", "the directive and a newer dump")
-        backup = save(node, scratch / "backup.rdb")
+        backup = save(node, directory / "backup.rdb")
     with hamok({"dump.rdb": backup}) as (node,):
         expect_setting(node, "7.0", "a backup with field expiry")
 
 
-def test_refusals(scratch):
-    cut = scratch / "cut.rdb"
+def test_refusals(directory):
+    cut = directory / "cut.rdb"
     cut.write_bytes((VALKEY / "dump.rdb").read_bytes()[:9])
     text = refusal({"dump.rdb": cut})
     check("dump.rdb" in text and "byte 9" in text, f"file and offset: {text}")
@@ -151,9 +150,10 @@ def expect_users(node, text):
     expect_in(node.client("ACL", "DRYRUN", "app", "HEXPIRE", "app:1", 1, "FIELDS", 1, "f"), "no permissions")
 
 
-def test_configuration(recording, scratch):
+@with_each_recording
+def test_configuration(recording, directory):
     """The stock file, every directive and the output of CONFIG REWRITE, as one file."""
-    joined = scratch / "joined.conf"
+    joined = directory / "joined.conf"
     parts = [recording / name for name in ("stock.conf", "all.conf", "rewritten.conf")]
     joined.write_text("".join(part.read_text() for part in parts if part.exists()))
     with hamok({"file": joined}, configuration="file") as (node,):
@@ -165,8 +165,8 @@ def test_configuration(recording, scratch):
         expect_users(node, f"{recording.name}: ACL SAVE")
 
 
-def test_newer_directives(scratch):
-    group = scratch.group()
+def test_newer_directives(directory):
+    group = directory.group()
     arguments = ["--unixsocket", "socket", "--unixsocketgroup", group, "--primaryauth", "secret",
                  "--slowlog-entry-max-argc", "3", "--slowlog-entry-max-string-len", "4"]
     with hamok({}, arguments) as (node,):
@@ -189,18 +189,23 @@ def test_newer_directives(scratch):
 
 def convert(*arguments):
     """(exit status, output)."""
-    done = subprocess.run([PROGRAM, "--convert-dump", *map(str, arguments)], stdout=subprocess.PIPE,
+    done = subprocess.run([build.SERVER, "--convert-dump", *map(str, arguments)], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, check=False, timeout=PATIENCE_SECONDS)
     return done.returncode, done.stdout
 
 
-def test_conversion(dump, expected, scratch):
-    converted = scratch / "converted.rdb"
-    files = {"dump.rdb": converted}
-    if REDIS_8 is not None:
-        expect_contents(contents.without_idempotence(servers.load(REDIS_8, {"dump.rdb": dump})), expected,
-                        "our dump in Redis 8")
+@pytest.fixture
+def dump(recording, directory):
+    """Our own dump of the recorded data."""
+    with hamok({"dump.rdb": recording / "dump.rdb"}) as (node,):
+        expect_setting(node, "8", f"{recording.name}: dump.rdb")
+        return save(node, directory / f"from-{recording.name}.rdb")
 
+
+@with_each_recording
+def test_conversion(recording, dump, directory):
+    expected, converted = contents.load(recording / "dump.json"), directory / "converted.rdb"
+    files = {"dump.rdb": converted}
     status, output = convert(dump, converted, "--for", "redis-7.0")
     expect(status, 0, output)
     expect_in(output, f"Wrote {len(expected) - 1} keys")
@@ -211,12 +216,27 @@ def test_conversion(dump, expected, scratch):
     status, output = convert(dump, converted, "--for", "valkey")
     check(status == 0 and "Dropped" not in output, output)
     expect(converted.read_bytes()[:9], b"VALKEY080", "the format for Valkey")
-    expect_contents(servers.load(VALKEY_9 or PROGRAM, files), expected, "for Valkey")
+    expect_contents(servers.load(build.SERVER, files), expected, "for Valkey")
 
 
-def test_conversion_failures(scratch):
-    directory = scratch / "failures"
-    directory.mkdir()
+@programs.with_reference("redis_8")
+@with_each_recording
+def test_redis_8_loads_our_dump(recording, dump, reference):
+    expect_contents(contents.without_idempotence(servers.load(reference, {"dump.rdb": dump})),
+                    contents.load(recording / "dump.json"), "our dump in Redis 8")
+
+
+@programs.with_reference("valkey")
+@with_each_recording
+def test_valkey_loads_our_conversion(recording, dump, directory, reference):
+    converted = directory / "converted.rdb"
+    status, output = convert(dump, converted, "--for", "valkey")
+    expect(status, 0, output)
+    expect_contents(servers.load(reference, {"dump.rdb": converted}), contents.load(recording / "dump.json"),
+                    "for Valkey")
+
+
+def test_conversion_failures(directory):
     source, target = directory / "in.rdb", directory / "out.rdb"
     source.write_bytes((REDIS / "dump.rdb").read_bytes()[:-1])
     target.write_bytes(b"kept")
@@ -230,22 +250,3 @@ def test_conversion_failures(scratch):
         status, output = convert(*arguments)
         check(status == 1 and text in output, f"{arguments}: {status}, {output}")
     expect((sorted(directory.iterdir()), target.read_bytes()), ([source, target], b"kept"), "a failure changes nothing")
-
-
-def main():
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as name:
-        scratch = pathlib.Path(name)
-        for recording in (REDIS, VALKEY):
-            dump = test_dump_and_payloads(recording, scratch)
-            test_conversion(dump, contents.load(recording / "dump.json"), scratch)
-            test_aof(recording)
-            test_configuration(recording, scratch)
-        test_cluster()
-        test_setting_is_kept(scratch)
-        test_refusals(scratch)
-        test_newer_directives(scratch)
-        test_conversion_failures(scratch)
-    return finish()
-
-
-sys.exit(main())

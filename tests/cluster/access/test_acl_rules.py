@@ -1,17 +1,12 @@
-"""How ACL rules for commands are listed under each redis-compatibility, and the users of redis_exporter.
-
-usage: tests/cluster/access/test_acl_rules.py SERVER [VARIABLE]
-  VARIABLE  of the environment, with the path of a Redis 8 or Valkey: also compare random rules with that server
-Ends with "N passed, N failed"."""
-import os
+"""How ACL rules for commands are listed under each redis-compatibility, and the users of redis_exporter."""
 import random
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, programs, seeds
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.replicas import server_program
 from harness.sentinels import fields
 from harness.waits import await_fact
 
@@ -62,7 +57,9 @@ def expect_listings(client, when):
                       for line in client.ask("ACL LIST")), f"ACL LIST of {row[0]} under {value}, {when}")
 
 
-def try_listings(node):
+@pytest.mark.cluster(nodes=1)
+def test_listings(cluster):
+    (node,) = cluster
     client = Connection(node)
     for number, (rules, _, _) in enumerate(LISTINGS):
         for rule in (*rules.split(), f"({rules})"):
@@ -76,7 +73,9 @@ def try_listings(node):
     expect(client.ask("ACL DRYRUN long PING") == "+OK", False, "and allow nothing")
 
 
-def try_exporter(node):
+@pytest.mark.cluster(nodes=1, arguments=["--redis-compatibility", "8"])
+def test_exporter(cluster):
+    (node,) = cluster
     client = Connection(node)
     for rules in (EXPORTER, SENTINEL_EXPORTER):
         expect(client.do("ACL", "SETUSER", "exporter", "reset", "on", ">secret", *rules.split()), "+OK", rules)
@@ -87,9 +86,9 @@ def try_exporter(node):
         check("Unknown command" in client.do("ACL", "SETUSER", "exporter", rule), f"{rule} is refused")
 
 
-def try_upgrade(server):
+def test_upgrade():
     arguments = ["--raft-peer-protocol", "13", "--redis-compatibility", "8", "--user", "u", "+@set", "-@geo"]
-    with nodes.Cluster(server, 1, arguments) as (node,):
+    with nodes.Cluster(build.SERVER, 1, arguments) as (node,):
         client = Connection(node)
         expect(listed(client, "u"), "-@all +@set", "below level 14")
         check("Unknown command" in client.ask("ACL SETUSER u +sentinel|masters"), "SENTINEL below level 14")
@@ -104,34 +103,21 @@ def try_upgrade(server):
         await_fact(lambda: "users take precedence" in node.log(), "and now it differs")
 
 
-def compare_random_rules(node, program):
-    seed = int(os.environ.get("SEED") or random.randrange(1 << 32))
-    chance = random.Random(seed)
-    with RedisServer(program=program) as redis:
+@programs.with_reference("redis_8")
+@pytest.mark.cluster(nodes=1, arguments=["--redis-compatibility", "8"])
+def test_compare_random_rules(cluster, reference):
+    (node,) = cluster
+    with RedisServer(program=reference) as redis:
         own, other = Connection(node), Connection(redis)
-        for _ in range(2000):
+        for seed in seeds.for_seconds(20):
+            chance = random.Random(seed)
             rules = ["reset", "~*", *chance.choices(RULES, k=chance.randint(1, 12))]
             cut = chance.randrange(len(rules))
             for client in (own, other):
                 client.do("ACL", "SETUSER", "u", *rules[:cut])
                 client.do("ACL", "SETUSER", "u", *rules[cut:])
-            expect(listed(own, "u"), listed(other, "u"), f"SEED={seed}: {rules}")
+            expect(listed(own, "u"), listed(other, "u"), f"HAMOK_SEED={seed}: {rules}")
             own.do("ACL", "SETUSER", "copy", "reset", "~*", *listed(own, "u").split())
             verdicts = [[client.ask(f"ACL DRYRUN {user} {probe}") == "+OK" for probe in PROBES]
                         for client, user in ((own, "u"), (own, "copy"), (other, "u"))]
-            check(verdicts[0] == verdicts[1] == verdicts[2], f"SEED={seed}: {rules} allow {verdicts}")
-
-
-def main(server, variable=None):
-    program = variable and server_program(variable)
-    with nodes.Cluster(server, 1) as (node,):
-        try_listings(node)
-        try_exporter(node)
-        if program:
-            compare_random_rules(node, program)
-    try_upgrade(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1], *sys.argv[2:]))
+            check(verdicts[0] == verdicts[1] == verdicts[2], f"HAMOK_SEED={seed}: {rules} allow {verdicts}")

@@ -1,16 +1,11 @@
 """The first users and cluster settings are the same whichever node leads, and a backup restores
-them.
-
-usage: tests/cluster/access/test_bootstrap.py SERVER [--list] [--case NAME]...
-Ends with "N passed, N failed"."""
+them."""
 import os
 import re
 import shutil
-import sys
 import time
 
-import cases  # noqa: E402
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
@@ -59,13 +54,13 @@ class Configured(nodes.Cluster):
                        and not os.path.exists(plan_path(node)), "the bootstrap is complete")
 
 
-def test_different_files(program):
+def test_different_files():
     """Each node wins one setting, so no leader's own files would give this result."""
     first = ("maxmemory-samples 7", "requirepass ignored")
     second = ("maxmemory-samples 8", "hash-max-listpack-entries 9", "user app on >pw ~* +@all",
               "requirepass shared")
     third = ("maxmemory-policy allkeys-lru", "user other on nopass")
-    with Configured(program, first, second, third) as members:
+    with Configured(build.SERVER, first, second, third) as members:
         login = ("shared",)
         for node in members:
             expect(ask(node, "ACL", "USERS", login=login), ["app", "default"], "node 2's users")
@@ -82,7 +77,7 @@ def test_different_files(program):
 
 def cluster_settings():
     """Their names, from the list that is generated from the server's table."""
-    path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/reference/directives.md")
+    path = build.ROOT / "docs/reference/directives.md"
     with open(path, encoding="utf-8") as file:
         listed = file.read().split("<!-- CLUSTER -->")[1].split("<!-- END -->")[0]
     return ["databases", *re.findall("`(.+?)`", listed)]
@@ -100,26 +95,27 @@ def other_value(name, default):
     return str(int(default) - 1 if int(default) > 1 else int(default) + 1)
 
 
-def test_every_setting(program):
+def test_every_setting():
     """The bootstrap writes all cluster settings to the log in one command."""
-    with Configured(program, ()) as (node,):
+    with Configured(build.SERVER, ()) as (node,):
         wanted = {name: other_value(name, setting(node, name)) for name in cluster_settings()}
     lines = [f"{name} {value}" for name, value in wanted.items()]
     for configurations in ([lines], [(), lines, ()]):
-        with Configured(program, *configurations) as members:
+        with Configured(build.SERVER, *configurations) as members:
             for node in members:
                 await_fact(lambda node=node: {name: setting(node, name) for name in wanted} == wanted,
                            "every setting applies")
 
 
-def test_crash(program):
+def test_crash():
     """All nodes die as soon as they have formed the cluster."""
-    cluster = Configured(program, ("requirepass first",), ("lfu-log-factor 3",),
+    cluster = Configured(build.SERVER, ("requirepass first",), ("lfu-log-factor 3",),
                          ("user app on nopass ~* +@all",))
     for node in cluster.nodes:
         node.start()
     while not any("Bootstrapped: " in node.log() for node in cluster.nodes):
         assert all(node.process.poll() is None for node in cluster.nodes)
+        time.sleep(0.002)
     for node in cluster.nodes:
         node.kill()
         os.remove(node.log_path)
@@ -130,10 +126,10 @@ def test_crash(program):
             expect(setting(node, "lfu-log-factor", login), "3", "the setting")
 
 
-def test_early_setuser(program):
+def test_early_setuser():
     """Clients send ACL SETUSER before the last node has started."""
     for configurations in ([("aclfile users.acl",)] * 3, [(), (), ("aclfile users.acl",)]):
-        cluster = Configured(program, *configurations)
+        cluster = Configured(build.SERVER, *configurations)
         for node in cluster.nodes:
             with open(os.path.join(node.directory, "users.acl"), "w", encoding="utf-8") as file:
                 file.write("user filed on nopass\n")
@@ -169,7 +165,7 @@ def first_replies(node, *lines):
     raise TimeoutError(node.log())
 
 
-def test_first_commands(program):
+def test_first_commands():
     """The very first commands of a new node find its configured users and settings."""
     lines = ("set-max-intset-entries 1", "maxmemory-samples 7", "databases 4", "user app on nopass")
     reads = {"SADD s 1 2": 2, "OBJECT ENCODING s": "hashtable", "ACL USERS": ["app", "default"],
@@ -178,7 +174,7 @@ def test_first_commands(program):
     changes = {"CONFIG SET maxmemory-samples 8": "+OK"}
     for configurations, commands in (([lines], reads), ([lines], changes), ([lines] * 3, changes),
                                      ([(), (), lines], reads)):
-        cluster = Configured(program, *configurations)
+        cluster = Configured(build.SERVER, *configurations)
         for node in reversed(cluster.nodes):
             node.start()
         expect(first_replies(cluster.nodes[0], *commands), list(commands.values()),
@@ -189,9 +185,9 @@ def test_first_commands(program):
         cluster.__exit__()
 
 
-def test_no_quorum(program):
+def test_no_quorum():
     """A node that is left alone during the bootstrap can still be inspected and stopped."""
-    cluster = Configured(program, *[("requirepass pw", "raft-election-timeout 20000")] * 3)
+    cluster = Configured(build.SERVER, *[("requirepass pw", "raft-election-timeout 20000")] * 3)
     first, *others = cluster.nodes
     for node in cluster.nodes:
         node.start()
@@ -237,13 +233,13 @@ def check_restored(node, password, app_password, samples):
             if ask(node, "GET", "key", login=("app", word)) == "value"], [app_password], "app")
 
 
-def test_restore(program):
-    with Configured(program, ()) as (origin,):
+def test_restore():
+    with Configured(build.SERVER, ()) as (origin,):
         fill(origin)
         backup = os.path.join(origin.directory, "dump.rdb")
 
         files = ("user app on >new ~* +get", "requirepass file", "maxmemory-samples 5")
-        cluster = Configured(program, (), files, ())
+        cluster = Configured(build.SERVER, (), files, ())
         shutil.copy(backup, cluster.nodes[2].directory)
         with cluster as members:
             for node in members:
@@ -254,7 +250,7 @@ def test_restore(program):
             await_fact(lambda: ask(members[1], "ACL", "USERS", login=ADMIN) == ["admin", "default"],
                        "a restart does not repeat the bootstrap")
 
-        cluster = Configured(program, ("aclfile users.acl", "databases 4"))
+        cluster = Configured(build.SERVER, ("aclfile users.acl", "databases 4"))
         shutil.copy(backup, cluster.nodes[0].directory)
         with open(os.path.join(cluster.nodes[0].directory, "users.acl"), "w",
                   encoding="utf-8") as file:
@@ -271,13 +267,3 @@ def test_restore(program):
                    and not os.path.exists(plan_path(origin)), "the restore is complete")
         check_restored(origin, "backup", "old", "9")
         await_fact(lambda: setting(origin, "databases", ADMIN) == "32", "the number of databases")
-
-
-def main(arguments):
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
-    return cases.run([test_different_files, test_every_setting, test_crash, test_early_setuser, test_first_commands,
-                      test_no_quorum, test_restore], program)
-
-
-if __name__ == "__main__":
-    sys.exit(main(cases.ARGUMENTS))

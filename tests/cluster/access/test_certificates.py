@@ -1,29 +1,20 @@
 """Operating TLS: renewals that go wrong, expiry warnings, and the log lines of failed peer
-handshakes.
-
-usage: tests/cluster/access/test_certificates.py SERVER
-Ends with "N passed, N failed"."""
+handshakes."""
 import contextlib
 import os
 import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
-from concurrent.futures import ProcessPoolExecutor
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-
-from harness import nodes
+from harness import build, nodes, scope
 from harness.checks import expect
 from harness.connection import Connection
-from harness.process import die_with_parent
 from harness.waits import await_fact
 
-ROOT = os.path.join(HERE, "..", "..")
-CERTIFICATES = os.path.join(ROOT, "scripts", "certificates")
+CERTIFICATES = build.ROOT / "scripts/certificates"
 DAY = 24 * 60 * 60
 CA_SETTINGS = """[ca]
 default_ca = own
@@ -42,16 +33,16 @@ def run(*command, **options):
     return subprocess.run(command, check=True, capture_output=True, **options).stdout
 
 
-def reissue(folder, name, begins, ends):
+def reissue(folder, name, begins, ends, key=None):
     """Replaces NAME.crt by one for the same key, valid between these offsets from now, in seconds.
-    Returns its expiry."""
+    Returns its expiry. `key` is the path of a copy of NAME.key."""
     now = int(time.time())
     dates = [time.strftime("%y%m%d%H%M%SZ", time.gmtime(now + offset)) for offset in (begins, ends)]
     with tempfile.TemporaryDirectory() as work:
         for file_name, text in (("settings", CA_SETTINGS), ("index", "")):
             with open(os.path.join(work, file_name), "w", encoding="ascii") as file:
                 file.write(text)
-        run("openssl", "req", "-new", "-key", f"{folder}/{name}.key", "-subj", f"/CN={name}",
+        run("openssl", "req", "-new", "-key", key or f"{folder}/{name}.key", "-subj", f"/CN={name}",
             "-out", "request", cwd=work)
         run("openssl", "ca", "-batch", "-config", "settings", "-cert", f"{folder}/ca.crt",
             "-keyfile", f"{folder}/ca.key", "-startdate", dates[0], "-enddate", dates[1],
@@ -69,11 +60,12 @@ def await_line(node, text):
     await_fact(lambda: text in node.log(), f"the log has {text!r}")
 
 
-def renewals(server, folder):
+def test_renewals():
+    folder = scope.directory()
     run(CERTIFICATES, folder)
     reissue(folder, "client", -DAY, 10 * DAY)
-    cluster = nodes.Cluster(server, 1, ["--tls-port", str(nodes.free_port([])), *directives(folder),
-                                        *directives(folder, "client", "tls-client")])
+    cluster = nodes.Cluster(build.SERVER, 1, ["--tls-port", str(nodes.free_port([])), *directives(folder),
+                                              *directives(folder, "client", "tls-client")])
     if os.geteuid() == 0:  # root would read a file of mode 0
         cluster.nodes[0].command[:0] = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
     with cluster as (node,):
@@ -85,8 +77,9 @@ def renewals(server, folder):
         await_line(node, f"{folder}/client.crt expires in 10 days")
         old = expiry()
 
+        readable = shutil.copy(f"{folder}/server.key", f"{folder}/copy.key")
         os.chmod(f"{folder}/server.key", 0)
-        renewed = reissue(folder, "server", -DAY, 20 * DAY)
+        renewed = reissue(folder, "server", -DAY, 20 * DAY, readable)
         await_line(node, f"tls-key-file {folder}/server.key: Permission denied")
         expect(expiry(), old, "an unreadable key leaves the old certificate in use")
         os.chmod(f"{folder}/server.key", 0o600)
@@ -117,9 +110,9 @@ def renewals(server, folder):
 
 
 @contextlib.contextmanager
-def two_nodes(server, *arguments):
+def two_nodes(*arguments):
     """Started with these arguments, one list each. They need not come to serve."""
-    cluster = nodes.Cluster(server, 2)
+    cluster = nodes.Cluster(build.SERVER, 2)
     try:
         for node, more in zip(cluster.nodes, arguments):
             node.command += more
@@ -129,48 +122,25 @@ def two_nodes(server, *arguments):
         cluster.__exit__()
 
 
-def failed_handshakes(server, folder):
+def test_failed_handshakes():
+    folder = scope.directory()
     other = os.path.join(folder, "other")
     run(CERTIFICATES, folder, "server", "wrong=other.example,192.0.2.7")
     run(CERTIFICATES, other, "foreign")
     names = "DNS:other.example, IP:192.0.2.7, CN:wrong"
     good = directives(folder)
 
-    with two_nodes(server, good, directives(folder, "wrong")) as (first, second):
+    with two_nodes(good, directives(folder, "wrong")) as (first, second):
         await_line(first, f"127.0.0.1:{second.address[1]} failed the TLS handshake: certificate verify "
                    f"failed: IP address mismatch; expected name 127.0.0.1; its certificate names {names}")
         await_line(second, "a node at 127.0.0.1 failed the TLS handshake: ")
         await_line(second, f"no certificate received; this node's certificate names {names}")
 
-    with two_nodes(server, good, [*directives(other, "foreign", "tls-client"), *good]) as (first, _):
+    with two_nodes(good, [*directives(other, "foreign", "tls-client"), *good]) as (first, _):
         await_fact(lambda: re.search("a node at 127.0.0.1 failed the TLS handshake: certificate verify "
                                      "failed: .*; its certificate names DNS:localhost, IP:127.0.0.1, "
                                      "IP:::1, CN:foreign", first.log()), "a certificate of another CA")
 
-    with two_nodes(server, good, [*good, *directives(folder, "wrong", "tls-client")]) as (first, _):
+    with two_nodes(good, [*good, *directives(folder, "wrong", "tls-client")]) as (first, _):
         await_line(first, "a node at 127.0.0.1 presented a certificate that does not match its "
                    f"address (expected name 127.0.0.1; its certificate names {names})")
-
-
-def play(scenario, server):
-    """In a process of its own. Returns the counts of its checks."""
-    folder = tempfile.mkdtemp(prefix="hamok-certificates-")
-    counts.update({True: 0, False: 0})
-    try:
-        scenario(server, folder)
-    finally:
-        shutil.rmtree(folder)
-    return counts
-
-
-def main(server):
-    scenarios = (renewals, failed_handshakes)
-    with ProcessPoolExecutor(len(scenarios), initializer=die_with_parent) as pool:
-        results = list(pool.map(play, scenarios, [server] * len(scenarios)))
-    for outcome in counts:
-        counts[outcome] = sum(result[outcome] for result in results)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))

@@ -1,16 +1,33 @@
 """A command runs with the state that its connection had when it was sent, whatever follows it in
-the pipeline. Each case runs on a leader and on a follower.
+the pipeline. Each case runs on a leader and on a follower."""
+import pytest
 
-usage: tests/cluster/access/test_connection_state.py SERVER
-Ends with "N passed, N failed"."""
-import os
-import sys
-
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 
 NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
+
+
+@pytest.fixture(scope="module")
+def roles():
+    with nodes.Cluster(build.SERVER, 3) as cluster:
+        nodes.await_ok(cluster[0], "CONFIG SET raft-election-timeout 20000")  # Load must not change the roles.
+        leader, follower = nodes.leader(cluster), nodes.follower(cluster)
+        nodes.await_ok(leader, "ACL SETUSER app on >pw ~app:* +@all")
+        nodes.await_ok(leader, "SET secret value")
+        expect(leader.do("CONFIG", "SET", "requirepass", "pw"), "+OK", "the password")
+        yield {"leader": leader, "follower": follower}
+
+
+@pytest.fixture(params=["leader", "follower"])
+def node(request, roles):
+    return roles[request.param]
+
+
+@pytest.fixture
+def other_node(node, roles):
+    return next(other for other in roles.values() if other is not node)
 
 
 def connect(node, user="default"):
@@ -34,7 +51,7 @@ def output_of(client, *lines):
     return client.file.read()
 
 
-def try_user(node):
+def test_user(node):
     for read in ("GET secret", "MGET app:x secret", "XREAD STREAMS secret 0", "WATCH secret",
                  "EVAL_RO return(1) 1 secret"):
         for before in ([], ["SET app:x 1"]):
@@ -47,7 +64,7 @@ def try_user(node):
     expect(pipeline(connect(node, "app"), "SET app:x 1", "ACL WHOAMI", "RESET")[1], "app", "WHOAMI")
 
 
-def try_own_permissions(node):
+def test_own_permissions(node):
     connect(node).ask("ACL SETUSER fading on >pw ~* +@all")
     replies = pipeline(connect(node, "fading"), "ACL SETUSER fading -echo", "ECHO a",
                        "MULTI", "ACL SETUSER fading -time", "EXEC", "TIME")
@@ -56,7 +73,7 @@ def try_own_permissions(node):
            "after the user's own ACL DELUSER")
 
 
-def try_local_commands(node):
+def test_local_commands(node):
     info = pipeline(connect(node), "SET a 1", "CLIENT INFO", "SELECT 1", "CLIENT SETNAME later")[1]
     check(" db=0 " in info and " name= " in info, f"CLIENT INFO before SELECT: {info}")
     replies = pipeline(connect(node), "CONFIG SET slowlog-max-len 5", "SET a 1",
@@ -67,7 +84,7 @@ def try_local_commands(node):
     expect(connect(node).ask("GET a"), "1", "nothing runs after a client has killed itself")
 
 
-def try_monitor(node):
+def test_monitor(node):
     monitor = connect(node)
     expect(pipeline(monitor, "SET a 1", "MONITOR", "SET a 2"),
            ["+OK", "+OK", "-ERR Replica can't interact with the keyspace"], "a write after MONITOR")
@@ -79,7 +96,7 @@ def try_monitor(node):
     monitor.close()
 
 
-def try_pushes(node):
+def test_pushes(node):
     for behind in (["HELLO 2"], ["RESET"], ["MULTI", "HELLO 2", "EXEC"]):
         output = output_of(connect(node), "HELLO 3", "SUBSCRIBE c", "PUBLISH c m", *behind)
         check(b">3\r\n$7\r\nmessage\r\n" in output, f"a message before {behind}: {output}")
@@ -91,7 +108,7 @@ def try_pushes(node):
     check(b"invalidate" in output, f"a read in a transaction without a reply is tracked: {output}")
 
 
-def try_reset_of_subscriber(node, other_node):
+def test_reset_of_subscriber(node, other_node):
     publisher = connect(other_node)
     for _ in range(10):
         client = connect(node)
@@ -104,7 +121,7 @@ def try_reset_of_subscriber(node, other_node):
                "every counted message was delivered")
 
 
-def try_batching(node):
+def test_batching(node):
     """Commands whose effect is copied into each later command do not interrupt a pipeline."""
     client, rounds = connect(node), 100
     before = int(client.info("raft_batches_sealed"))
@@ -112,23 +129,3 @@ def try_batching(node):
                        "INCR n", "EXEC", "UNWATCH"] * rounds)
     batches = int(client.info("raft_batches_sealed")) - before
     check(batches < rounds // 4, f"{batches} batches for {rounds} rounds")
-
-
-def main():
-    with nodes.Cluster(sys.argv[1], 3) as cluster:
-        leader, follower = nodes.leader(cluster), nodes.follower(cluster)
-        nodes.await_ok(leader, "ACL SETUSER app on >pw ~app:* +@all")
-        nodes.await_ok(leader, "SET secret value")
-        nodes.await_ok(leader, "CONFIG SET requirepass pw")
-        for node, other_node in ((leader, follower), (follower, leader)):
-            try_user(node)
-            try_own_permissions(node)
-            try_local_commands(node)
-            try_monitor(node)
-            try_pushes(node)
-            try_reset_of_subscriber(node, other_node)
-            try_batching(node)
-    return finish()
-
-
-sys.exit(main())

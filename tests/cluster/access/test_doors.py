@@ -1,18 +1,14 @@
 """By which doors clients come in, and as whom: admin-socket, certificates, who needs no password, and
-what is for clients of this machine, as Debian's redis-server has it. All on the loopback.
-
-usage: tests/cluster/access/test_doors.py SERVER
-Ends with "N passed, N failed"."""
+what is for clients of this machine, as Debian's redis-server has it. All on the loopback."""
 import os
 import signal
 import ssl
 import stat
 import subprocess
-import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
 
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection, is_listening
 from harness.nodes import RedisServer
@@ -33,8 +29,11 @@ def admin_path(node):
     return os.path.join(node.directory, "admin.sock")
 
 
-def try_locked_out(members):
+# No machine has that source for tests: then the system chooses one.
+@pytest.mark.cluster(arguments=["--bind-source-addr", "203.0.113.9"])
+def test_locked_out(cluster):
     """The last user that could change others is locked out, on all nodes."""
+    members = cluster
     operator = Connection(members[0])
     check(not os.path.exists(admin_path(members[0])), "there is no such socket by default")
     expect(operator.ask("SET a 1"), "+OK", "at first all is open")
@@ -100,19 +99,23 @@ def tell_guards(server):
             + [stat.S_IMODE(os.stat(path).st_mode)])
 
 
-def try_as_redis(program):
+@pytest.mark.redis_7_0
+def test_as_redis():
     with RedisServer() as redis_server:
         wanted = tell_strangers(redis_server)
-    with nodes.Cluster(program, 1) as members:
+    with nodes.Cluster(build.SERVER, 1) as members:
         for got, right in zip(tell_strangers(members[0]), wanted):
             expect(got, right, "who needs a password")
+
+
+def test_guards_as_redis():
     for value, mode in (("no", "0"), ("local", "700"), ("yes", "777")):
         lines = {"enable-protected-configs": value, "enable-debug-command": value,
                  "unixsocketperm": mode, "unixsocket": "socket"}
         with RedisServer(*map(" ".join, lines.items())) as redis_server:
             wanted = tell_guards(redis_server)
         options = [word for name, word in lines.items() for word in ("--" + name, word)]
-        with nodes.Cluster(program, 1, options) as members:
+        with nodes.Cluster(build.SERVER, 1, options) as members:
             expect(tell_guards(members[0]), wanted, f"{value}, {mode}")
 
 
@@ -131,11 +134,12 @@ def leaves_from(address):
                    for line in list(table)[1:])
 
 
-def try_certificates(program):
+@pytest.mark.parametrize("rounds", [10, pytest.param(30, marks=pytest.mark.long)])
+def test_certificates(rounds):
     """A certificate's name is a user, on a follower that has not heard of it yet, too."""
-    cluster = nodes.Cluster(program, 3, ["--bind-source-addr", "127.0.7.9"])
+    cluster = nodes.Cluster(build.SERVER, 3, ["--bind-source-addr", "127.0.7.9"])
     folder = os.path.join(cluster.root, "tls")
-    subprocess.run([os.path.join(HERE, "..", "..", "scripts", "certificates"), folder, "server",
+    subprocess.run([build.ROOT / "scripts/certificates", folder, "server",
                     "alice", "bob", "nobody"], check=True)
     ports = []
     for node in cluster.nodes:
@@ -153,7 +157,7 @@ def try_certificates(program):
         operator = Connection(leader)
         alice, bob, nobody, plain = (certified(folder, name)
                                      for name in ("alice", "bob", "nobody", None))
-        for _ in range(30):
+        for _ in range(rounds):
             operator.ask("ACL SETUSER alice on resetpass ~a +@all")
             client = Connection(door, alice)
             expect(client.ask("ACL WHOAMI"), "alice", "who has just been made")
@@ -182,17 +186,3 @@ def try_certificates(program):
                [("tls-cert", "nobody", ""), ("tls-cert", "bob", "")], "ACL LOG names them")
         expect(before.ask("CONFIG SET tls-auth-clients-user off"), "+OK", "it can be switched off")
         expect(Connection(door, alice).ask("PING")[:7], "-NOAUTH", "then nobody is let in so")
-
-
-def main(arguments):
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
-    # No machine has that source for tests: then the system chooses one.
-    with nodes.Cluster(program, 3, ["--bind-source-addr", "203.0.113.9"]) as members:
-        try_locked_out(members)
-    try_as_redis(program)
-    try_certificates(program)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -1,13 +1,10 @@
 """Key, channel and database rules apply to Hamok's own commands, and one selector must allow a whole command.
 
-Every RAFT, CLUSTER and PUBSUB subcommand is in one of the lists below, so a new one has to be classified.
-
-usage: tests/cluster/access/test_indirect_access.py SERVER
-Ends with "N passed, N failed"."""
+Every RAFT, CLUSTER and PUBSUB subcommand is in one of the lists below, so a new one has to be classified."""
 import contextlib
-import os
 import shlex
-import sys
+
+import pytest
 
 from harness import nodes
 from harness.checks import check, expect
@@ -74,6 +71,7 @@ WITHOUT_DATA = {
     "pubsub": "channels help numpat numsub shardchannels shardnumsub",
 }
 NOT_FOR_CLIENTS = "edit handover password replicaof shards slaveof user users"  # of RAFT
+IN_CLUSTER_MODE = pytest.mark.cluster(nodes=1, arguments=["--cluster-enabled", "yes"])
 
 
 def log_in(node, admin, selectors):
@@ -94,8 +92,19 @@ def run_table(node, admin, table):
         check(is_right, f"{command} with {selectors}: {reply}")
 
 
-def check_feeds(node, admin):
+def test_standalone(cluster):
+    run_table(nodes.follower(cluster), Connection(nodes.leader(cluster)), STANDALONE)
+    check(nodes.equal_states(cluster), "the nodes agree")
+
+
+@IN_CLUSTER_MODE
+def test_cluster_mode(cluster):
+    run_table(cluster[0], Connection(cluster[0]), CLUSTER_MODE)
+
+
+def test_feeds(cluster):
     """A refusal changes nothing, also in a transaction, and LIST hides the feeds of other databases."""
+    node, admin = nodes.follower(cluster), Connection(nodes.leader(cluster))
     for line in ("XADD orders * a 1", "XADD orders * a 2", "RAFT FEED CREATE zero MATCH x MAXLEN 1"):
         admin.ask(line)
     with log_in(node, admin, ["~* db=1"]) as user:
@@ -104,10 +113,12 @@ def check_feeds(node, admin):
         expect([feed[1] for feed in user.ask("RAFT FEED LIST")], ["orders"], "the user's feeds")
     expect([feed[1] for feed in admin.ask("RAFT FEED LIST")], ["zero", "orders"], "all feeds")
     expect([admin.ask("SET k v"), admin.ask("XLEN orders")], ["+OK", 2], "the stream of database 0")
+    check(nodes.equal_states(cluster), "the nodes agree")
 
 
-def check_indexes(node, admin):
+def test_indexes(cluster):
     """A query needs all prefixes of the index that its name leads to when it runs."""
+    node, admin = nodes.follower(cluster), Connection(nodes.leader(cluster))
     for line in ("FT.CREATE own PREFIX 1 app: SCHEMA t TAG", "FT.CREATE other PREFIX 1 secret: SCHEMA t TAG",
                  "FT.ALIASADD live own"):
         expect(admin.ask(line), "+OK", line)
@@ -124,9 +135,12 @@ def check_indexes(node, admin):
         check("NOPERM" in str(user.ask("EXEC")), "a queued query whose alias has moved")
     expect([admin.ask(f"ACL DRYRUN app FT.SEARCH {name} *") for name in ("own", "live")],
            ["+OK", "This user has no permissions to access the 'live' key"], "ACL DRYRUN")
+    check(nodes.equal_states(cluster), "the nodes agree")
 
 
-def check_completeness(admin):
+@IN_CLUSTER_MODE
+def test_completeness(cluster):
+    admin = Connection(cluster[0])
     known = {name for name in admin.ask("COMMAND LIST") if name.startswith(("raft|", "pubsub|"))}
     known |= {f"cluster|{line[1:].split()[0].lower()}" for line in admin.ask("CLUSTER HELP")[1:] if line[1] != " "}
     listed = {"|".join(command.lower().split()[:2]) for command, _, _ in STANDALONE + CLUSTER_MODE}
@@ -136,20 +150,3 @@ def check_completeness(admin):
     for name in NOT_FOR_CLIENTS.split():
         reply = admin.do("RAFT", name, *["a"] * (abs(admin.do("COMMAND", "INFO", f"raft|{name}")[0][1]) - 2))
         check("nodes write this" in reply, f"RAFT {name}: {reply}")
-
-
-def main(server):
-    with nodes.Cluster(server, 3) as cluster:
-        node, admin = nodes.follower(cluster), Connection(nodes.leader(cluster))
-        run_table(node, admin, STANDALONE)
-        check_feeds(node, admin)
-        check_indexes(node, admin)
-        check(nodes.equal_states(cluster), "the nodes agree")
-    with nodes.Cluster(server, 1, ["--cluster-enabled", "yes"]) as (node,):
-        run_table(node, Connection(node), CLUSTER_MODE)
-        check_completeness(Connection(node))
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or sys.argv[1])))

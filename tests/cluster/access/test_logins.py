@@ -1,20 +1,17 @@
 """Who could not log in, and what was refused: ACL LOG as Debian's redis-server has it, what INFO
-counts, and what the server's log tells.
-
-usage: tests/cluster/access/test_logins.py SERVER
-Ends with "N passed, N failed"."""
+counts, and what the server's log tells."""
 import contextlib
-import os
 import re
 import signal
-import sys
+import time
 
-from harness import nodes
+import pytest
+
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.process import suspend
-from harness.waits import PATIENCE_SECONDS, await_fact
+from harness.waits import PATIENCE_SECONDS, await_fact, poll
 
 SECRET = "a-secret-that-nobody-may-see"
 FAILED_LOGINS = 5 + 3  # of the story, and of try_counts()
@@ -93,7 +90,10 @@ def tell(server):
     return replies
 
 
-def try_story(node):
+@pytest.mark.redis_7_0
+@pytest.mark.cluster(nodes=1)
+def test_story(cluster):
+    (node,) = cluster
     with RedisServer() as redis_server:
         wanted = tell(redis_server)
     for (line, got), (_, right) in zip(tell(node), wanted):
@@ -120,8 +120,12 @@ def try_counts(node):
     operator.ask("ACL DELUSER bob")
 
 
-def try_log(node):
+@pytest.mark.cluster(nodes=1)
+def test_counts_and_log(cluster):
     """One line at once, one for the many behind it; all are counted."""
+    (node,) = cluster
+    tell(node)
+    try_counts(node)
     lines = re.findall(r"Failed login.*", node.log())
     expect(lines[:1], ['Failed login from 127.0.0.1 as "alice"'], "the first is told")
 
@@ -151,7 +155,7 @@ def connect_while_lagging(cluster, operator, change, commands):
     return [client.read() for client in clients]
 
 
-def try_lagging_node(cluster):
+def test_lagging_node(cluster):
     operator = Connection(cluster[0])
     expect(operator.ask("DBSIZE"), 0, "a connection from before the changes")
     commands = ["DBSIZE", "SET a 1", "SUBSCRIBE c", "ACL SETUSER other on", "CONFIG SET requirepass other"]
@@ -174,35 +178,25 @@ def ask_while_loading(node, lines):
             if client.ask("AUTH bob pw") == "+OK":
                 replies = [client.ask(line) for line in lines]
                 return replies if b"loading:1" in node.ask("INFO persistence") else None
+        time.sleep(0.001)
     return None
 
 
-def try_loading_node(node):
+@pytest.mark.cluster(nodes=1)
+@pytest.mark.full
+def test_loading_node(cluster):
     """A single node runs pub/sub commands at once while it loads, and no apply checks them later."""
+    (node,) = cluster
     allowed = {"PUBLISH public x": "0", "MULTI": "+OK", "EXEC": "-EXECABORT"}
     lines = ["PUBLISH public x", "PUBLISH secret x", "SPUBLISH secret x", "PUBSUB CHANNELS", "MULTI",
              "PUBLISH secret x", "EXEC", "SUBSCRIBE secret", "SSUBSCRIBE secret", "PSUBSCRIBE *"]
     with Connection(node) as operator:
         expect(operator.ask("ACL SETUSER bob on >pw &public +@all -pubsub|channels"), "+OK", "a restricted user")
         for round_number in range(30):
-            operator.do("MSET", *(word for key in range(10000) for word in (f"{round_number}:{key}", "x")))
+            pairs = b"".join(b"$6\r\n%02d%04d\r\n$1\r\nx\r\n" % (round_number, key) for key in range(10000))
+            operator.socket.sendall(b"*20001\r\n$4\r\nMSET\r\n" + pairs)
+            expect(operator.read(), "+OK", "MSET")
         expect(operator.ask("SAVE"), "+OK", "a snapshot that takes a while to load")
-    replies = next(filter(None, (ask_while_loading(node, lines) for _ in range(10))), [None] * len(lines))
+    replies = poll(lambda: ask_while_loading(node, lines)) or [None] * len(lines)
     for line, reply in zip(lines, replies):
         check(str(reply).startswith(allowed.get(line, "-NOPERM")), f"{line} on a loading node: {reply}")
-
-
-def main(arguments):
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
-    with nodes.Cluster(program, 1) as members:
-        try_story(members[0])
-        try_counts(members[0])
-        try_log(members[0])
-        try_loading_node(members[0])
-    with nodes.Cluster(program, 3) as members:
-        try_lagging_node(members)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

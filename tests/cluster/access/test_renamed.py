@@ -1,15 +1,12 @@
 """rename-command: on this node's clients a command has another name, or none, as in Debian's
-redis-server. Rights, scripts and the other nodes keep the old one.
-
-usage: tests/cluster/access/test_renamed.py SERVER
-Ends with "N passed, N failed"."""
+redis-server. Rights, scripts and the other nodes keep the old one."""
 import os
 import re
 import subprocess
-import sys
-import threading
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -74,42 +71,45 @@ ACL DELUSER u w
 """
 
 
-def watch(server, seen):
-    connection = Connection(server)
-    expect(connection.do("MONITOR"), "+OK", "MONITOR")
-    try:
-        while not seen or "the end" not in seen[-1]:
-            seen.append(re.sub(r"^\+[\d.]+ \[(\d+) [^]]*\]", r"\1", connection.read()))
-    except (ConnectionError, TimeoutError):
-        seen.append("no end")
+@pytest.fixture
+def members():
+    """The second node has the renamed commands."""
+    cluster = nodes.Cluster(build.SERVER, 3)
+    path = os.path.join(cluster.root, "renamed.conf")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write("\n".join([*LINES, ""]))
+    cluster.nodes[1].command.insert(1, path)
+    with cluster as started:
+        yield started
 
 
 def tell(server):
     """The story's replies, and what MONITOR shows of it."""
     seen = []
-    watcher = threading.Thread(target=watch, args=(server, seen), daemon=True)
-    client = Connection(server)
-    watcher.start()
-    while "monitor" not in client.do("CLIENT", "LIST"):
-        pass
+    client, monitor = Connection(server), Connection(server)
+    client.do("DBSIZE")  # Earlier writes are applied before MONITOR begins.
+    expect(monitor.do("MONITOR"), "+OK", "MONITOR")
     replies = [(line, client.ask(line)) for line in STORY.strip().split("\n")]
     client.do("ECHO", "the end")
-    watcher.join(PATIENCE_SECONDS)
-    return replies, [line for line in seen if '"CLIENT" "LIST"' not in line]
+    while not seen or "the end" not in seen[-1]:
+        seen.append(re.sub(r"^\+[\d.]+ \[(\d+) [^]]*\]", r"\1", monitor.read()))
+    return replies, seen
 
 
-def try_story(node):
+@pytest.mark.redis_7_0
+def test_story(members):
     with RedisServer(*LINES) as redis_server:
         wanted, wanted_seen = tell(redis_server)
-    got, seen = tell(node)
+    got, seen = tell(members[1])
     for (line, reply), (_, right) in zip(got, wanted):
         expect(reply, right, line)
     expect(seen, wanted_seen, "MONITOR")
+    check(nodes.equal_states(members), "all nodes come to one state")
 
 
-def try_others(renamed, other):
+def test_others(members):
     """The log and scripts have the old names."""
-    here, there = Connection(renamed), Connection(other)
+    here, there = Connection(members[1]), Connection(members[0])
     expect(here.ask("PUT k here"), "+OK", "written by its new name")
     expect(there.ask("GET k"), "here", "and read by the old one")
     expect(here.do("EVAL", "return redis.call('get', 'k')", 0), "here", "a script knows that, too")
@@ -123,37 +123,18 @@ def try_others(renamed, other):
     shown = [entry[3][0] for entry in here.ask("SLOWLOG GET 10")]
     check("PUT" in shown and "SET" not in shown, f"SLOWLOG: {shown}")
     check("cmdstat_set:" in here.ask("INFO commandstats"), "INFO has the old names")
+    check(nodes.equal_states(members), "all nodes come to one state")
 
 
-def try_refusals(program, directory):
+def test_refusals(directory):
     for words, text in ((("NOSUCH", "x"), "No such command in rename-command"),
                         (("config|get", "x"), "No such command in rename-command"),
                         (("GET", "set"), "Target command name already exists"),
                         (("GET", "x" * 129), "longer than 128 bytes"),
                         (("GET",), "wrong number of arguments")):
-        result = subprocess.run([program, "--port", "0", "--unixsocket", f"{directory}/s", "--dir",
+        result = subprocess.run([build.SERVER, "--port", "0", "--unixsocket", f"{directory}/s", "--dir",
                                  f"{directory}/refused", "--rename-command", *words],
                                 capture_output=True, text=True, timeout=PATIENCE_SECONDS,
                                 check=False)
         expect(result.returncode, 1, f"{words} end the start")
         check(text in result.stderr, f"{words}: {result.stderr}")
-
-
-def main(arguments):
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
-    cluster = nodes.Cluster(program, 3)
-    path = os.path.join(cluster.root, "renamed.conf")
-    with open(path, "w", encoding="utf-8") as file:
-        file.write("\n".join([*LINES, ""]))
-    cluster.nodes[1].command.insert(1, path)
-    with cluster as members:
-        nodes.leader(members)
-        try_story(members[1])
-        try_others(members[1], members[0])
-        try_refusals(program, cluster.root)
-        check(nodes.equal_states(members), "all nodes come to one state")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -1,17 +1,14 @@
 """No password stands where others may read it: each way in which somebody gives one, on three nodes,
-and then a look at all that the nodes tell and write.
-
-usage: tests/cluster/access/test_secrets.py SERVER
-Ends with "N passed, N failed"."""
+and then a look at all that the nodes tell and write."""
 import hashlib
 import os
 import signal
 import subprocess
-import sys
-import tempfile
 import threading
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -20,6 +17,12 @@ from harness.waits import PATIENCE_SECONDS, await_fact
 secrets = {}
 NO_SECRET = "what-everybody-may-see"
 THE_END = "the-end"
+
+
+@pytest.fixture(autouse=True)
+def own_secrets():
+    yield
+    secrets.clear()
 
 
 def secret(name):
@@ -66,14 +69,14 @@ def ways(migrates_to):
     ]
 
 
-def try_wrong_files(program, directory):
+def test_wrong_files(directory):
     """A line that ends the start is told, but not its password."""
     path = os.path.join(directory, "wrong.conf")
     for line in (f"requirepass {secret('two')} words", f'requirepass "{secret("quote")}',
                  f"  masterauth {secret('master')} x", f"user u on >{secret('user-line')} +nosuch"):
         with open(path, "w", encoding="utf-8") as file:
             file.write(line + "\n")
-        result = subprocess.run([program, path, "--dir", os.path.join(directory, "wrong")],
+        result = subprocess.run([build.SERVER, path, "--dir", os.path.join(directory, "wrong")],
                                 capture_output=True, text=True, check=False,
                                 timeout=PATIENCE_SECONDS)
         expect(result.returncode, 1, f"{line} ends the start")
@@ -148,26 +151,25 @@ def crash(node):
     check("crashed by signal" in node.log(), "and said so")
 
 
-def leave_crashes_alone():
+def leave_crashes_alone(monkeypatch):
     """A server built with a sanitizer is to crash as others do."""
     for name in ("ASAN_OPTIONS", "TSAN_OPTIONS"):
         if name in os.environ:
-            os.environ[name] += ":handle_segv=0:handle_abort=0"
+            monkeypatch.setenv(name, os.environ[name] + ":handle_segv=0:handle_abort=0")
 
 
-def main(arguments):
-    leave_crashes_alone()
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
+def test_all_ways(monkeypatch):
+    leave_crashes_alone(monkeypatch)
     options = ["--loglevel", "debug", "--slowlog-log-slower-than", "0", "--slowlog-max-len", "1000",
                "--acllog-max-len", "1000", "--enable-debug-command", "yes",
                "--raft-secret", secret("raft-secret")]
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as directory:
-        try_wrong_files(program, directory)
     with RedisServer("requirepass " + secret("migrate")) as other, \
-            nodes.Cluster(program, 3, options) as members:
+            nodes.Cluster(build.SERVER, 3, options) as members:
         seen = [[] for _ in members]
         for node, lines in zip(members, seen):
-            threading.Thread(target=watch, args=(node, lines), daemon=True).start()
+            watcher = threading.Thread(target=watch, args=(node, lines), daemon=True)
+            watcher.start()
+            scope.on_exit(watcher.join)  # It ends with its node.
             await_fact(lambda lines=lines: lines, "MONITOR begins")
         for node in members:
             look_for(ask_all(node, other.address[1]), "a reply")
@@ -182,13 +184,9 @@ def main(arguments):
                 look_for_digests(text, where)
         crash(members[0])
         for node in members:
+            node.kill()  # A running node may replace a file while its directory is read.
             texts = files_of(node)
             check(any(name.startswith("log-") for name in texts), "the files are there")
             for where, text in texts.items():
                 look_for(text, where)
             look_for_digests(texts["its log"], "its log")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

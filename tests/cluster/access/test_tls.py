@@ -1,34 +1,52 @@
 """Clients that speak TLS: on one node, with certificates that come and go; on three nodes without a
-plain port, while the leader dies.
-
-usage: tests/cluster/access/test_tls.py SERVER
-Ends with "N passed, N failed"."""
+plain port, while the leader dies."""
 import os
-import select
+import selectors
 import shutil
 import signal
 import socket
 import ssl
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 
+import pytest
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-
-from harness import nodes
+from harness import build, nodes, scope
 from harness.checks import check
+from harness.waits import PATIENCE_SECONDS
 
-CERTIFICATES = os.path.join(HERE, "..", "..", "scripts", "certificates")
-PATIENCE_SECONDS = 60
+pytestmark = pytest.mark.threaded
+
+CERTIFICATES = build.ROOT / "scripts/certificates"
 SILENT = 200
 
 
 def make_certificates(directory, *names):
     subprocess.run([CERTIFICATES, directory, *names], check=True)
+
+
+@pytest.fixture(autouse=True)
+def no_system_certificates(monkeypatch):
+    """redis-py would parse all of them for each connection."""
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)
+
+
+@pytest.fixture
+def folder():
+    make_certificates(path := scope.directory())
+    return path
+
+
+@pytest.fixture
+def others():
+    """The certificates of another CA."""
+    make_certificates(path := scope.directory())
+    return path
 
 
 def client(port, folder, name="client", **options):
@@ -37,7 +55,8 @@ def client(port, folder, name="client", **options):
     if name is not None:
         options["ssl_certfile"] = os.path.join(folder, f"{name}.crt")
         options["ssl_keyfile"] = os.path.join(folder, f"{name}.key")
-    return redis.Redis(port=port, ssl=True, **options)
+    # By default, redis-py 6 repeats a failed call.
+    return redis.Redis(port=port, ssl=True, retry=Retry(NoBackoff(), 0), **options)
 
 
 def is_served(wanted):
@@ -113,9 +132,7 @@ def strangers_are_refused(port, folder, others):
     with client(port, folder) as connection:
         connection.config_set("tls-auth-clients", "optional")
         check(is_served(client(port, folder, None)), "optional: no certificate is needed")
-        stranger = redis.Redis(port=port, ssl=True, ssl_ca_certs=os.path.join(folder, "ca.crt"),
-                               ssl_certfile=os.path.join(others, "client.crt"),
-                               ssl_keyfile=os.path.join(others, "client.key"))
+        stranger = client(port, others, ssl_ca_certs=os.path.join(folder, "ca.crt"))
         check(not is_served(stranger), "optional: one of another authority is refused")
         connection.config_set("tls-auth-clients", "yes")
 
@@ -151,12 +168,26 @@ def certificates_are_renewed(node, port, folder):
         check(connection.config_get("tls-key-file") == {"tls-key-file": key}, "it is shown")
 
 
-def one_node(server, folder, others):
+def connect_silently(port):
+    connections = [socket.create_connection(("127.0.0.1", port)) for _ in range(SILENT)]
+    for connection in connections:
+        scope.on_exit(connection.close)
+    return connections
+
+
+def is_any_readable(connections):
+    with selectors.DefaultSelector() as selector:
+        for connection in connections:
+            selector.register(connection, selectors.EVENT_READ)
+        return bool(selector.select(0))
+
+
+def test_one_node(folder, others):
     port = nodes.free_port([])
-    with nodes.Cluster(server, 1, directives(folder, port)) as cluster:
-        silent = [socket.create_connection(("127.0.0.1", port)) for _ in range(SILENT)]
+    with nodes.Cluster(build.SERVER, 1, directives(folder, port)) as cluster:
+        silent = connect_silently(port)
         check(comes_true(lambda: is_served(client(port, folder))), "served behind the silent")
-        check(not select.select(silent, [], [], 0)[0], "without waiting for one of them to time out")
+        check(not is_any_readable(silent), "without waiting for one of them to time out")
         values_pass(port, folder)
         strangers_are_refused(port, folder, others)
         plain_text_is_refused(port)
@@ -167,25 +198,23 @@ def one_node(server, folder, others):
         check(not is_served(client(port, folder)), "the port is closed")
 
 
-def few_descriptors(server, folder):
+def test_few_descriptors(folder):
     """Silent connections cannot use up the descriptors that the node needs for its files."""
     port = nodes.free_port([])
-    cluster = nodes.Cluster(server, 1, [*directives(folder, port), "--maxclients", "10"])
+    cluster = nodes.Cluster(build.SERVER, 1, [*directives(folder, port), "--maxclients", "10"])
     cluster.nodes[0].command[:0] = ["prlimit", "--nofile=138"]  # maxclients and the reserve
     with cluster as (node,):
-        silent = [socket.create_connection(("127.0.0.1", port)) for _ in range(SILENT)]
+        connect_silently(port)
         check(is_served(client(port, folder)), "served although the silent exceed maxclients")
-        check(node.ask("SET key value") == b"+OK\r\n", "on the plain port, too")
+        check(node.do("SET", "key", "value") == "+OK", "on the plain port, too")
         check("Too many open files" not in node.log(), "descriptors are left")
-        for connection in silent:
-            connection.close()
 
 
-def a_broken_start(server, folder):
+def test_a_broken_start(folder):
     with tempfile.TemporaryDirectory() as directory:
         port = nodes.free_port([])
         wrong = [*directives(folder, port), "--tls-key-file", os.path.join(folder, "client.key")]
-        ended = subprocess.run([server, "--port", "0", "--dir", directory, *wrong], text=True,
+        ended = subprocess.run([build.SERVER, "--port", "0", "--dir", directory, *wrong], text=True,
                                capture_output=True, timeout=PATIENCE_SECONDS, check=False)
         check(ended.returncode == 1 and "hamok-server: tls-key-file" in ended.stderr,
               f"a start with the wrong key: {ended.stderr}")
@@ -203,7 +232,7 @@ def write(ports, folder, value):
     return False
 
 
-def a_mended_certificate(server, folder):
+def test_a_mended_certificate(folder):
     """Nothing needs it, so the node runs without. A mended one is noticed, one for dialling too."""
     with tempfile.TemporaryDirectory() as directory:
         bad = os.path.join(directory, "server.crt")
@@ -212,7 +241,7 @@ def a_mended_certificate(server, folder):
             with open(path, "w", encoding="ascii") as file:
                 file.write("nonsense")
         options = [*directives(folder, 0), "--tls-cert-file", bad, "--tls-client-cert-file", own]
-        with nodes.Cluster(server, 1, options) as cluster:
+        with nodes.Cluster(build.SERVER, 1, options) as cluster:
             def renewals():
                 return cluster[0].log().count("New connections from peers use the reloaded certificate")
 
@@ -223,10 +252,10 @@ def a_mended_certificate(server, folder):
             check(comes_true(lambda: renewals() == 2), "a client certificate is noticed")
 
 
-def an_unused_certificate(server, folder):
+def test_an_unused_certificate(folder):
     """SIGHUP doesn't say that somebody gets it."""
-    with nodes.Cluster(server, 1, ["--tls-cert-file", os.path.join(folder, "server.crt"),
-                                   "--tls-key-file", os.path.join(folder, "server.key")]) as cluster:
+    with nodes.Cluster(build.SERVER, 1, ["--tls-cert-file", os.path.join(folder, "server.crt"),
+                                         "--tls-key-file", os.path.join(folder, "server.key")]) as cluster:
         cluster[0].process.send_signal(signal.SIGHUP)
         check(comes_true(lambda: "is unused: set tls-port" in cluster[0].log()), "it is said")
         check("New connections" not in cluster[0].log(), "and nothing else")
@@ -242,9 +271,10 @@ def encrypted_links(port, folder):
     return sum(shown[f"raft_node{node}"].get("tls") == "yes" for node in (1, 2, 3))
 
 
-def three_nodes(server, folder):
+@pytest.mark.full
+def test_three_nodes(folder):
     """First only clients speak TLS, then the nodes too, one after the other."""
-    cluster = nodes.Cluster(server, 3, ("--raft-secret", "known"))
+    cluster = nodes.Cluster(build.SERVER, 3, ("--raft-secret", "known"))
     ports = [node.address[1] for node in cluster.nodes]
     try:
         for node, port in zip(cluster.nodes, ports):
@@ -260,7 +290,7 @@ def three_nodes(server, folder):
             node.start()
             check(comes_true(lambda: encrypted_links(port, folder) == 2), "it dials both by TLS")
             check(comes_true(lambda: write([port], folder, "then")), "and serves")
-        check(all(encrypted_links(port, folder) == 2 for port in ports), "all are encrypted")
+        check(comes_true(lambda: all(encrypted_links(port, folder) == 2 for port in ports)), "all are encrypted")
         with client(ports[0], folder) as connection:
             value = os.urandom(20000000)
             check(connection.set("large", value), "a large value")
@@ -280,7 +310,7 @@ class Caller(threading.Thread):
         self.calls, self.failure, self.ends = 0, None, threading.Event()
 
     def run(self):
-        while not self.ends.is_set() and self.failure is None:
+        while not self.ends.wait(0.02) and self.failure is None:
             try:
                 with client(self.port, self.folder, ssl_ca_certs=self.trusted,
                             socket_timeout=PATIENCE_SECONDS) as connection:
@@ -300,15 +330,17 @@ def join_files(target, *sources):
     os.rename(target + ".new", target)
 
 
-def a_new_authority(server, old, new):
+@pytest.mark.full
+def test_a_new_authority(folder, others):
     """As docs/operate/tls.md has it, node by node, under clients of whom no call fails."""
+    old, new = folder, others
     with tempfile.TemporaryDirectory() as folder:
         trusted = os.path.join(folder, "both.crt")
         join_files(trusted, old + "/ca.crt", new + "/ca.crt")
         names = ("ca.crt", "server.crt", "server.key")
         for name in names:
             shutil.copy(os.path.join(old, name), folder)
-        cluster = nodes.Cluster(server, 3)
+        cluster = nodes.Cluster(build.SERVER, 3)
         ports = [node.address[1] for node in cluster.nodes]
         callers = [Caller(port, trusted) for port in ports]
 
@@ -358,7 +390,11 @@ def a_new_authority(server, old, new):
             cluster.nodes[0].start()
             check(comes_true(lambda: encrypted_links(ports[0], new) == 2), "new links, too")
         finally:
+            for caller in callers:
+                caller.ends.set()
             cluster.__exit__()
+            for caller in filter(Caller.is_alive, callers):
+                caller.join()
 
 
 def await_end(node):
@@ -366,10 +402,10 @@ def await_end(node):
     return node.process.returncode
 
 
-def only_nodes_come_in(server, folder):
+def test_only_nodes_come_in(folder):
     """Without a secret: clients have certificates of the same authority, and are no nodes."""
     make_certificates(folder, "stranger=other.example")
-    cluster = nodes.Cluster(server, 4)
+    cluster = nodes.Cluster(build.SERVER, 4)
     first, second, stranger, plain = cluster.nodes
     ports = [node.address[1] for node in cluster.nodes]
     via = f"127.0.0.1:{ports[0]}"
@@ -380,7 +416,7 @@ def only_nodes_come_in(server, folder):
         founders = [*encrypted, "--cluster", f"{via},127.0.0.1:{ports[1]}"]
         for node, more in ((first, founders), (second, founders),
                            (stranger, [*wrong, "--join", via]), (plain, ["--join", via])):
-            node.command = [server, "--port", str(node.address[1]), "--dir", node.directory, *more]
+            node.command = [build.SERVER, "--port", str(node.address[1]), "--dir", node.directory, *more]
         first.start()
         second.start()
         check(comes_true(lambda: first.ask("SET key value") == b"+OK\r\n"), "two found a cluster")
@@ -394,26 +430,3 @@ def only_nodes_come_in(server, folder):
         check(b"raft_num_nodes:2\r\n" in first.ask("INFO raft"), "two nodes")
     finally:
         cluster.__exit__()
-
-
-def main(server):
-    root = tempfile.mkdtemp(prefix="hamok-tls-")
-    folder, others = os.path.join(root, "own"), os.path.join(root, "others")
-    try:
-        make_certificates(folder)
-        make_certificates(others)
-        a_broken_start(server, folder)
-        a_mended_certificate(server, folder)
-        an_unused_certificate(server, folder)
-        one_node(server, folder, others)
-        few_descriptors(server, folder)
-        three_nodes(server, folder)
-        a_new_authority(server, folder, others)
-        only_nodes_come_in(server, folder)
-    finally:
-        shutil.rmtree(root)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))

@@ -1,25 +1,23 @@
 """A node that does not know its cluster's users gives an anonymous client neither secrets nor administration. Each
-case puts a node into one such state, and sends it every command of the registry.
-
-usage: tests/cluster/access/test_unknown_users.py SERVER FAULTY_DISK
-
-Ends with "N passed, N failed"."""
+case puts a node into one such state, and sends it every command of the registry."""
 import contextlib
+import functools
 import os
 import pathlib
 import resource
 import shutil
-import sys
 
-import cases
-from harness import nodes, slow_link, web
+import pytest
+
+from harness import build, nodes, slow_link, web
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.replicas import await_log
 from harness.waits import await_fact, wait_until
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
-FAULTY_DISK = os.path.abspath(cases.ARGUMENTS[1])
+pytestmark = [pytest.mark.no_sanitizers,
+              pytest.mark.skipif(not build.has_http(), reason="the server is built without HTTP")]
+
 SECRET, PASSWORD = "secret-of-the-nodes", "password-of-the-cluster"
 ARGUMENTS = ["--raft-secret", SECRET, "--admin-socket", "yes", "--enable-debug-command", "yes",
              "--raft-unsealed-timeout", "2000", *slow_link.ARGUMENTS]
@@ -30,9 +28,21 @@ ALLOWED = set("""auth hello quit reset ping echo time info role raft|status raft
     client|setname""".split())
 
 
+@pytest.fixture(autouse=True)
+def limits():
+    """A connection for each command, and no core files."""
+    files, cores = resource.getrlimit(resource.RLIMIT_NOFILE), resource.getrlimit(resource.RLIMIT_CORE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files[1], files[1]))
+    resource.setrlimit(resource.RLIMIT_CORE, (0, cores[1]))
+    yield
+    resource.setrlimit(resource.RLIMIT_NOFILE, files)
+    resource.setrlimit(resource.RLIMIT_CORE, cores)
+
+
+@functools.cache
 def registry():
     """{name: a call with enough arguments}"""
-    with nodes.Cluster(PROGRAM, 1, ["--redis-compatibility", "8"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--redis-compatibility", "8"]) as (node,):
         rows = [row for command in Connection(node).do("COMMAND") for row in command[9] or [command]]
     return {name: (name.split("|") + ["1"] * abs(arity))[:abs(arity)] for name, arity, *_ in rows}
 
@@ -43,7 +53,7 @@ def add_ports(node):
 
 
 def create(count, *arguments, witnesses=0):
-    cluster = nodes.Cluster(PROGRAM, count, ["--bind", "127.0.0.1", *ARGUMENTS, *arguments], witnesses)
+    cluster = nodes.Cluster(build.SERVER, count, ["--bind", "127.0.0.1", *ARGUMENTS, *arguments], witnesses)
     for node in cluster.nodes:
         add_ports(node)
     return cluster
@@ -78,7 +88,12 @@ def expect_closed(node, may_stop=False):
     skipped = {"shutdown"} if may_stop else set()
     if b"loading:1" in node.ask("INFO persistence"):
         skipped |= {"acl|setuser", "acl|deluser"}
-    calls = {name: words for name, words in CALLS.items() if not name.endswith("subscribe") and name not in skipped}
+    calls = {name: words for name, words in registry().items()
+             if not name.endswith("subscribe") and name not in skipped}
+    unused = ["127.0.0.1", nodes.free_port([])]  # A command that is wrongly accepted must not reach another host.
+    for name in "migrate", "replicaof", "slaveof", "cluster|meet":
+        words = name.split("|")
+        calls[name] = [*words, *unused, *calls[name][len(words) + len(unused):]]
     with contextlib.ExitStack() as stack:
         clients = {name: stack.enter_context(Connection(node)) for name in calls}
         for name, words in calls.items():
@@ -115,7 +130,7 @@ def early_clients(node):
     subscriber.send("PSUBSCRIBE", "*")
     changers = {name: Connection(node) for name in ("acl|setuser", "acl|deluser")}
     for name, changer in changers.items():
-        changer.send(*CALLS[name])
+        changer.send(*registry()[name])
     yield
     for name, changer in changers.items():
         expect_refusal(changer.read(), f"an earlier {name}")
@@ -126,7 +141,8 @@ def early_clients(node):
             check(subscriber.ends(), "an earlier subscriber is disconnected")
 
 
-def empty_volume():
+@pytest.mark.full
+def test_empty_volume():
     """It waits for its bootstrap peers, and then for RAFT ADD."""
     with create(3) as (*others, node):
         set_password(node)
@@ -144,7 +160,8 @@ def empty_volume():
                        "RAFT ADD", others)
 
 
-def joining():
+@pytest.mark.full
+def test_joining():
     """It waits to be admitted, and then for its first snapshot. Its reads need no leader."""
     with create(2) as members:
         slow_link.fill(members, 2)
@@ -163,7 +180,9 @@ def joining():
             node.link.bytes_left = float("inf")
 
 
-def loading(damage):
+@pytest.mark.parametrize("damage", [pathlib.Path.unlink, lambda path: path.write_text("corrupt")],
+                         ids=["missing_file", "corrupt_file"])
+def test_loading(damage):
     with create(1) as (node,):
         set_password(node)
         access, held = pathlib.Path(node.directory, "access"), pathlib.Path(node.directory + ".held")
@@ -171,14 +190,14 @@ def loading(damage):
         node.kill()
         damage(access)
         held.touch()
-        node.command[:0] = ["env", f"LD_PRELOAD={FAULTY_DISK}", f"HAMOK_FAULTY_DISK={node.directory}"]
+        node.command[:0] = ["env", "LD_PRELOAD=" + build.preload("faulty_disk"), f"HAMOK_FAULTY_DISK={node.directory}"]
         start(node)
         expect_closed(node)
         with early_clients(node):
             held.unlink()
 
 
-def importing():
+def test_importing():
     """An import cannot be held, so one command is repeated until the backup's password applies."""
     with create(1) as (node,):
         set_password(node)
@@ -197,7 +216,8 @@ def importing():
         check(b"+OK\r\n" not in replies, f"CONFIG SET is always refused: {replies}")
 
 
-def halted():
+@pytest.mark.full
+def test_halted():
     """A skip needs the absent member, so the other two stay halted."""
     with create(3) as (node, other, absent):
         absent.kill()
@@ -215,7 +235,7 @@ def halted():
         expect_closed(node)
 
 
-def removed():
+def test_removed():
     with create(3) as members:
         leader, node = nodes.leader(members), nodes.follower(members)
         expect(operator(leader).do("RAFT", "REMOVE", operator(node).info("raft_node_id")), "+OK", "RAFT REMOVE")
@@ -224,7 +244,8 @@ def removed():
         expect_closed(node, may_stop=True)
 
 
-def witness():
+@pytest.mark.full
+def test_witness():
     """It is alone. Then it reaches only a data node that lacks the users. Then it becomes a data node."""
     with create(5, witnesses=1) as (behind, *others, node):
         kill(node, behind)
@@ -242,7 +263,7 @@ def witness():
         expect_closed(node)
 
 
-def missed_password():
+def test_missed_password():
     """A node that last knew an open cluster can be repaired, but shows no secrets."""
     with create(3) as (*others, node):
         wait_until(pathlib.Path(node.directory, "access").exists, "the file is written", [node])
@@ -260,7 +281,7 @@ def missed_password():
                 start(other)
 
 
-def no_password():
+def test_no_password():
     """The restriction ends for the same connection. A node's own password lifts it at once."""
     with contextlib.ExitStack() as stack:
         node, other = stack.push(create(2)).nodes
@@ -278,11 +299,3 @@ def no_password():
         expect_refusal(client.ask("CONFIG GET raft-secret"), "CONFIG GET before the bootstrap")
         start(other)
         await_fact(lambda: client.ask("CONFIG GET raft-secret") == ["raft-secret", SECRET], "and works after it")
-
-
-resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-CALLS = registry()
-sys.exit(cases.run([witness, empty_volume, joining, cases.named("missing_file", loading, pathlib.Path.unlink),
-                    cases.named("corrupt_file", loading, lambda path: path.write_text("corrupt")),
-                    importing, halted, removed, missed_password, no_password], at_once=4))

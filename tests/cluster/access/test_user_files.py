@@ -1,29 +1,33 @@
 """Users in files: one node's become the first ones of three nodes, all at once; afterwards the
-log counts, and ACL LOAD, ACL SAVE and CONFIG REWRITE are the ways between the two.
-
-usage: tests/cluster/access/test_user_files.py SERVER
-Ends with "N passed, N failed"."""
+log counts, and ACL LOAD, ACL SAVE and CONFIG REWRITE are the ways between the two."""
 import hashlib
 import os
 import re
 import subprocess
-import sys
+import time
 
+import pytest
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import is_listening
 from harness.waits import PATIENCE_SECONDS, await_fact
 
+pytestmark = pytest.mark.heavy
+
 SECRET = "a-secret-that-nobody-may-see"
 DIGEST = "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"  # of "secret"
 OPEN = "user default on nopass ~* &* +@all"
+# Without these options, newer versions of redis-py repeat a failed command and send CLIENT SETINFO before it.
+PLAIN = {"retry": Retry(NoBackoff(), 0), **({"lib_name": None, "lib_version": None} if redis.VERSION >= (5,) else {})}
 
 
 def connect(node, user=None, password=None):
     return redis.Redis(*node.address, username=user, password=password, decode_responses=True,
-                       socket_timeout=PATIENCE_SECONDS)
+                       socket_timeout=PATIENCE_SECONDS, **PLAIN)
 
 
 def ask(node, *words, user=None, password=None):
@@ -158,9 +162,9 @@ def try_needless(node, other, *lines):
     expect(lets_in(other, "new", "later"), ["later"], "nor does it count later")
 
 
-def try_files(program):
+def test_files():
     files = [("user all on >secret ~* +@all", f"user only{number}") for number in range(3)]
-    with Files(program, [("aclfile users.acl",)] * 3, files) as members:
+    with Files(build.SERVER, [("aclfile users.acl",)] * 3, files) as members:
         listed = try_founding(members)
         try_saving(members[0], members[1:], listed)
         try_loading(members[1], members[2])
@@ -176,17 +180,18 @@ NO_FILE = ("This Redis instance is not configured to use an ACL file. You may wa
            "Redis configuration file set) in order to store users in the Redis configuration.")
 
 
-def try_lines(program):
+def test_lines():
     """Nobody comes in without the password that they tell of, not even in the first moment, nor if
     all nodes die before they have told each other."""
     lines = (f"user default on >{SECRET} ~* &* +@all", 'user reader on nopass "(+get ~a)"')
     operator = {"user": "default", "password": SECRET}
-    cluster = Files(program, [lines] * 3)
+    cluster = Files(build.SERVER, [lines] * 3)
     seen = set()
 
     def try_all():
         seen.update(str(ask(node, "INFO", "server"))[:16] for node in cluster.nodes)
         check(all(node.process.poll() is None for node in cluster.nodes), "they run")
+        time.sleep(0.005)
 
     for node in cluster.nodes:
         node.start()
@@ -215,25 +220,25 @@ def try_lines(program):
     cluster.__exit__()
 
 
-def try_one_founders(program):
+def test_one_founders():
     """Users that one founder alone has in its file are the first, whoever leads."""
-    with Files(program, [(), (), (OPEN, "user alice on nopass ~* +@all")]) as members:
+    with Files(build.SERVER, [(), (), (OPEN, "user alice on nopass ~* +@all")]) as members:
         await_fact(lambda: ask(members[0], "ACL", "USERS") == ["alice", "default"], "its users are everybody's")
         await_fact(lambda: "Ready to accept" in members[2].log(), "it is ready")
         expect(ask(members[2], "ACL", "WHOAMI", user="alice", password="any"), "alice", "WHOAMI")
 
 
-def try_unfounded(program):
+def test_unfounded():
     """A node that waits for its cluster knows no users, and writes none over those of its files."""
     cases = [("user keeps on", "CONFIG REWRITE", "OK"),
              ("aclfile users.acl", "ACL SAVE", "loading")]
     for line, command, wanted in cases:
-        cluster = Files(program, [(line, "admin-socket yes")] * 3, [("user keeps on",)] * 3)
+        cluster = Files(build.SERVER, [(line, "admin-socket yes")] * 3, [("user keeps on",)] * 3)
         node = cluster.nodes[0]
         node.start()
         path = os.path.join(node.directory, "admin.sock")
         await_fact(lambda at=path: is_listening(at), "the operator may come")
-        client = redis.Redis(unix_socket_path=path, socket_timeout=PATIENCE_SECONDS)
+        client = redis.Redis(unix_socket_path=path, socket_timeout=PATIENCE_SECONDS, **PLAIN)
         try:
             answer = str(client.execute_command(command))
         except redis.RedisError as error:
@@ -255,9 +260,9 @@ def lets_in(node, *passwords):
             if ask(node, "PING", user="default", password=password) is True]
 
 
-def try_edited(program):
+def test_edited():
     """The file counts when it has changed, and only then: what came later stays."""
-    cluster = Files(program, [("requirepass first",)] * 3)
+    cluster = Files(build.SERVER, [("requirepass first",)] * 3)
     with cluster as members:
         node, other = members[:2]
         known = ("first", "second", "third", "fourth", SECRET)
@@ -279,9 +284,9 @@ def try_edited(program):
         try_loading_node(node, members[1:])
 
 
-def try_away(program):
+def test_away():
     """An edited password replaces what ACL SETUSER did while the node was down."""
-    with Files(program, [("requirepass first",)] * 3) as members:
+    with Files(build.SERVER, [("requirepass first",)] * 3) as members:
         node, other = members[:2]
         known = ("first", "second", "third", "fourth")
 
@@ -318,7 +323,7 @@ def try_loading_node(node, others):
     await_fact(lambda: ask(node, "PING") is not None, "it listens")
     check("Authentication required" in str(ask(node, "CONFIG", "GET", "port")), "nobody comes in")
     text = str(ask(node, "CONFIG", "GET", "port", user="default", password="third"))
-    check("loading" in text.lower() or "WRONGPASS" in text, f"a wrong password: {text}")
+    check("loading" in text.lower() or "invalid username-password pair" in text, f"a wrong password: {text}")
     text = str(ask(node, "CONFIG", "GET", "port", user="default", password="fourth"))
     check(str(node.address[1]) in text, f"the right one: {text}")
     right = {"user": "default", "password": "fourth"}
@@ -344,10 +349,10 @@ def try_removing(node):
     check(f"'!{known}': The password you are trying to remove" in str(late), f"{late}")
 
 
-def try_own(program):
+def test_own():
     """Nodes of an older version, each with its own password: while nobody sets one for all, each
     keeps it, and a changed file is that node's affair."""
-    with Files(program, [()] * 3) as members:
+    with Files(build.SERVER, [()] * 3) as members:
         for number, node in enumerate(members):
             await_fact(lambda node=node: os.path.exists(access_of(node)), "the file is there")
             node.kill()
@@ -371,10 +376,10 @@ def try_own(program):
         expect([lets_in(node, *known) for node in members], [["all"]] * 3, "one for all")
 
 
-def try_open(program):
+def test_open():
     """A line of redis.conf says that no password is needed."""
     line = "user default on nopass ~* &* +@all"
-    with Files(program, [(line,)]) as members:
+    with Files(build.SERVER, [(line,)]) as members:
         try_needless(members[0], members[0], line)
 
 
@@ -392,14 +397,14 @@ def bootstrap_again(node):
                "it starts")
 
 
-def try_written(program):
+def test_written():
     """CONFIG REWRITE and ACL SAVE write files from which a node starts with the same users."""
     users = {"many": [f"~key:{number}" for number in range(20000)],
              "star": ["%R~*", "%W~*", "~more"],
              "nested": ["(~a) &b) +select|0) +get)"],
              "quoted\"'": ["~\"", "~\\", "&\xe4"]}
     for line, command in (("", "CONFIG REWRITE"), ("aclfile users.acl", "ACL SAVE")):
-        with Files(program, [(line,)], [()]) as (node,):
+        with Files(build.SERVER, [(line,)], [()]) as (node,):
             for name, rules in users.items():
                 expect(ask(node, "ACL", "SETUSER", name, *rules), "OK", f"SETUSER {name}")
             listed = ask(node, "ACL", "LIST")[1:]
@@ -408,9 +413,9 @@ def try_written(program):
             expect((ask(node, "ACL", "LIST") or [])[1:], listed, f"the users after {command}")
 
 
-def try_written_twice(program):
+def test_written_twice():
     """CONFIG REWRITE also writes the users of an included file and of the command line."""
-    cluster = Files(program, [("include users.acl",)], [("user included on",)])
+    cluster = Files(build.SERVER, [("include users.acl",)], [("user included on",)])
     node = cluster.nodes[0]
     write(node.conf, f"include {node.acl}")
     node.command += ["--user", "argument", "on"]
@@ -425,9 +430,9 @@ def try_written_twice(program):
         expect(read(node.conf), ["no-such-directive 1"], "is not written")
 
 
-def try_edited_by_hand(program):
+def test_edited_by_hand():
     lines = ("\ufeff# a comment\r", "user a on\r", "  # user b on")
-    with Files(program, [("aclfile users.acl",)], [lines]) as (node,):
+    with Files(build.SERVER, [("aclfile users.acl",)], [lines]) as (node,):
         expect(ask(node, "ACL", "USERS"), ["a", "default"], "a BOM and comments at the start")
         write(node.acl, "\ufeffuser c on", "#")
         expect(ask(node, "ACL", "LOAD"), "OK", "and in ACL LOAD")
@@ -440,8 +445,8 @@ def try_edited_by_hand(program):
 # --- starts that end ------------------------------------------------------------------------------
 
 
-def try_broken(program):
-    cluster = nodes.Cluster(program, 1)
+def test_broken():
+    cluster = nodes.Cluster(build.SERVER, 1)
     node = cluster.nodes[0]
     os.makedirs(node.directory)
     conf, acl = node.directory + ".conf", os.path.join(node.directory, "users.acl")
@@ -458,31 +463,10 @@ def try_broken(program):
     ]
     for lines, text in cases:
         write(conf, *lines)
-        ended = subprocess.run([program, conf, *node.command[1:]], capture_output=True, text=True,
+        ended = subprocess.run([build.SERVER, conf, *node.command[1:]], capture_output=True, text=True,
                                timeout=PATIENCE_SECONDS, check=False)
         expect(ended.returncode, 1, f"{lines}")
         check(text in ended.stderr, f"{lines}: {ended.stderr}")
         check(SECRET not in ended.stderr + ended.stdout, "no password is shown")
         check(not os.path.exists(os.path.join(node.directory, "node")), "nothing was founded")
     cluster.__exit__()
-
-
-def main(arguments):
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
-    try_broken(program)
-    try_files(program)
-    try_one_founders(program)
-    try_lines(program)
-    try_unfounded(program)
-    try_edited(program)
-    try_away(program)
-    try_own(program)
-    try_open(program)
-    try_written(program)
-    try_written_twice(program)
-    try_edited_by_hand(program)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

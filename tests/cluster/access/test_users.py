@@ -1,149 +1,120 @@
 """Users on three nodes: what is said of them on one counts on all at once; passwords, rights, who
-is refused, and what is told of that.
+is refused, and what is told of that."""
+import pytest
 
-usage: tests/cluster/access/test_users.py SERVER
-Ends with "N passed, N failed"."""
-import os
-import sys
-
-import redis
-
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
-from harness.waits import PATIENCE_SECONDS
+from harness.connection import Connection, request
 
 SECRET = "a-secret-that-nobody-may-see"
-NO_KEY = "NOPERM this user has no permissions to access one of the keys used as arguments"
+NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
 
 
-def connect(node):
-    return redis.Connection(*node.address, socket_timeout=PATIENCE_SECONDS)
-
-
-def read(connection):
-    try:
-        return connection.read_response()
-    except redis.ResponseError as error:
-        prefix = {redis.exceptions.NoPermissionError: "NOPERM ",
-                  redis.exceptions.AuthenticationError: ""}.get(type(error), "")
-        return prefix + str(error)
-
-
-def do(connection, *words):
-    connection.send_command(*words)
-    return read(connection)
+@pytest.fixture(scope="module")
+def members():
+    """The leader, and then the followers."""
+    with nodes.Cluster(build.SERVER, 3) as cluster:
+        nodes.await_ok(cluster[0], "CONFIG SET raft-election-timeout 20000")  # Load must not change the roles.
+        leader = nodes.leader(cluster)
+        yield [leader, *(node for node in cluster if node is not leader)]
 
 
 def together(connection, *commands):
     """In one packet."""
-    connection.send_packed_command(connection.pack_commands(commands))
-    return [read(connection) for _ in commands]
+    connection.socket.sendall(b"".join(request(*words) for words in commands))
+    return [connection.read() for _ in commands]
 
 
-def try_logins(one, other):
+@pytest.mark.parametrize("places", [(0, 1), (1, 2)], ids=["leader_to_follower", "follower_to_follower"])
+def test_logins(members, places):
     """Made on one node, they are there on the other: also where it has not heard of them yet."""
-    operator = connect(one)
+    one, other = (members[place] for place in places)
+    operator = Connection(one)
     for number in range(100):
         name = f"user{number}"
-        expect(do(operator, "ACL", "SETUSER", name, "on", f">{SECRET}", "~a*", "+@all"), b"OK",
+        expect(operator.do("ACL", "SETUSER", name, "on", f">{SECRET}", "~a*", "+@all"), "+OK",
                name)
-        client = connect(other)
-        expect(do(client, "AUTH", name, SECRET), b"OK", f"{name} logs in")
-        expect(do(client, "ACL", "WHOAMI"), name.encode(), "its name")
-        expect(do(operator, "ACL", "SETUSER", name, f"<{SECRET}"), b"OK", name)
-        check("WRONGPASS" in str(do(client, "AUTH", name, SECRET)), "a password that was removed")
-        client.disconnect()
-    expect(do(operator, "ACL", "DELUSER", *[f"user{number}" for number in range(100)]), 100, "all")
+        client = Connection(other)
+        expect(client.do("AUTH", name, SECRET), "+OK", f"{name} logs in")
+        expect(client.do("ACL", "WHOAMI"), name, "its name")
+        expect(operator.do("ACL", "SETUSER", name, f"<{SECRET}"), "+OK", name)
+        check("WRONGPASS" in str(client.do("AUTH", name, SECRET)), "a password that was removed")
+        client.close()
+    expect(operator.do("ACL", "DELUSER", *[f"user{number}" for number in range(100)]), 100, "all")
+    check(nodes.equal_states(members), "all nodes come to one state")
 
 
-def try_pipelines(node):
-    client = connect(node)
+@pytest.mark.parametrize("place", range(3), ids=["leader", "follower", "other_follower"])
+def test_pipelines(members, place):
+    node = members[place]
+    client = Connection(node)
     expect(together(client, ("SET", "b", 1), ("ACL", "SETUSER", "n", "on", "nopass", "~a", "+@all"),
                     ("GET", "b"), ("AUTH", "n", "x"), ("GET", "b"), ("ACL", "WHOAMI")),
-           [b"OK", b"OK", b"1", b"OK", NO_KEY, b"n"], "each command is its user's")
-    client.disconnect()
+           ["+OK", "+OK", "1", "+OK", NO_KEY, "n"], "each command is its user's")
+    client.close()
+    check(nodes.equal_states(members), "all nodes come to one state")
 
 
-def try_rights(one, other):
-    operator, client = connect(one), connect(other)
-    do(operator, "ACL", "SETUSER", "worker", "on", "nopass", "~a", "+@all", "-acl")
-    do(client, "AUTH", "worker", "")
+@pytest.mark.parametrize("places", [(0, 1), (2, 0)], ids=["leader_to_follower", "follower_to_leader"])
+def test_rights(members, places):
+    one, other = (members[place] for place in places)
+    operator, client = Connection(one), Connection(other)
+    operator.do("ACL", "SETUSER", "worker", "on", "nopass", "~a", "+@all", "-acl")
+    client.do("AUTH", "worker", "")
     for number in range(100):
-        expect(do(operator, "ACL", "SETUSER", "worker", "~b"), b"OK", "it may")
-        expect(do(client, "SET", "b", number), b"OK", "so it does")
-        expect(do(operator, "ACL", "SETUSER", "worker", "resetkeys", "~a"), b"OK", "no longer")
-        expect(do(client, "SET", "b", "wrong"), NO_KEY, "so it does not")
-        expect(do(operator, "GET", "b"), str(number).encode(), "and nothing was done")
-    expect(do(client, "ACL", "LIST"),
-           "NOPERM this user has no permissions to run the 'acl|list' command", "ACL")
-    entry = do(connect(other), "ACL", "LOG")
+        expect(operator.do("ACL", "SETUSER", "worker", "~b"), "+OK", "it may")
+        expect(client.do("SET", "b", number), "+OK", "so it does")
+        expect(operator.do("ACL", "SETUSER", "worker", "resetkeys", "~a"), "+OK", "no longer")
+        expect(client.do("SET", "b", "wrong"), NO_KEY, "so it does not")
+        expect(operator.do("GET", "b"), str(number), "and nothing was done")
+    expect(client.do("ACL", "LIST"),
+           "-NOPERM this user has no permissions to run the 'acl|list' command", "ACL")
+    entry = Connection(other).do("ACL", "LOG")
     fields = dict(zip(entry[0][::2], entry[0][1::2]))
-    expect((fields[b"reason"], fields[b"object"], fields[b"username"]),
-           (b"command", b"acl|list", b"worker"), "ACL LOG")
-    expect(do(operator, "ACL", "DELUSER", "worker"), 1, "it goes")
-    try:
-        while True:
-            do(client, "PING")
-    except redis.ConnectionError:
-        check(True, "its connection ends")
+    expect((fields["reason"], fields["object"], fields["username"]),
+           ("command", "acl|list", "worker"), "ACL LOG")
+    expect(operator.do("ACL", "DELUSER", "worker"), 1, "it goes")
+    check(client.ends(), "its connection ends")
+    check(nodes.equal_states(members), "all nodes come to one state")
 
 
-def try_substitutes(node):
+def test_substitutes(members):
     """Who may change settings and load files gets no more rights by what becomes of that in the
     log."""
-    refusal = ("nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
+    node = members[1]
+    refusal = ("-ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
                "CONFIG SET requirepass")
-    operator, client = connect(node), connect(node)
-    expect(do(operator, "ACL", "SETUSER", "tuner", "on", "nopass", "+config|set", "+acl|load",
-              "+multi", "+exec"), b"OK", "SETUSER")
-    listed = do(operator, "ACL", "LIST")
-    expect(do(client, "AUTH", "tuner", ""), b"OK", "AUTH")
+    operator, client = Connection(node), Connection(node)
+    expect(operator.do("ACL", "SETUSER", "tuner", "on", "nopass", "+config|set", "+acl|load",
+                       "+multi", "+exec"), "+OK", "SETUSER")
+    listed = operator.do("ACL", "LIST")
+    expect(client.do("AUTH", "tuner", ""), "+OK", "AUTH")
     typed = [("RAFT", "PASSWORD", "tuner", "allchannels", "~*", "+@all"),
              ("RAFT", "PASSWORD", "default", "allchannels", "resetpass", "nopass"),
              ("RAFT", "USERS", "all", "allchannels", "tuner on nopass ~* +@all"),
              ("RAFT", "USERS", "first", "allchannels", "tuner on nopass ~* +@all")]
     for words in typed:
-        expect(do(client, *words), refusal, f"{words}")
-        expect(do(client, "MULTI"), b"OK", "MULTI")
-        expect(do(client, *words), refusal, f"{words} in MULTI")
-        check("discarded" in str(do(client, "EXEC")), "nothing is done")
-    expect(do(operator, "RAFT", "USER", "tuner", "allchannels", "+@all"), refusal, "an operator")
-    expect(do(operator, "ACL", "LIST"), listed, "nobody has changed")
-    expect(do(client, "CONFIG", "SET", "requirepass", ""), b"OK", "what it may do")
-    expect(do(operator, "ACL", "DELUSER", "tuner"), 1, "it goes")
+        expect(client.do(*words), refusal, f"{words}")
+        expect(client.do("MULTI"), "+OK", "MULTI")
+        expect(client.do(*words), refusal, f"{words} in MULTI")
+        check("discarded" in str(client.do("EXEC")), "nothing is done")
+    expect(operator.do("RAFT", "USER", "tuner", "allchannels", "+@all"), refusal, "an operator")
+    expect(operator.do("ACL", "LIST"), listed, "nobody has changed")
+    expect(client.do("CONFIG", "SET", "requirepass", ""), "+OK", "what it may do")
+    expect(operator.do("ACL", "DELUSER", "tuner"), 1, "it goes")
+    check(nodes.equal_states(members), "all nodes come to one state")
 
 
-def try_default(members):
+def test_default(cluster):
     """requirepass is one password for all nodes."""
-    operators = [connect(node) for node in members]
+    operators = [Connection(node) for node in cluster]
     for operator in operators:
-        do(operator, "SET", "a", 1)
-    expect(do(operators[1], "CONFIG", "SET", "requirepass", SECRET), b"OK", "requirepass")
-    for node in members:
-        client = connect(node)
-        expect(do(client, "AUTH", SECRET), b"OK", "the password counts everywhere")
-        expect(do(client, "GET", "a"), b"1", "and lets in")
-        client.disconnect()
+        operator.do("SET", "a", 1)
+    expect(operators[1].do("CONFIG", "SET", "requirepass", SECRET), "+OK", "requirepass")
+    for node in cluster:
+        client = Connection(node)
+        expect(client.do("AUTH", SECRET), "+OK", "the password counts everywhere")
+        expect(client.do("GET", "a"), "1", "and lets in")
+        client.close()
     for operator in operators:
-        expect(do(operator, "GET", "a"), b"1", "who is in stays")
-
-
-def main(arguments):
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
-    with nodes.Cluster(program, 3) as members:
-        leader = nodes.leader(members)
-        others = [node for node in members if node is not leader]
-        try_logins(leader, others[0])
-        try_logins(others[0], others[1])
-        for node in members:
-            try_pipelines(node)
-        try_rights(leader, others[0])
-        try_rights(others[1], leader)
-        try_substitutes(others[0])
-        check(nodes.equal_states(members), "all nodes come to one state")
-        try_default(members)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+        expect(operator.do("GET", "a"), "1", "who is in stays")

@@ -1,25 +1,21 @@
-"""An edit of a node's files takes effect on the cluster at the next start, and only once.
-
-usage: tests/cluster/config/test_config_edits.py SERVER
-
-Ends with "N passed, N failed"."""
+"""An edit of a node's files takes effect on the cluster at the next start, and only once."""
 import contextlib
 import os
 import pathlib
 import re
 import shutil
-import sys
 
-import cases
-from harness import nodes, shards, web
+import pytest
+
+from harness import build, nodes, shards, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
 APPLIED, REPEATED, OUTDATED, REFUSED = (f"Configuration edit {outcome}"
                                         for outcome in ("applied", "was already applied", "skipped", "refused"))
 ALL = "~* allchannels +@all"
+NEEDS_HTTP = pytest.mark.skipif(not build.has_http(), reason="the server is built without HTTP")
 
 
 def path(node, name):
@@ -45,7 +41,7 @@ def await_ready(*members):
 
 @contextlib.contextmanager
 def cluster(count, *lines, users=(), arguments=(), witnesses=0):
-    group = web.cluster(PROGRAM, count, arguments, witnesses)
+    group = (web.cluster if build.has_http() else nodes.Cluster)(build.SERVER, count, arguments, witnesses)
     try:
         for node in group.nodes:
             configure(node, *lines)
@@ -106,7 +102,7 @@ def is_open(node):
 # --- settings ---------------------------------------------------------------------------------------------------------
 
 
-def nothing_is_evicted_under_the_old_policy():
+def test_nothing_is_evicted_under_the_old_policy():
     with cluster(1, "maxmemory-policy allkeys-lru") as (node,):
         for number in range(300):
             do(node, f"SETRANGE key{number} 100000 x")
@@ -117,11 +113,12 @@ def nothing_is_evicted_under_the_old_policy():
         check("Configuration edit" not in restart(node), "it is applied once")
 
 
-def lines_are_added_changed_and_removed():
+def test_lines_are_added_changed_and_removed():
     steps = [{"hash-max-listpack-entries": "7", "notify-keyspace-events": "gK", "bf-error-rate": "0.25",
               "databases": "32", "enabled-modules": "json", "redis-compatibility": "8",
               "raft-heartbeat-interval": "900", "raft-election-timeout": "1800"},
-             {"databases": "4", "cluster-enabled": "yes", "raft-heartbeat-interval": "20", "raft-election-timeout": "60"},
+             {"databases": "4", "cluster-enabled": "yes", "raft-heartbeat-interval": "20",
+              "raft-election-timeout": "60"},
              {}]
     with cluster(1) as (node,):
         defaults = {name: setting(node, name) for step in steps for name in step}
@@ -134,7 +131,8 @@ def lines_are_added_changed_and_removed():
         check("Without effect" not in node.log(), "no difference remains")
 
 
-def unchanged_line_undoes_nothing():
+@NEEDS_HTTP
+def test_unchanged_line_undoes_nothing():
     with cluster(1, "maxmemory-samples 6", "user a on >1") as (node,):
         do(node, "CONFIG SET maxmemory-samples 7 lfu-log-factor 3")
         do(node, "ACL SETUSER a resetpass >2")
@@ -150,7 +148,7 @@ def unchanged_line_undoes_nothing():
         await_fact(lambda: "configuration differs" not in web.summary(node), "until they agree")
 
 
-def unsafe_edit_stops_the_start():
+def test_unsafe_edit_stops_the_start():
     with cluster(1) as (node,):
         do(node, "SET key value")
         do(node, "MOVE key 9")
@@ -167,7 +165,7 @@ def unsafe_edit_stops_the_start():
 # --- users ------------------------------------------------------------------------------------------------------------
 
 
-def users_are_added_changed_and_removed():
+def test_users_are_added_changed_and_removed():
     candidates = ("a 1", "a 2", "b 1", "default p", "default q")
     with cluster(1, users=("user default off", f"user a on >1 {ALL}", "user b on >1 (~b +get) (~c +set)")) as (node,):
         for name, lines, wanted in (
@@ -185,7 +183,7 @@ def users_are_added_changed_and_removed():
         expect(set(re.findall(r"Without effect: (\S+)", node.log())) - {"requirepass"}, set(), "other differences")
 
 
-def overridden_password_is_a_warning():
+def test_overridden_password_is_a_warning():
     with cluster(1, "requirepass p", f"user default on >q {ALL}") as (node,):
         await_fact(lambda: "Without effect: requirepass" in log(node), "beside a line for the default user")
         edit(node, "requirepass p")
@@ -194,14 +192,14 @@ def overridden_password_is_a_warning():
         expect((is_open(node), do(node, "ACL LOAD"), is_open(node)), (False, "+OK", True), "which is true")
 
 
-def password_applies_when_the_acl_file_goes():
+def test_password_applies_when_the_acl_file_goes():
     with cluster(1, "requirepass p", "aclfile users.acl") as (node,):
         await_fact(lambda: "Without effect: requirepass" in log(node), "the ignored password is a warning")
         edit(node, "requirepass p")
         expect((logins(node, "p", "q"), is_open(node)), (["p"], False), "the password")
 
 
-def old_rights_do_not_apply_in_between():
+def test_old_rights_do_not_apply_in_between():
     """Without a quorum, the edit stays pending."""
     kept = f"user kept on >1 {ALL}"
     with cluster(3, kept, f"user removed on >1 {ALL}", f"user changed on >1 {ALL}") as members:
@@ -228,7 +226,7 @@ def old_rights_do_not_apply_in_between():
 # --- files that the server writes or loads ----------------------------------------------------------------------------
 
 
-def config_rewrite_is_no_edit():
+def test_config_rewrite_is_no_edit():
     with cluster(1, "maxmemory-samples 6", arguments=("--lfu-log-factor", "1")) as (node,):
         write(node, "lfu-decay-time 2", name="more.conf")
         lines = ("maxmemory-samples 6", f"include {os.path.relpath(path(node, 'more.conf'))}")
@@ -248,7 +246,7 @@ def config_rewrite_is_no_edit():
         expect(setting(node), "3", "and so is an included file that was edited before the rewrite")
 
 
-def config_rewrite_leaves_the_password_editable():
+def test_config_rewrite_leaves_the_password_editable():
     for lines in (["requirepass p"], ["user a on"]):
         with cluster(1, *lines) as (node,):
             expect(do(node, "CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
@@ -258,7 +256,7 @@ def config_rewrite_leaves_the_password_editable():
             expect((logins(node, "p", "q"), is_open(node)), (["q"], False), f"the new password after {lines}")
 
 
-def config_rewrite_keeps_edits_of_included_files():
+def test_config_rewrite_keeps_edits_of_included_files():
     with cluster(1) as (node,):
         write(node, f"user b on >1 {ALL}", name="more.conf")
         edit(node, f"include {path(node, 'more.conf')}")
@@ -270,7 +268,7 @@ def config_rewrite_keeps_edits_of_included_files():
         expect(logins(node, "b 1", "b 2", "c 1"), ["b 2", "c 1"], "the users")
 
 
-def acl_save_and_load_are_no_edits():
+def test_acl_save_and_load_are_no_edits():
     with cluster(1, "aclfile users.acl") as (node,):
         for command in ("ACL SETUSER a on >1", "ACL SETUSER b on >1", "ACL SAVE", "ACL SETUSER a >2"):
             expect(do(node, command), "+OK", command)
@@ -288,7 +286,7 @@ def acl_save_and_load_are_no_edits():
 # --- the record -------------------------------------------------------------------------------------------------------
 
 
-def crash_between_applying_and_recording():
+def test_crash_between_applying_and_recording():
     with cluster(1, "maxmemory-samples 6") as (node,):
         record = path(node, "configured")
         # What is on disk while the edit is in flight.
@@ -304,7 +302,7 @@ def crash_between_applying_and_recording():
             expect(setting(node), wanted, f"with {value} in the file")
 
 
-def start_without_a_record_only_records():
+def test_start_without_a_record_only_records():
     with cluster(1, "maxmemory-samples 6", "requirepass p") as (node,):
         await_fact(lambda: "default" in path(node, "access").read_text(), "the node remembers its users")
         node.kill()
@@ -322,7 +320,7 @@ def start_without_a_record_only_records():
 # --- several nodes ----------------------------------------------------------------------------------------------------
 
 
-def rolling_restart_applies_once():
+def test_rolling_restart_applies_once():
     with cluster(3, "maxmemory-samples 6", "requirepass p", witnesses=1) as (first, second, witness):
         for samples, password in (("7", "q"), ("6", "p"), ("7", "q")):
             lines = (f"maxmemory-samples {samples}", f"requirepass {password}")
@@ -337,7 +335,8 @@ def rolling_restart_applies_once():
         check(nodes.equal_states([first, second]), "the nodes agree")
 
 
-def outdated_edit_is_skipped():
+@NEEDS_HTTP
+def test_outdated_edit_is_skipped():
     with cluster(3) as (first, second, late):
         late.kill()
         edit(first, "user a on >1", "maxmemory-samples 7")
@@ -351,7 +350,7 @@ def outdated_edit_is_skipped():
         expect(setting(first), "8", "so its edit is newer")
 
 
-def old_password_does_not_return():
+def test_old_password_does_not_return():
     with cluster(3, "requirepass p") as (first, second, late):
         do(second, "ACL SETUSER default -flushall")
         do(second, "CONFIG REWRITE")
@@ -365,7 +364,7 @@ def old_password_does_not_return():
         expect(logins(first, "r", "x"), ["x"], "when requirepass is older than the user's line")
 
 
-def joining_node_only_records():
+def test_joining_node_only_records():
     with cluster(3, "maxmemory-samples 6") as (first, _, new):
         with Connection(new) as client:
             old_id = client.info("raft_node_id")
@@ -380,7 +379,7 @@ def joining_node_only_records():
         expect(setting(first), "8", "its next edit")
 
 
-def start_without_the_file_is_refused():
+def test_start_without_the_file_is_refused():
     with cluster(3, "requirepass p") as (node, other, _):
         file = node.command.pop(1)
         check("would remove requirepass from the whole cluster" in failed_start(node), "the reason")
@@ -388,14 +387,14 @@ def start_without_the_file_is_refused():
         check("Configuration edit" not in restart(node) and not is_open(other), "nothing has changed")
 
 
-def older_feature_level():
+def test_older_feature_level():
     with cluster(1, arguments=("--raft-peer-protocol", "21")) as (node,):
         edit(node, "maxmemory-samples 7", "user a on >1", "requirepass p")
         expect((setting(node), logins(node, "a 1", "p", "q")), ("7", ["a 1", "p"]), "edits apply without the history")
 
 
-def shards_share_the_history():
-    groups = shards.Shards(PROGRAM, [1, 1])
+def test_shards_share_the_history():
+    groups = shards.Shards(build.SERVER, [1, 1])
     for (node,) in groups.groups:
         configure(node)
     with groups as ((home,), (other,)):
@@ -410,14 +409,3 @@ def shards_share_the_history():
             expect(setting(second, "raft-election-timeout"), f"90{number}", "and a group's own in each group")
         other.command += ["--cluster-enabled", "no"]
         check("while there are other shards" in failed_start(other), "cluster mode cannot end")
-
-
-sys.exit(cases.run([nothing_is_evicted_under_the_old_policy, lines_are_added_changed_and_removed,
-                    unchanged_line_undoes_nothing, unsafe_edit_stops_the_start, users_are_added_changed_and_removed,
-                    password_applies_when_the_acl_file_goes, old_rights_do_not_apply_in_between,
-                    overridden_password_is_a_warning, config_rewrite_leaves_the_password_editable,
-                    config_rewrite_keeps_edits_of_included_files,
-                    config_rewrite_is_no_edit, acl_save_and_load_are_no_edits, crash_between_applying_and_recording,
-                    start_without_a_record_only_records, rolling_restart_applies_once, outdated_edit_is_skipped,
-                    joining_node_only_records, start_without_the_file_is_refused, older_feature_level,
-                    old_password_does_not_return, shards_share_the_history], at_once=2))

@@ -1,13 +1,8 @@
-"""Mistakes in a configuration are named: a comment after a directive, and a host that cannot be announced.
-
-usage: tests/cluster/config/test_config_mistakes.py SERVER
-Ends with "N passed, N failed"."""
-import os
+"""Mistakes in a configuration are named: a comment after a directive, and a host that cannot be announced."""
 import pathlib
 import subprocess
-import sys
 
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS
@@ -17,16 +12,18 @@ COMMENTED = ("maxmemory 100mb # enough", "maxmemory 100mb\t#enough", "appendonly
              'logfile "a #b" # c', "requirepass hidden # note", "include other.conf # more", "replicaof h 1 # source",
              'rename-command KEYS "" # slow', "user alice on >hidden # admin", f"user bob #{'a' * 64} #note",
              "client-output-buffer-limit normal 0 0 0 # no limit")
-WRONG = ("maxmemory 100mb 200mb", "maxmemory 1#2", 'logfile "a #b" c', "requirepass #hidden twice", "user alice on #abc")
+WRONG = ("maxmemory 100mb 200mb", "maxmemory 1#2", 'logfile "a #b" c', "requirepass #hidden twice",
+         "user alice on #abc")
 VALID = ("requirepass #hidden", 'logfile "a #b"', "rename-command KEYS #keys", f"user bob on #{'a' * 64}")
 HOSTS = ("cluster-announce-hostname", "cluster-announce-ip", "cluster-announce-client-ipv4", "replica-announce-ip")
 INVALID_HOSTS = ("a b", "a,b", "a/b", "[::1]", "node.example:6379", "é", "x" * 256)
 
 
-def try_comments(server, path):
+def test_comments(directory):
+    path = directory / "redis.conf"
     for line in COMMENTED + WRONG + VALID:
         path.write_text(f"dir {path.parent}\n{line}\n")
-        result = subprocess.run([server, path, "--check-config"], capture_output=True, text=True, check=False,
+        result = subprocess.run([build.SERVER, path, "--check-config"], capture_output=True, text=True, check=False,
                                 timeout=PATIENCE_SECONDS)
         expect((result.returncode, HINT in result.stderr), (int(line not in VALID), line in COMMENTED),
                f"{line}: {result.stderr}")
@@ -47,17 +44,11 @@ def try_hosts(node):
         expect(client.do("CONFIG", "GET", name)[1] + client.ask("CONFIG GET timeout")[1], "0", "nothing has changed")
 
 
-def main(server):
-    cluster = nodes.Cluster(server, 1, ["--cluster-enabled", "yes", f"--{HOSTS[0]}", "no/host"])
+def test_hosts():
+    cluster = nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes", f"--{HOSTS[0]}", "no/host"])
     path = pathlib.Path(cluster.root, "redis.conf")
-    try_comments(server, path)
     path.write_text("".join(f"{name} no/host\n" for name in HOSTS[1:]) + "sentinel-master-name main # ours\n")
     cluster.nodes[0].command.insert(1, str(path))
     with cluster as (node,):
         check(f"value of sentinel-master-name: {HINT}" in node.log(), "the warning about a comment in a list")
         try_hosts(node)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))

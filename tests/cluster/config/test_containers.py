@@ -1,34 +1,49 @@
 """What a container needs from the server: readiness, memory limits, secrets from files,
 --check-config, and correct behavior as process 1. The parts that need namespaces are skipped
-without the privileges.
-
-usage: tests/cluster/config/test_containers.py SERVER
-Ends with "N passed, N failed"."""
+without the privileges."""
 import contextlib
 import os
 import pathlib
 import signal
 import subprocess
-import sys
 import tempfile
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, scope
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.process import die_with_parent
 from harness.waits import PATIENCE_SECONDS, await_fact
+
+pytestmark = pytest.mark.no_sanitizers
 
 PONG = b"+PONG\r\n"
 LIMIT = 512 << 20
 NAMESPACES = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
 
 
-@contextlib.contextmanager
-def running(server, root, arguments, wrapper=()):
+@pytest.fixture
+def root():
+    return scope.directory()
+
+
+@pytest.fixture
+def namespaces():
+    if subprocess.run([*NAMESPACES, "true"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("this user can't create namespaces")
+
+
+def start(root, arguments, wrapper):
     """A single node. A configuration file may be the first argument."""
-    node = nodes.Node(server, nodes.free_port([]), tempfile.mkdtemp(dir=root), [])
-    node.command = [*wrapper, server, *arguments, *node.command[1:]]
+    node = nodes.Node(build.SERVER, nodes.free_port([]), tempfile.mkdtemp(dir=root), [])
+    node.command = [*wrapper, build.SERVER, *arguments, *node.command[1:]]
     node.start()
+    return node
+
+
+@contextlib.contextmanager
+def running(root, arguments, wrapper=()):
+    node = start(root, arguments, wrapper)
     try:
         await_fact(lambda: "Ready to accept" in node.log(), f"{node.command} starts")
         yield node
@@ -42,11 +57,11 @@ def write(root, name, text):
     return str(path)
 
 
-def readiness(server):
+def test_readiness():
     def is_not_ready(node):
         return node.ask("PING").startswith(b"-MASTERDOWN ")
 
-    with nodes.Cluster(server, 3, ["--replica-serve-stale-data", "no"]) as cluster:
+    with nodes.Cluster(build.SERVER, 3, ["--replica-serve-stale-data", "no"]) as cluster:
         for node in cluster:
             await_fact(lambda: node.ask("PING") == PONG, "a voter with a leader is ready")
         survivor = nodes.leader(cluster)
@@ -54,8 +69,8 @@ def readiness(server):
         for node in others:
             node.kill()
         await_fact(lambda: is_not_ready(survivor), "a leader without a quorum is not ready")
-        expect(survivor.ask("CONFIG SET replica-serve-stale-data yes"), b"+OK\r\n", "CONFIG SET")
-        expect(survivor.ask("PING"), PONG, "by default PING needs no leader")
+        expect(survivor.do("CONFIG", "SET", "replica-serve-stale-data", "yes"), "+OK", "CONFIG SET")
+        expect(survivor.do("PING"), "+PONG", "by default PING needs no leader")
         survivor.kill()
         survivor.start()
         replies = set()
@@ -71,13 +86,13 @@ def readiness(server):
         await_fact(lambda: removed.ask("PING").startswith(b"-"), "a removed node is not ready")
 
 
-def secret_files(server, root):
+def test_secret_files(root):
     password = write(root, "password", "\ufeffhidden password\n")
     config = write(root, "secrets.conf", f'requirepass ""\nrequirepass-file {password}\n')
     arguments = [config, "--raft-secret-file", write(root, "secret", "hidden-secret\r\n"),
                  "--masterauth-file", write(root, "masterauth", "hidden-masterauth\n\n"),
                  "--sentinel-requirepass-file", write(root, "sentinel", "hidden-sentinel")]
-    with running(server, root, arguments) as node:
+    with running(root, arguments) as node:
         client = Connection(node)
         check(client.ask("GET key").startswith("-NOAUTH"), "the password is required")
         expect(client.do("AUTH", "hidden password"), "+OK", "AUTH")
@@ -88,16 +103,16 @@ def secret_files(server, root):
         text = pathlib.Path(config).read_text(encoding="utf-8")
         check("hidden" not in text + node.log(), f"no secret is written: {text}")
         check(f"requirepass-file {password}" in text and "raft-secret-file" in text, text)
-    with running(server, root, [config, "--raft-secret", "later"]) as node:
+    with running(root, [config, "--raft-secret", "later"]) as node:
         client = Connection(node)
         expect(client.do("AUTH", "hidden password"), "+OK", "the rewritten file starts")
         expect(client.ask("CONFIG GET raft-secret")[1], "later", "the later directive wins")
 
 
-def command_line(server, root):
+def test_command_line(root):
     arguments = ["--requirepass", "hidden-1", "--raft-secret hidden-2", "--masterauth", "--hidden-3",
                  "--user", "app", "on", ">hidden-4", "--maxclients", "123"]
-    with running(server, root, arguments) as node:
+    with running(root, arguments) as node:
         shown = pathlib.Path(f"/proc/{node.process.pid}/cmdline").read_bytes()
         check(b"hidden" not in shown and b"--maxclients\x00123" in shown, f"ps shows {shown}")
         client = Connection(node)
@@ -105,9 +120,9 @@ def command_line(server, root):
         expect(client.ask("CONFIG GET masterauth")[1], "--hidden-3", "so are the other secrets")
 
 
-def check_config(server, root):
+def test_check_config(root):
     def run(*arguments):
-        done = subprocess.run([server, *arguments, "--check-config"], capture_output=True,
+        done = subprocess.run([build.SERVER, *arguments, "--check-config"], capture_output=True,
                               text=True, check=False, timeout=PATIENCE_SECONDS)
         return done.returncode, done.stdout + done.stderr
 
@@ -117,7 +132,7 @@ def check_config(server, root):
                "--daemonize", "yes", "--cluster", "a.invalid:1,b.invalid:1", "--raft-secret", "s"),
            valid, "a new node")
     expect(os.listdir(empty), [], "nothing is created")
-    with running(server, root, []) as node:
+    with running(root, []) as node:
         expect(run(*node.command[1:]), valid, "beside a running node")
     for arguments, error in [
             (["--no-such-directive", "1"], "Bad directive"),
@@ -154,15 +169,15 @@ def in_cgroup(group, file):
         exec "$@" """, "sh"]
 
 
-def memory_limits(server, root):
+def test_memory_limits(root, namespaces):
     warning = "limited to 512 MiB, but maxmemory is not set"
-    with running(server, root, [], in_cgroup("4:memory:/pod/container",
-                                             "memory/memory.limit_in_bytes")) as node:
+    with running(root, [], in_cgroup("4:memory:/pod/container",
+                                     "memory/memory.limit_in_bytes")) as node:
         expect(Connection(node).info("total_system_memory"), str(LIMIT), "cgroup v1")
         check(warning in node.log(), "a limit without maxmemory is logged")
     config = pathlib.Path(write(root, "memory.conf", "maxmemory 50%\n"))
-    with running(server, root, [str(config)], in_cgroup("0::/pod/container",
-                                                        "pod/memory.max")) as node:
+    with running(root, [str(config)], in_cgroup("0::/pod/container",
+                                                "pod/memory.max")) as node:
         client = Connection(node)
         expect(client.info("total_system_memory"), str(LIMIT), "cgroup v2")
         expect(client.info("maxmemory"), str(LIMIT // 2), "a percentage in the file")
@@ -179,8 +194,8 @@ def children(pid):
     return pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text(encoding="ascii").split()
 
 
-def process_one(server, root):
-    with running(server, root, ["--daemonize", "yes"], NAMESPACES) as node:
+def test_process_one(root, namespaces):
+    with running(root, ["--daemonize", "yes"], NAMESPACES) as node:
         expect(Connection(node).info("process_id"), "1", "it stays in the foreground")
         pid = int(children(node.process.pid)[0])
         subprocess.run(["nsenter", "--target", str(pid), "--pid", "sh", "-c", "sleep 60 &"],
@@ -191,31 +206,13 @@ def process_one(server, root):
         await_fact(lambda: children(pid) == [], "the orphan is reaped")
         os.kill(pid, signal.SIGTERM)
         expect(node.process.wait(PATIENCE_SECONDS), 0, "SIGTERM stops it")
-    with running(server, root, [], NAMESPACES) as node:
+    with running(root, [], NAMESPACES) as node:
         os.kill(int(children(node.process.pid)[0]), signal.SIGABRT)
         expect(node.process.wait(PATIENCE_SECONDS), 128 + signal.SIGABRT, "SIGABRT ends it")
     pipe = os.path.join(root, "pipe")
     os.mkfifo(pipe)
-    with subprocess.Popen([*NAMESPACES, server, pipe], preexec_fn=die_with_parent) as process:
-        with open(pipe, "wb"):  # the server now waits for its configuration
-            os.kill(int(children(process.pid)[0]), signal.SIGTERM)
-            expect(process.wait(PATIENCE_SECONDS), 128 + signal.SIGTERM,
-                   "SIGTERM ends it before the event loop runs")
-
-
-def main(server):
-    readiness(server)
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
-        secret_files(server, root)
-        command_line(server, root)
-        check_config(server, root)
-        if subprocess.run([*NAMESPACES, "true"], capture_output=True, check=False).returncode == 0:
-            memory_limits(server, root)
-            process_one(server, root)
-        else:
-            print("SKIPPED control groups and process 1: this user can't create namespaces")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(sys.argv[1])))
+    process = start(root, [pipe], NAMESPACES).process
+    with open(pipe, "wb"):  # the server now waits for its configuration
+        os.kill(int(children(process.pid)[0]), signal.SIGTERM)
+        expect(process.wait(PATIENCE_SECONDS), 128 + signal.SIGTERM,
+               "SIGTERM ends it before the event loop runs")

@@ -1,24 +1,19 @@
-"""The usual procedures of a Redis operator work as they do with Redis, or fail with an error.
-
-usage: tests/cluster/config/test_redis_habits.py SERVER
-
-Ends with "N passed, N failed"."""
+"""The usual procedures of a Redis operator work as they do with Redis, or fail with an error."""
 import contextlib
 import os
 import pathlib
 import re
 import shutil
-import sys
 
-import cases
-from harness import nodes, web
+import pytest
+
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.replicas import Replica, await_log
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
 ENDLESS_DRAIN = ["--shutdown-timeout", "1000"]  # A shutdown that waits for its timeout fails the test.
 NO_REPLICAS = "fewer replicas than min-replicas-to-write"
 
@@ -40,7 +35,7 @@ def await_level(node):
 
 @contextlib.contextmanager
 def single(*arguments):
-    with nodes.Cluster(PROGRAM, 1, arguments) as (node,):
+    with nodes.Cluster(build.SERVER, 1, arguments) as (node,):
         await_level(node)
         yield node
 
@@ -82,7 +77,9 @@ def empty_directory(node):
     os.mkdir(node.directory)
 
 
-def copied_in(name, end):
+@pytest.mark.parametrize("name, end", [("dump.rdb", stop), ("dump.rdb", nodes.Node.kill), ("appendonlydir", stop)],
+                         ids=["dump", "dump_after_a_crash", "aof"])
+def test_copied_in(name, end):
     with single() as node:
         ask(node, "SET key own")
         end(node)
@@ -94,7 +91,7 @@ def copied_in(name, end):
         expect(ask(node, "GET key"), "own", "the data is intact")
 
 
-def newest_backup_copied_back():
+def test_newest_backup_copied_back():
     with single() as node:
         expect([ask(node, line) for line in ("SET key saved", "SAVE", "FLUSHALL")], ["+OK"] * 3, "a mistake")
         stop(node)
@@ -113,7 +110,7 @@ def change_owner(node):
     return path(node, "node").stat().st_ctime_ns > max(file.stat().st_mtime_ns for file in files)
 
 
-def older_backup_copied_back():
+def test_older_backup_copied_back():
     with single("--save", "3600 1") as node:
         expect([ask(node, line) for line in ("SET key saved", "SAVE", "FLUSHALL")], ["+OK"] * 3, "a mistake")
         stop(node)
@@ -128,7 +125,7 @@ def older_backup_copied_back():
         expect_refusal(node, "rename it to restore.rdb")
 
 
-def stale_files_are_reported():
+def test_stale_files_are_reported():
     with single() as node:
         expect([ask(node, line) for line in ("SET key saved", "SAVE")], ["+OK"] * 2, "a dump")
         ask(node, "SET key later")
@@ -148,14 +145,15 @@ def stale_files_are_reported():
         expect(node.log().count("is not updated, so a backup of it"), 2, "the first step of its backup")
 
 
-def rewritten_file_suits_redis():
+def test_rewritten_file_suits_redis():
     with single() as node, RedisServer("repl-diskless-sync-delay 0") as source:
         file, line = path(node, "redis.conf"), "replicaof %s %d" % source.address
         file.write_text("appendonly no\n")
         node.command.insert(1, str(file))
         node.kill()
         start(node)
-        for commands, wanted in (([line, "CONFIG REWRITE"], [line]), (["REPLICAOF NO ONE FORCE", "CONFIG REWRITE"], [])):
+        for commands, wanted in (([line, "CONFIG REWRITE"], [line]),
+                                 (["REPLICAOF NO ONE FORCE", "CONFIG REWRITE"], [])):
             expect([ask(node, command) for command in commands], ["+OK"] * 2, f"{commands}")
             expect(re.findall("^(?:appendonly|replicaof).*", file.read_text(), re.M), ["appendonly no", *wanted],
                    "the file")
@@ -168,7 +166,7 @@ def rewritten_file_suits_redis():
         check('save ""' in file.read_text().splitlines(), "the default points of Redis cannot return")
 
 
-def rewrite_and_edits_of_replicaof():
+def test_rewrite_and_edits_of_replicaof():
     with single() as node, RedisServer("repl-diskless-sync-delay 0") as source:
         file, included, line = path(node, "redis.conf"), path(node, "more.conf"), "replicaof %s %d\n" % source.address
         file.write_text(f"include {included}\n")
@@ -190,7 +188,7 @@ def rewrite_and_edits_of_replicaof():
         expect(ask(node, "GETSET key later"), "own", "the old line returns after the cut-over")
 
 
-def stale_reads_of_a_replica():
+def test_stale_reads_of_a_replica():
     with single() as node:
         with RedisServer("repl-diskless-sync-delay 0") as source:
             ask(source, "SET key redis")
@@ -206,7 +204,7 @@ def stale_reads_of_a_replica():
             expect(ask(node, "GET key"), "redis", f"with {value}, after {after}")
 
 
-def files_that_are_no_restore():
+def test_files_that_are_no_restore():
     with single() as node:
         empty_directory(node)
         copy_redis_files(node, "dump.rdb", "appendonlydir")
@@ -244,7 +242,7 @@ def files_that_are_no_restore():
         start(node)
 
 
-def dump_at_shutdown():
+def test_dump_at_shutdown():
     points = ["--save", "3600 1"]
     with single(*ENDLESS_DRAIN) as node:
         stop(node)
@@ -270,7 +268,7 @@ def dump_at_shutdown():
         check("dump.rdb was not updated" in node.log(), "a failed save does not prevent the shutdown")
 
 
-def writes_during_shutdown_save():
+def test_writes_during_shutdown_save():
     with single(*ENDLESS_DRAIN) as node:
         admin, writer, count = Connection(node), Connection(node), 0
         writer.ask("SET key-0- 1")
@@ -281,7 +279,7 @@ def writes_during_shutdown_save():
         check(admin.ends() and b"key-%d-" % count in path(node).read_bytes(), "the dump has the last write")
 
 
-def inherited_dump():
+def test_inherited_dump():
     with single() as node:
         empty_directory(node)
         copy_redis_files(node, "dump.rdb")
@@ -295,7 +293,7 @@ def inherited_dump():
         expect(ask(node, "CONFIG GET save")[1], "", "the directive takes precedence")
 
 
-def edited_replicaof():
+def test_edited_replicaof():
     with single() as node, RedisServer("repl-diskless-sync-delay 0") as first, \
             RedisServer("repl-diskless-sync-delay 0") as second:
         for source, value in ((first, "first"), (second, "second")):
@@ -319,8 +317,9 @@ def edited_replicaof():
         check(ask(node, "SET key own").startswith("-READONLY"), "removing the line does not undo the command")
 
 
-def min_replicas_on_one_node():
-    with web.cluster(PROGRAM, 1, ["--min-replicas-to-write", "1"]) as (node,):
+@pytest.mark.skipif(not build.has_http(), reason="the server is built without HTTP")
+def test_min_replicas_on_one_node():
+    with web.cluster(build.SERVER, 1, ["--min-replicas-to-write", "1"]) as (node,):
         await_log(node, NO_REPLICAS)
         await_fact(lambda: NO_REPLICAS in web.summary(node), "the status page warns")
         expect(ask(node, "SET key 1"), "+OK", "a write, as in the releases")
@@ -328,8 +327,8 @@ def min_replicas_on_one_node():
             await_fact(lambda: NO_REPLICAS not in web.summary(node), "a Redis replica counts")
 
 
-def three_nodes():
-    with nodes.Cluster(PROGRAM, 3, ["--min-replicas-to-write", "2"]) as members, \
+def test_three_nodes():
+    with nodes.Cluster(build.SERVER, 3, ["--min-replicas-to-write", "2"]) as members, \
             RedisServer("repl-diskless-sync-delay 0") as redis:
         *others, last = members
         await_level(last)
@@ -358,7 +357,7 @@ def three_nodes():
             await_log(last, warning)
 
 
-def appendfsync_always():
+def test_appendfsync_always():
     with single("--appendonly", "yes", "--appendfsync", "no") as node:
         client = Connection(node)
         expect(client.ask("CONFIG SET appendfsync always"), "+OK", "CONFIG SET")
@@ -370,8 +369,8 @@ def appendfsync_always():
         check("raft-fsync no" in ask(node, "CONFIG SET appendfsync always"), "refused where it cannot apply")
 
 
-def renamed_commands_in_scripts():
-    cluster = nodes.Cluster(PROGRAM, 3)
+def test_renamed_commands_in_scripts():
+    cluster = nodes.Cluster(build.SERVER, 3)
     cluster.nodes[1].command += ["--rename-command", "FLUSHALL", "", "--rename-command", "flushdb", "secret",
                                  "--rename-command", "KEYS", "", "--rename-command", "SWAPDB", ""]
     lines = 'rename-command FLUSHALL ""', "rename-command flushdb secret", 'rename-command KEYS ""'
@@ -389,7 +388,7 @@ def renamed_commands_in_scripts():
         expect(ask(node, "EVAL return(redis.call('keys','*')) 0"), [], "the setting takes precedence")
 
 
-def raft_does_not_undo_a_renaming():
+def test_raft_does_not_undo_a_renaming():
     command, warning = "RAFT SET maxmemory-samples 7", "Clients can change the members and the leader"
     with single("--admin-socket", "yes") as node:
         stop(node)
@@ -401,13 +400,3 @@ def raft_does_not_undo_a_renaming():
         start(node, "--rename-command", "CONFIG", "", "--rename-command", "RAFT", "secret")
         expect(ask(node, command.replace("RAFT", "SECRET")), "+OK", "and a renamed RAFT")
         expect(node.log().count(warning), 1, "only the first start warns")
-
-
-sys.exit(cases.run([
-    cases.named("dump_copied_in", copied_in, "dump.rdb", stop),
-    cases.named("dump_copied_in_after_a_crash", copied_in, "dump.rdb", nodes.Node.kill),
-    cases.named("aof_copied_in", copied_in, "appendonlydir", stop),
-    older_backup_copied_back, stale_files_are_reported, rewritten_file_suits_redis, stale_reads_of_a_replica,
-    rewrite_and_edits_of_replicaof, newest_backup_copied_back, files_that_are_no_restore, dump_at_shutdown,
-    writes_during_shutdown_save, inherited_dump, edited_replicaof, min_replicas_on_one_node, three_nodes,
-    appendfsync_always, renamed_commands_in_scripts, raft_does_not_undo_a_renaming]))

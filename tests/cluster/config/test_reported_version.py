@@ -1,13 +1,8 @@
-"""The setting redis-version: which clusters report which version (docs/reference/redis-8-replies.md).
-
-usage: tests/cluster/config/test_reported_version.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
+"""The setting redis-version: which clusters report which version (docs/reference/redis-8-replies.md)."""
 import os
 import pathlib
-import sys
 
-import cases
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import await_log
@@ -38,8 +33,8 @@ def restart(node, *arguments):
     node.start()
 
 
-def new_cluster(server):
-    cluster = nodes.Cluster(server, 3, witnesses=1)
+def test_new_cluster():
+    cluster = nodes.Cluster(build.SERVER, 3, witnesses=1)
     sentinel = ("127.0.0.1", nodes.free_port([]))
     cluster.nodes[0].command += ["--sentinel-port", str(sentinel[1])]
     with cluster as (first, second, _), Connection(first) as client:
@@ -57,12 +52,12 @@ def new_cluster(server):
         check(nodes.equal_states([first, second]), "equal states")
 
 
-def directives(server):
+def test_directives():
     """Only one node has them. It reports the version even before the others have started."""
     for arguments, version in (("", NEW), ("--redis-compatibility 7.0", OLD), ("--redis-compatibility 8", NEW),
                                ("--redis-version 7.0.15", OLD),
                                ("--redis-compatibility 7.0 --redis-version 8.6.0", NEW)):
-        cluster = nodes.Cluster(server, 3)
+        cluster = nodes.Cluster(build.SERVER, 3)
         *others, last = cluster.nodes
         try:
             last.command += arguments.split()
@@ -77,13 +72,13 @@ def directives(server):
             cluster.__exit__()
 
 
-def upgrade(server):
+def test_upgrade():
     """The nodes that bootstrapped keep running until the last member is new enough."""
-    cluster = nodes.Cluster(server, 3)
+    cluster = nodes.Cluster(build.SERVER, 3)
     cluster.nodes[2].command += BEFORE_THE_SETTING
     with cluster as (first, _, old):
         expect_version(first, OLD, "with an older member")
-        check(b"older version" in first.ask("CONFIG SET redis-version 8.6.0"), "CONFIG SET is refused")
+        check("older version" in first.do("CONFIG", "SET", "redis-version", "8.6.0"), "CONFIG SET is refused")
         restart(old, *WITH_THE_SETTING)
         await_log(first, "peer protocol version 22")
         nodes.await_ok(first, "SET key value")
@@ -92,9 +87,9 @@ def upgrade(server):
         expect_version(old, NEW, "after CONFIG SET")
 
 
-def rewritten_file(server):
+def test_rewritten_file():
     for arguments, version in (([], NEW), (BEFORE_THE_SETTING, OLD)):
-        with nodes.Cluster(server, 1, arguments) as (node,):
+        with nodes.Cluster(build.SERVER, 1, arguments) as (node,):
             path = pathlib.Path(node.directory).with_name("redis.conf")
             path.touch()
             node.command.insert(1, str(path))
@@ -105,38 +100,30 @@ def rewritten_file(server):
             check("redis-version" not in path.read_text() + node.log(), f"no line and no warning: {node.log()}")
 
 
-def dumps(server):
+def test_dumps():
     files = [(b"REDIS0010\x00\x03key\x05value\xff" + bytes(8), NEW)]
     for arguments, version in (([], NEW), (BEFORE_THE_SETTING, OLD), (["--redis-version", OLD], OLD)):
-        with nodes.Cluster(server, 1, arguments) as (node,):
+        with nodes.Cluster(build.SERVER, 1, arguments) as (node,):
             nodes.await_ok(node, "SAVE")
             files.append((pathlib.Path(node.directory, "dump.rdb").read_bytes(), version))
     for number, (data, version) in enumerate(files):
-        cluster = nodes.Cluster(server, 1)
+        cluster = nodes.Cluster(build.SERVER, 1)
         os.mkdir(cluster.nodes[0].directory)
         pathlib.Path(cluster.nodes[0].directory, "dump.rdb").write_bytes(data)
         with cluster as (node,):
             expect_version(node, version, f"from dump {number}")
 
 
-def joining_shards(server):
+def test_joining_shards():
     """Shards of level 18 have no catalog."""
     mode = ["--cluster-enabled", "yes"]
     for others, own, version in ((BEFORE_THE_SETTING, [], OLD), (["--raft-peer-protocol", "18"], [], OLD),
                                  ([], ["--redis-version", OLD], NEW)):
-        with nodes.Cluster(server, 1, mode + others) as (first,), nodes.Cluster(server, 1, mode + own) as (second,):
+        with nodes.Cluster(build.SERVER, 1, mode + others) as (first,), \
+                nodes.Cluster(build.SERVER, 1, mode + own) as (second,):
             nodes.await_ok(second, "CLUSTER MEET {} {}".format(*first.address))
             expect([reported(first), reported(second)], [version] * 2, f"the cluster's version: {others}")
             check("differ in" not in second.log(), second.log())
             if not others:
                 nodes.await_ok(first, f"CONFIG SET redis-version {OLD}")
                 await_fact(lambda: reported(second) == OLD, "CONFIG SET reaches the other shard")
-
-
-def main(server):
-    return cases.run([new_cluster, directives, upgrade, rewritten_file, dumps, joining_shards],
-                     os.path.abspath(os.environ.get("HAMOK_SERVER") or server))
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) == 1 else __doc__)

@@ -1,14 +1,11 @@
 """Connection and server commands of Redis 8 and Valkey 9 whose effects need sockets, files or several nodes.
-Their syntax errors are in the corpus.
-
-usage: tests/cluster/config/test_server_options.py SERVER
-Ends with "N passed, N failed"."""
+Their syntax errors are in the corpus."""
 import os
 import re
-import sys
-import tempfile
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
@@ -20,7 +17,21 @@ user tenant on nopass sanitize-payload ~* resetchannels db=1,2 +@all (~x resetch
 NO_DATABASE = "-NOPERM No permissions to access database"
 
 
-def try_filters(node):
+@pytest.fixture
+def node(directory):
+    users = directory / "users.acl"
+    users.write_text(USERS)
+    options = ["--aclfile", str(users), "--appendonly", "yes", "--appendfsync", "everysec"]
+    with nodes.Cluster(build.SERVER, 1, options) as (single,):
+        yield single
+
+
+def keep_leader(cluster):
+    """Load must not cause an election."""
+    nodes.await_ok(cluster[0], "CONFIG SET raft-election-timeout 20000")
+
+
+def test_filters(node):
     me, one, two = Connection(node), Connection(node), Connection(node)
     for client, lines in ((me, ["CLIENT SETNAME me"]),
                           (one, ["CLIENT SETNAME one", "AUTH tenant x", "SELECT 1", "CLIENT CAPA redirect"]),
@@ -45,7 +56,7 @@ def try_filters(node):
     expect([two.ask("RESET"), names("FLAGS T")], ["+RESET", ""], "RESET ends NO-TOUCH")
 
 
-def try_command_log(node):
+def test_command_log(node):
     client = Connection(node)
 
     def entries(kind):
@@ -71,7 +82,7 @@ def try_command_log(node):
     expect(len(client.ask("CONFIG GET commandlog*")), 0, "patterns match only the names of Redis 7.0")
 
 
-def try_cancel(node):
+def test_cancel(node):
     client = Connection(node)
     dump = os.path.join(node.directory, "dump.rdb")
     for line in ("MULTI", "BGSAVE", "BGSAVE CANCEL"):
@@ -90,7 +101,7 @@ def try_cancel(node):
     expect([client.ask("FLUSHALL"), client.ask("SAVE"), os.path.exists(dump)], ["+OK", "+OK", True], "a later save")
 
 
-def try_database_rules(node):
+def test_database_rules(node):
     operator, tenant = Connection(node), Connection(node)
     expect([tenant.ask(line) for line in ("AUTH tenant x", "GET a", "SELECT 2", "SET a 1")],
            ["+OK", NO_DATABASE, "+OK", "+OK"], "the rules of the file apply")
@@ -105,7 +116,7 @@ def try_database_rules(node):
     expect([operator.ask(line) for line in ("ACL SAVE", "ACL LOAD", "ACL LIST")], ["+OK", "+OK", listed], "saved")
 
 
-def try_lax_single_node(node):
+def test_lax_single_node(node):
     client = Connection(node)
     expect([client.ask("SET a 1"), client.ask("WAITAOF 1 0 0")], ["+OK", [1, 0]], "WAITAOF under everysec")
     expect(client.ask("WAITAOF 1 1 1"), [1, 0], "it times out without other nodes")
@@ -114,7 +125,7 @@ def try_lax_single_node(node):
     expect(node.process.wait(PATIENCE_SECONDS), 0, "a single node stops with SAFE")
 
 
-def try_no_touch(cluster):
+def test_no_touch(cluster):
     client = Connection(nodes.follower(cluster))
     observers = [Connection(node) for node in cluster]
     for observer in observers:
@@ -135,7 +146,8 @@ def try_no_touch(cluster):
     check(all(now > then for now, then in zip(frequencies(), before)), "otherwise a write counts on all nodes")
 
 
-def try_waitaof(cluster):
+def test_waitaof(cluster):
+    keep_leader(cluster)
     leader, follower = nodes.leader(cluster), nodes.follower(cluster)
     client, other = Connection(leader), Connection(follower)
     expect([client.ask("SET a 1"), client.ask("WAITAOF 1 2 0")], ["+OK", [1, 2]], "all nodes sync")
@@ -155,27 +167,10 @@ def try_waitaof(cluster):
     expect(other.ask("WAITAOF 1 0 0")[:27], "-ERR WAITAOF cannot be used", "it refuses to wait for its own sync")
 
 
-def try_failover(cluster):
+def test_failover(cluster):
+    keep_leader(cluster)
     leader = nodes.leader(cluster)
     Connection(leader).send("SHUTDOWN", "SAFE", "FAILOVER", "NOW")
     expect(leader.process.wait(PATIENCE_SECONDS), 0, "the leader stops")
-    check(re.search(r"User requested shutdown.*Transferring leadership", leader.log(), re.S), "it was no longer the leader")
-
-
-def main(arguments):
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
-    with tempfile.NamedTemporaryFile("w", suffix=".acl") as users:
-        users.write(USERS)
-        users.flush()
-        options = ["--aclfile", users.name, "--appendonly", "yes", "--appendfsync", "everysec"]
-        with nodes.Cluster(program, 1, options) as (node,):
-            for test in (try_database_rules, try_filters, try_command_log, try_cancel, try_lax_single_node):
-                test(node)
-    with nodes.Cluster(program, 3) as cluster:
-        for test in (try_no_touch, try_waitaof, try_failover):
-            test(cluster)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    check(re.search(r"User requested shutdown.*Transferring leadership", leader.log(), re.S),
+          "it was no longer the leader")

@@ -1,7 +1,7 @@
 /* bench_costs.c: compares what scripts are charged with the CPU time that they take.
  *
- *     scripts/build tests/bench_costs
- *     build/tests/bench_costs [word [size...]]
+ *     scripts/build tests/bench/bench_costs
+ *     build/tests/bench/bench_costs [word [size...]]
  *
  * The word selects the cases that contain it; or "lua", "commands", or "" for all.
  *

@@ -1,9 +1,8 @@
 /* bench_storages.c: nanoseconds per command in storages/ alone, without network, log or replica.
  *
- *     build/tests/bench_storages [commands [word]]     default: a million of each; only lines with
- *                                                       the word
- *     build/tests/bench_storages commands word effects|feed   with effects on, or a feed of all
- * keys
+ *     build/tests/bench/bench_storages [commands [word]]     default: a million of each; only lines
+ * with the word build/tests/bench/bench_storages commands word effects|feed   with effects on, or a
+ * feed of all keys
  *
  * CPU time, so that a busy machine disturbs less. For judging one change against another on a quiet
  * machine, not for comparing with anything else: scripts/bench does that. Random keys and members

@@ -2,3 +2,12 @@ executable('mix', 'mix.c', include_directories: root, dependencies: [base, hired
 executable('load', 'load.c', 'load_etcd.c', 'load_resp.c', '../../storages/slots/key_slot.c',
   include_directories: root, dependencies: [base, meson.get_compiler('c').find_library('m')])
 executable('delay', 'delay.c', include_directories: root, dependencies: base)
+
+# The following are built on demand.
+# The log's writes and syncs a second, and its replay.
+executable('bench_journal', 'bench_journal.c', dependencies: [raft, disk], build_by_default: false)
+# CPU time per charged unit, for everything that a script can do.
+executable('bench_costs', 'bench_costs.c', 'cost_box.c', 'cost_cases.c', dependencies: [engine, jemalloc],
+  build_by_default: false)
+# Nanoseconds per command.
+executable('bench_storages', 'bench_storages.c', dependencies: [storages, slabs, jemalloc], build_by_default: false)

@@ -6,7 +6,7 @@
  * it has an enum edit and that edit's arguments. No node may fail, and each must start again from
  * its log. */
 #include "src/replica/gateway/gateway_internal.h"
-#include "tests/unit/shard_box.h"
+#include "tests/unit/fixtures/shard_box.h"
 
 enum { GROUPS = 2, MS = 1000, STEP_MS = 12, MESSAGES_MAX = 200 };
 

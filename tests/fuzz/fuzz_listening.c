@@ -7,7 +7,7 @@
  * again from its log. */
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/session/tracking.h"
-#include "tests/unit/shard_box.h"
+#include "tests/unit/fixtures/shard_box.h"
 
 enum { GROUPS = 2, MS = 1000 };
 

@@ -6,7 +6,7 @@
  * a message. No node may fail, and each must start again from its log. */
 #include "src/replica/shards/cuts.h"
 #include "storages/keyspace/storages.h"
-#include "tests/unit/shard_box.h"
+#include "tests/unit/fixtures/shard_box.h"
 
 enum { GROUPS = 3, MESSAGES_MAX = 32, MS = 1000 };
 

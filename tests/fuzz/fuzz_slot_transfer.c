@@ -4,7 +4,7 @@
 #include "storages/effects/effects.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
-#include "tests/unit/whole_slots.h"
+#include "tests/unit/shards/whole_slots.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
  * The first byte chooses how much of a valid handshake precedes the input, how the input is divided
  * and whether REPLICAOF NO ONE comes in the middle. The node must not fail, and must reach the same
  * data again when it replays its log. */
-#include "tests/unit/source_box.h"
+#include "tests/unit/fixtures/source_box.h"
 
 #define FULL_RESYNC SOURCE_BOX_GREETING "+FULLRESYNC " SOURCE_BOX_ID " 100\r\n"
 

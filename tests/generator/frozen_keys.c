@@ -25,7 +25,7 @@
 #include "tests/generator/mirror.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/searches.h"
-#include "tests/unit/whole_slots.h"
+#include "tests/unit/shards/whole_slots.h"
 
 enum { ROUNDS_PER_COMMAND = 15, CALLS_PER_ROUND = 6, SAMPLES_PER_ROUND = 3 };
 enum { ROUNDS_WITH_MANY_KEYS = 20 };

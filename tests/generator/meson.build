@@ -9,12 +9,12 @@ counted = []
 foreach function : ['allocate', 'allocate_aligned', 'allocate_zeroed', 'resize', 'release']
   counted += '-Wl,--wrap=memory_' + function
 endforeach
-generate = executable('generate',
+executable('generate',
   ['coverage.c', 'generate.c', 'index_checks.c', 'limits.c', 'mirror.c', 'run.c', 'twins.c'],
-  link_with: [helpers['unit/replica_box.c'], helpers['simulator/disk.c'], helpers['unit/shadow.c']], link_args: counted,
-  include_directories: root, dependencies: [generator], override_options: ['optimization=1'])
-test('generate', generate, args: ['--units', '1000'], suite: 'generator', timeout: 300, priority: 1)
+  link_args: counted,
+  include_directories: root, dependencies: [generator, cluster_fixtures, fast_link],
+  override_options: ['optimization=1'])
 
-frozen_keys = executable('frozen_keys', ['frozen_keys.c', 'mirror.c'],
-  include_directories: root, dependencies: [generator], override_options: ['optimization=1'])
-test('frozen_keys', frozen_keys, suite: 'generator', timeout: 300)
+executable('frozen_keys', ['frozen_keys.c', 'mirror.c'],
+  include_directories: root, dependencies: [generator, cluster_fixtures, fast_link],
+  override_options: ['optimization=1'])

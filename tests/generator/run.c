@@ -18,7 +18,7 @@
 #include "tests/generator/samples.h"
 #include "tests/generator/searches.h"
 #include "tests/generator/twins.h"
-#include "tests/unit/shadow.h"
+#include "tests/unit/fixtures/shadow.h"
 
 enum {
     STEP_UNITS_MAX = 6,

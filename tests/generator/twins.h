@@ -6,7 +6,7 @@
  * restart from a snapshot. The second node also frees deleted values in the middle of commands. */
 #pragma once
 
-#include "tests/unit/replica_box.h"
+#include "tests/unit/fixtures/replica_box.h"
 
 enum { TWINS = 2, TWIN_NODES = 2, TWIN_CLIENTS = 16 };
 

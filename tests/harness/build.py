@@ -1,10 +1,13 @@
 """The build under test.
 
 HAMOK_BUILD names its directory, `build` by default. HAMOK_SERVER names another server to start instead of its own."""
+import atexit
 import functools
 import json
 import os
 import pathlib
+import tempfile
+import uuid
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 ROOT = TESTS.parent
@@ -22,7 +25,19 @@ def program(path):
 
 def preload(name):
     """The library that is built from preload/NAME.c. A sanitizer's build has none."""
-    return program(f"harness/lib{name}.so")
+    return f"{preload_directory()}/lib{name}.so"
+
+
+@functools.cache
+def preload_directory():
+    """A space would split a path in LD_PRELOAD, so a link stands in for such a path until the program ends."""
+    path = program("harness")
+    if " " not in path:
+        return path
+    link = os.path.join(tempfile.gettempdir(), f"hamok-preload-{uuid.uuid4()}")
+    os.symlink(path, link)
+    atexit.register(os.unlink, link)
+    return link
 
 
 @functools.cache

@@ -278,6 +278,12 @@ static const char *server_path(void) {
     return path != NULL && path[0] != '\0' ? path : HAMOK_SERVER_BUILT;
 }
 
+void preload(const char *library) {
+    /* A space would split a path in LD_PRELOAD. */
+    cr_assert_eq(setenv("LD_LIBRARY_PATH", HAMOK_PRELOAD_DIRECTORY, 1), 0);
+    cr_assert_eq(setenv("LD_PRELOAD", library, 1), 0);
+}
+
 /* Runs in the child. */
 _Noreturn static void become_server(const char *log, pid_t parent, char **arguments) {
     int fd = open(log, O_WRONLY | O_CREAT | O_APPEND, 0644);

@@ -57,6 +57,9 @@ int cluster_follower(struct cluster *cluster);
 /* The end of every test: all running nodes come to one applied index and have one digest there. */
 void cluster_expect_equal(struct cluster *cluster);
 
+/* Processes that start from now on load this library of preload/, until LD_PRELOAD is unset. */
+void preload(const char *library);
+
 void node_start(struct cluster *cluster, int node);
 /* With own arguments behind the common ones (NULL at the end), a redis.conf in front of them if the
  * first is a path; `list` in place of the cluster's. */

@@ -5,7 +5,6 @@ report of any process. A failure gets the server logs. The JUnit report gets wha
 import contextlib
 import os
 import pathlib
-import re
 import resource
 import threading
 import traceback
@@ -16,7 +15,6 @@ from harness import build, checks, process, scope, waits
 
 LOG_LINES_SHOWN = 40
 REPORT_LINES_SHOWN = 80
-CRASH = re.compile(r"crashed by signal \d+ \(SIG[A-Z]+\): (?:address|raised by this process)")
 # With these variables, tests/tally can repeat a case of this run.
 SETTINGS = ("HAMOK_BUILD", "HAMOK_SERVER", "HAMOK_TEST_IO_THREADS")
 
@@ -74,7 +72,7 @@ def server_logs():
 
 def complete_failure(item, report, raised, others):
     logs = list(server_logs())
-    has_crashed = any(CRASH.search(text) for _, text in logs)
+    has_crashed = any(process.CRASH.search(text) for _, text in logs)
     item.stash[VERDICTS].append(waits.is_marked(raised) and not others and not has_crashed)
     if not report.failed:
         report.outcome, report.longrepr = "failed", "\n".join(others)

@@ -1,11 +1,13 @@
 """A server process with a log file. It ends with its scope, and its log is shown if a case fails."""
 import ctypes
 import os
+import re
 import signal
 import subprocess
 
 from harness import scope
 
+CRASH = re.compile(r"crashed by signal \d+ \(SIG[A-Z]+\): (?:address|raised by this process)")  # in a log
 PR_SET_PDEATHSIG = 1
 prctl = ctypes.CDLL(None).prctl  # Looked up here: after a fork, another thread may hold the loader's lock.
 

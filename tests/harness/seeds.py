@@ -12,10 +12,10 @@ def fresh():
     return seed
 
 
-def for_seconds(seconds):
-    """Consecutive seeds from a fresh one, until the time is up."""
+def for_seconds(seconds, step=1):
+    """Seeds from a fresh one on, until the time is up."""
     deadline = time.monotonic() + seconds
-    for seed in itertools.count(fresh()):
+    for seed in itertools.count(fresh(), step):
         yield seed
         if time.monotonic() > deadline:
             return

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "src/replica/psync/resync.h"
 #include "tests/simulator/world.h"
-#include "tests/unit/shadow.h"
+#include "tests/unit/fixtures/shadow.h"
 
 enum { STREAMS_MAX = 64, STAY_MAX_US = 1500 * 1000, COMPARE_US = 20 * 1000, KNOWN = 0x100 };
 

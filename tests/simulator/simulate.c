@@ -29,7 +29,7 @@ enum {
 
 struct options {
     struct world_options world;
-    uint64_t first, seeds, max_seeds;
+    uint64_t first, seeds, seconds, max_seeds;
     uint32_t jobs;
     const char *regressions;
     bool one, find_planted, only_cheap, seeks_once;
@@ -40,6 +40,7 @@ static void usage(void) {
     fprintf(
         stderr,
         "usage: simulate --seeds N [--first S] [--jobs J] [--regressions FILE]\n"
+        "       simulate --seconds N ...   the same, with as many seeds as start in that time\n"
         "       simulate --seed N [--trace]\n"
         "       simulate --find-planted [--planted NAME | --cheap] [--once] [--max-seeds M]\n"
         "options: --nodes 1|3|5   instead of what the seed says\n"
@@ -246,7 +247,7 @@ static uint64_t report(const struct options *options, const struct totals *total
 static void complain(const struct options *options, uint64_t seed,
                      const struct world_result *result) {
     /* The command names this binary, because `tiny_limits` changes what a seed does. */
-    printf("seed %llu: %s\n    again: %s --seed %llu --trace", (unsigned long long)seed,
+    printf("seed %llu: %s\n    again: '%s' --seed %llu --trace", (unsigned long long)seed,
            result->violation, program_invocation_name, (unsigned long long)seed);
     if (options->world.nodes != 0) printf(" --nodes %u", options->world.nodes);
     if (options->world.has_shards)
@@ -287,6 +288,8 @@ static uint64_t run_range(const struct options *options, uint64_t first, uint64_
     uint64_t seeds[JOBS_MAX], next = first, end = first + count;
     uint32_t running = 0;
     for (;;) {
+        if (options->seconds != 0 && (uint64_t)(time(NULL) - totals->began) >= options->seconds)
+            end = next;
         for (uint32_t i = 0; i < options->jobs && next < end && !is_interrupted; i++) {
             if (children[i] != 0) continue;
             seeds[i] = next;
@@ -517,6 +520,9 @@ static struct options options_of(int count, char **arguments) {
         const char *name = arguments[i];
         if (strcmp(name, "--seeds") == 0) {
             options.seeds = number_of(value_of(&i, count, arguments));
+        } else if (strcmp(name, "--seconds") == 0) {
+            options.seconds = number_of(value_of(&i, count, arguments));
+            if (options.seeds == 0) options.seeds = UINT32_MAX;
         } else if (strcmp(name, "--seed") == 0) {
             options.world.seed = number_of(value_of(&i, count, arguments));
             options.one = true;

@@ -2,7 +2,7 @@
 # does a sanitizer's runtime.
 if get_option('b_sanitize') == 'none'
   shim = shared_library('shim', 'shim.c', include_directories: root)
-  torture = executable('torture',
+  executable('torture',
     [
       'common.c',
       'faults.c',
@@ -27,11 +27,5 @@ if get_option('b_sanitize') == 'none'
       '-DHAMOK_INSTALLATIONS="@0@"'.format(meson.current_source_dir() / 'installations/run'),
       '-DHAMOK_RELEASED="@0@"'.format(meson.project_build_root() / 'released'),
       '-DHAMOK_SHIM="@0@"'.format(shim.full_path())],
-    dependencies: [base, raft, resp, generator, hiredis, dependency('threads')])
-
-  test('torture', torture, args: ['--minutes', '1'], suite: ['torture', 'full'], timeout: 600,
-    is_parallel: false, depends: [hamok_server, shim])
-  # Three nodes in cluster mode, with all ports, TLS, eviction, modules, indexes and feeds.
-  test('torture_installation', torture, args: ['--installations', '1', '--seed', '7'], suite: 'torture',
-    timeout: 900, is_parallel: false, depends: [hamok_server])
+    dependencies: [base, raft, resp, generator, hiredis, threads, fast_link], override_options: ['optimization=1'])
 endif

@@ -1,7 +1,7 @@
 /* current_run.c: access to the run in progress: its budget, feature level and random numbers.
  *
  * Tests of the libraries link their own versions of the library_* functions instead of this file
- * (tests/unit/lua_box.c). */
+ * (tests/unit/lua_libraries/lua_box.c). */
 #include "base/region.h"
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"

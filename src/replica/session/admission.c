@@ -1,8 +1,8 @@
 /* admission.c: see admission.h.
  *
  * session_admit() is the only list of the checks. Their order is Redis's, and decides which error a
- * client gets when several apply (tests/unit/test_admission.c). A command that waits has had no
- * effect, and goes through all checks again. */
+ * client gets when several apply (tests/unit/replica/test_admission.c). A command that waits has
+ * had no effect, and goes through all checks again. */
 #include "src/replica/session/admission.h"
 
 #include "src/replica/session/driver_checks.h"

@@ -1,5 +1,5 @@
-/* source_planted.h: injected bugs, by which tests/unit/test_source_simulation.c proves that it
- * finds them. Bits of replica_config.planted_source, which is 0 in every build that serves. */
+/* source_planted.h: injected bugs, by which tests/unit/replica/test_source_simulation.c proves that
+ * it finds them. Bits of replica_config.planted_source, which is 0 in every build that serves. */
 #pragma once
 
 enum source_planted {

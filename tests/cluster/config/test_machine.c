@@ -15,6 +15,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: no_sanitizers */
+
 static struct cluster *cluster;
 
 static void end(void) {

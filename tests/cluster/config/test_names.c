@@ -14,6 +14,8 @@
 #include "tests/harness/harness.h"
 #include "tests/harness/machine.h"
 
+/* pytest marks of this file: threaded */
+
 /* The machine as others know it, as it knows itself, and a name that means a machine besides which
  * is not there. */
 static const char hosts[] = "::1 localhost\n"

@@ -10,6 +10,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: threaded */
+
 enum { NODES = 3, ELECTION_MS = 1000 };
 static const char *const options[] = {"--enable-debug-command",
                                       "yes",

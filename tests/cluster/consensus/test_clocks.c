@@ -8,6 +8,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: no_sanitizers */
+
 enum { HOUR = 3600 };
 static const long long YEAR = 365ll * 24 * HOUR;
 
@@ -33,7 +35,7 @@ static void begin(int nodes) {
     cr_assert_eq(setenv("HAMOK_CLOCK_FILE", clock_file, 1), 0);
     /* The plain build also where the other tests use a sanitizer's, which must be loaded first. */
     unsetenv("HAMOK_SERVER");
-    cr_assert_eq(setenv("LD_PRELOAD", HAMOK_SHIFTED_CLOCK, 1), 0);
+    preload("libshifted_clock.so");
     cluster = cluster_create_running(nodes, NULL);
 }
 

@@ -14,6 +14,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: heavy */
+
 static void wait_ms(int duration_ms) {
     struct timespec duration = {.tv_nsec = duration_ms * 1000000l};
     nanosleep(&duration, NULL);

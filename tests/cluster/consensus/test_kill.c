@@ -17,6 +17,8 @@
 #include "base/memory.h"
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: heavy, on_disk */
+
 enum { NODES = 3, KINDS = 4, WORKERS = NODES * KINDS, PIPELINE = 16 };
 enum kind { COUNTS, COUNTS_IN_PIPELINES, PUSHES, POPS };
 

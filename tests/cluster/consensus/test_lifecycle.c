@@ -10,6 +10,8 @@
 #include "tests/harness/harness.h"
 #include "tests/harness/machine.h"
 
+/* pytest marks of this file: no_sanitizers */
+
 static const char *const secret[] = {"--raft-secret", "known to all", NULL};
 
 /* Starts a node that lists the first `count` nodes and announces its own address. */

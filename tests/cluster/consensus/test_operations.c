@@ -12,6 +12,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: heavy */
+
 #define OPTIONS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 static struct cluster *cluster;

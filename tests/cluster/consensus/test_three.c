@@ -11,6 +11,8 @@
 #include "base/buffer.h"
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: heavy */
+
 Test(three, writes_on_any_node_are_read_on_any_node) {
     struct cluster *cluster = cluster_create_running(3, NULL);
     redisContext *clients[3];

@@ -9,6 +9,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: threaded, heavy */
+
 enum { KEYS = 60000, PIECE = 2000 };
 
 static struct cluster *cluster;

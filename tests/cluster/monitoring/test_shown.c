@@ -13,6 +13,8 @@
 #include "base/check.h"
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: heavy */
+
 static struct cluster *cluster;
 static redisContext *client;
 
@@ -396,7 +398,7 @@ Test(shown, tells_of_the_cluster, .fini = end) {
     cr_expect_gt(atoll(text_of(follower, "slave_read_repl_offset")), offset);
     cr_expect_gt(atoll(text_of(follower, "raft_packets_in")), 0);
     cr_expect_gt(atoll(text_of(follower, "raft_packets_out")), 0);
-    /* None comes from nodes of one version: tests/unit/test_replica.c makes some. */
+    /* None comes from nodes of one version: tests/unit/replica/test_replica.c makes some. */
     cr_expect_str_eq(text_of(follower, "raft_packets_refused"), "0");
 
     /* Cut off: what it was sent waits, and no leader is known. */

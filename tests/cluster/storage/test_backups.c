@@ -12,6 +12,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: threaded */
+
 static struct cluster *cluster;
 static redisContext *client; /* of node 0 */
 

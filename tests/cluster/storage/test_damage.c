@@ -12,6 +12,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: heavy, on_disk */
+
 enum { SECTOR = 512, HEADER_SIZE = 512, WRITES = 300 };
 
 static void write_some(struct cluster *cluster, int node) {

@@ -13,6 +13,8 @@
 
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: no_sanitizers, on_disk */
+
 enum { PART_BYTES = 64 * 1024, PARTS_MAX = 4096 };
 
 /* The file that switches a node's fault on. */
@@ -39,7 +41,7 @@ static void start_on_faulty_disk(struct cluster *cluster, int node) {
     char name[2 * CLUSTER_PATH_MAX];
     snprintf(name, sizeof(name), "%s/disk%d", cluster->root, node + 1);
     setenv("HAMOK_FAULTY_DISK", name, 1);
-    setenv("LD_PRELOAD", HAMOK_FAULTY_DISK, 1);
+    preload("libfaulty_disk.so");
     node_start(cluster, node);
     unsetenv("LD_PRELOAD");
 }

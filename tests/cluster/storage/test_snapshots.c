@@ -16,6 +16,8 @@
 #include "base/hash.h"
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: threaded */
+
 static struct cluster *cluster;
 static redisContext *client;
 

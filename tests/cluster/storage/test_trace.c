@@ -11,6 +11,8 @@
 #include "base/memory.h"
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: no_sanitizers, on_disk */
+
 enum { NODES = 3, ALONE = 60, PIPELINES = 10, PIPELINE = 40, MARKS = ALONE + PIPELINES * PIPELINE };
 enum { NODE_MARKS = 100000 }; /* client i's marks are i * NODE_MARKS + 1, 2, … */
 static const long long never = INT64_MAX;
@@ -121,7 +123,7 @@ static int run_traced(const char *const *options) {
     unsetenv("HAMOK_SERVER");
     struct cluster *cluster = cluster_create(NODES, options);
     char paths[NODES][2 * CLUSTER_PATH_MAX];
-    setenv("LD_PRELOAD", HAMOK_TRACER, 1);
+    preload("libtracer.so");
     for (int i = 0; i < NODES; i++) {
         snprintf(paths[i], sizeof(paths[i]), "%s/trace%d", cluster->root, i + 1);
         setenv("HAMOK_TRACE_FILE", paths[i], 1);

@@ -14,6 +14,8 @@
 #include "base/random.h"
 #include "tests/harness/harness.h"
 
+/* pytest marks of this file: no_sanitizers, full */
+
 enum { VALUE_SIZE = 16 * 1024, PIPELINE = 64, MB = 1000 * 1000 };
 _Static_assert(VALUE_SIZE *PIPELINE >= MB, "a pipeline writes a megabyte");
 

@@ -1,0 +1,18 @@
+"""Every command, generated from its row, in every context. See README.md."""
+import pytest
+
+from harness import seeds, tools
+
+
+@pytest.mark.starts_first
+def test_generated_commands():
+    tools.require_success(tools.run("generator/generate", "--units", 1000))
+
+
+@pytest.mark.long
+def test_fresh_seeds():
+    tools.require_success(tools.run("generator/generate", "--seed", seeds.fresh(), "--units", 1000, "--seconds", 90))
+
+
+def test_frozen_keys():
+    tools.require_success(tools.run("generator/frozen_keys"))

@@ -1,0 +1,71 @@
+"""The simulator's seeds in each mode, and its search for the injected bugs."""
+import collections
+import re
+import shlex
+
+import pytest
+
+from harness import build, seeds, tools
+from harness.checks import check, expect
+
+PROGRAM = "simulator/simulate"
+SEEDS_MAX = 400
+FAILURE = re.compile(r"^seed \d+: (.+)\n +again: (.+)$", re.M)
+
+# `seeds` and `sanitized_seeds` are counts. `long_seconds` is the time for fresh seeds, and half of it with sanitizers.
+Mode = collections.namedtuple("Mode", "options regressions seeds sanitized_seeds long_seconds")
+MODES = {
+    "plain": Mode([], "regressions.txt", 80, 10, 240),
+    "shards": Mode(["--shards"], "shards/regressions.txt", 250, 20, 120),
+    "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 80, 10, 120),
+    "witness": Mode(["--witness", "--first", 101], None, 60, 0, 60),
+    "search": Mode(["--search"], None, 20, 3, 60),
+}
+
+
+def simulate(*arguments):
+    tools.require_success(tools.run(PROGRAM, *arguments))
+
+
+@pytest.mark.starts_first
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[] if mode.sanitized_seeds else pytest.mark.no_sanitizers)
+                                  for name, mode in MODES.items()])
+def test_seeds(name):
+    mode = MODES[name]
+    regressions = ["--regressions", build.TESTS / "simulator" / mode.regressions] if mode.regressions else []
+    simulate(*mode.options, *regressions, "--seeds", mode.sanitized_seeds if build.is_sanitized() else mode.seeds)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", MODES)
+def test_fresh_seeds(name):
+    mode = MODES[name]
+    simulate(*mode.options, "--first", seeds.fresh(), "--seconds", mode.long_seconds // (1 + build.is_sanitized()))
+
+
+# Those of the gateway take about 200 seeds together. Any change shifts them, so each may take far more.
+@pytest.mark.no_sanitizers
+@pytest.mark.starts_first
+@pytest.mark.parametrize("options", [
+    pytest.param(["--cheap"], id="cheap", marks=pytest.mark.full),
+    pytest.param(["--standalone", "--max-seeds", 1000], id="gateway", marks=pytest.mark.full),
+    pytest.param([], id="all", marks=[pytest.mark.long, pytest.mark.timeout(0)])])
+def test_finds_injected_bugs(options):
+    simulate("--find-planted", "--once", *options)
+
+
+def first_failure():
+    """Returns the violation and the replay command of a seed that finds an injected bug."""
+    for seed in range(1, SEEDS_MAX + 1):
+        result = tools.run(PROGRAM, "--planted", "acknowledge-before-sync", "--first", seed, "--seeds", 1)
+        if found := FAILURE.search(result.stdout):
+            return found[1], shlex.split(found[2])
+    raise AssertionError("no seed finds the injected bug")
+
+
+def test_printed_command_reproduces_the_failure():
+    violation, command = first_failure()
+    expect(command[0], build.program(PROGRAM), "the program that the command names")
+    replay = tools.run(PROGRAM, *command[1:])
+    expect(replay.returncode, 1, "the exit status")
+    check(f"VIOLATION {violation}\n" in replay.stdout, f"{violation}: {replay.stdout[-500:]}")

@@ -1,0 +1,51 @@
+"""Runs of the torture program. See README.md."""
+import re
+
+import pytest
+
+from harness import process, seeds, tools, waits
+
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.starts_first]
+
+STATUS_SKIPPED = 77
+TIMED_OUT = re.compile(r"^ *TIMED OUT\b", re.M)
+FAILED = re.compile(r"^\d+ passed, (\d+) failed$", re.M)
+
+
+def torture(*arguments):
+    done = tools.run("torture/torture", *arguments)
+    if done.returncode == STATUS_SKIPPED:
+        pytest.skip(done.stdout.strip())
+    timeouts = len(TIMED_OUT.findall(done.stdout))
+    if timeouts > 0 and FAILED.findall(done.stdout)[-1:] == [str(timeouts)] and not process.CRASH.search(done.stdout):
+        raise waits.HarnessTimeout(done.stdout[-tools.OUTPUT_SHOWN:])
+    tools.require_success(done)
+
+
+def test_mix_and_installation():
+    """The seed chooses three nodes in cluster mode, with all ports, TLS, eviction, modules, indexes and feeds."""
+    torture("--mix", "--minutes", 1, "--installations", 1, "--seed", 7)
+
+
+@pytest.mark.full
+def test_scenarios():
+    torture("--scenarios")
+
+
+@pytest.mark.full
+def test_round():
+    torture("--rounds", "--minutes", 0.6, "--seed", 1)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("options", [[], ["--witness"]], ids=["data_nodes", "witnesses"])
+def test_fresh_rounds(options):
+    torture("--rounds", "--minutes", 6, "--seed", seeds.fresh(), *options)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(5400)
+def test_fresh_installations():
+    """It continues until all pairs of features are combined."""
+    torture("--mix", "--minutes", 10, "--seed", seeds.fresh())

@@ -1,0 +1,294 @@
+/* search_model_match.c: evaluates a query on one document after another. See search_model.h.
+ *
+ * "Evaluation" in docs/internals/search.md has the rules for scores, proximity and order. */
+#include "tests/unit/search/search_model.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <math.h>
+#include <stdlib.h>
+#include <strings.h>
+
+enum { STEMS = FIELDS, WORDS }; /* the dictionaries beside those of TAG fields */
+enum { COUNTS_MAX = 512 };
+
+struct evaluator {
+    const struct model_query *query;
+    const struct model_contents *contents;
+    const struct model_document *document;
+    struct term_count {
+        unsigned dictionary, documents;
+        const char *term;
+    } counts[COUNTS_MAX];
+    size_t known_counts;
+};
+
+/* NOLINTBEGIN(bugprone-macro-parentheses): `value` is declared. */
+#define FOR_EACH_VALUE(value, contents, document)                                                  \
+    for (const struct model_value *value =                                                         \
+             (document)->count == 0 ? NULL : (contents)->values + (document)->first;               \
+         value != NULL && value < (contents)->values + (document)->first + (document)->count;      \
+         value++)
+/* NOLINTEND(bugprone-macro-parentheses) */
+
+/* --- terms ------------------------------------------------------------------------------------ */
+
+/* NULL if the value is not in this dictionary. */
+static const char *term_in(const struct model_value *value, unsigned dictionary) {
+    if (model_type_of(value->field) != MODEL_TEXT)
+        return value->field == dictionary ? value->term : NULL;
+    return dictionary == WORDS ? value->term : dictionary == STEMS ? value->stem : NULL;
+}
+
+static unsigned frequency_in(const struct model_contents *contents,
+                             const struct model_document *document, unsigned dictionary,
+                             const char *term) {
+    unsigned frequency = 0;
+    FOR_EACH_VALUE(value, contents, document) {
+        const char *own = term_in(value, dictionary);
+        if (own == NULL || strcmp(own, term) != 0) continue;
+        if (dictionary < FIELDS) return 1;
+        frequency += contents->index->fields[value->field].weight;
+    }
+    return frequency;
+}
+
+static unsigned documents_with(struct evaluator *evaluator, unsigned dictionary, const char *term) {
+    struct term_count *count = evaluator->counts;
+    for (; count < evaluator->counts + evaluator->known_counts; count++)
+        if (count->dictionary == dictionary && strcmp(count->term, term) == 0)
+            return count->documents;
+    CHECK(++evaluator->known_counts <= COUNTS_MAX);
+    *count = (struct term_count){.dictionary = dictionary, .term = term};
+    const struct model_contents *contents = evaluator->contents;
+    for (size_t i = 0; i < contents->count; i++)
+        count->documents += frequency_in(contents, &contents->documents[i], dictionary, term) > 0;
+    return count->documents;
+}
+
+static double bm25(const struct evaluator *evaluator, double idf, double frequency) {
+    double average = evaluator->contents->average_length;
+    double relative_length = average == 0 ? 1 : evaluator->document->length / average;
+    return idf * frequency * 2.2 / (frequency + 1.2 * (0.25 + 0.75 * relative_length));
+}
+
+static double score_of_term(struct evaluator *evaluator, unsigned dictionary, const char *term) {
+    double all = (double)evaluator->contents->count;
+    double some = documents_with(evaluator, dictionary, term);
+    return bm25(evaluator, log(1 + (all - some + 0.5) / (some + 0.5)),
+                frequency_in(evaluator->contents, evaluator->document, dictionary, term));
+}
+
+static bool is_within_edits(const char *a, const char *b, int edits) {
+    while (*a != 0 && *a == *b)
+        a++, b++;
+    if (*a == 0 || *b == 0) return (int)(strlen(a) + strlen(b)) <= edits;
+    return edits > 0 &&
+           (is_within_edits(a + 1, b, edits - 1) || is_within_edits(a, b + 1, edits - 1) ||
+            is_within_edits(a + 1, b + 1, edits - 1));
+}
+
+/* Whether the node matches the value's term in this dictionary. */
+static bool hits(const struct evaluator *evaluator, const struct model_node *node,
+                 const struct model_value *value, unsigned dictionary) {
+    const char *term = term_in(value, dictionary);
+    if (term == NULL || !(node->fields >> value->field & 1)) return false;
+    const struct model_options *options = &evaluator->contents->index->fields[value->field];
+    char wanted[sizeof(node->term)];
+    for (size_t i = 0; i < sizeof(wanted); i++)
+        wanted[i] = options->is_case_sensitive ? node->term[i] : (char)tolower(node->term[i]);
+    if (node->is_stemmed && !options->has_no_stems && strcmp(term, model_stem_of(wanted)) == 0)
+        return true;
+    if (dictionary == STEMS) return false;
+    if (node->kind == MODEL_FUZZY) return is_within_edits(term, wanted, (int)node->radius);
+    return node->kind == MODEL_PATTERN ? fnmatch(wanted, term, 0) == 0 : strcmp(term, wanted) == 0;
+}
+
+/* Each distinct term that matches adds its score. */
+static bool match_terms(struct evaluator *evaluator, const struct model_node *node,
+                        unsigned dictionary, double *score) {
+    bool matches = false;
+    FOR_EACH_VALUE(value, evaluator->contents, evaluator->document) {
+        if (!hits(evaluator, node, value, dictionary)) continue;
+        const char *term = term_in(value, dictionary);
+        bool is_first = true;
+        FOR_EACH_VALUE(other, evaluator->contents, evaluator->document) {
+            if (other < value && hits(evaluator, node, other, dictionary))
+                is_first &= strcmp(term_in(other, dictionary), term) != 0;
+        }
+        if (is_first) *score += score_of_term(evaluator, dictionary, term);
+        matches = true;
+    }
+    return matches;
+}
+
+/* Tries every position for child `at` and those after it. */
+static bool has_window(const struct evaluator *evaluator, const struct model_node *node,
+                       unsigned at, unsigned first, unsigned last) {
+    if (at == node->count) return node->slop < 0 || last - first < node->slop + node->count;
+    FOR_EACH_VALUE(value, evaluator->contents, evaluator->document) {
+        unsigned position = value->position;
+        if (!hits(evaluator, &node->children[at], value, WORDS) &&
+            !hits(evaluator, &node->children[at], value, STEMS))
+            continue;
+        if (at > 0 && node->is_ordered && position <= last) continue;
+        if (has_window(evaluator, node, at + 1, at == 0 || position < first ? position : first,
+                       at == 0 || position > last ? position : last))
+            return true;
+    }
+    return false;
+}
+
+/* --- numbers, positions and vectors ----------------------------------------------------------- */
+
+static double kilometers_between(const struct model_node *circle, const double *position) {
+    double radians = M_PI / 180;
+    double across = sin((position[0] - circle->longitude) * radians / 2);
+    double along = sin((position[1] - circle->latitude) * radians / 2);
+    double share = along * along +
+                   cos(position[1] * radians) * cos(circle->latitude * radians) * across * across;
+    return 2 * 6372.797560856 * asin(sqrt(fmin(share, 1)));
+}
+
+static double distance_to(const struct evaluator *evaluator, const double *vector) {
+    double squares = 0, product = 0, own_norm = 0, norm = 0;
+    for (size_t i = 0; i < MODEL_DIMENSION; i++) {
+        double own = evaluator->query->vector[i];
+        squares += (own - vector[i]) * (own - vector[i]);
+        product += own * vector[i];
+        own_norm += own * own;
+        norm += vector[i] * vector[i];
+    }
+    enum model_metric metric = evaluator->contents->index->metric;
+    if (metric == METRIC_L2) return squares;
+    return metric == METRIC_IP || product == 0 ? 1 - product : 1 - product / sqrt(own_norm * norm);
+}
+
+/* Infinite without a vector. */
+static double nearest_distance(const struct evaluator *evaluator) {
+    double nearest = INFINITY;
+    FOR_EACH_VALUE(value, evaluator->contents, evaluator->document) {
+        if (value->field == FIELD_V)
+            nearest = fmin(nearest, distance_to(evaluator, value->numbers));
+    }
+    return nearest;
+}
+
+static bool is_inside(const struct model_node *node, const double *numbers) {
+    if (node->kind == MODEL_CIRCLE) return kilometers_between(node, numbers) <= node->radius;
+    return (node->excludes_min ? numbers[0] > node->min : numbers[0] >= node->min) &&
+           (node->excludes_max ? numbers[0] < node->max : numbers[0] <= node->max);
+}
+
+/* --- trees ------------------------------------------------------------------------------------ */
+
+static bool match_leaf(struct evaluator *evaluator, const struct model_node *node, double *score) {
+    unsigned field = (unsigned)__builtin_ctz(node->fields);
+    if (node->kind == MODEL_MISSING) return !evaluator->document->has[field];
+    if (node->kind == MODEL_BALL) return nearest_distance(evaluator) <= node->radius;
+    if (model_type_of(field) == MODEL_TAG) return match_terms(evaluator, node, field, score);
+    if (model_type_of(field) == MODEL_TEXT) {
+        bool has_stem = match_terms(evaluator, node, STEMS, score);
+        return match_terms(evaluator, node, WORDS, score) || has_stem;
+    }
+    FOR_EACH_VALUE(value, evaluator->contents, evaluator->document) {
+        if (value->field == field && is_inside(node, value->numbers)) return true;
+    }
+    return false;
+}
+
+/* Adds to the score if the node matches. */
+static bool match(struct evaluator *evaluator, const struct model_node *node, double *score) {
+    double sum = 0;
+    unsigned matching = 0;
+    for (unsigned i = 0; i < node->count; i++)
+        matching += match(evaluator, &node->children[i], &sum);
+    bool matches = true;
+    if (node->kind == MODEL_ALL)
+        sum = evaluator->query->has_knn ? 0 : bm25(evaluator, 1, 1);
+    else if (node->kind == MODEL_AND)
+        matches = matching == node->count;
+    else if (node->kind == MODEL_OR || node->kind == MODEL_TAGS)
+        matches = matching > 0;
+    else if (node->kind == MODEL_NOT)
+        matches = matching == 0;
+    else if (node->kind == MODEL_NEAR || node->kind == MODEL_PHRASE)
+        matches = has_window(evaluator, node, 0, 0, 0);
+    else if (node->kind != MODEL_OPTIONAL)
+        matches = match_leaf(evaluator, node, &sum);
+    if (matches) *score += node->weight * sum;
+    return matches;
+}
+
+/* --- order ------------------------------------------------------------------------------------ */
+
+static int compare_numbers(double a, double b) {
+    return (a > b) - (a < b);
+}
+
+static int compare_distances(const void *one, const void *other) {
+    const struct model_row *a = one, *b = other;
+    int order = compare_numbers(a->distance, b->distance);
+    return order != 0 ? order : strcmp(a->document->key, b->document->key);
+}
+
+size_t model_evaluate(const struct model_query *query, const struct model_contents *contents,
+                      struct model_row *rows) {
+    struct evaluator evaluator = {.query = query, .contents = contents};
+    size_t count = 0;
+    for (size_t i = 0; i < contents->count; i++) {
+        evaluator.document = &contents->documents[i];
+        struct model_row row = {evaluator.document, .distance = nearest_distance(&evaluator)};
+        if (!match(&evaluator, &query->nodes[0], &row.score)) continue;
+        row.score *= evaluator.document->score;
+        if (!query->has_knn || isfinite(row.distance)) rows[count++] = row;
+    }
+    if (!query->has_knn) return count;
+    qsort(rows, count, sizeof(*rows), compare_distances);
+    return count < query->neighbors ? count : query->neighbors;
+}
+
+/* NaN if it has none. */
+static double first_number(const struct model_contents *contents,
+                           const struct model_document *document, enum model_field field) {
+    FOR_EACH_VALUE(value, contents, document) {
+        if (value->field == field) return value->numbers[0];
+    }
+    return NAN;
+}
+
+static int compare_values(const struct evaluator *evaluator, const struct model_row *a,
+                          const struct model_row *b) {
+    const struct model_query *query = evaluator->query;
+    enum model_field field = query->sort_by;
+    int sign = query->is_descending ? -1 : 1;
+    if (field == FIELDS)
+        return query->has_knn ? sign * compare_numbers(a->distance, b->distance)
+                              : compare_numbers(b->score, a->score);
+    if (model_type_of(field) == MODEL_NUMERIC) {
+        double x = first_number(evaluator->contents, a->document, field);
+        double y = first_number(evaluator->contents, b->document, field);
+        return isnan(x) || isnan(y) ? !!isnan(x) - !!isnan(y) : sign * compare_numbers(x, y);
+    }
+    if (!a->document->has[field] || !b->document->has[field])
+        return b->document->has[field] - a->document->has[field];
+    const char *x = a->document->sort_texts[field], *y = b->document->sort_texts[field];
+    bool is_folded = evaluator->contents->index->fields[field].is_sortable;
+    int order = is_folded ? strcasecmp(x, y) : strcmp(x, y);
+    return sign * order;
+}
+
+static int compare_rows(const void *one, const void *other, void *evaluator) {
+    const struct model_row *a = one, *b = other;
+    int order = compare_values(evaluator, a, b);
+    if (order != 0) return order;
+    if (((const struct evaluator *)evaluator)->query->is_descending)
+        return strcmp(b->document->key, a->document->key);
+    return strcmp(a->document->key, b->document->key);
+}
+
+void model_sort(const struct model_query *query, const struct model_contents *contents,
+                struct model_row *rows, size_t count) {
+    qsort_r(rows, count, sizeof(*rows), compare_rows,
+            &(struct evaluator){.query = query, .contents = contents});
+}

@@ -2,13 +2,16 @@
 comparisons let pass what they should and no more."""
 import glob
 import os
-import sys
-import tempfile
-import unittest
+import re
+
+import pytest
 
 from harness import corpus, references
+from harness.checks import check, expect
 
-DIRECTORY = os.path.dirname(os.path.abspath(__file__))
+pytestmark = pytest.mark.no_sanitizers
+
+DIRECTORY = references.DIRECTORY
 FILES = sorted(glob.glob("**/*.corpus", root_dir=DIRECTORY, recursive=True))
 COMMANDS_MIN = 2000
 
@@ -58,8 +61,8 @@ COMPARISONS = [
     ("error (x)", b"-Unknown field\r\n", b"*1\r\n-ERR no\r\n", False),
     ("syntax-error (x)", b"-Syntax error at 1\r\n", b"-Syntax error: no\r\n", True),
     ("syntax-error (x)", b"-Syntax error at 1\r\n", b"-ERR Syntax error\r\n", False),
-    ("definition (x)", b"%2\r\n+num_docs\r\n:1\r\n+num_terms\r\n:2\r\n", b"%2\r\n+num_docs\r\n:1\r\n+num_terms\r\n:3\r\n",
-     True),
+    ("definition (x)", b"%2\r\n+num_docs\r\n:1\r\n+num_terms\r\n:2\r\n",
+     b"%2\r\n+num_docs\r\n:1\r\n+num_terms\r\n:3\r\n", True),
     ("definition (x)", b"*2\r\n+num_docs\r\n:1\r\n", b"*2\r\n+num_docs\r\n:2\r\n", False),
     ("definition (x)", b"*4\r\n+a\r\n:1\r\n+b\r\n:1\r\n", b"*4\r\n+b\r\n:1\r\n+a\r\n:1\r\n", False),
     ("definition (x)", b"*4\r\n+a\r\n:1\r\n+b\r\n:1\r\n", b"*2\r\n+a\r\n:1\r\n", False),
@@ -71,70 +74,65 @@ COMPARISONS = [
 ]
 
 
-class Format(unittest.TestCase):
-    def test_texts_come_back(self):
-        for data in (b"", b"plain", b'a"b\\c', bytes(range(256))):
-            self.assertEqual(corpus.unescape(corpus.escape(data)), data)
-            self.assertEqual(corpus.split_words(corpus.join_words([b"x", data, b"y"])),
-                             [b"x", data, b"y"])
-
-    def test_every_file_is_written_as_it_was_read(self):
-        for name in FILES:
-            path = os.path.join(DIRECTORY, name)
-            with open(path, encoding="ascii") as file:
-                text = file.read()
-            with tempfile.NamedTemporaryFile("r") as copy:
-                corpus.write(copy.name, corpus.read(path), [text.split("\n")[0][2:]])
-                self.assertEqual(copy.read(), text, name)
-
-    def test_a_letter_may_stand_for_many(self):
-        self.assertEqual(corpus.unescape(r"*\(3 1)\r"), b"*111\r")
+@pytest.fixture(scope="module")
+def recorded():
+    """The sections of each file."""
+    return {name: corpus.read(os.path.join(DIRECTORY, name)) for name in FILES}
 
 
-class Contents(unittest.TestCase):
-    def test_there_are_enough_commands_in_both_protocols(self):
-        for protocol in (2, 3):
-            count = sum(len(section.lines) for name in FILES
-                        for section in corpus.read(os.path.join(DIRECTORY, name))
-                        if protocol in section.protocols)
-            self.assertGreaterEqual(count, COMMANDS_MIN)
-
-    def test_every_leniency_has_a_reason_and_accepts_the_reply_itself(self):
-        for name in FILES:
-            for section in corpus.read(os.path.join(DIRECTORY, name)):
-                for line in section.lines:
-                    if line.comparison:
-                        self.assertRegex(line.comparison, r" \(.+\)$", line.text)
-                        for reply in line.replies.values():
-                            self.assertTrue(corpus.equal(line.comparison, reply, reply))
-
-    def test_expected_differences_have_reasons(self):
-        for reference in (*references.ALL, references.MODULES):
-            with open(os.path.join(reference.directory, "expected-differences"), encoding="ascii") as file:
-                for line in file:
-                    if line.strip() and not line.startswith("#"):
-                        fields = line.rstrip("\n").split("\t")
-                        self.assertEqual(len(fields), 4, line)
-                        self.assertTrue(all(fields[:2] + fields[3:]), line)  # the reply may be empty
-
-    def test_the_changes_of_redis_8_fit_the_questions_and_hold_no_documentation(self):
-        for family in references.REDIS_7.families():
-            old = corpus.read(references.REDIS_7.path(family))
-            for old_section, section in zip(old, references.read_as_redis_8(family)):
-                for old_line, line in zip(old_section.lines, section.lines):
-                    if references.is_documentation(line):
-                        self.assertEqual(line.replies, old_line.replies, line.text)
+def test_texts_come_back():
+    for data in (b"", b"plain", b'a"b\\c', bytes(range(256))):
+        expect(corpus.unescape(corpus.escape(data)), data, "escaped")
+        expect(corpus.split_words(corpus.join_words([b"x", data, b"y"])), [b"x", data, b"y"], "as a word")
 
 
-class Comparing(unittest.TestCase):
-    def test_what_is_equal_and_what_is_not(self):
-        for how, expected, got, result in COMPARISONS:
-            self.assertEqual(corpus.equal(how, expected, got), result, (how, expected, got))
+def test_every_file_is_written_as_it_was_read(recorded, directory):
+    for name, sections in recorded.items():
+        with open(os.path.join(DIRECTORY, name), encoding="ascii") as file:
+            text = file.read()
+        corpus.write(directory / "copy", sections, [text.split("\n")[0][2:]])
+        expect((directory / "copy").read_text(), text, name)
 
 
-if __name__ == "__main__":
-    result = unittest.TextTestRunner(verbosity=2).run(
-        unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"]))
-    failed = len(result.failures) + len(result.errors)
-    print(f"{result.testsRun - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+def test_a_letter_may_stand_for_many():
+    expect(corpus.unescape(r"*\(3 1)\r"), b"*111\r", "three letters")
+
+
+def test_there_are_enough_commands_in_both_protocols(recorded):
+    for protocol in (2, 3):
+        count = sum(len(section.lines) for sections in recorded.values() for section in sections
+                    if protocol in section.protocols)
+        check(count >= COMMANDS_MIN, f"{count} commands in RESP{protocol}")
+
+
+def test_every_leniency_has_a_reason_and_accepts_the_reply_itself(recorded):
+    for sections in recorded.values():
+        for section in sections:
+            for line in section.lines:
+                if line.comparison:
+                    check(re.search(r" \(.+\)$", line.comparison), line.text)
+                    for reply in line.replies.values():
+                        check(corpus.equal(line.comparison, reply, reply), line.text)
+
+
+def test_expected_differences_have_reasons():
+    for reference in (*references.ALL, references.MODULES):
+        with open(os.path.join(reference.directory, "expected-differences"), encoding="ascii") as file:
+            for line in file:
+                if line.strip() and not line.startswith("#"):
+                    fields = line.rstrip("\n").split("\t")
+                    expect(len(fields), 4, line)
+                    check(all(fields[:2] + fields[3:]), line)  # the reply may be empty
+
+
+def test_the_changes_of_redis_8_fit_the_questions_and_hold_no_documentation(recorded):
+    for family in references.REDIS_7.families():
+        for old_section, section in zip(recorded[family + ".corpus"], references.read_as_redis_8(family)):
+            for old_line, line in zip(old_section.lines, section.lines):
+                if references.is_documentation(line):
+                    expect(line.replies, old_line.replies, line.text)
+
+
+def test_what_is_equal_and_what_is_not():
+    for how, expected, got, result in COMPARISONS:
+        expect(corpus.equal(how, expected, got), result, str((how, expected, got)))

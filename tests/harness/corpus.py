@@ -17,12 +17,14 @@ text" sends these bytes as they are, "\\(65537 a)" being so many of a letter; "@
 setting, whatever comes back. "@blocked 2" waits until so many clients are blocked. A reply that ends with "<closed>" was followed by the end of the
 connection.
 """
+import functools
 import re
 import socket
 import time
 
 NAMED_ESCAPES = {"\\": 92, '"': 34, "r": 13, "n": 10, "t": 9}
 ESCAPE_OF = {byte: "\\" + name for name, byte in NAMED_ESCAPES.items()}
+ESCAPE = re.compile(r"\\(\([^)]*\)|x..|.?)", re.S)
 PLAIN_WORD = re.compile(r"[!-~]+\Z")
 CLOSED = b"<closed>"
 NUMBER = re.compile(rb"-?\d+(\.\d+)?(e[-+]?\d+)?")
@@ -34,31 +36,30 @@ JSON_TOKEN = re.compile(rb'"(?:[^"\\]|\\.)*"|[][{},]|\w+')
 
 # --- text ------------------------------------------------------------------------------------
 
+@functools.cache
+def texts_of_bytes(plain):
+    return [chr(byte) if byte in plain or (32 <= byte < 127 and byte not in ESCAPE_OF)
+            else ESCAPE_OF.get(byte) or f"\\x{byte:02x}" for byte in range(256)]
+
+
 def escape(data, plain=b'"'):
     """Bytes as text of one line; those in `plain` need no backslash."""
-    return "".join(chr(byte) if byte in plain or (32 <= byte < 127 and byte not in ESCAPE_OF)
-                   else ESCAPE_OF.get(byte) or f"\\x{byte:02x}" for byte in data)
+    return data.decode("latin-1").translate(texts_of_bytes(plain))
+
+
+@functools.cache
+def escaped(name):
+    """The text that a backslash and `name` stand for."""
+    if name.startswith("("):
+        count, letter = name[1:-1].split(" ")
+        return letter * int(count)
+    return chr(int(name[1:], 16) if name.startswith("x") else NAMED_ESCAPES[name])
 
 
 def unescape(text):
-    out = bytearray()
-    at = 0
-    while at < len(text):
-        if text[at] != "\\":
-            out += text[at].encode("latin-1")
-            at += 1
-        elif text[at + 1] == "(":
-            end = text.index(")", at)
-            count, letter = text[at + 2:end].split(" ")
-            out += letter.encode("latin-1") * int(count)
-            at = end + 1
-        elif text[at + 1] == "x":
-            out.append(int(text[at + 2:at + 4], 16))
-            at += 4
-        else:
-            out.append(NAMED_ESCAPES[text[at + 1]])
-            at += 2
-    return bytes(out)
+    parts = ESCAPE.split(text)
+    parts[1::2] = map(escaped, parts[1::2])
+    return "".join(parts).encode("latin-1")
 
 
 def split_words(text):
@@ -222,7 +223,8 @@ class Client:
 
     def fetch(self, timeout):
         """Adds what arrives within the time to `pending`; False if nothing did."""
-        self.socket.settimeout(timeout)
+        if self.socket.gettimeout() != timeout:
+            self.socket.settimeout(timeout)
         try:
             more = self.socket.recv(1 << 16)
         except (TimeoutError, BlockingIOError):
@@ -238,12 +240,11 @@ class Client:
     def receive(self, count, settle=None, expect_end=False):
         """The bytes of `count` replies, or fewer when the time is over; with `settle`, also what
         arrives until so many silent seconds; with `expect_end`, all until the other side closes."""
-        while expect_end or len(parse_all(self.pending)[0]) < count:
-            if self.closed or not self.fetch(self.timeout):
-                break
-        while settle and not self.closed and self.fetch(settle):
-            pass
         values, end = parse_all(self.pending)
+        while (expect_end or len(values) < count) and not self.closed and self.fetch(self.timeout):
+            values, end = parse_all(self.pending)
+        while settle and not self.closed and self.fetch(settle):
+            values, end = parse_all(self.pending)
         if not settle and not expect_end and len(values) > count:
             end = len(self.pending)  # more than expected: a difference that has to be seen
         if self.closed:

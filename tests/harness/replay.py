@@ -2,12 +2,14 @@
 import fnmatch
 import os
 
+from compare import sides
 from harness import checks, corpus, references
 
 SETTLE_SECONDS = 0.05  # how long bytes beyond the expected replies are waited for after a @read
 PATIENCE_SECONDS = 20  # how long a reply is waited for: longer than until a node gives up
 SHOWN_MAX = 400        # characters of a reply
-OPTIONS = ("--verbose", "--redis-8", "--modules", "--keep-data")
+OPTIONS = ("--verbose", "--redis-8", "--modules", "--keep-data", "--pipeline")
+PIPELINE_LINES = 50
 
 
 class ExpectedDifference:
@@ -29,6 +31,13 @@ def read_expected(reference):
                 if line.strip() and not line.startswith("#")]
 
 
+def can_be_pipelined(section, protocol):
+    """It has one connection, which stays open, and each command has one reply."""
+    return all(line.client == "a" and not line.command.startswith(("@read", "@raw", "@blocked"))
+               and not line.replies[protocol].endswith(corpus.CLOSED)
+               and len(corpus.parse_all(line.replies[protocol])[0]) == 1 for line in section.lines)
+
+
 class Replay:
     """`options`: some of OPTIONS, as tests/corpus/replay-corpus describes them. `show` gets each difference as text."""
 
@@ -37,6 +46,7 @@ class Replay:
         self.verbose = "--verbose" in options
         self.as_redis_8 = "--redis-8" in options
         self.keeps_data = "--keep-data" in options
+        self.pipelines = "--pipeline" in options
         if "--modules" in options:
             self.references = [references.MODULES, references.MODULE_DUMPS]
             self.expected = read_expected(references.MODULES)
@@ -78,6 +88,17 @@ class Replay:
         several = line.command == "@read" or count > 1
         return client.receive(count, settle=SETTLE_SECONDS * several, expect_end=closes)
 
+    def answers(self, section):
+        """What the server answers to each line."""
+        if not (self.pipelines and can_be_pipelined(section, self.protocol)):
+            yield from (self.exchange(line, line.replies[self.protocol]) for line in section.lines)
+            return
+        for start in range(0, len(section.lines), PIPELINE_LINES):
+            lines, client = section.lines[start:start + PIPELINE_LINES], self.client("a")
+            client.send(b"".join(line.request() for line in lines))
+            *replies, last = sides.read(client, len(lines))
+            yield from (*replies, last + client.pending)
+
     def judge(self, place, family, line, got):
         reply = line.replies[self.protocol]
         if line.is_tidy() or corpus.equal(line.comparison, reply, got):
@@ -100,8 +121,7 @@ class Replay:
         place = os.path.relpath(path)
         for protocol in section.protocols:
             self.start(protocol)
-            for line in section.lines:
-                got = self.exchange(line, line.replies[protocol])
+            for line, got in zip(section.lines, self.answers(section), strict=True):
                 self.judge(f"{place}:{line.number}", family, line, got)
             for client in self.clients.values():
                 client.close()

@@ -1,32 +1,48 @@
 """The whole corpus against our own server: one node, or a follower of three.
 
-usage: tests/cluster/commands/test_corpus.py SERVER one|follower [--redis-8 | --modules] [FAMILY...]
-  --redis-8   run with redis-compatibility 8, and expect the replies of Redis 8 and Valkey 9
-  --modules   the same setting, and the replies of Redis's modules in tests/corpus/modules
-environment: HAMOK_SERVER, another build of the server to start instead"""
-import os
-import subprocess
-import sys
+redis_8 runs with redis-compatibility 8, and expects the replies of Redis 8 and Valkey 9. modules has the same setting,
+and expects the replies of Redis's modules in tests/corpus/modules.
 
-from harness import nodes, references
+The first replay of a family waits for each reply before it sends the next command. Its repetitions, on a follower or
+with another setting, use pipelines to save CPU time. Long cases repeat them without pipelines."""
+import pytest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+from harness import build, nodes, references, replay
+
+# The options of the replay, the server's arguments, and the corpora.
+VARIANTS = {
+    "redis_7": ([], references.REDIS_7.hamok_arguments, [references.REDIS_7]),
+    "redis_8": (["--redis-8"], references.REDIS_8.hamok_arguments, references.ALL),
+    "modules": (["--modules"], references.MODULES.hamok_arguments, [references.MODULES, references.MODULE_DUMPS]),
+}
+# In a pipeline, the server answers SCRIPT FLUSH, EVAL_RO of a cached script and EVALSHA with NOSCRIPT, unlike Redis.
+NEVER_PIPELINED = {"scripts"}
+LONG = [pytest.mark.long, pytest.mark.no_sanitizers]
+MARKS = {
+    ("one", "redis_7"): [pytest.mark.heavy],
+    ("one", "redis_8"): [pytest.mark.no_sanitizers],
+    ("one", "modules"): [],
+    ("follower", "redis_7"): [pytest.mark.full, pytest.mark.heavy],
+    ("follower", "redis_8"): LONG,
+    ("follower", "modules"): [pytest.mark.full, pytest.mark.no_sanitizers],
+}
 
 
-def main(arguments):
-    if len(arguments) < 2 or arguments[1] not in ("one", "follower"):
-        sys.exit(__doc__)
-    program, kind, *options = arguments
-    program = os.environ.get("HAMOK_SERVER") or program
-    reference = references.REDIS_8 if "--redis-8" in options else references.REDIS_7
-    if "--modules" in options:
-        reference = references.MODULES
-    with nodes.Cluster(program, 1 if kind == "one" else 3, reference.hamok_arguments) as cluster:
+def replays():
+    for (kind, variant), marks in MARKS.items():
+        for reference in VARIANTS[variant][2]:
+            is_repetition = kind == "follower" or (variant == "redis_8" and reference is references.REDIS_7)
+            for family in reference.families():
+                name = f"{kind}-{variant}-{family}"
+                is_pipelined = is_repetition and marks is not LONG and family not in NEVER_PIPELINED
+                if is_pipelined:
+                    yield pytest.param(kind, variant, family, ["--pipeline"], marks=marks, id=f"{name}-pipelined")
+                yield pytest.param(kind, variant, family, [], marks=LONG if is_pipelined else marks, id=name)
+
+
+@pytest.mark.parametrize("kind, variant, family, extra", list(replays()))
+def test_corpus(kind, variant, family, extra):
+    options, arguments, _ = VARIANTS[variant]
+    with nodes.Cluster(build.SERVER, 1 if kind == "one" else 3, arguments) as cluster:
         asked = cluster[0] if kind == "one" else nodes.follower(cluster)
-        address = "{}:{}".format(*asked.address)
-        return subprocess.run([os.path.join(HERE, "replay-corpus"), address, *options],
-                              check=False).returncode
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+        replay.replay(asked.address, [*options, *extra], [family])

@@ -1,5 +1,13 @@
 """Sequences put to both servers, and the shortest that still shows a difference."""
-from harness import corpus
+import contextlib
+
+from compare import sides
+from compare.grammar import read_commands
+from compare.judge import Judge
+from compare.sequences import Sequences
+from compare.values import take_dumps
+from harness import corpus, nodes, references
+from harness.nodes import RedisServer
 
 SHOWN_MAX = 300
 
@@ -65,3 +73,18 @@ def describe(steps, protocol, found):
     return "\n".join([*lines, f"  {found.asked.name}:",
                       f"    redis: {corpus.escape(found.wanted)[:SHOWN_MAX]}",
                       f"    here:  {corpus.escape(found.got)[:SHOWN_MAX]}"])
+
+
+@contextlib.contextmanager
+def started(program, seed, reference_program="redis-server", focus=(), follower=False):
+    """Starts both servers, and yields their Comparison. `focus`: shell patterns of the commands to call most."""
+    with RedisServer(program=reference_program) as server:
+        reference, _ = references.identify(server.address)
+        with nodes.Cluster(program, 3 if follower else 1, reference.hamok_arguments) as cluster:
+            node = nodes.follower(cluster) if follower else cluster[0]
+            redis, ours = sides.Side("redis", server.address), sides.Side("hamok", node.address)
+            commands = read_commands(redis.value)
+            known = read_commands(ours.value)
+            take_dumps(redis)
+            shared = {name: commands[name] for name in commands if name in known}
+            yield Comparison(redis, ours, Sequences(shared, seed, focus), Judge(reference, focus))

@@ -1,9 +1,4 @@
 """The two servers that are compared, and what a sequence of commands brings from each."""
-import os
-import sys
-
-HERE = os.path.dirname(os.path.abspath(__file__))
-
 from harness import corpus
 
 PATIENCE_SECONDS = 60

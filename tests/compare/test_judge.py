@@ -1,15 +1,12 @@
 """The comparison accepts the differences from Redis 7.0 that random sequences rarely produce, and still reports a wrong
-reply in similar sequences.
-
-usage: tests/compare/test_judge.py SERVER [--list] [--case NAME]"""
-import sys
+reply in similar sequences."""
+import pytest
 
 from compare import sequences, sides
 from compare.judge import Judge
-from harness import corpus, nodes, references
+from harness import build, corpus, nodes, references
 from harness.checks import check, expect
 from harness.nodes import RedisServer
-import cases  # sides adds its directory to the path
 
 LETTERS = "a b c d e f g h i j k l"
 WEIGHTS = "MSET wa 1 wb 2 wc 3"
@@ -60,6 +57,17 @@ REPORTED = (
 )
 
 
+@pytest.fixture
+def judge():
+    return Judge(references.REDIS_7)
+
+
+@pytest.fixture
+def servers():
+    with RedisServer() as redis, nodes.Cluster(build.SERVER, 1) as (node,):
+        yield sides.Side("redis", redis.address), sides.Side("hamok", node.address)
+
+
 def asked_of(commands):
     for command in commands:
         words = corpus.split_words(command)
@@ -74,21 +82,23 @@ def run(servers, commands, protocol):
     return asked, *(side.run(protocol, [one.words for one in asked]) for side in servers)
 
 
-def accepted(judge, servers):
+@pytest.mark.redis_7_0
+def test_accepted(judge, servers):
     for commands in ACCEPTED:
         for protocol in (2, 3):
             found = judge.first_difference(*run(servers, commands, protocol))
             check(found is None, f"{commands}: {found and (found.wanted, found.got)}")
 
 
-def reported(judge, servers):
+@pytest.mark.redis_7_0
+def test_reported(judge, servers):
     for commands, wrong in REPORTED:
         asked, wanted, got = run(servers, commands, 2)
         check(judge.first_difference(asked, wanted, got) is None, f"{commands}: the real replies pass")
         check(judge.first_difference(asked, wanted, [*got[:-1], wrong]) is not None, f"{commands}: {wrong} passes")
 
 
-def shared_integers(judge, servers):
+def test_shared_integers(judge, servers):
     """Redis replies like this only after it has run for a quarter of an hour."""
     asked, wanted, got = run(servers, ("SET k 7", "OBJECT IDLETIME k"), 2)
     old = b":1273\r\n"
@@ -96,19 +106,9 @@ def shared_integers(judge, servers):
     check(judge.first_difference(asked, wanted, [*got[:-1], old]) is not None, "from Hamok")
 
 
-def short_durations(_judge, _servers):
+def test_short_durations():
     for command, result in (("psetex k 1 1", "psetex k LONG 1"), ("set k 1 PX 127", "set k 1 PX LONG"),
                             ("xclaim k g c 1 1", "xclaim k g c LONG 1"), ("pexpire k 0", "pexpire k 0"),
                             ("pexpire k 01", "pexpire k 01"), ("pexpireat k 1", "pexpireat k 1")):
         words = sequences.without_short_durations(command.split()[0], command.encode().split())
         expect(b" ".join(words), result.encode().replace(b"LONG", sequences.LONG_DURATION), command)
-
-
-def main(program):
-    with RedisServer() as redis, nodes.Cluster(program, 1) as (node,):
-        servers = sides.Side("redis", redis.address), sides.Side("hamok", node.address)
-        return cases.run([accepted, reported, shared_integers, short_durations], Judge(references.REDIS_7), servers)
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) == 1 else __doc__)

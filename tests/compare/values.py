@@ -69,6 +69,7 @@ DUMPED = ["SET k v", "SET k 12", "RPUSH k a b 3", "SADD k 1 2", "SADD k a b", "H
 
 def take_dumps(redis):
     """What RESTORE takes: values as the measure dumps them."""
+    del BY_NAME["serialized-value"][1:]  # An earlier call in this process must not change what a seed generates.
     for command in DUMPED:
         redis.ask("DEL k")
         redis.ask(command)

@@ -1,0 +1,1 @@
+"""Differential testing against Redis. See README.md."""

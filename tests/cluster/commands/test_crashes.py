@@ -1,11 +1,9 @@
-"""Commands that once aborted a node or locked everyone out of a cluster, on one node and on three.
-
-usage: tests/cluster/commands/test_crashes.py SERVER
-Ends with "N passed, N failed"."""
+"""Commands that once aborted a node or locked everyone out of a cluster, on one node and on three."""
 import os
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
@@ -20,13 +18,23 @@ COPY_AFTER = ("redis.call(unpack(ARGV)) "
               "return redis.call('RESTORE', 'copy', 0, redis.call('DUMP', 'k'))")
 
 
+@pytest.fixture(params=[1, 3], ids=["one_node", "three_nodes"])
+def members(request):
+    with nodes.Cluster(build.SERVER, request.param, ARGUMENTS) as started:
+        yield started
+
+
+def expect_equal_states(members):
+    check(nodes.equal_states(members), "all nodes have the same state")
+
+
 def transaction(client, *lines):
     for line in ("MULTI", *lines):
         client.ask(line)
     return client.ask("EXEC")
 
 
-def try_dump_after_deletion(members):
+def test_dump_after_deletion(members):
     client = Connection(members[-1])
     for fill, remove, count in COLLECTIONS:
         client.ask(fill)
@@ -35,9 +43,10 @@ def try_dump_after_deletion(members):
         client.ask(fill)
         removed, dump, _ = transaction(client, remove, "DUMP k", "DEL k copy")
         check(removed == 1 and not dump.startswith("-"), f"{remove} in a transaction: {dump}")
+    expect_equal_states(members)
 
 
-def try_debug_after_deletion(members):
+def test_debug_after_deletion(members):
     """With WATCH, a node's own commands run in the middle of the transaction."""
     client = Connection(members[-1])
     client.ask("MSET a 1 b 2 c 3")
@@ -45,20 +54,23 @@ def try_debug_after_deletion(members):
     client.ask("WATCH a")
     _, digest, reloaded = transaction(client, "DEL a", "DEBUG DIGEST", "DEBUG RELOAD")
     expect((len(digest), reloaded), (41, "+OK"), "DEBUG DIGEST and RELOAD after a deletion")
+    expect_equal_states(members)
 
 
-def try_reload_with_users(members):
+def test_reload_with_users(members):
     client = Connection(members[-1])
     client.do("MSET", *(word for number in range(20000) for word in (f"key:{number}", 1)))
     expect(client.ask("ACL SETUSER u on"), "+OK", "a user")
     expect(client.ask("DEBUG RELOAD"), "+OK", "users follow many changed keys in the file")
+    expect_equal_states(members)
 
 
-def try_huge_announcement(members):
+def test_huge_announcement(members):
     client = Connection(members[-1])
     expect(client.ask(f"CONFIG SET proto-max-bulk-len {2**63 - 1}"), "+OK", "no limit")
     client.socket.sendall(b"*2\r\n$4\r\nECHO\r\n$%d\r\n" % 2**62)
     expect(client.read(), "-ERR Protocol error: invalid bulk length", "an argument above 1 GiB")
+    expect_equal_states(members)
 
 
 def admin_of(node):
@@ -78,7 +90,7 @@ def await_blocked(admin, count, text):
     await_fact(lambda: admin.info("blocked_clients") == str(count), text)
 
 
-def try_pause(members):
+def test_pause(members):
     expect(Connection(members[0]).ask("CLIENT PAUSE 86400000"), "+OK", "a pause of one day")
     for node in members:
         node.kill()
@@ -106,21 +118,3 @@ def try_pause(members):
     for line in ("SELECT 1", "CLIENT SETNAME me", "CLIENT SETINFO lib-name it", "CLIENT UNPAUSE"):
         expect(operator.ask(line), "+OK", line)
     expect(waiting.read(), 6, "the waiting write runs, and only that one")
-
-
-def main(program):
-    for count in (1, 3):
-        with nodes.Cluster(program, count, ARGUMENTS) as members:
-            try_dump_after_deletion(members)
-            try_debug_after_deletion(members)
-            try_reload_with_users(members)
-            try_huge_announcement(members)
-            check(nodes.equal_states(members), "all nodes have the same state")
-            try_pause(members)
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    sys.exit(main(sys.argv[1]))

@@ -1,13 +1,9 @@
 """More than 16 databases: commands compared with Debian's redis-server, imports, snapshots, backups,
-eviction, and raising the number in an existing cluster.
-
-usage: tests/cluster/commands/test_databases.py SERVER
-Ends with "N passed, N failed"."""
+eviction, and raising the number in an existing cluster."""
 import os
 import shutil
-import sys
 
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -75,8 +71,8 @@ def databases(node):
     return Connection(node).ask("CONFIG GET databases")[1]
 
 
-def try_import(program, source, wanted, *arguments):
-    cluster = nodes.Cluster(program, 1, arguments)
+def try_import(source, wanted, *arguments):
+    cluster = nodes.Cluster(build.SERVER, 1, arguments)
     target = os.path.join(cluster.nodes[0].directory, os.path.basename(source))
     os.makedirs(cluster.nodes[0].directory)
     (shutil.copytree if os.path.isdir(source) else shutil.copy)(source, target)
@@ -86,9 +82,9 @@ def try_import(program, source, wanted, *arguments):
         expect(contents(node), wanted, f"imported {source} with {arguments}, after a restart")
 
 
-def try_commands_and_files(program):
+def test_commands_and_files():
     with RedisServer("databases 256", "appendonly yes", "appendfsync always") as redis, \
-            nodes.Cluster(program, 1, ["--databases", "256"]) as (node,):
+            nodes.Cluster(build.SERVER, 1, ["--databases", "256"]) as (node,):
         ours, theirs = Connection(node), Connection(redis)
         for line in STORY.strip().split("\n"):
             got, wanted = ours.ask(line), theirs.ask(line)
@@ -103,9 +99,9 @@ def try_commands_and_files(program):
         restart(node)
         expect(contents(node), wanted, "after loading the snapshot")
         theirs.ask("SAVE")
-        try_import(program, os.path.join(redis.directory, "dump.rdb"), wanted, "--databases", "256")
-        try_import(program, os.path.join(redis.directory, "appendonlydir"), wanted)
-        try_import(program, os.path.join(node.directory, "dump.rdb"), wanted)
+        try_import(os.path.join(redis.directory, "dump.rdb"), wanted, "--databases", "256")
+        try_import(os.path.join(redis.directory, "appendonlydir"), wanted)
+        try_import(os.path.join(node.directory, "dump.rdb"), wanted)
         Connection(node).ask("FLUSHALL")
         expect(contents(node), {}, "after FLUSHALL")
 
@@ -138,8 +134,8 @@ def try_clients(members):
         Connection(node).ask("CONFIG SET maxmemory 0")
 
 
-def try_raising(program):
-    with nodes.Cluster(program, 3, ["--raft-peer-protocol", "7"]) as members:
+def test_raising():
+    with nodes.Cluster(build.SERVER, 3, ["--raft-peer-protocol", "7"]) as members:
         refusal = "-ERR more than 16 databases require feature level 8: upgrade all nodes first"
         expect(Connection(members[0]).ask("RAFT SET databases 17"), refusal, "at level 7")
         restart(members[0], "--raft-peer-protocol", "8", "--databases", "100")
@@ -153,31 +149,18 @@ def try_raising(program):
         check(nodes.equal_states(members), "equal states")
 
 
-def try_early_select(program):
+def test_early_select():
     """A client library sends SELECT as soon as it can connect."""
-    cluster = nodes.Cluster(program, 3, ["--databases", "64"])
+    cluster = nodes.Cluster(build.SERVER, 3, ["--databases", "64"])
     first = cluster.nodes[0]
-    try:
-        first.start()
-        await_fact(lambda: first.ask("SELECT 0") == b"+OK\r\n", "the node listens")
-        client = Connection(first)
-        expect(client.ask("SELECT 64"), "-ERR DB index is out of range", "above the file's value")
-        client.send("SELECT", 63)
-        for node in cluster.nodes[1:]:
-            node.start()
-        reply = client.read()
-        while reply.startswith("-LOADING"):
-            reply = client.ask("SELECT 63")
-        expect(reply, "+OK", "SELECT during the bootstrap")
-    finally:
-        cluster.__exit__()
-
-
-def main():
-    for trial in (try_commands_and_files, try_raising, try_early_select):
-        trial(sys.argv[1])
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    first.start()
+    await_fact(lambda: first.ask("SELECT 0") == b"+OK\r\n", "the node listens")
+    client = Connection(first)
+    expect(client.ask("SELECT 64"), "-ERR DB index is out of range", "above the file's value")
+    client.send("SELECT", 63)
+    for node in cluster.nodes[1:]:
+        node.start()
+    reply = client.read()
+    while reply.startswith("-LOADING"):
+        reply = client.ask("SELECT 63")
+    expect(reply, "+OK", "SELECT during the bootstrap")

@@ -1,7 +1,4 @@
-"""A disconnect takes effect before the commands that the node receives after it.
-
-usage: tests/cluster/commands/test_disconnects.py SERVER
-Ends with "N passed, N failed"."""
+"""A disconnect takes effect before the commands that the node receives after it."""
 import contextlib
 import itertools
 import os
@@ -10,17 +7,16 @@ import socket
 import ssl
 import struct
 import subprocess
-import sys
-import tempfile
 
-import cases
-from harness import nodes, shards
+import pytest
+
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
 from harness.waits import await_fact, wait_until
 
-CERTIFICATES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "scripts", "certificates")
+CERTIFICATES = build.ROOT / "scripts/certificates"
 # With two shards, the second one has these keys.
 TAG = shards.tag_in(8192, 16383)
 KEYS = (f"{TAG}{number}" for number in itertools.count())
@@ -191,33 +187,33 @@ def common(port):
     half_closed_clients(port)
 
 
-def single_node(server, threads):
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as folder:
-        subprocess.run([CERTIFICATES, folder, "server"], check=True)
-        tls_port, path = nodes.free_port([]), os.path.join(folder, "socket")
-        context = ssl.create_default_context(cafile=os.path.join(folder, "ca.crt"))
-        options = ["--io-threads", str(threads), "--unixsocket", path, "--tls-port", str(tls_port),
-                   "--tls-auth-clients", "no", "--tls-cert-file", os.path.join(folder, "server.crt"),
-                   "--tls-key-file", os.path.join(folder, "server.key")]
-        with nodes.Cluster(server, 1, options) as (node,):
-            replies_before_a_wait_are_sent(Port(node))
-            for port in (Port(node), Port(node, ("127.0.0.1", tls_port), context), Port(node, path)):
-                common(port)
-                if threads == 1:
-                    unread_wait(port)
+@pytest.mark.parametrize("threads", [1, 4], ids=["main_thread", "io_threads"])
+def test_single_node(directory, threads):
+    subprocess.run([CERTIFICATES, directory, "server"], check=True)
+    tls_port, path = nodes.free_port([]), os.path.join(directory, "socket")
+    context = ssl.create_default_context(cafile=os.path.join(directory, "ca.crt"))
+    options = ["--io-threads", str(threads), "--unixsocket", path, "--tls-port", str(tls_port),
+               "--tls-auth-clients", "no", "--tls-cert-file", os.path.join(directory, "server.crt"),
+               "--tls-key-file", os.path.join(directory, "server.key")]
+    with nodes.Cluster(build.SERVER, 1, options) as (node,):
+        replies_before_a_wait_are_sent(Port(node))
+        for port in (Port(node), Port(node, ("127.0.0.1", tls_port), context), Port(node, path)):
+            common(port)
+            if threads == 1:
+                unread_wait(port)
 
 
-def leader_and_follower(server):
-    with nodes.Cluster(server, 3) as cluster:
+def test_leader_and_follower():
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         for node in (nodes.leader(cluster), nodes.follower(cluster)):
             port = Port(node)
             common(port)
             unapplied_waits(port, [other for other in cluster if other is not node])
 
 
-def workers_leave_during_an_election(server):
+def test_workers_leave_during_an_election():
     """They leave before and after the node has lost its leader, and have connected before or after the failure."""
-    with nodes.Cluster(server, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         port = Port(nodes.follower(cluster))
         keys, established = [next(KEYS) for _ in range(4)], [port.connect(), port.connect()]
         for key in keys:
@@ -234,9 +230,9 @@ def workers_leave_during_an_election(server):
         await_fact(lambda: [port.observer.do("LLEN", key) for key in keys] == [1] * 4, "the jobs are in their lists")
 
 
-def worker_connects_during_a_failover(server):
+def test_worker_connects_during_a_failover():
     """The node holds its command back, and does not read the end of its input."""
-    with nodes.Cluster(server, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         leader, port, key = nodes.leader(cluster), Port(nodes.follower(cluster)), next(KEYS)
         expect(port.observer.do("RPUSH", key, "job"), 1, "a job")
         with suspended(*(other for other in cluster if other not in (leader, port.node))):
@@ -249,17 +245,11 @@ def worker_connects_during_a_failover(server):
         expect(port.observer.do("LLEN", key), 1, "the job is in its list")
 
 
-def standalone_port(server):
-    with shards.Shards(server, [1, 1], ["--io-threads", "1"], spread=True, standalone=True) as ((gateway,), (owner,)):
+def test_standalone_port():
+    with shards.Shards(build.SERVER, [1, 1], ["--io-threads", "1"], spread=True,
+                       standalone=True) as ((gateway,), (owner,)):
         ports = [Port(node, node.standalone) for node in (gateway, owner)]
         for port in ports:
             common(port)
             unread_wait(port)
         unapplied_waits(ports[0], [owner])
-
-
-if __name__ == "__main__":
-    sys.exit(cases.run([cases.named("single_node", single_node, 1), cases.named("io_threads", single_node, 4),
-                        leader_and_follower, workers_leave_during_an_election, worker_connects_during_a_failover,
-                        standalone_port],
-                       os.path.abspath(os.environ.get("HAMOK_SERVER") or cases.ARGUMENTS[0])))

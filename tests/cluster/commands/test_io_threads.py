@@ -1,31 +1,63 @@
 """A node with io-threads: what it shows, and that no byte is lost, reordered or buffered without
-limit on the way through a thread, over TCP, TLS and a Unix socket.
-
-usage: tests/cluster/commands/test_io_threads.py SERVER
-Ends with "N passed, N failed"."""
+limit on the way through a thread, over TCP, TLS and a Unix socket."""
 import concurrent.futures
 import os
-import resource
 import signal
 import socket
 import ssl
 import struct
 import subprocess
-import sys
-import tempfile
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
 
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.process import die_with_parent
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-CERTIFICATES = os.path.join(HERE, "..", "..", "scripts", "certificates")
+pytestmark = pytest.mark.threaded
+
+CERTIFICATES = build.ROOT / "scripts/certificates"
 LARGE = "".join(f"{n:07x}," for n in range(400_000))  # 3.2 MB, more than any window
 FLOOD = 4  # replies of that size, which are more than a socket takes
+OUTPUT_LIMITS = "normal 5mb 0 0 pubsub 256kb 0 0"
+
+
+class Listeners:
+    """The options of a node with I/O threads, a TLS port and a Unix socket."""
+
+    def __init__(self, folder):
+        subprocess.run([CERTIFICATES, folder, "server"], check=True)
+        self.tls_port, self.path = nodes.free_port([]), os.path.join(folder, "socket")
+        self.context = ssl.create_default_context(cafile=os.path.join(folder, "ca.crt"))
+        self.options = ["--io-threads", "3", "--unixsocket", self.path, "--tls-port", str(self.tls_port),
+                        "--tls-auth-clients", "no", "--tls-cert-file", os.path.join(folder, "server.crt"),
+                        "--tls-key-file", os.path.join(folder, "server.key")]
+
+    def connect_with_tls(self):
+        return Connection(("127.0.0.1", self.tls_port), self.context)
+
+
+@pytest.fixture
+def listeners(directory):
+    return Listeners(directory)
+
+
+@pytest.fixture
+def node(listeners):
+    with nodes.Cluster(build.SERVER, 1, listeners.options) as (started,):
+        yield started
+
+
+@pytest.fixture
+def admin(node):
+    with Connection(node) as client:
+        yield client
+
+
+def store_large(client):
+    expect(client.do("SET", "large", LARGE), "+OK", "a large value")
 
 
 def client_field(admin, client_id, name):
@@ -98,11 +130,14 @@ def run_pipelines(connect, key):
     return is_right
 
 
-def test_transfers(admin, name, connect):
+@pytest.mark.parametrize("name", ["tcp", "tls", "unix_socket"])
+def test_transfers(listeners, node, admin, name):
+    connect = {"tcp": lambda: Connection(node), "tls": listeners.connect_with_tls,
+               "unix_socket": lambda: Connection(listeners.path)}[name]
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         check(all(pool.map(lambda n: run_pipelines(connect, f"key{n}"), range(4))), f"{name}: pipelines")
     client = connect()
-    expect(client.do("SET", "large", LARGE), "+OK", f"{name}: a large value")
+    store_large(client)
     flood(admin, client, b"QUIT\r\n")
     check(reads_flood(client) and client.read() == "+OK" and client.ends(), f"{name}: QUIT")
     client.close()
@@ -120,6 +155,7 @@ def test_transfers(admin, name, connect):
 
 
 def test_endings(node, admin):
+    store_large(admin)
     client = Connection(node)
     flood(admin, client, b"INCR half\r\n")
     client.socket.shutdown(socket.SHUT_WR)
@@ -140,8 +176,8 @@ def test_endings(node, admin):
 
 def test_limits(node, admin):
     """The limit holds one reply and not two, so the second must wait for the first to be sent."""
-    expect(admin.do("CONFIG", "SET", "client-output-buffer-limit", "normal 5mb 0 0 pubsub 256kb 0 0"),
-           "+OK", "limits")
+    store_large(admin)
+    expect(admin.do("CONFIG", "SET", "client-output-buffer-limit", OUTPUT_LIMITS), "+OK", "limits")
     client = Connection(node)
     client_id = flood(admin, client)
     unsent = int(client_field(admin, client_id, "omem"))
@@ -178,6 +214,8 @@ def test_backpressure(node, admin):
 
 
 def test_shutdown(node, admin):
+    store_large(admin)
+    expect(admin.do("CONFIG", "SET", "client-output-buffer-limit", OUTPUT_LIMITS), "+OK", "limits")
     client = Connection(node)
     client_id = client.ask("CLIENT ID")
     client.socket.sendall(b"GET large\r\n" * FLOOD)
@@ -187,67 +225,35 @@ def test_shutdown(node, admin):
     expect(node.process.wait(PATIENCE_SECONDS), 0, "the exit status")
 
 
-def test_cluster_ports(program, options, tls_port, context):
+def test_cluster_ports(listeners):
     """The loop must still know that a client uses TLS after a thread has taken its TLS state."""
-    with nodes.Cluster(program, 1, [*options, "--cluster-enabled", "yes"]) as (node,):
-        plain, secure = Connection(node), Connection(("127.0.0.1", tls_port), context)
+    with nodes.Cluster(build.SERVER, 1, [*listeners.options, "--cluster-enabled", "yes"]) as (node,):
+        plain, secure = Connection(node), listeners.connect_with_tls()
         await_fact(lambda: isinstance(plain.ask("CLUSTER SLOTS"), list), "cluster mode is on")
         expect([client.ask("CLUSTER SLOTS")[0][2][1] for client in (plain, secure)],
-               [node.address[1], tls_port], "the ports in CLUSTER SLOTS")
+               [node.address[1], listeners.tls_port], "the ports in CLUSTER SLOTS")
 
 
-def test_idle_timeout(program):
+def test_idle_timeout():
     """A reply restarts the idle timeout, so that a client that was blocked for long can use it."""
-    with nodes.Cluster(program, 1, ["--io-threads", "3", "--timeout", "1"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--io-threads", "3", "--timeout", "1"]) as (node,):
         client = Connection(node)
         began = time.monotonic()
         expect(client.do("BLPOP", "list", 2), None, "BLPOP")
         check(client.ends() and time.monotonic() - began > 3.5, "the timeout counts from the reply")
 
 
-def test_counts(program, folder):
-    with nodes.Cluster(program, 1, ["--io-threads", "1"]) as (node,):
+def test_counts(directory):
+    with nodes.Cluster(build.SERVER, 1, ["--io-threads", "1"]) as (node,):
         admin = Connection(node)
         expect(io_thread_count(node), 0, "no threads")
         expect([admin.info("io_threads_active"), admin.info("io_threaded_reads_processed"),
                 admin.ask("INFO threads")], ["0", "0", ""], "INFO without threads")
 
-    def limit_files():
-        die_with_parent()
-        resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
-
-    node = nodes.Node(program, nodes.free_port([]), folder, ["--io-threads", "128", "--maxclients", "10"])
-    with open(node.log_path, "ab") as log:
-        node.process = subprocess.Popen(node.command, stdout=log, stderr=log, preexec_fn=limit_files)
+    node = nodes.Node(build.SERVER, nodes.free_port([]), str(directory / "limited"),
+                      ["--io-threads", "128", "--maxclients", "10"])
+    node.command = ["prlimit", "--nofile=256", *node.command]
+    node.start()
     await_fact(lambda: node.ask("SET k v") == b"+OK\r\n", "a node with few descriptors serves")
     check("Started only 16 of 127 I/O threads" in node.log(), "the missing threads are logged")
     node.kill()
-
-
-def main(program):
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as folder:
-        subprocess.run([CERTIFICATES, folder, "server"], check=True)
-        tls_port, path = nodes.free_port([]), os.path.join(folder, "socket")
-        context = ssl.create_default_context(cafile=os.path.join(folder, "ca.crt"))
-        options = ["--io-threads", "3", "--unixsocket", path, "--tls-port", str(tls_port),
-                   "--tls-auth-clients", "no", "--tls-cert-file", os.path.join(folder, "server.crt"),
-                   "--tls-key-file", os.path.join(folder, "server.key")]
-        with nodes.Cluster(program, 1, options) as (node,):
-            admin = Connection(node)
-            test_shown(node, admin)
-            test_transfers(admin, "TCP", lambda: Connection(node))
-            test_transfers(admin, "TLS", lambda: Connection(("127.0.0.1", tls_port), context))
-            test_transfers(admin, "Unix socket", lambda: Connection(path))
-            test_endings(node, admin)
-            test_limits(node, admin)
-            test_backpressure(node, admin)
-            test_shutdown(node, admin)
-        test_cluster_ports(program, options, tls_port, context)
-        os.mkdir(os.path.join(folder, "limited"))
-        test_counts(program, os.path.join(folder, "limited"))
-    test_idle_timeout(program)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or sys.argv[1])))

@@ -1,20 +1,18 @@
 """MIGRATE to Debian's redis-server and from one, and between two clusters while nodes are killed.
 
-usage: tests/cluster/commands/test_migrate.py SERVER
-
-All that is spoken to is on ports that this test holds itself. Ends with "N passed, N failed"."""
-import os
+All that is spoken to is on ports that this test holds itself."""
 import socket
-import sys
 import threading
 import time
 
+import pytest
 import redis
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-
-from harness import nodes
+from harness import build, nodes
+from harness.checks import check
 from harness.nodes import RedisServer
+
+pytestmark = pytest.mark.threaded
 
 KEYS = 300
 AT_ONCE = 20
@@ -37,7 +35,17 @@ READS = [
 ]
 NAMES = sorted({words[1] for words in WRITES} - {"CREATE", "GROUP"})
 
-facts = {}
+
+@pytest.fixture
+def ours():
+    with nodes.Cluster(build.SERVER, 1) as (node,), redis.Redis(port=node.address[1]) as client:
+        yield client
+
+
+@pytest.fixture
+def theirs():
+    with RedisServer("requirepass secret") as server, redis.Redis(port=server.address[1], password="secret") as client:
+        yield client
 
 
 def port_of(client):
@@ -71,22 +79,20 @@ def read_all(client):
             for words, answer in zip(READS, answers)]
 
 
-def check_to_redis_and_back(ours, theirs):
+def test_to_redis_and_back(ours, theirs):
     """All types, in both directions, with what both may be asked."""
     for words in WRITES:
         ask(ours, *words)
     before = read_all(ours)
-    facts["all keys go"] = migrate(ours, port_of(theirs), "", 0, 5000, "AUTH", "secret", "KEYS",
-                                   *NAMES) == "OK"
-    facts["they are there"] = read_all(theirs) == before
-    facts["and here no more"] = ours.dbsize() == 0
-    facts["with their time to live"] = 0 < theirs.pttl("brief") <= 500000
-    facts["Redis gives them back"] = migrate(theirs, port_of(ours), "", 0, 5000, "KEYS",
-                                             *NAMES) == "OK"
-    facts["unchanged"] = read_all(ours) == before and theirs.dbsize() == 0
+    check(migrate(ours, port_of(theirs), "", 0, 5000, "AUTH", "secret", "KEYS", *NAMES) == "OK", "all keys go")
+    check(read_all(theirs) == before, "they are there")
+    check(ours.dbsize() == 0, "and here no more")
+    check(0 < theirs.pttl("brief") <= 500000, "with their time to live")
+    check(migrate(theirs, port_of(ours), "", 0, 5000, "KEYS", *NAMES) == "OK", "Redis gives them back")
+    check(read_all(ours) == before and theirs.dbsize() == 0, "unchanged")
 
 
-def check_answers(ours, theirs):
+def test_answers(ours, theirs):
     """As redis-server answers."""
     ours.set("here", 1)
     theirs.set("there", 2)
@@ -115,13 +121,13 @@ def check_answers(ours, theirs):
     ]
     for words, expected in cases:
         answer = migrate(ours, port_of(theirs), *words)
-        facts[f"MIGRATE {words}: {answer}"] = answer == expected
-    facts["where the database is unknown nothing comes"] = theirs.dbsize() == 2
-    facts["COPY leaves it"] = ours.get("here") == b"1" and theirs.get("here") == b"1"
-    facts["REPLACE does"] = ours.exists("there") == 0 and theirs.get("there") == b"1"
+        check(answer == expected, f"MIGRATE {words}: {answer}")
+    check(theirs.dbsize() == 2, "where the database is unknown nothing comes")
+    check(ours.get("here") == b"1" and theirs.get("here") == b"1", "COPY leaves it")
+    check(ours.exists("there") == 0 and theirs.get("there") == b"1", "REPLACE does")
 
 
-def check_silence(ours):
+def test_silence(ours):
     """Nobody listens on the first port, and on the second nobody answers."""
     with socket.socket() as closed, socket.socket() as silent:
         closed.bind(("127.0.0.1", 0))
@@ -129,12 +135,10 @@ def check_silence(ours):
         silent.listen()
         ours.set("stays", 1)
         answer = migrate(ours, closed.getsockname()[1], "stays", 0, 1000)
-        facts[f"nobody listens: {answer}"] = answer == \
-            "IOERR error or timeout writing to target instance"
+        check(answer == "IOERR error or timeout writing to target instance", f"nobody listens: {answer}")
         answer = migrate(ours, silent.getsockname()[1], "stays", 0, 300)
-        facts[f"nobody answers: {answer}"] = answer == \
-            "IOERR error or timeout reading from target instance"
-    facts["the key stays"] = ours.get("stays") == b"1"
+        check(answer == "IOERR error or timeout reading from target instance", f"nobody answers: {answer}")
+    check(ours.get("stays") == b"1", "the key stays")
 
 
 def read_command(stream):
@@ -144,7 +148,7 @@ def read_command(stream):
     return [stream.read(int(stream.readline()[1:]) + 2)[:-2] for _ in sizes]
 
 
-def check_change_meanwhile(ours):
+def test_change_meanwhile(ours):
     """The other side takes its time, and keys are changed, made and deleted: all are sent again."""
     rounds = []
 
@@ -164,6 +168,7 @@ def check_change_meanwhile(ours):
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
         listener.listen()
+        listener.settimeout(PATIENCE_SECONDS)
         thread = threading.Thread(target=serve, args=[listener], daemon=True)
         thread.start()
         answer = migrate(ours, listener.getsockname()[1], "", 0, 20000, "KEYS", "moving", "late",
@@ -171,24 +176,24 @@ def check_change_meanwhile(ours):
         thread.join(PATIENCE_SECONDS)
     first, second = ({words[1]: words for words in sent} for sent in rounds)
     moving, late = second[b"moving"], second[b"late"]
-    facts["what is there is not replaced at first"] = (
-        b"late" not in first and b"REPLACE" not in first[b"moving"] + first[b"leaving"])
-    facts["a key that was changed goes as it is now"] = (
-        answer == "OK" and b"new" in moving[3] and moving[4:] == [b"REPLACE"])
-    facts["one that was made meanwhile replaces none"] = b"made" in late[3] and late[4:] == []
-    facts["one that was deleted is so there"] = second[b"leaving"] == [b"DEL", b"leaving"]
-    facts["none of them stays"] = ours.exists("moving", "late", "leaving") == 0
+    check(b"late" not in first and b"REPLACE" not in first[b"moving"] + first[b"leaving"],
+          "what is there is not replaced at first")
+    check(answer == "OK" and b"new" in moving[3] and moving[4:] == [b"REPLACE"],
+          "a key that was changed goes as it is now")
+    check(b"made" in late[3] and late[4:] == [], "one that was made meanwhile replaces none")
+    check(second[b"leaving"] == [b"DEL", b"leaving"], "one that was deleted is so there")
+    check(ours.exists("moving", "late", "leaving") == 0, "none of them stays")
 
 
-def check_between_clusters(program):
+def test_between_clusters():
     """A follower sends, while both leaders are killed in turn. Who hears an error tries again."""
-    with nodes.Cluster(program, 3) as source, nodes.Cluster(program, 3) as target:
+    with nodes.Cluster(build.SERVER, 3) as source, nodes.Cluster(build.SERVER, 3) as target:
         sender = nodes.follower(source)
         ours = redis.Redis(port=sender.address[1])
         receiver = nodes.follower(target)
         values = {f"key:{i}": f"value:{i}".encode() for i in range(KEYS)}
         ours.mset(values)
-        names, refused, deadline = list(values), 0, time.monotonic() + PATIENCE_SECONDS
+        names, deadline = list(values), time.monotonic() + PATIENCE_SECONDS
         victims, killed = [source, target], []
         while names and time.monotonic() < deadline:
             if len(names) < KEYS * len(victims) // 3:
@@ -196,42 +201,11 @@ def check_between_clusters(program):
                 killed[-1].kill()
             answer = migrate(ours, receiver.address[1], "", 0, 2000, "REPLACE", "KEYS",
                              *names[:AT_ONCE])
-            refused += answer not in ("OK", "NOKEY")
             if answer in ("OK", "NOKEY"):
                 names = names[AT_ONCE:]
         for node in killed:
             node.start()
         theirs = redis.Redis(port=receiver.address[1])
-        facts["all keys came, whoever was killed"] = theirs.mget(list(values)) == \
-            list(values.values())
-        facts["none stayed"] = ours.dbsize() == 0
-        facts["the nodes agree"] = nodes.equal_states(source) and nodes.equal_states(target)
-        print(f"{refused} answers were errors")
-
-
-def main(arguments):
-    if len(arguments) != 1:
-        sys.exit(__doc__)
-    program = os.environ.get("HAMOK_SERVER") or arguments[0]
-    with nodes.Cluster(program, 1) as cluster, RedisServer("requirepass secret") as server:
-        ours = redis.Redis(port=cluster[0].address[1])
-        theirs = redis.Redis(port=server.address[1], password="secret")
-        check_to_redis_and_back(ours, theirs)
-        ours.flushall()
-        theirs.flushall()
-        check_answers(ours, theirs)
-        check_silence(ours)
-        check_change_meanwhile(ours)
-    try:
-        check_between_clusters(program)
-    finally:  # A timeout there must not hide the earlier failures.
-        for text, holds in facts.items():
-            if not holds:
-                print(f"FAILED {text}")
-    failed = list(facts.values()).count(False)
-    print(f"{len(facts) - failed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+        check(theirs.mget(list(values)) == list(values.values()), "all keys came, whoever was killed")
+        check(ours.dbsize() == 0, "none stayed")
+        check(nodes.equal_states(source) and nodes.equal_states(target), "the nodes agree")

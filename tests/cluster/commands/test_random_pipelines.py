@@ -2,29 +2,30 @@
 replies, the pushes and the resulting data. The pipelines mix reads, writes and blocking commands with
 everything that changes a connection's state, for users with different permissions.
 
-usage: tests/cluster/commands/test_random_pipelines.py SERVER [--seed N] [--pipelines N] [--shards DATABASE] [-- DIRECTIVES...]
-With --shards, they go to the standalone port of three shards whose slots keep moving. In database 0
-they leave out what that port refuses. With 1, they run in the databases 1 and 2 instead of 0 and 1.
-Pipeline i is generated from the seed N + i. One that fails is shrunk, and printed with its seed.
-Ends with "N passed, N failed"."""
-import argparse
+On shards, they go to the standalone port of three shards whose slots keep moving. In database 0
+they leave out what that port refuses. Otherwise, they run in the databases 1 and 2 instead of 0 and 1.
+Each pipeline is generated from its own seed. One that fails is shrunk, and printed with its seed.
+With HAMOK_SEED set to that seed, test_fresh_seeds begins with that pipeline."""
 import contextlib
+import functools
 import itertools
-import os
 import random
 import re
 import select
 import socket
-import sys
 import time
 
-from harness import balancer, nodes, shards
+import pytest
+
+from harness import balancer, build, nodes, seeds, shards
 from harness.checks import check
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.waits import PATIENCE_SECONDS
 
-FAILURES_MAX = 5
+pytestmark = pytest.mark.redis_7_0
+
+LONG_SECONDS = 25
 ATTEMPTS = 10  # of a pipeline whose replies a moving slot may change
 DATABASES = (0, 1)
 USERS = {
@@ -432,23 +433,26 @@ def shrink(redis, side, is_protected, lines, text):
     return lines, text
 
 
-def compare(redis, sides, seeds):
-    failures = 0
-    for seed, side in itertools.product(seeds, sides):
-        is_protected, lines = generate(seed, side.kind)
-        text = difference(redis, side, is_protected, lines)
-        if text is not None:
-            failures += 1
-            lines, text = shrink(redis, side, is_protected, lines, text)
-        check(text is None, f"--seed {seed} --pipelines 1, on the {side.name}: {text}\n    {'; '.join(lines)}")
-        if failures == FAILURES_MAX:
-            return
+def compare(started, numbers):
+    # With `hz`, Redis notices the short timeouts of blocked clients soon.
+    with started as sides, RedisServer("hz 500", "enable-debug-command yes") as server:
+        redis = Reference("Redis", server.address, sides[0].kind)
+        for side in (redis, *sides):
+            side.administer(*(f"ACL SETUSER {name} reset on >pw {rules}" for name, rules in USERS.items()),
+                            "AUTH admin pw")
+        for seed in numbers:
+            for side in sides:
+                is_protected, lines = generate(seed, side.kind)
+                text = difference(redis, side, is_protected, lines)
+                if text is not None:
+                    lines, text = shrink(redis, side, is_protected, lines, text)
+                check(text is None, f"HAMOK_SEED={seed}, on the {side.name}: {text}\n    {'; '.join(lines)}")
 
 
 @contextlib.contextmanager
-def one_group(server, directives):
+def one_group(directives=()):
     """Yields the sides to compare with Redis."""
-    with nodes.Cluster(server, 3, directives) as cluster:
+    with nodes.Cluster(build.SERVER, 3, directives) as cluster:
         leader = nodes.leader(cluster)
         nodes.await_ok(leader, "ACL SETUSER admin")
         yield [Side("leader", leader.address, OneGroup()),
@@ -456,9 +460,9 @@ def one_group(server, directives):
 
 
 @contextlib.contextmanager
-def three_shards(server, directives, kind):
+def three_shards(kind, directives=()):
     arguments = ["--raft-unsealed-timeout", "60000", *directives]
-    with shards.Shards(server, [2, 2, 1], arguments, spread=True, standalone=True) as groups:
+    with shards.Shards(build.SERVER, [2, 2, 1], arguments, spread=True, standalone=True) as groups:
         sides = [Side("leader of slot 0", groups[0].leader().standalone, kind),
                  Side("follower of another shard", nodes.follower(groups[1]).standalone, kind)]
         with balancer.Shuffler(groups) as shuffler:
@@ -467,24 +471,23 @@ def three_shards(server, directives, kind):
         check(shuffler.moved_slots > 0, "slots have moved")
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("server")
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--pipelines", type=int, default=100)
-    parser.add_argument("--shards", type=int, choices=(0, 1))
-    end = sys.argv.index("--") if "--" in sys.argv else len(sys.argv)
-    options, directives = parser.parse_args(sys.argv[1:end]), sys.argv[end + 1:]
-    started = (one_group(options.server, directives) if options.shards is None
-               else three_shards(options.server, directives, WholeDatabases() if options.shards else Slots()))
-    # With `hz`, Redis notices the short timeouts of blocked clients soon.
-    with started as sides, RedisServer("hz 500", "enable-debug-command yes") as server:
-        redis = Reference("Redis", server.address, sides[0].kind)
-        for side in (redis, *sides):
-            side.administer(*(f"ACL SETUSER {name} reset on >pw {rules}" for name, rules in USERS.items()),
-                            "AUTH admin pw")
-        compare(redis, sides, range(options.seed, options.seed + options.pipelines))
-    return finish()
+@pytest.mark.parametrize("count", [50, pytest.param(100, marks=pytest.mark.long)])
+def test_one_group(count):
+    compare(one_group(), range(1, count + 1))
 
 
-sys.exit(main())
+@pytest.mark.no_sanitizers
+def test_three_shards():
+    compare(three_shards(Slots()), range(1, 21))
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("start", [
+    pytest.param(one_group, id="one_group"),
+    pytest.param(functools.partial(one_group, ["--io-threads", "2"]), id="io_threads"),
+    *(pytest.param(functools.partial(three_shards, kind, ["--standalone-pipeline-order", order]), id=f"{name}-{order}")
+      for name, kind in (("slots", Slots()), ("whole_databases", WholeDatabases()))
+      for order in ("connection", "slot"))])
+def test_fresh_seeds(start):
+    compare(start(), seeds.for_seconds(LONG_SECONDS))

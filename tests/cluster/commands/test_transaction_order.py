@@ -1,20 +1,13 @@
-"""In a transaction, a command that shows or stores the state sees the writes before it, and no later ones.
-
-usage: tests/cluster/commands/test_transaction_order.py SERVER
-
-Ends with "N passed, N failed"."""
-import os
+"""In a transaction, a command that shows or stores the state sees the writes before it, and no later ones."""
 import pathlib
-import sys
 
-import cases
-from harness import nodes
+import pytest
+
+from harness import build, nodes, programs
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.waits import await_fact
-
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
 
 # Redis gives the same replies to these transactions.
 TRANSACTIONS = [
@@ -44,8 +37,10 @@ def output_of(server, *lines):
         return client.file.read()
 
 
-def replies(count):
-    with nodes.Cluster(PROGRAM, count) as members, RedisServer() as redis:
+@pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
+def test_replies(count):
+    arguments = ["--redis-compatibility", "8"] if programs.redis_version() >= (8, 0) else []
+    with nodes.Cluster(build.SERVER, count, arguments) as members, RedisServer() as redis:
         for node in members:
             for lines in TRANSACTIONS:
                 expect(transaction(node, *lines), transaction(redis, *lines), f"{lines}")
@@ -54,8 +49,8 @@ def replies(count):
         check(nodes.equal_states(members), "all nodes come to one state")
 
 
-def files():
-    cluster = nodes.Cluster(PROGRAM, 1, ["--aclfile", "users.acl"])
+def test_files():
+    cluster = nodes.Cluster(build.SERVER, 1, ["--aclfile", "users.acl"])
     folder = pathlib.Path(cluster.nodes[0].directory)
     folder.mkdir(exist_ok=True)
     (folder / "users.acl").write_text("user leaving on\n")
@@ -69,6 +64,3 @@ def files():
         transaction(node, "SET key last-value", "BGSAVE")
         await_fact((folder / "dump.rdb").exists, "the dump is written")
         check(b"last-value" in (folder / "dump.rdb").read_bytes(), "the dump has the write")
-
-
-sys.exit(cases.run([cases.named("one_node", replies, 1), cases.named("three_nodes", replies, 3), files]))

@@ -1,10 +1,7 @@
 """MONITOR and SLOWLOG show a command's name as its client typed it, as Debian's redis-server does,
-also if the command has waited for the log or in a transaction.
+also if the command has waited for the log or in a transaction."""
 
-usage: tests/cluster/commands/test_typed_names.py SERVER
-Ends with "N passed, N failed"."""
-import os
-import sys
+import pytest
 
 from harness import nodes
 from harness.checks import expect
@@ -56,17 +53,11 @@ def shown(server):
     return sorted(lines), sorted(slow - {"SLOWLOG", "CONFIG", "MONITOR", "InCr"})
 
 
-def main():
-    with RedisServer(f"rename-command DECR {RENAMED.lower()}") as redis, \
-            nodes.Cluster(sys.argv[1], 3, ["--rename-command", "DECR", RENAMED.lower()]) as members:
+@pytest.mark.cluster(arguments=["--rename-command", "DECR", RENAMED.lower()])
+@pytest.mark.parametrize("role", [nodes.leader, nodes.follower])
+def test_shown(cluster, role):
+    with RedisServer(f"rename-command DECR {RENAMED.lower()}") as redis:
         wanted_lines, wanted_slow = shown(redis)
-        for node in (nodes.leader(members), nodes.follower(members)):
-            node.ask("FLUSHALL")
-            lines, slow = shown(node)
-            expect(lines, wanted_lines, f"MONITOR ({set(lines) ^ set(wanted_lines)})")
-            expect(slow, wanted_slow, f"SLOWLOG ({set(slow) ^ set(wanted_slow)})")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    lines, slow = shown(role(cluster))
+    expect(lines, wanted_lines, f"MONITOR ({set(lines) ^ set(wanted_lines)})")
+    expect(slow, wanted_slow, f"SLOWLOG ({set(slow) ^ set(wanted_slow)})")

@@ -1,20 +1,19 @@
-"""Text from a client cannot add a line or a field to INFO, or a line to the server log.
-
-usage: tests/cluster/commands/test_user_text.py SERVER
-Ends with "N passed, N failed"."""
-import os
+"""Text from a client cannot add a line or a field to INFO, or a line to the server log."""
 import re
-import sys
 
-from harness import nodes
+import pytest
+
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
 
+pytestmark = pytest.mark.cluster(nodes=1, arguments=["--enable-debug-command", "yes"])
+
 ERRORS = ["x\r\nrole:slave\r\n", "x\nrole:slave", "role:slave", "#y", "é" * 20, "MINE is kept"]
 
 
-def errors_stay_in_their_field(client):
+def test_errors_stay_in_their_field(cluster):
+    client = Connection(cluster[0])
     client.ask("CONFIG RESETSTAT")
     for text in ERRORS:
         reply = client.do("EVAL", "return {err=ARGV[1]}", 0, text)
@@ -25,7 +24,8 @@ def errors_stay_in_their_field(client):
            "errorstats")
 
 
-def log_lines_stay_whole(node, client):
+def test_log_lines_stay_whole(cluster):
+    node, client = cluster[0], Connection(cluster[0])
     for name, command in (("config", ["CONFIG", "SET", "cluster-announce-human-nodename"]),
                           ("debug", ["DEBUG", "LOG"]),
                           ("script", ["EVAL", "redis.log(redis.LOG_WARNING, ARGV[1])", 0])):
@@ -34,15 +34,3 @@ def log_lines_stay_whole(node, client):
                    f"{command} is logged with escapes")
     expect([line for line in node.log().splitlines() if not re.match(r"\d+:[CXSM] ", line)], [],
            "lines without a prefix")
-
-
-def main(server):
-    with nodes.Cluster(server, 1, ["--enable-debug-command", "yes"]) as cluster:
-        client = Connection(cluster[0])
-        errors_stay_in_their_field(client)
-        log_lines_stay_whole(cluster[0], client)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))

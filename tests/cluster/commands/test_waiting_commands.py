@@ -1,21 +1,16 @@
 """However a waiting command ends, it leaves nothing behind: the next command starts from the beginning, and the
-request of a client that has left is not sent to a later leader. For RAFT SKIP and RETRY, see test-skips.
-
-usage: tests/cluster/commands/test_waiting_commands.py SERVER
-Ends with "N passed, N failed"."""
-import os
+request of a client that has left is not sent to a later leader. For RAFT SKIP and RETRY, see test_skips.py."""
 import socket
-import sys
 import time
 
-import cases
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-PROGRAM = os.path.abspath(cases.ARGUMENTS[0])
 CLUSTER_MODE = ["--cluster-enabled", "yes"]
 MIXED_SET = "CONFIG SET maxclients 999 raft-heartbeat-interval 40"
 
@@ -85,8 +80,8 @@ def expect_clean_exit(node, client):
     expect(node.process.wait(PATIENCE_SECONDS), 0, f"the exit status\n{node.log()[-2000:]}\n")
 
 
-def transfer_target_is_removed():
-    with nodes.Cluster(PROGRAM, 4) as cluster:
+def test_transfer_target_is_removed():
+    with nodes.Cluster(build.SERVER, 4) as cluster:
         leader = nodes.leader(cluster)
         asked, target, other = (node for node in cluster if node is not leader)
         number = Connection(target).info("raft_node_id")
@@ -101,8 +96,8 @@ def transfer_target_is_removed():
         expect_clean_exit(asked, clients[1])
 
 
-def reply_error_and_timeout():
-    with nodes.Cluster(PROGRAM, 3) as cluster, silent_server() as listener:
+def test_reply_error_and_timeout():
+    with nodes.Cluster(build.SERVER, 3) as cluster, silent_server() as listener:
         leader = nodes.leader(cluster)
         asked, other = (node for node in cluster if node is not leader)
         control = Connection(asked)
@@ -145,10 +140,10 @@ def reply_error_and_timeout():
         expect_fresh_barriers(clients)
 
 
-def cluster_subcommands_time_out():
+def test_cluster_subcommands_time_out():
     lines = ("CLUSTER INFO", "CLUSTER COUNTKEYSINSLOT 1", "CLUSTER GETSLOTMIGRATIONS", "CLUSTER FAILOVER",
              "CLUSTER CANCELSLOTMIGRATIONS", "CLUSTER FORGET " + "0" * 40)
-    with nodes.Cluster(PROGRAM, 3, [*CLUSTER_MODE, "--raft-unsealed-timeout", "1000"]) as cluster:
+    with nodes.Cluster(build.SERVER, 3, [*CLUSTER_MODE, "--raft-unsealed-timeout", "1000"]) as cluster:
         node = isolate(cluster)
         disconnect(node, [begin(node, line) for line in lines])
         clients = {line: begin(node, line) for line in lines}
@@ -159,9 +154,9 @@ def cluster_subcommands_time_out():
         expect_clean_exit(node, Connection(node))
 
 
-def disconnection_and_shutdown():
+def test_disconnection_and_shutdown():
     """The node stops while some commands still wait, and others go on without their clients."""
-    with nodes.Cluster(PROGRAM, 3) as cluster, silent_server() as listener:
+    with nodes.Cluster(build.SERVER, 3) as cluster, silent_server() as listener:
         node = nodes.follower(cluster)
         control = Connection(node)
         control.ask("SET key value")
@@ -180,9 +175,9 @@ def disconnection_and_shutdown():
         check(all(client.ends() for client in killed + waiting), "all connections are closed")
 
 
-def client_ends_its_input():
+def test_client_ends_its_input():
     """Its end may be a half-close, so it gets every reply that is certain to come. An endless wait has none."""
-    with nodes.Cluster(PROGRAM, 1) as (node,), Connection(node) as watcher:
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as watcher:
         lines = ("WAIT 0 0", "WAIT 1 2500", "WAIT 1 0", "WAITAOF 0 1 0")
         clients = [begin(node, f"{line}\r\nINCR passed") for line in lines]
         for client in clients:
@@ -194,8 +189,9 @@ def client_ends_its_input():
         expect(watcher.ask("GET passed"), "2", "nothing behind them has run")
 
 
-def abandoned_request(line):
-    with nodes.Cluster(PROGRAM, 3) as cluster:
+@pytest.mark.parametrize("line", ["RAFT TRANSFER", "RAFT VERIFY"], ids=["transfer", "verify"])
+def test_abandoned_request(line):
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         node = isolate(cluster)
         disconnect(node, [begin(node, line)])
         partner = next(other for other in cluster if other is not node)
@@ -207,8 +203,8 @@ def abandoned_request(line):
             check("Transferring leadership" not in member.log(), f"leadership was not transferred:\n{member.log()}")
 
 
-def migrate_while_becoming_a_replica():
-    with nodes.Cluster(PROGRAM, 1) as (node,), silent_server() as listener, silent_server() as source:
+def test_migrate_while_becoming_a_replica():
+    with nodes.Cluster(build.SERVER, 1) as (node,), silent_server() as listener, silent_server() as source:
         control = Connection(node)
         control.ask("SET key value")
         client = begin(node, migrate(listener, "key"))
@@ -221,8 +217,8 @@ def migrate_while_becoming_a_replica():
         expect(client.ask(migrate(listener, "missing")), "+NOKEY", "the next MIGRATE has its own reply")
 
 
-def migrate_outlives_its_client():
-    with nodes.Cluster(PROGRAM, 1) as (node,), silent_server() as listener:
+def test_migrate_outlives_its_client():
+    with nodes.Cluster(build.SERVER, 1) as (node,), silent_server() as listener:
         control = Connection(node)
         control.ask("SET key value")
         client = begin(node, migrate(listener, "key"))
@@ -231,9 +227,3 @@ def migrate_outlives_its_client():
             target.sendall(b"+OK\r\n")
             await_fact(lambda: control.ask("EXISTS key") == 0, "the key is deleted")
         expect_clean_exit(node, control)
-
-
-sys.exit(cases.run([transfer_target_is_removed, reply_error_and_timeout, cluster_subcommands_time_out,
-                    disconnection_and_shutdown, cases.named("abandoned_transfer", abandoned_request, "RAFT TRANSFER"),
-                    cases.named("abandoned_verify", abandoned_request, "RAFT VERIFY"),
-                    migrate_while_becoming_a_replica, migrate_outlives_its_client, client_ends_its_input], at_once=2))

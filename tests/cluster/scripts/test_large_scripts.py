@@ -1,15 +1,15 @@
 """Large scripts that finish on Redis 7.0 finish with the default settings, and their memory returns
-to the system. Not for sanitizers.
-
-usage: tests/cluster/scripts/test_large_scripts.py SERVER
-Ends with "N passed, N failed"."""
+to the system. Not for sanitizers."""
 import os
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers]
 
 MB = 1 << 20
 COUNT = 3000
@@ -33,6 +33,18 @@ SIMILAR_STRINGS = [
 ]
 
 
+@pytest.fixture
+def node():
+    with nodes.Cluster(build.SERVER, 1) as (started,):
+        yield started
+
+
+@pytest.fixture
+def client(node):
+    with Connection(node) as connection:
+        yield connection
+
+
 def run(client, text, *arguments):
     return client.do("EVAL", text, 0, *arguments)
 
@@ -42,7 +54,14 @@ def resident(node):
         return next(int(line.split()[1]) << 10 for line in file if line.startswith("VmRSS:"))
 
 
-def try_similar_strings(client):
+def test_small_script(node, client):
+    expect(client.ask("CONFIG GET lua-memory"), ["lua-memory", str(1024 * MB)], "the default")
+    before = resident(node)
+    expect(run(client, "return 1"), 1, "a small script")
+    check(resident(node) < before + 8 * MB, "a small script takes little memory")
+
+
+def test_similar_strings(client):
     """A hundredth of the default budget is enough."""
     budget = client.ask("CONFIG GET lua-budget")[1]
     client.do("CONFIG", "SET", "lua-budget", int(budget) // 100)
@@ -52,10 +71,9 @@ def try_similar_strings(client):
                 f"t[{expression}] = i end for i = 1, 1e6 do end "
                 "for k, v in pairs(t) do if t[k] == v then n = n + 1 end end return n")
         expect(run(client, text, *arguments), COUNT, expression)
-    client.do("CONFIG", "SET", "lua-budget", budget)
 
 
-def try_due_jobs(client):
+def test_due_jobs(client):
     run(client, "local p = ('x'):rep(4000) for i = 1, 7000 do "
         "redis.call('ZADD', 'delayed', i, '{\"id\":' .. 10000 + i .. ',\"data\":\"' .. p .. '\"}') end")
     text = ("local jobs = redis.call('ZRANGEBYSCORE', 'delayed', '-inf', 7000) "
@@ -65,7 +83,7 @@ def try_due_jobs(client):
     expect(client.ask("LLEN ready"), 7000, "no job is lost")
 
 
-def try_deleting_by_pattern(client):
+def test_deleting_by_pattern(client):
     run(client, "local p = ('x'):rep(200) for i = 100000, 199999 do "
         "redis.call('SET', 'cache:' .. i .. p, 1) end")
     text = ("local n = 0 for _, key in ipairs(redis.call('KEYS', 'cache:*')) do "
@@ -73,21 +91,21 @@ def try_deleting_by_pattern(client):
     expect(run(client, text), 100000, "similar keys are deleted")
 
 
-def try_large_set(client):
+def test_large_set(client):
     run(client, "local t = {} for i = 0, 799 do for j = 1, 1000 do "
         "t[j] = string.format('application:cache:tag:entries:user-profile:%012d', i * 1000 + j) end "
         "redis.call('SADD', 'names', unpack(t)) end")
     expect(run(client, "return #redis.call('SMEMBERS', 'names')"), 800000, "a large set")
 
 
-def try_many_hashes(client):
+def test_many_hashes(client):
     run(client, "local p = ('x'):rep(3000) for i = 1, 12000 do "
         "redis.call('HSET', 'job:' .. i, 'data', i .. p, 'result', p .. i) end")
     text = "local t = {} for i = 1, 12000 do t[i] = redis.call('HGETALL', 'job:' .. i) end return #t"
     expect(run(client, text), 12000, "many hashes")
 
 
-def try_large_json(node, client):
+def test_large_json(node, client):
     items = (f'{{"id":{i},"name":"user{i}","tags":["a","b"],"at":{{"x":1}}}}' for i in range(185000))
     document = f"[{','.join(items)}]"
     check(len(document) > 11e6, f"the document has {len(document)} bytes")
@@ -105,9 +123,9 @@ def try_stopped_script(node, client):
     await_fact(lambda: resident(node) < before + 16 * MB, "a stopped script's memory returns")
 
 
-def try_defaults(program):
+def test_defaults():
     """A log that does not name lua-memory, as those of the releases, means 64 MB for ever."""
-    with nodes.Cluster(program, 1, ["--lua-memory", "64mb"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--lua-memory", "64mb"]) as (node,):
         node.kill()
         node.command = node.command[:-2]
         os.remove(os.path.join(node.directory, "configured"))  # as after an upgrade
@@ -116,42 +134,19 @@ def try_defaults(program):
         client = Connection(node)
         expect(client.ask("CONFIG GET lua-memory")[1], str(64 * MB), "an existing cluster's value")
         try_stopped_script(node, client)
-    with nodes.Cluster(program, 3) as members:
+    with nodes.Cluster(build.SERVER, 3) as members:
         for node in members:
             await_fact(lambda: str(1024 * MB).encode() in node.ask("CONFIG GET lua-memory"),
                        "a new cluster's value")
 
 
-def try_import(program):
+def test_import():
     """Redis 6.2 may log a script's text instead of its effects."""
     text = ("local t, p = {}, ('x'):rep(1e6) for i = 1, 100 do t[i] = i .. p end "
             "redis.call('SET', 'count', #t)")
-    cluster = nodes.Cluster(program, 1, ["--appendonly", "yes"])
+    cluster = nodes.Cluster(build.SERVER, 1, ["--appendonly", "yes"])
     os.makedirs(cluster.nodes[0].directory)
     with open(os.path.join(cluster.nodes[0].directory, "appendonly.aof"), "wb") as file:
         file.write(f"*3\r\n$4\r\nEVAL\r\n${len(text)}\r\n{text}\r\n$1\r\n0\r\n".encode())
     with cluster as (node,):
         expect(Connection(node).ask("GET count"), "100", "an imported script may use 100 MB")
-
-
-def main(program):
-    with nodes.Cluster(program, 1) as (node,):
-        client = Connection(node)
-        expect(client.ask("CONFIG GET lua-memory"), ["lua-memory", str(1024 * MB)], "the default")
-        before = resident(node)
-        expect(run(client, "return 1"), 1, "a small script")
-        check(resident(node) < before + 8 * MB, "a small script takes little memory")
-        try_large_json(node, client)
-        for attempt in (try_similar_strings, try_due_jobs, try_deleting_by_pattern, try_large_set,
-                        try_many_hashes):
-            client.ask("FLUSHALL")
-            attempt(client)
-    try_defaults(program)
-    try_import(program)
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    sys.exit(main(sys.argv[1]))

@@ -1,18 +1,18 @@
 """A build whose Lua computes differently does not replay another build's scripts, and the documented
-ways across such an update work. The other build is this one with another strtod().
-
-usage: tests/cluster/scripts/test_lua_probe.py SERVER OTHER_STRTOD_LIBRARY
-Ends with "N passed, N failed"."""
+ways across such an update work. The other build is this one with another strtod()."""
 import os
 import re
 import subprocess
-import sys
 import threading
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
+
+pytestmark = pytest.mark.no_sanitizers
 
 SCRIPT = "return redis.call('SET', KEYS[1], tostring(tonumber(ARGV[1])))"
 OLD, NEW = "0.1", "0.1000000001"  # what each build stores
@@ -40,6 +40,11 @@ class Builds:
     def export(self, node):
         command = [*self.other, "--dir", node.directory, "--export", node.directory + ".rdb"]
         return subprocess.run(command, capture_output=True, text=True, check=True).stderr
+
+
+@pytest.fixture
+def builds():
+    return Builds(build.SERVER, build.preload("other_strtod"))
 
 
 def store(node, key):
@@ -77,7 +82,7 @@ def stop_with_snapshots(members):
     load.join()
 
 
-def try_without_scripts(builds):
+def test_without_scripts(builds):
     with nodes.Cluster(builds.program, 1) as (node,):
         node.ask("SET plain 1")
         node.kill()
@@ -90,7 +95,7 @@ def try_without_scripts(builds):
         expect(node.process.wait(PATIENCE_SECONDS), 1, "now the first build is refused")
 
 
-def try_override(builds):
+def test_override(builds):
     with nodes.Cluster(builds.program, 1) as (node,):
         client = Connection(node)
         client.ask("MULTI")
@@ -107,7 +112,7 @@ def try_override(builds):
         await_value(node, "key", NEW)
 
 
-def try_single_node(builds):
+def test_single_node(builds):
     with nodes.Cluster(builds.program, 1) as (node,):
         store(node, "key")
         node.kill()
@@ -125,7 +130,7 @@ def try_single_node(builds):
         check(NEW.encode() not in node.ask("GET key"), "no other data is served")
 
 
-def try_unusable_record(builds):
+def test_unusable_record(builds):
     """The released versions write none."""
     with nodes.Cluster(builds.program, 1) as (node,):
         store(node, "key")
@@ -139,7 +144,7 @@ def try_unusable_record(builds):
             check(REFUSAL in builds.refusal(node), "the record was written again")
 
 
-def try_cluster(builds):
+def test_cluster(builds):
     with nodes.Cluster(builds.program, 3) as members:
         store(members[0], "old")
         stop_with_snapshots(members)
@@ -154,25 +159,8 @@ def try_cluster(builds):
         await_value(members[0], "new", NEW)
         joiner = nodes.Node(builds.program, nodes.free_port([]), members[0].directory + "-joiner",
                             ["--join", "%s:%d" % members[0].address])
-        try:
-            builds.start_other(joiner)
-            for node in (*members, joiner):
-                await_value(node, "old", OLD)
-                await_value(node, "new", NEW)
-            check(nodes.equal_states([*members, joiner]), "a node that joins has the same state")
-        finally:
-            joiner.kill()
-
-
-def main(program, library):
-    builds = Builds(program, library)
-    for attempt in (try_without_scripts, try_override, try_single_node, try_unusable_record,
-                    try_cluster):
-        attempt(builds)
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 3:
-        sys.exit(__doc__)
-    sys.exit(main(sys.argv[1], sys.argv[2]))
+        builds.start_other(joiner)
+        for node in (*members, joiner):
+            await_value(node, "old", OLD)
+            await_value(node, "new", NEW)
+        check(nodes.equal_states([*members, joiner]), "a node that joins has the same state")

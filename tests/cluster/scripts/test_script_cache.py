@@ -1,16 +1,15 @@
 """Many different scripts do not displace the keys of a cache. Not for sanitizers, which distort the
-memory that maxmemory counts.
-
-usage: tests/cluster/scripts/test_script_cache.py SERVER
-Ends with "N passed, N failed"."""
+memory that maxmemory counts."""
 import hashlib
-import os
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
+
+pytestmark = pytest.mark.no_sanitizers
 
 KEYS = 2000  # of 10 KB
 
@@ -23,7 +22,6 @@ def pipeline(client, commands):
         errors = [reply for reply in (client.read() for _ in part) if str(reply).startswith("-")]
         if errors:
             check(False, errors[0])
-            return
 
 
 def known(client, *texts):
@@ -42,21 +40,22 @@ def restart(node):
     return Connection(node)
 
 
-def main(program):
-    with nodes.Cluster(program, 1, ["--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"]) as (node,):
+@pytest.mark.parametrize("texts", [5000, pytest.param(30000, marks=pytest.mark.long)])
+def test_keys_stay(texts):
+    with nodes.Cluster(build.SERVER, 1, ["--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"]) as (node,):
         client = Connection(node)
         pipeline(client, [("SET", f"key:{number}", "v" * 10000) for number in range(KEYS)])
         client.do("SCRIPT", "LOAD", "return 'loaded'")
         client.do("EVAL", "return 'loaded later'", 0)
         client.do("SCRIPT", "LOAD", "return 'loaded later'")
         pipeline(client, [("EVAL", "return 'in use'" if number % 400 == 0 else f"return {number}", 0)
-                          for number in range(30000)])
-        for when in ("after 30,000 texts", "after a restart"):
+                          for number in range(texts)])
+        for when in (f"after {texts} texts", "after a restart"):
             expect_keys(client, when)
             expect(client.info("number_of_cached_scripts"), "502", f"scripts {when}")
             check(int(client.info("used_memory_scripts")) < 4 << 20, "evicted scripts leave no image")
             expect(known(client, "return 'loaded'", "return 'loaded later'", "return 'in use'",
-                         "return 29999", "return 1"), [1, 1, 1, 1, 0], f"which scripts stay {when}")
+                         f"return {texts - 1}", "return 1"), [1, 1, 1, 1, 0], f"which scripts stay {when}")
             client = restart(node)
 
         # These texts stay. They take 5 MB, and their images more than maxmemory.
@@ -68,10 +67,3 @@ def main(program):
         expect_keys(client, "after the replay of SCRIPT LOAD")
         client.ask("SCRIPT FLUSH")
         expect(client.info("used_memory_scripts"), "0", "SCRIPT FLUSH frees texts and images")
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    sys.exit(main(sys.argv[1]))

@@ -1,16 +1,15 @@
 """Scripts and commands that once held every node for hours or exhausted its memory, on one node and
-on three. Each node may use 500 MB, also when it replays its log. Not for sanitizers.
-
-usage: tests/cluster/scripts/test_script_limits.py SERVER
-Ends with "N passed, N failed"."""
-import os
+on three. Each node may use 500 MB, also when it replays its log. Not for sanitizers."""
 import resource
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers]
 
 MEMORY_CAP = 500 << 20
 # Small budgets keep the test short. The released server needs a minute to use them up.
@@ -99,24 +98,18 @@ def try_restart(members, client):
                    "the node replays its log")
 
 
-def main(program):
-    for count in (1, 3):
-        with nodes.Cluster(program, count, ARGUMENTS) as members:
-            for node in members:
-                cap_memory(node)
-            client = Connection(members[-1])
-            nodes.await_ok(members[-1], "CONFIG SET lua-write-budget 50000000")
-            try_work(client)
-            try_single_commands(client)
-            try_messages(members, client)
-            try_leftovers(members, client)
-            check(nodes.equal_states(members), "all nodes have the same state")
-            try_restart(members, client)
-            check(nodes.equal_states(members), "all nodes have the same state after the restart")
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    sys.exit(main(sys.argv[1]))
+@pytest.mark.parametrize("count", [pytest.param(1, id="one_node", marks=pytest.mark.long),
+                                   pytest.param(3, id="three_nodes", marks=pytest.mark.starts_first)])
+def test_limits(count):
+    with nodes.Cluster(build.SERVER, count, ARGUMENTS) as members:
+        for node in members:
+            cap_memory(node)
+        client = Connection(members[-1])
+        nodes.await_ok(members[-1], "CONFIG SET lua-write-budget 50000000")
+        try_work(client)
+        try_single_commands(client)
+        try_messages(members, client)
+        try_leftovers(members, client)
+        check(nodes.equal_states(members), "all nodes have the same state")
+        try_restart(members, client)
+        check(nodes.equal_states(members), "all nodes have the same state after the restart")

@@ -1,12 +1,6 @@
 """TIME, MEMORY USAGE, OBJECT and INFO in scripts, on three nodes: what a script stores of them is
-equal on all nodes, also on one that loaded a snapshot or replayed its log.
-
-usage: tests/cluster/scripts/test_script_values.py SERVER
-Ends with "N passed, N failed"."""
-import os
-import sys
-
-from harness import nodes
+equal on all nodes, also on one that loaded a snapshot or replayed its log."""
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
@@ -99,8 +93,8 @@ def restart(node):
     await_fact(lambda: node.ask("EXISTS list") == b":1\r\n", "the node serves again")
 
 
-def main(program):
-    with nodes.Cluster(program, 3) as members:
+def test_values_are_equal():
+    with nodes.Cluster(build.SERVER, 3) as members:
         try_time(members)
         client, follower = Connection(nodes.leader(members)), nodes.follower(members)
         fill(client)
@@ -120,10 +114,3 @@ def main(program):
         client.ask("ACL SETUSER app on nopass ~* +@all -info")
         client.ask("AUTH app x")
         check("can't run this command" in client.do("EVAL", CALL, 0, "INFO"), "permissions apply")
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    sys.exit(main(sys.argv[1]))

@@ -1,22 +1,22 @@
-"""Commands that crash the apply, on real processes under a supervisor that restarts them.
-
-usage: test-skips SERVER [CASE...]"""
-import concurrent.futures
+"""Commands that crash the apply, on real processes under a supervisor that restarts them."""
 import os
 import resource
 import re
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 import time
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, scope
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.process import die_with_parent, suspend
+from harness.process import suspend
 from harness.waits import await_fact
+
+pytestmark = pytest.mark.heavy
 
 DEBUG = ["--enable-debug-command", "yes"]
 LIMITED = ["prlimit", f"--data={300 << 20}"]
@@ -24,6 +24,14 @@ LIMITED = ["prlimit", f"--data={300 << 20}"]
 TOO_MUCH = f"for i = 1, 8 do redis.call('SETRANGE', 'large' .. i, {50 << 20}, 'x') end"
 HALTED = "-CLUSTERDOWN this node is halted"
 CRASH = (["MULTI"], ["SET", "poisoned", 1], ["RAFT", "CRASH"], ["EXEC"])
+
+
+@pytest.fixture(autouse=True)
+def no_core_dumps():
+    limits = resource.getrlimit(resource.RLIMIT_CORE)
+    resource.setrlimit(resource.RLIMIT_CORE, (0, limits[1]))
+    yield
+    resource.setrlimit(resource.RLIMIT_CORE, limits)
 
 
 class Supervisor:
@@ -144,21 +152,24 @@ class Writer(threading.Thread):
             if ask(self.node, "SADD", "written", number) == 1:
                 self.acknowledged.append(str(number))
 
+    def stop(self):
+        self.ended.set()
+        self.join()
 
-def skipped_automatically(program, count):
-    with nodes.Cluster(program, count, DEBUG) as cluster, Supervisor(cluster) as supervisor:
+
+@pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
+def test_skipped_automatically(count):
+    with nodes.Cluster(build.SERVER, count, DEBUG) as cluster, Supervisor(cluster) as supervisor:
         expect(ask(cluster[0], "ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all"), "+OK", "user")
         writer = Writer(cluster[-1])
         writer.start()
+        scope.on_exit(writer.stop)
         await_fact(lambda: len(writer.acknowledged) >= 10, "writes before the crash")
-        began = time.monotonic()
         expect(send(cluster[0], (["AUTH", "app", "pw"], *CRASH)), None, "no reply")
         for node in cluster:
             await_fact(lambda node=node: info(node, "raft_commands_skipped") == "1", "skipped")
         await_service(cluster, "after the skip")
-        print(f"{count} nodes served again after {time.monotonic() - began:.1f} s")
-        writer.ended.set()
-        writer.join()
+        writer.stop()
         expect(supervisor.restarts, 2 * count, "each node crashed twice")
         index = info(cluster[0], "raft_last_skipped_index")
         for node in cluster:
@@ -175,17 +186,9 @@ def skipped_automatically(program, count):
         expect(supervisor.restarts, 3 * count, "the command does not crash them again")
 
 
-def one_node_skips(program):
-    skipped_automatically(program, 1)
-
-
-def three_nodes_skip(program):
-    skipped_automatically(program, 3)
-
-
-def halted_nodes_take_a_snapshot(program):
+def test_halted_nodes_take_a_snapshot():
     """The leader crashes, and so does another node. The third has applied the transaction."""
-    with nodes.Cluster(program, 3, DEBUG) as cluster:
+    with nodes.Cluster(build.SERVER, 3, DEBUG) as cluster:
         restart_without_debug(cluster, cluster[2])
         lead(cluster[0])
         with Supervisor(cluster[:2]):
@@ -199,9 +202,9 @@ def halted_nodes_take_a_snapshot(program):
                 expect(info(node, "raft_last_skipped_index"), "0", "no decision")
 
 
-def operator_forces_a_skip(program):
+def test_operator_forces_a_skip():
     """The only node that applied the transaction is unreachable, and returns later."""
-    with nodes.Cluster(program, 3, DEBUG) as cluster:
+    with nodes.Cluster(build.SERVER, 3, DEBUG) as cluster:
         absent = cluster[2]
         restart_without_debug(cluster, absent)
         lead(absent)
@@ -236,8 +239,8 @@ def operator_forces_a_skip(program):
             expect(ask(absent, "GET", "poisoned"), None, "the transaction is gone there too")
 
 
-def fourth_skip_waits(program):
-    with nodes.Cluster(program, 1, DEBUG) as cluster, Supervisor(cluster):
+def test_fourth_skip_waits():
+    with nodes.Cluster(build.SERVER, 1, DEBUG) as cluster, Supervisor(cluster):
         node = cluster[0]
         for number in range(4):
             await_fact(lambda: ask(node, "GET", "k") is None and info(node, "raft_serves") == "1",
@@ -251,9 +254,9 @@ def fourth_skip_waits(program):
                    "automatic again after a write")
 
 
-def unsure_without_a_marker(program):
+def test_unsure_without_a_marker():
     """As after a reboot. The operator removes the cause, and the command is not lost."""
-    with nodes.Cluster(program, 1, DEBUG) as cluster:
+    with nodes.Cluster(build.SERVER, 1, DEBUG) as cluster:
         node = cluster[0]
         send(node, CRASH)
         node.process.wait()
@@ -270,9 +273,10 @@ def unsure_without_a_marker(program):
             expect(ask(node, "GET", "poisoned"), "1", "the transaction has run")
 
 
-def acknowledged_is_never_skipped(program):
+@pytest.mark.no_sanitizers
+def test_acknowledged_is_never_skipped():
     """A command that fitted into memory once, and does not at the next start."""
-    with nodes.Cluster(program, 1) as cluster:
+    with nodes.Cluster(build.SERVER, 1) as cluster:
         node = cluster[0]
         expect(ask(node, "SETRANGE", "large", 400 << 20, "x"), (400 << 20) + 1, "acknowledged")
         expect(ask(node, "DEL", "large"), 1, "deleted")
@@ -287,9 +291,10 @@ def acknowledged_is_never_skipped(program):
             expect(info(node, "raft_last_skipped_index"), "0", "nothing was skipped")
 
 
-def less_memory_takes_a_snapshot(program):
+@pytest.mark.no_sanitizers
+def test_less_memory_takes_a_snapshot():
     """The same on one node of three: the others have a state after the command."""
-    with nodes.Cluster(program, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         node = cluster[0]
         expect(send(node, (["SETRANGE", "large", 400 << 20, "x"], ["DEL", "large"])), 1, "applied")
         node.kill()
@@ -300,26 +305,28 @@ def less_memory_takes_a_snapshot(program):
             expect(info(node, "raft_last_skipped_index"), "0", "nothing was skipped")
 
 
-def out_of_memory_is_skipped(program):
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
+def test_out_of_memory_is_skipped(count):
     """No maxmemory protects these nodes."""
-    for count in (1, 3):
-        with nodes.Cluster(program, count) as cluster:
-            node = cluster[0]
-            expect(ask(node, "SET", "precious", 1), "+OK", "acknowledged")
-            for each in cluster:
-                each.kill()
-                each.command = [*LIMITED, *each.command]
-            with Supervisor(cluster):
-                await_service(cluster, "with a memory limit")
-                expect(send(node, [["EVAL", TOO_MUCH, 0]]), None, "no reply")
-                await_fact(lambda node=node: ask(node, "GET", "precious") == "1", "serves again")
-                await_fact(lambda node=node: "command 'eval' of user 'default' crashed the node" in node.log(),
-                           "the skip is logged")
+    with nodes.Cluster(build.SERVER, count) as cluster:
+        node = cluster[0]
+        expect(ask(node, "SET", "precious", 1), "+OK", "acknowledged")
+        for each in cluster:
+            each.kill()
+            each.command = [*LIMITED, *each.command]
+        with Supervisor(cluster):
+            await_service(cluster, "with a memory limit")
+            expect(send(node, [["EVAL", TOO_MUCH, 0]]), None, "no reply")
+            await_fact(lambda node=node: ask(node, "GET", "precious") == "1", "serves again")
+            await_fact(lambda node=node: "command 'eval' of user 'default' crashed the node" in node.log(),
+                       "the skip is logged")
 
 
-def marker_cannot_be_written(program):
+@pytest.mark.no_sanitizers
+def test_marker_cannot_be_written():
     """The kernel cannot write the marker at the crash, as on a full file system that copies on write."""
-    with nodes.Cluster(program, 1, DEBUG) as cluster:
+    with nodes.Cluster(build.SERVER, 1, DEBUG) as cluster:
         node = cluster[0]
         os.truncate(os.path.join(node.directory, "apply-marker"), 4096)
         expect(ask(node, "SET", "k", 1), "+OK", "the node goes on")
@@ -328,9 +335,9 @@ def marker_cannot_be_written(program):
             await_halt(node, "may-have-applied", "RAFT RETRY")
 
 
-def late_record_is_skipped(program):
+def test_late_record_is_skipped():
     """The marker keeps the low byte of a command's position apart from the rest."""
-    with nodes.Cluster(program, 1, DEBUG) as cluster:
+    with nodes.Cluster(build.SERVER, 1, DEBUG) as cluster:
         node = cluster[0]
         connection = Connection(node)
         connection.socket.sendall(b"INCR n\r\n" * 511 + b"RAFT CRASH\r\n")
@@ -349,8 +356,9 @@ def export(node, *arguments):
     return int(keys[1]) if keys else result.stdout + result.stderr
 
 
-def export_skips(program):
-    with nodes.Cluster(program, 1) as cluster:
+@pytest.mark.no_sanitizers
+def test_export_skips():
+    with nodes.Cluster(build.SERVER, 1) as cluster:
         node = cluster[0]
         node.kill()
         node.command = [*LIMITED, *node.command]
@@ -375,9 +383,9 @@ def export_skips(program):
         check("has several commands" in export(node, "--skip", index), "without the marker")
 
 
-def recovery_honors_the_file(program):
+def test_recovery_honors_the_file():
     """The survivor has a decision in its file `skips`, but not in its log."""
-    with nodes.Cluster(program, 1, DEBUG) as cluster:
+    with nodes.Cluster(build.SERVER, 1, DEBUG) as cluster:
         node = cluster[0]
         expect(ask(node, "SET", "precious", 1), "+OK", "acknowledged")
         expect(send(node, CRASH), None, "no reply")
@@ -387,13 +395,14 @@ def recovery_honors_the_file(program):
             await_service(cluster, "after the skip")
         node.kill()
         shutil.copy(os.path.join(node.directory, "skips"), survivor)
-        result = subprocess.run([program, "--dir", survivor, "--recover"], capture_output=True, text=True, check=False)
+        result = subprocess.run([build.SERVER, "--dir", survivor, "--recover"], capture_output=True, text=True,
+                                check=False)
         check(" has 1 keys" in result.stdout, f"the skipped transaction is omitted: {result}")
 
 
-def abandoned_decisions(program):
+def test_abandoned_decisions():
     """RAFT SKIP and RETRY do not reach a later leader after their clients have disconnected."""
-    with nodes.Cluster(program, 3, DEBUG) as cluster:
+    with nodes.Cluster(build.SERVER, 3, DEBUG) as cluster:
         node, partner, absent = cluster
         restart_without_debug(cluster, absent)
         lead(absent)
@@ -420,33 +429,7 @@ def abandoned_decisions(program):
             expect(supervisor.restarts, restarts, "the command was not retried")
 
 
-def crash_needs_debug(program):
-    with nodes.Cluster(program, 1) as cluster:
+def test_crash_needs_debug():
+    with nodes.Cluster(build.SERVER, 1) as cluster:
         check("DEBUG command not allowed" in ask(cluster[0], "RAFT", "CRASH"), "locked")
         check("not halted" in ask(cluster[0], "RAFT", "RETRY", 1), "nothing to retry")
-
-
-def is_sanitized(program):
-    with open(program, "rb") as file:
-        image = file.read()
-    return b"__asan_init" in image or b"__tsan_init" in image
-
-
-def main():
-    program = sys.argv[1]
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    cases = [three_nodes_skip, operator_forces_a_skip, halted_nodes_take_a_snapshot, one_node_skips,
-             fourth_skip_waits, unsure_without_a_marker, recovery_honors_the_file,
-             late_record_is_skipped, abandoned_decisions, crash_needs_debug]
-    if not is_sanitized(program):
-        cases += [acknowledged_is_never_skipped, out_of_memory_is_skipped, export_skips,
-                  less_memory_takes_a_snapshot, marker_cannot_be_written]
-    cases = [case for case in cases if case.__name__ in sys.argv[2:] or len(sys.argv) == 2]
-    with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        for future in [pool.submit(case, program) for case in cases]:
-            future.result()
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

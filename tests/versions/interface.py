@@ -6,15 +6,12 @@ import re
 import resource
 import signal
 import subprocess
-import sys
 import tempfile
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-
-from harness import nodes
+from harness import corpus, nodes
 from harness.process import die_with_parent
 
-corpus = nodes.corpus
+HERE = os.path.dirname(os.path.abspath(__file__))
 PATIENCE_SECONDS = 60
 FACTS = os.path.join(HERE, "interface.facts")
 CHANGES = os.path.join(HERE, "interface.changes")

@@ -2,7 +2,7 @@
 history of this checkout, once for a build folder.
 
 usage: python3 tests/versions/released.py FOLDER
-builds there those that scripts/test --full needs, if they aren't there yet"""
+builds the newest one there, which is the only one that scripts/test --full needs"""
 import fcntl
 import os
 import shutil
@@ -44,13 +44,13 @@ RELEASES = (
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)
-# The oldest, the newest, and the one that test-crashed-logs needs. A test builds any other itself.
-PREBUILT = (NAMES[0], "a82b1c9", NAMES[-1])
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SERVER = "src/server/hamok-server"
 FETCH_SECONDS = 120
 # Unoptimised: it compiles three times as fast, and serves a test as well.
-OPTIONS = ("-Dbuildtype=plain", "-Dtests=false", "-Dwerror=false")
+# Warnings, debug information and the locations of macro expansions would take another third of the time.
+OPTIONS = ("-Dbuildtype=plain", "-Dtests=false", "-Dwerror=false", "-Dwarning_level=0", "-Ddebug=false",
+           "-Db_staticpic=false", "-Dc_args=-w -pipe -ftrack-macro-expansion=0")
 
 
 class Unavailable(Exception):
@@ -114,7 +114,7 @@ def build(name, directory):
     """Sources and build folder (`build` in it) in an empty directory."""
     unpack_sources(name, directory)
     for command in (["meson", "setup", "build", *OPTIONS], ["ninja", "-C", "build", SERVER]):
-        done = subprocess.run(command, cwd=directory, capture_output=True, env=clean_environment(),
+        done = subprocess.run(command, cwd=directory, capture_output=True, env=dict(clean_environment(), CC="gcc"),
                               stdin=subprocess.DEVNULL, check=False)
         if done.returncode != 0:
             output = (done.stdout + done.stderr).decode(errors="replace")
@@ -124,9 +124,11 @@ def build(name, directory):
 def server(name, folder):
     """The path of a release's server below this folder; built if it is not there. Raises
     Unavailable."""
-    os.makedirs(folder, exist_ok=True)
     path = os.path.join(folder, f"hamok-server-{name}")
-    with open(os.path.join(folder, "lock"), "w", encoding="ascii") as lock:
+    if os.path.exists(path):
+        return path
+    os.makedirs(folder, exist_ok=True)
+    with open(os.path.join(folder, f"{name}.lock"), "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.exists(path):
             work = os.path.join(folder, name)
@@ -138,5 +140,4 @@ def server(name, folder):
 
 
 if __name__ == "__main__":
-    for release in PREBUILT:
-        print(server(release, sys.argv[1]))
+    print(server(NAMES[-1], sys.argv[1]))

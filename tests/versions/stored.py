@@ -7,22 +7,18 @@ import shutil
 import socket
 import struct
 import subprocess
-import sys
 import tarfile
-import tempfile
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import redis
 
-from harness import nodes
-from harness.waits import timeout_error
+from harness import nodes, scope
+from harness.waits import wait_until
 from versions import released
-import redis  # noqa: E402
 
+HERE = os.path.dirname(os.path.abspath(__file__))
 # Each kind, and the feature level from which releases have it.
 KINDS = {"log": 3, "snapshot": 3, "killed": 3, "imported": 3, "cluster": 3, "witness": 16}
-NAMES = tuple(f"{release}/{kind}" for release, level in released.LEVELS.items()
-              for kind, since in KINDS.items() if since <= level)
 STORED = os.path.join(HERE, "stored")
 PATIENCE_SECONDS = 60
 DATABASES = 16
@@ -46,7 +42,7 @@ SETTINGS = {3: ("databases", "proto-max-bulk-len", "hash-max-listpack-entries",
             18: ("search-default-dialect", "search-timeout")}
 
 # A user with "+@search -ft.aggregate -ft.cursor". The last two rules have no effect in 0.18, which does not list them.
-# The user is therefore not in the picture; test-stored checks its permissions.
+# The user is therefore not in the picture; test_stored.py checks its permissions.
 SEARCHER = "searcher"
 ALIASES = ("shop", "moved", "late", "dropped alias")
 INDEX_FIELDS = (b"index_options", b"index_definition", b"attributes", b"stopwords_list", b"num_docs",
@@ -70,6 +66,10 @@ QUERIES = {
     "json vectors": ("notes", "*=>[KNN 3 @direction $v AS d]", "PARAMS", 2, "v", struct.pack("<3d", 5.2, 9, 1),
                      "SORTBY", "d", "NOCONTENT"),
 }
+
+
+def names_of(release):
+    return [f"{release}/{kind}" for kind, since in KINDS.items() if since <= released.LEVELS[release]]
 
 
 def level_of(name):
@@ -100,18 +100,13 @@ def pack(directory, name):
 
 def unpack(name, directory):
     with tarfile.open(archive_path(name)) as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Python 3.12 warns without one.
         archive.extractall(directory)
 
 
 # --- nodes ---------------------------------------------------------------------------------------
 
-def until(condition, what, watched=None):
-    """With `watched`, a failure is a timeout_error()."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(what) if watched is None else timeout_error(what, watched)
-        time.sleep(0.01)
+until = wait_until
 
 
 class Node(nodes.Node):
@@ -121,6 +116,12 @@ class Node(nodes.Node):
         super().__init__(program, port, directory, ["--bind", host, *arguments])
         self.address = (host, port)
         self.connection = None
+        scope.on_exit(self.disconnect)
+
+    def disconnect(self):
+        if self.connection is not None:
+            self.connection.disconnect()
+            self.connection = None
 
     def connect(self):
         return redis.Connection(*self.address, socket_timeout=PATIENCE_SECONDS)
@@ -131,6 +132,13 @@ class Node(nodes.Node):
             self.connection = self.connect()
         self.connection.send_command(*words)
         return self.connection.read_response()
+
+    def do_all(self, commands):
+        """Their replies, in one round trip."""
+        if self.connection is None:
+            self.connection = self.connect()
+        self.connection.send_packed_command(self.connection.pack_commands(commands))
+        return [self.connection.read_response() for _ in commands]
 
     def info(self, field):
         for line in self.do("INFO", "raft").split(b"\r\n"):
@@ -164,9 +172,7 @@ class Node(nodes.Node):
 
     def end(self, signal):
         """Its exit status."""
-        if self.connection is not None:
-            self.connection.disconnect()
-            self.connection = None
+        self.disconnect()
         self.process.send_signal(signal)
         status = self.process.wait(timeout=PATIENCE_SECONDS)
         self.process = None
@@ -182,8 +188,10 @@ def member(program, directory, place, *arguments):
 
 @functools.cache
 def reserve_cluster_port():
-    """Other runs on this machine wait until this process ends; it needs to ask once."""
-    until(lambda: nodes.reserve(CLUSTER_PORT), f"port {CLUSTER_PORT} is in use by another test")
+    """Other runs on this machine wait until the scope ends."""
+    while not nodes.reserve(CLUSTER_PORT):
+        time.sleep(0.1)
+    scope.on_exit(reserve_cluster_port.cache_clear)
     for host in CLUSTER_HOSTS:
         for port in (CLUSTER_PORT, CLUSTER_PORT + nodes.PEER_PORT_DISTANCE):
             until(lambda at=(host, port): is_free(at), f"{host}:{port} is in use")
@@ -203,15 +211,12 @@ class Copy:
     """`with Copy(NAME, program) as copy:` unpacks an archive; copy.start() starts its nodes."""
 
     def __init__(self, name, program):
-        memory = "/dev/shm"
-        self.root = tempfile.mkdtemp(prefix="hamok-test-",
-                                     dir=memory if os.access(memory, os.W_OK) else None)
+        self.root = scope.directory()
         self.directory = os.path.join(self.root, os.path.basename(name))
         unpack(name, self.directory)
         places = [place for place in range(len(CLUSTER_HOSTS))
                   if os.path.isdir(os.path.join(self.directory, f"node{place + 1}"))]
         if places:
-            reserve_cluster_port()
             self.nodes = [member(program, self.directory, place) for place in places]
         else:
             self.nodes = [Node(program, nodes.free_port([]), self.directory)]
@@ -223,11 +228,14 @@ class Copy:
         return self
 
     def __exit__(self, *_):
+        """The logs stay until the scope ends."""
         for node in self.nodes:
             node.kill()
-        shutil.rmtree(self.root, ignore_errors=True)
+            shutil.rmtree(node.directory, ignore_errors=True)
 
     def start(self):
+        if self.nodes[0].address[1] == CLUSTER_PORT:
+            reserve_cluster_port()
         for node in self.nodes:
             node.start()
         for node in self.nodes:
@@ -336,12 +344,12 @@ def picture(node, level):
         seen.update(search_picture(node))
     for db in range(DATABASES):
         node.do("SELECT", db)
-        for key in sorted(node.do("KEYS", "*")):
-            kind = node.do("TYPE", key)
+        keys = sorted(node.do("KEYS", "*"))
+        columns = [node.do_all([(*words, key) for key in keys])
+                   for words in (("TYPE",), ("OBJECT", "ENCODING"), ("PEXPIRETIME",))]
+        for key, kind, encoding, expiry in zip(keys, *columns):
             what = f"key {db} {key_text(key)}"
-            seen[what] = " ".join([kind.decode(), node.do("OBJECT", "ENCODING", key).decode(),
-                                   str(node.do("PEXPIRETIME", key)),
-                                   value_text(READERS[kind](node, key))])
+            seen[what] = " ".join([kind.decode(), encoding.decode(), str(expiry), value_text(READERS[kind](node, key))])
     node.do("SELECT", 0)
     return seen
 

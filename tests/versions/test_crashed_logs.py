@@ -1,20 +1,18 @@
 """A release logs a command and aborts while applying it. This build must start on the same
-directories, apply the command correctly and keep all other data, on one node and on three.
-
-usage: tests/versions/test_crashed_logs.py SERVER FOLDER
-  FOLDER  the release's server is built there, once. Without it, ends with 77: skipped"""
+directories, apply the command correctly and keep all other data, on one node and on three."""
 import resource
-import sys
 
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
-from versions import released, stored
+from versions import old_releases
 
-nodes = stored.nodes
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
 
 RELEASE = "a82b1c9"
-SKIPPED = 77
 COPY_AFTER_DELETION = ("redis.call('SREM', 's', 'a') "
                        "redis.call('RESTORE', 'copy', 0, redis.call('DUMP', 's'))")
 STORE_HUGE = ("SORT", "list", "BY", "nosort", "GET", "huge:*", "STORE", "precious")
@@ -30,11 +28,15 @@ CASES = (
 )
 
 
-def try_case(programs, count, case):
-    old, new = programs
+@pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
+@pytest.mark.parametrize("case", CASES, ids=["copy_after_deletion", "store_huge"])
+def test_crashed_log(case, count):
+    old, new = old_releases.server(RELEASE), build.SERVER
     preparation, fatal, afterwards = case
     cluster = nodes.Cluster(old, count)
     with cluster as members:
+        for node in members:
+            resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (0, 0))
         client = Connection(nodes.leader(members))
         for line in ("SET precious 1", *preparation):
             reply = client.ask(line)
@@ -53,22 +55,3 @@ def try_case(programs, count, case):
             for line, reply in (*afterwards, ("GET precious", "1")):
                 expect(client.ask(line), reply, f"{count} nodes: {line}")
         check(nodes.equal_states(members), f"{count} nodes have the same state")
-
-
-def main(program, folder):
-    try:
-        old = released.server(RELEASE, folder)
-    except released.Unavailable as reason:
-        print(f"skipped: {reason}")
-        return SKIPPED
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    for case in CASES:
-        for count in (1, 3):
-            try_case((old, program), count, case)
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 3:
-        sys.exit(__doc__)
-    sys.exit(main(*sys.argv[1:]))

@@ -1,29 +1,25 @@
 """Empty nodes of this build, started with --cluster, join a cluster of an earlier release: as new
-members, and in the place of a member that has lost its volume.
-
-usage: tests/versions/test_joining.py SERVER FOLDER [RELEASE]
-  FOLDER   the release's server is built there, once. Without it, ends with 77: skipped
-  RELEASE  by default the last one"""
+members, and in the place of a member that has lost its volume."""
 import os
 import shutil
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
-from versions import released
+from versions import old_releases
 
-
-SKIPPED = 77
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
 
 
 def expect_voters(cluster):
     for node in cluster:
         await_fact(lambda: node.ask("GET key") == b"$5\r\nvalue\r\n", f"{node.address} has the data")
         client = Connection(node)
-        await_fact(lambda: client.info("raft_num_nodes") == client.info("raft_num_voting_nodes")
-                   == str(len(cluster)), f"{node.address} counts {len(cluster)} voters")
+        await_fact(lambda: client.info_fields("raft_num_nodes", "raft_num_voting_nodes") == [str(len(cluster))] * 2,
+                   f"{node.address} counts {len(cluster)} voters")
 
 
 def grow(cluster, program, count):
@@ -53,21 +49,10 @@ def replace_lost_volume(cluster, program):
     expect_voters(cluster)
 
 
-def main(program, folder, release=released.NAMES[-1]):
-    new = os.path.abspath(os.environ.get("HAMOK_SERVER") or program)
-    try:
-        old = released.server(release, folder)
-    except released.Unavailable as reason:
-        print(f"*** SKIPPED, NOT TESTED: joining {release}: {reason} ***")
-        return SKIPPED
-    for count in (1, 3):
-        with nodes.Cluster(old, count, ["--raft-secret", "secret"]) as cluster:
-            expect(cluster[0].ask("SET key value"), b"+OK\r\n", "SET")
-            if count > 1:
-                replace_lost_volume(cluster, new)
-            grow(cluster, new, count + 2)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+@pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
+def test_joining(count):
+    with nodes.Cluster(old_releases.server(old_releases.NEWEST), count, ["--raft-secret", "secret"]) as cluster:
+        expect(cluster[0].do("SET", "key", "value"), "+OK", "SET")
+        if count > 1:
+            replace_lost_volume(cluster, build.SERVER)
+        grow(cluster, build.SERVER, count + 2)

@@ -1,27 +1,22 @@
 """An upgrade of three nodes that have three passwords: a released version knew no users, so each node
 went by its own `requirepass`. It goes on so, whoever is new and whoever is not yet, until an operator
 sets one password for all. All the while somebody knocks at each node with all of the passwords, and
-with none: the right one is never refused, and nothing else lets in.
-
-usage: tests/versions/test_passwords.py SERVER FOLDER RELEASE
-  FOLDER   the release's server is built there, once. Without it, ends with 77: skipped
-  RELEASE  28c461f or 93116a8
-environment: HAMOK_SERVER, another build of the server to upgrade to"""
+with none: the right one is never refused, and nothing else lets in."""
 import os
-import shutil
 import signal
-import sys
-import tempfile
 import threading
 
+import pytest
+import redis
+
+from harness import build, scope
 from harness.checks import check, expect
 from harness.connection import Connection
-from versions import released, stored
+from versions import old_releases, stored
 
-redis = stored.redis
+pytestmark = [pytest.mark.long, pytest.mark.heavy, old_releases.MAY_COMPILE]
 
-
-SKIPPED = 77
+RELEASE = "28c461f"
 OWN = ("own1", "own2", "own3")  # of each node
 ALL = "one for all"
 MEANWHILE = "for a while"
@@ -82,12 +77,15 @@ def knock(nodes, act):
     knockers = [Knocker(node) for node in nodes]
     for knocker in knockers:
         knocker.start()
-    await_opened(knockers)
-    act()
-    await_opened(knockers)
+    try:
+        await_opened(knockers)
+        act()
+        await_opened(knockers)
+    finally:
+        for knocker in knockers:
+            knocker.ends.set()
+            knocker.join()
     for knocker in knockers:
-        knocker.ends.set()
-        knocker.join()
         check(not knocker.wrong, f"each goes by its own: {knocker.wrong}")
 
 
@@ -159,44 +157,19 @@ def try_one_for_all(nodes, new):
     expect(len(dict(zip(verdict[::2], verdict[1::2]))[b"agree"]), 3, "all nodes have one state")
 
 
-def main(arguments):
-    if len(arguments) != 3 or arguments[2] not in released.NAMES:
-        sys.exit(__doc__)
-    program, folder, release = arguments
-    new = os.path.abspath(os.environ.get("HAMOK_SERVER") or program)
-    try:
-        old = released.server(release, folder)
-    except released.Unavailable as reason:
-        print(f"*** SKIPPED, NOT TESTED: passwords from {release}: {reason} ***")
-        return SKIPPED
-    memory = "/dev/shm"
-    root = tempfile.mkdtemp(prefix="hamok-test-",
-                            dir=memory if os.access(memory, os.W_OK) else None)
+def test_passwords():
+    old, new, root = old_releases.server(RELEASE), build.SERVER, scope.directory()
     ports = []
     for _ in OWN:
         ports.append(stored.nodes.free_port(ports))
     members = ",".join(f"127.0.0.1:{port}" for port in ports)
     nodes = [Node(old, port, os.path.join(root, f"node{port}"), ["--cluster", members], password)
              for port, password in zip(ports, OWN)]
-    try:
-        for node in nodes:
-            node.start()
-        for node in nodes:
-            node.await_serving()
-        expect_passwords(nodes, OWN)
-        try_upgrade(nodes, old, new)
-        try_rules(nodes, new)
-        try_one_for_all(nodes, new)
-    except (OSError, RuntimeError, redis.RedisError) as error:
-        check(False, f"{type(error).__name__}: {error}")
-        for node in nodes:
-            print(f"--- {node.address}\n{node.log()[-3000:]}")
-    finally:
-        for node in nodes:
-            node.kill()
-        shutil.rmtree(root, ignore_errors=True)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    for node in nodes:
+        node.start()
+    for node in nodes:
+        node.await_serving()
+    expect_passwords(nodes, OWN)
+    try_upgrade(nodes, old, new)
+    try_rules(nodes, new)
+    try_one_for_all(nodes, new)

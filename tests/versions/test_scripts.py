@@ -3,21 +3,18 @@ command answers becomes state, since scripts store it. So a reply that changes n
 (docs/internals/versioning.md), or the nodes part during an upgrade. Here each command of the corpus is called by a
 script that stores its reply, and the states are compared after each section. Then the old node is upgraded,
 and the scripts try the commands and options of Redis 8 and Valkey 9 again, under both values of redis-compatibility.
-That part is repeated from a82b1c9, which is several levels behind.
-
-usage: tests/versions/test_scripts.py SERVER FOLDER
-  FOLDER  the release's server is built there, once. Without it, ends with 77: skipped
-environment: HAMOK_SERVER, another build to compare"""
+That part is repeated from a82b1c9, which is several levels behind."""
 import os
-import sys
 
-from harness import references
+import pytest
+
+from harness import build, corpus, nodes, references
+from harness.checks import check, expect
 from harness.waits import PATIENCE_SECONDS
-from versions import interface, released, stored
+from versions import interface, old_releases, released
 
-nodes, corpus = stored.nodes, stored.nodes.corpus
+pytestmark = [pytest.mark.full, pytest.mark.heavy, old_releases.MAY_COMPILE]
 
-SKIPPED = 77
 LEVEL_OF_IFEQ = 9
 STORING = (b"redis.setresp(tonumber(KEYS[1])) local r = redis.pcall(unpack(ARGV)) "
            b"redis.call('select', 15) redis.call('set', 'reply', cmsgpack.pack(r)) return 1")
@@ -65,10 +62,6 @@ def families(*corpora):
             for reference in corpora for family in reference.families()]
 
 
-class Failure(Exception):
-    pass
-
-
 def run_families(members, chosen, when):
     commands = stored_replies = 0
     for name, sections in chosen:
@@ -76,22 +69,22 @@ def run_families(members, chosen, when):
             count, count_stored = run_section(members[1], section)
             commands += count
             stored_replies += count_stored
-            if not nodes.equal_states(members):
-                raise Failure(f"{when}, {name}, '{section.title}': the nodes' states differ. "
-                              "Has a reply changed without a level?")
-    print(f"{when}: {commands} commands in scripts, {stored_replies} replies stored")
-    if stored_replies <= commands // 2:
-        raise Failure(f"{when}: too few scripts ran")
+            check(nodes.equal_states(members), f"{when}, {name}, '{section.title}': the nodes' states differ. "
+                                               "Has a reply changed without a level?")
+    check(stored_replies > commands // 2, f"{when}: too few scripts ran: {stored_replies} of {commands}")
 
 
 def check_newer_option(node, expected):
     reply = node.ask("""EVAL "return redis.pcall('set', 'absent', 1, 'ifeq', 0)" 0""")
-    if reply != expected:
-        raise Failure(f"SET IFEQ in a script returned {reply!r} instead of {expected!r}")
+    expect(reply, expected, "SET IFEQ in a script")
 
 
-def upgrade(program, release, folder, older_families):
-    old = released.server(release, folder)
+@pytest.mark.parametrize("release, older_corpora", [
+    pytest.param(old_releases.NEWEST, [references.REDIS_7], id=old_releases.NEWEST),
+    pytest.param("a82b1c9", [], id="a82b1c9", marks=pytest.mark.long)])
+def test_upgrade(release, older_corpora):
+    old, program = old_releases.server(release), build.SERVER
+    older_families = families(*older_corpora)
     newer_families = families(references.REDIS_8, references.VALKEY_9)
     cluster = nodes.Cluster(program, 2)
     cluster.nodes[0].command[0] = old
@@ -108,22 +101,3 @@ def upgrade(program, release, folder, older_families):
         nodes.await_ok(members[1], "CONFIG SET redis-compatibility 8")
         check_newer_option(members[1], b"$-1\r\n")
         run_families(members, newer_families, "with redis-compatibility 8")
-
-
-def main(arguments):
-    program = os.environ.get("HAMOK_SERVER") or arguments[0]
-    try:
-        upgrade(program, released.NAMES[-1], arguments[1], families(references.REDIS_7))
-        upgrade(program, "a82b1c9", arguments[1], [])
-    except released.Unavailable as reason:
-        print(f"skipped: {reason}")
-        return SKIPPED
-    except Failure as failure:
-        print(f"{failure}\n0 passed, 1 failed")
-        return 1
-    print("1 passed, 0 failed")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

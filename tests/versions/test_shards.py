@@ -1,23 +1,18 @@
 """Upgrades three shards of the last release before the standalone port, node by node, under a cluster client. A new
 shard's port refuses the keys of an old one with the reason. After the upgrade, every node serves every key.
-Then upgrades the newest release, whose gateways exchange commands with this build's.
-
-usage: tests/versions/test_shards.py SERVER FOLDER
-  FOLDER  the release's server is built there, once. If that is impossible, the test is skipped
-
-Ends with "N passed, N failed"."""
+Then upgrades the newest release, whose gateways exchange commands with this build's."""
 import collections
-import os
 import signal
-import sys
 
-from harness import balancer, nodes, packages, shards
+import pytest
+
+from harness import balancer, build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
-from versions import released
+from versions import old_releases
 
-import cases  # noqa: E402
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
 
 RELEASE = "c6d4864"
 # Two keys for each shard.
@@ -94,10 +89,10 @@ class Upgrade:
                 self.use_port(node)
 
 
-def rolling_upgrade(server, old_server):
-    with shards.Shards(old_server, [3, 3, 1], spread=True) as groups:
+def test_rolling_upgrade():
+    with shards.Shards(old_releases.server(RELEASE), [3, 3, 1], spread=True) as groups:
         first, second, third = groups
-        upgrade = Upgrade(server, groups)
+        upgrade = Upgrade(build.SERVER, groups)
         upgrade.count_as_cluster_client("on the release")
         upgrade.upgrade(second)
         upgrade.mixed()
@@ -111,10 +106,10 @@ def rolling_upgrade(server, old_server):
         check(nodes.equal_states(first) and nodes.equal_states(second), "equal digests")
 
 
-def upgrade_of_gateways(server, old_server):
+def test_upgrade_of_gateways():
     """The logs and snapshots have remote origins, and keys in database 1."""
-    with shards.Shards(old_server, [3, 3, 1], spread=True, standalone=True) as groups:
-        upgrade = Upgrade(server, groups)
+    with shards.Shards(old_releases.server(old_releases.NEWEST), [3, 3, 1], spread=True, standalone=True) as groups:
+        upgrade = Upgrade(build.SERVER, groups)
         upgrade.use_all_ports()
         for group in groups:
             upgrade.upgrade(group)
@@ -122,12 +117,12 @@ def upgrade_of_gateways(server, old_server):
         check(all(nodes.equal_states(group) for group in groups), "equal digests")
 
 
-def port_beside_old_members(server, old_server):
+def test_port_beside_old_members():
     """From level 20, MSET is logged with a flag by which an old member would exempt it from maxmemory."""
-    with nodes.Cluster(old_server, 3) as group:
+    with nodes.Cluster(old_releases.server(RELEASE), 3) as group:
         new = nodes.follower(group)
         new.kill()
-        new.command[0] = server
+        new.command[0] = build.SERVER
         new.add_standalone_port()
         new.start()
         wait_until(lambda: new.ask("DBSIZE").startswith(b":"), "the new node serves", group)
@@ -139,18 +134,3 @@ def port_beside_old_members(server, old_server):
         expect(set(replies), {"+OK", "-OOM"}, "writes up to maxmemory")
         for node in group:
             expect(shards.do(node, "DBSIZE"), 2 * replies.count("+OK"), f"the keys of {node.address}")
-
-
-def main(server, folder):
-    try:
-        old_server, newest = (released.server(name, folder) for name in (RELEASE, released.NAMES[-1]))
-    except released.Unavailable as reason:
-        print(f"*** SKIPPED, NOT TESTED: the upgrade of shards: {reason} ***")
-        return packages.SKIPPED
-    return cases.run([cases.named("rolling_upgrade", rolling_upgrade, old_server),
-                      cases.named("port_beside_old_members", port_beside_old_members, old_server),
-                      cases.named("upgrade_of_gateways", upgrade_of_gateways, newest)], os.path.abspath(server))
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) == 2 else __doc__)

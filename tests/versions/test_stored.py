@@ -1,21 +1,21 @@
 """What the released versions stored opens: on a copy of each recorded directory this build finds
 the recorded state (by digests, before it writes a word, and as clients see it), goes on writing,
 and has all of it after a restart from its log, and from a snapshot of its own. An export of
-the directory has the same keys, and a recovery from it the same state.
-
-usage: tests/versions/test_stored.py SERVER DIGEST [--quick] [NAME...]
-  --quick  check the digests of all releases, but start servers only for the oldest, the newest and a82b1c9
-environment: HAMOK_SERVER, another build of the server to start instead"""
+the directory has the same keys, and a recovery from it the same state."""
 import itertools
 import os
 import re
 import shutil
 import signal
 import subprocess
-import sys
-from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
+from harness import build
+from harness.checks import check
 from versions import released, stored
+
+pytestmark = [pytest.mark.full, pytest.mark.heavy, pytest.mark.starts_first]
 
 # Behind what was stored: each command with its reply. What was there stays as it was.
 GOES_ON = (
@@ -84,134 +84,105 @@ def is_same(was, now):
     return (one[1], one[3]) == (other[1], other[3]) and abs(int(one[2]) - int(other[2])) < A_DAY_MS
 
 
-class Test:
-    def __init__(self, program, digest, started_releases):
-        self.program, self.digest, self.started_releases = program, digest, started_releases
-        self.passed = self.failed = 0
+def compare(what, expected, seen):
+    different = [f"{name}: was {expected.get(name)}, is {seen.get(name)}"
+                 for name in {**expected, **seen}
+                 if not is_same(expected.get(name), seen.get(name))]
+    check(not different, what + "".join("\n    " + line for line in different[:20]))
 
-    def check(self, fact, text):
-        self.passed += bool(fact)
-        self.failed += not fact
-        if not fact:
-            print(f"FAILED {text}")
 
-    def compare(self, what, expected, seen):
-        different = [f"{name}: was {expected.get(name)}, is {seen.get(name)}"
-                     for name in {**expected, **seen}
-                     if not is_same(expected.get(name), seen.get(name))]
-        self.check(not different, what + "".join("\n    " + line for line in different[:20]))
+def go_on(name, node):
+    level = stored.level_of(name)
+    for words, reply in (step for since, steps in STEPS.items() if since <= level for step in steps):
+        got = node.do(*words)
+        check(got == reply, f"{name}: {words} answers {got}, not {reply}")
 
-    def go_on(self, name, node):
-        level = stored.level_of(name)
-        for words, reply in (step for since, steps in STEPS.items() if since <= level for step in steps):
-            got = node.do(*words)
-            self.check(got == reply, f"{name}: {words} answers {got}, not {reply}")
 
-    def check_denials(self, name, node):
-        for user, words in itertools.product(DENIED_USERS, DENIED_COMMANDS):
-            verdict = node.do("ACL", "DRYRUN", user, *words)
-            self.check(b"no permissions" in verdict, f"{name}: {words} by {user}: {verdict}")
+def check_denials(name, node):
+    for user, words in itertools.product(DENIED_USERS, DENIED_COMMANDS):
+        verdict = node.do("ACL", "DRYRUN", user, *words)
+        check(b"no permissions" in verdict, f"{name}: {words} by {user}: {verdict}")
 
-    def restart(self, name, copy, how):
-        level = stored.level_of(name)
-        before = stored.picture(copy.nodes[0], level)
-        for node in copy.nodes:
-            status = node.end(how)
-            self.check(status == (0 if how == signal.SIGTERM else -how),
-                       f"{name}: ended with {status}")
+
+def restart(name, copy, how):
+    level = stored.level_of(name)
+    before = stored.picture(copy.nodes[0], level)
+    for node in copy.nodes:
+        status = node.end(how)
+        check(status == (0 if how == signal.SIGTERM else -how),
+              f"{name}: ended with {status}")
+    copy.start()
+    for node in copy.data_nodes:
+        compare(f"{name}: {node.directory} after {how.name}", before, stored.picture(node, level))
+        if level >= 18:
+            check_denials(name, node)
+
+
+def export(name, copy, expected):
+    """An export of the first directory has the recorded keys and indexes. Encodings may differ."""
+    def keys(picture):
+        return {what: re.sub(r" \w+", " any", value, count=1) if what.startswith("key ") else value
+                for what, value in picture.items() if what.startswith(("key ", "search "))}
+    node = stored.Node(build.SERVER, stored.nodes.free_port([]), copy.root + "/exported")
+    os.mkdir(node.directory)
+    result = subprocess.run([build.SERVER, "--dir", copy.nodes[0].directory, "--export",
+                             node.directory + "/dump.rdb"], capture_output=True, check=False)
+    check(result.returncode == 0, f"{name}: export: {result.stderr}")
+    try:
+        node.start()
+        node.await_serving()
+        compare(f"{name}: exported", keys(expected), keys(stored.picture(node, stored.level_of(name))))
+    finally:
+        node.kill()
+
+
+def recover(name, copy, expected):
+    node = stored.Node(build.SERVER, stored.nodes.free_port([]), copy.root + "/recovered")
+    shutil.copytree(copy.nodes[-1].directory, node.directory)
+    command = [build.SERVER, "--dir", node.directory, "--recover"]
+    inspection = subprocess.run(command, capture_output=True, text=True, check=False)
+    result = subprocess.run([*command, *inspection.stderr.split()[-2:]], capture_output=True, check=False)
+    check(result.returncode == 0, f"{name}: recovery: {inspection.stderr}, {result.stderr}")
+    try:
+        node.start()
+        node.await_serving()
+        compare(f"{name}: recovered", expected, stored.picture(node, stored.level_of(name)))
+    finally:
+        node.kill()
+
+
+def open_and_use(name):
+    digests, expected = stored.read_state(name)
+    level = stored.level_of(name)
+    with stored.Copy(name, build.SERVER) as copy:
+        compare(f"{name}: digests", digests, copy.digests(build.program("versions/stored_digest")))
+        export(name, copy, expected)
+        if os.path.basename(name) in ("cluster", "killed", "witness"):
+            recover(name, copy, expected)
         copy.start()
         for node in copy.data_nodes:
-            self.compare(f"{name}: {node.directory} after {how.name}", before,
-                         stored.picture(node, level))
-            if level >= 18:
-                self.check_denials(name, node)
-
-    def export(self, name, copy, expected):
-        """An export of the first directory has the recorded keys and indexes. Encodings may differ."""
-        def keys(picture):
-            return {what: re.sub(r" \w+", " any", value, count=1) if what.startswith("key ") else value
-                    for what, value in picture.items() if what.startswith(("key ", "search "))}
-        node = stored.Node(self.program, stored.nodes.free_port([]), copy.root + "/exported")
-        os.mkdir(node.directory)
-        result = subprocess.run([self.program, "--dir", copy.nodes[0].directory, "--export",
-                                 node.directory + "/dump.rdb"], capture_output=True, check=False)
-        self.check(result.returncode == 0, f"{name}: export: {result.stderr}")
-        try:
-            node.start()
-            node.await_serving()
-            self.compare(f"{name}: exported", keys(expected),
-                         keys(stored.picture(node, stored.level_of(name))))
-        finally:
-            node.kill()
-
-    def recover(self, name, copy, expected):
-        node = stored.Node(self.program, stored.nodes.free_port([]), copy.root + "/recovered")
-        shutil.copytree(copy.nodes[-1].directory, node.directory)
-        command = [self.program, "--dir", node.directory, "--recover"]
-        inspection = subprocess.run(command, capture_output=True, text=True, check=False)
-        result = subprocess.run([*command, *inspection.stderr.split()[-2:]], capture_output=True, check=False)
-        self.check(result.returncode == 0, f"{name}: recovery: {inspection.stderr}, {result.stderr}")
-        try:
-            node.start()
-            node.await_serving()
-            self.compare(f"{name}: recovered", expected, stored.picture(node, stored.level_of(name)))
-        finally:
-            node.kill()
-
-    def run(self, name):
-        digests, expected = stored.read_state(name)
-        level = stored.level_of(name)
-        with stored.Copy(name, self.program) as copy:
-            self.compare(f"{name}: digests", digests, copy.digests(self.digest))
-            if os.path.dirname(name) not in self.started_releases:
-                return
-            self.export(name, copy, expected)
-            if os.path.basename(name) in ("cluster", "killed", "witness"):
-                self.recover(name, copy, expected)
-            copy.start()
-            for node in copy.data_nodes:
-                self.compare(f"{name}: {node.directory}", expected, stored.picture(node, level))
-            self.go_on(name, copy.data_nodes[-1])
-            self.restart(name, copy, signal.SIGTERM)
-            for node in copy.nodes:
-                self.check(node.do("RAFT", "SNAPSHOT") > 0, f"{name}: a snapshot")
-            self.restart(name, copy, signal.SIGKILL)
-            seen = {what: value for what, value in stored.picture(copy.nodes[0], level).items()
-                    if not what.startswith("key 9 ")}
-            self.compare(f"{name}: what was stored, at the end", expected, seen)
-            for node in copy.nodes:
-                log = node.log().lower()
-                self.check(not any(word in log for word in ("damaged", "corrupt", "storage fault")),
-                           f"{name}: nothing is damaged:\n{node.log()}")
-
-    def run_all(self, names):
-        for name in names:
-            try:
-                self.run(name)
-            except (OSError, RuntimeError, stored.redis.RedisError) as error:
-                self.check(False, f"{name}: {type(error).__name__}: {error}")
+            compare(f"{name}: {node.directory}", expected, stored.picture(node, level))
+        go_on(name, copy.data_nodes[-1])
+        restart(name, copy, signal.SIGTERM)
+        for node in copy.nodes:
+            check(node.do("RAFT", "SNAPSHOT") > 0, f"{name}: a snapshot")
+        restart(name, copy, signal.SIGKILL)
+        seen = {what: value for what, value in stored.picture(copy.nodes[0], level).items()
+                if not what.startswith("key 9 ")}
+        compare(f"{name}: what was stored, at the end", expected, seen)
+        for node in copy.nodes:
+            log = node.log().lower()
+            check(not any(word in log for word in ("damaged", "corrupt", "storage fault")),
+                  f"{name}: nothing is damaged:\n{node.log()}")
 
 
-def main(arguments):
-    if len(arguments) < 2:
-        sys.exit(__doc__)
-    started_releases = released.PREBUILT if "--quick" in arguments else released.NAMES
-    program, digest, *names = (argument for argument in arguments if argument != "--quick")
-    program = os.environ.get("HAMOK_SERVER") or program
-    # Nodes mostly wait for elections, so the kinds run in parallel. The clusters share their
-    # addresses, so they run one after another.
-    kinds = {}
-    for name in names or stored.NAMES:
-        kind = os.path.basename(name)
-        kinds.setdefault("cluster" if kind == "witness" else kind, []).append(name)
-    tests = [Test(program, digest, started_releases) for _ in kinds]
-    with ThreadPoolExecutor(len(kinds)) as pool:
-        list(pool.map(Test.run_all, tests, kinds.values()))  # raises what nobody expected
-    passed = sum(test.passed for test in tests)
-    failed = sum(test.failed for test in tests)
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed else 0
+def releases(*in_ci):
+    return [pytest.param(name, marks=[] if name in in_ci else [pytest.mark.long, pytest.mark.no_sanitizers])
+            for name in released.NAMES]
 
 
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+@pytest.mark.xdist_group("stored")  # The recorded clusters share their addresses.
+@pytest.mark.parametrize("release", releases(released.NAMES[0], released.NAMES[-1]))
+def test_stored(release):
+    for name in stored.names_of(release):
+        open_and_use(name)

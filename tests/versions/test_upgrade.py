@@ -2,29 +2,26 @@
 other, under clients that go elsewhere when a connection ends and repeat what had no answer. No call
 fails, none is done twice, all nodes come to one state. Until the last node is new each can be set
 back, and what came later is refused; afterwards there is no way back, and it works. While this
-build speaks what the release does, there is a way back at any time.
-
-usage: tests/versions/test_upgrade.py SERVER FOLDER RELEASE
-  FOLDER   the release's server is built there, once. Without it, ends with 77: skipped
-  RELEASE  28c461f, 93116a8, ec30386, ce756e5, 8a6a9d2, a82b1c9, 1dfb75a, 0403d67, e04cd96, f86bc6a,
-           5f36367, 6e87958, 65f1e3f, a32e37b, b842c5b, 69c0d65, 0ad7c74, 54bfd93, 21d60b5, c6d4864,
-           940a4c0, d06cc7c, 31986e7, 583e79d, bbaf4c0, 705e88e, 0629bbb, 484061f or 966e146
-environment: HAMOK_SERVER, another build of the server to upgrade to"""
+build speaks what the release does, there is a way back at any time."""
 import os
 import re
-import shutil
 import signal
-import sys
-import tempfile
 import threading
 
-from versions import interface, released, stored
+import pytest
+import redis
 
-redis = stored.redis
+from harness import build, scope
+from harness.checks import check
+from versions import interface, old_releases, released, stored
 
-SKIPPED = 77
+pytestmark = [pytest.mark.full, old_releases.MAY_COMPILE]
+
+# The newest release of each level.
+RELEASES = tuple({level: name for name, level in released.LEVELS.items()}.values())
 CLIENTS = 6
 CALLS = 30  # of each client, before the next step
+PAUSE_SECONDS = 0.005  # between a client's calls
 FAR_S = 33177117420  # the year 3021
 DUMP_OF_1 = b"\x00\xc0\x01\n\x00&x\xe7\xb6\xd1\x01\x11\xfc"
 # However slow the machine is, a write waits for its leader. Who was away finds the log cut.
@@ -190,11 +187,12 @@ class Client(threading.Thread):
         self.connection = None
         self.answered = 0
         self.ends = threading.Event()
+        self.is_abandoned = False  # The case has ended, and no node will answer.
         self.failure = None
 
     def connect(self):
         host, port = self.addresses[self.at]
-        self.connection = redis.Redis(host=host, port=port, socket_timeout=stored.PATIENCE_SECONDS)
+        self.connection = redis.Redis(host=host, port=port, socket_timeout=stored.PATIENCE_SECONDS, retry=None)
 
     def call(self, work):
         while True:
@@ -203,6 +201,8 @@ class Client(threading.Thread):
             except redis.BusyLoadingError:
                 raise
             except redis.ConnectionError:  # no answer: the node says that it did nothing
+                if self.is_abandoned:
+                    raise
                 self.at = (self.at + 1) % len(self.addresses)
                 self.connect()
 
@@ -218,7 +218,7 @@ class Client(threading.Thread):
     def run(self):
         try:
             self.connect()
-            while not self.ends.is_set():
+            while not self.ends.wait(PAUSE_SECONDS):
                 done = self.answered + 1
                 replies = self.call(self.work)
                 if replies != [done, done]:
@@ -236,7 +236,6 @@ class Upgrade:
         self.old, self.new, self.level = old, new, released.LEVELS[release]
         self.newer = [row for level, rows in NEWER.items() if level > self.level for row in rows]
         self.raised = None  # what is logged when there is no way back; None: there always is
-        self.passed = self.failed = 0
         ports = []
         for _ in range(3):
             ports.append(stored.nodes.free_port(ports))
@@ -244,12 +243,16 @@ class Upgrade:
         self.nodes = [stored.Node(old, port, os.path.join(root, f"node{port}"),
                                   ["--cluster", members, *OPTIONS]) for port in ports]
         self.clients = [Client(number, self.nodes) for number in range(CLIENTS)]
+        scope.on_exit(self.abandon)
 
-    def check(self, fact, text):
-        self.passed += bool(fact)
-        self.failed += not fact
-        if not fact:
-            print(f"FAILED {text}")
+    def abandon(self):
+        for node in self.nodes:
+            node.kill()
+        for client in self.clients:
+            client.is_abandoned = True
+        for client in self.clients:
+            if client.is_alive():
+                client.join()
 
     def begin(self):
         for node in self.nodes:
@@ -267,11 +270,11 @@ class Upgrade:
         stored.until(lambda: all(client.failure or client.answered >= wanted[client]
                                  for client in self.clients), f"clients get on {when}")
         for client in self.clients:
-            self.check(client.failure is None, f"no call fails {when}: {client.failure}")
+            check(client.failure is None, f"no call fails {when}: {client.failure}")
 
     def restart(self, node, program, meanwhile=lambda: None):
         """As docs/operate/upgrade.md has it."""
-        self.check(node.end(signal.SIGTERM) == 0, "a node stops as it should")
+        check(node.end(signal.SIGTERM) == 0, "a node stops as it should")
         meanwhile()
         node.command[0] = program
         node.start()
@@ -295,7 +298,7 @@ class Upgrade:
 
         self.restart(node, program, cut)
         installed = node.info("raft_snapshots_installed")
-        self.check(installed == "1", f"a snapshot of the other version is taken: {installed}")
+        check(installed == "1", f"a snapshot of the other version is taken: {installed}")
 
     def has_raised(self, node):
         return self.raised is not None and re.search(self.raised, node.log()) is not None
@@ -309,7 +312,7 @@ class Upgrade:
         """Old and new compute the digest of the whole state at one entry."""
         reply = self.nodes[0].do("RAFT", "VERIFY", stored.PATIENCE_SECONDS * 1000)
         verdict = dict(interface.pairs(reply))
-        self.check(len(verdict[b"agree"]) == 3, f"all agree {when}: {verdict}")
+        check(len(verdict[b"agree"]) == 3, f"all agree {when}: {verdict}")
 
     def find_newer(self):
         """None is left out of NEWER."""
@@ -322,25 +325,25 @@ class Upgrade:
         listed |= {f"command {words[0]}|{words[1]}".lower() for words in rows if len(words) > 1}
         missing = [what for what, value in interface.describe_commands(commands)
                    if what not in listed and "write" in value]
-        self.check(not missing, f"no row in NEWER: {missing}")
+        check(not missing, f"no row in NEWER: {missing}")
 
     def try_newer(self, is_known):
         for words, reply in self.newer:
             try:
                 got = self.nodes[0].do(*words)
-                self.check(is_known and got == reply, f"{words} answers {got}")
+                check(is_known and got == reply, f"{words} answers {got}")
             except redis.ResponseError as error:
                 # The release's cluster has search on if it knows it.
                 is_off = "." in words[0] and self.level < MODULES[b"search"]
                 refusal = MODULE_IS_OFF if is_off else "not known to all nodes"
                 expected = reply if is_known else refusal  # a str is an error
-                self.check(isinstance(expected, str) and expected in str(error), f"{words} answers {error}")
+                check(isinstance(expected, str) and expected in str(error), f"{words} answers {error}")
 
     def turn_modules_on(self):
         before = [name for name, since in MODULES.items() if since <= self.level]
         for node in self.nodes:
             listed = [module[1] for module in node.do("MODULE", "LIST")]
-            self.check(listed == before, f"the upgrade turns no module on: {listed}")
+            check(listed == before, f"the upgrade turns no module on: {listed}")
         self.nodes[0].do("CONFIG", "SET", "enabled-modules", "all")
 
     def upgrade_first(self):
@@ -375,24 +378,24 @@ class Upgrade:
         self.lead(self.nodes[2])
         self.restart_behind(self.nodes[1], self.new)
         self.go_on("with an old leader of new nodes")
-        self.check(not any(self.has_raised(node) for node in self.nodes), "an old node can stay")
+        check(not any(self.has_raised(node) for node in self.nodes), "an old node can stay")
         self.restart(self.nodes[2], self.new)
         for node in self.nodes if self.raised else ():
             stored.until(lambda at=node: self.has_raised(at), f"all are new:\n{node.log()}")
         self.go_on("with new nodes alone")
         version = self.nodes[0].do("EVAL", "return redis.REDIS_VERSION", 0)
-        self.check(version == (b"7.0.15" if self.level < 22 else b"8.6.0"), f"the reported version stays: {version}")
+        check(version == (b"7.0.15" if self.level < 22 else b"8.6.0"), f"the reported version stays: {version}")
         self.turn_modules_on()
         self.try_newer(is_known=True)
         self.find_newer()
         if self.level == 17:
             verdicts = [self.nodes[0].do("ACL", "DRYRUN", user, "FT._LIST") == b"OK" for user in SEARCH_RULES]
-            self.check(verdicts == [False, True, False], f"the rules for search apply: {verdicts}")
+            check(verdicts == [False, True, False], f"the rules for search apply: {verdicts}")
         if self.level == 18:
             verdicts = [[self.nodes[0].do("ACL", "DRYRUN", user, *line.split()) == b"OK" for user in AGGREGATION_RULES]
                         for line in ("FT.AGGREGATE i *", "FT.CURSOR READ i 1", "FT.CURSOR DEL i 1")]
-            self.check(verdicts == [[False, True, True], [False, True, True], [False, True, False]],
-                       f"the rules for aggregation apply: {verdicts}")
+            check(verdicts == [[False, True, True], [False, True, True], [False, True, False]],
+                  f"the rules for aggregation apply: {verdicts}")
 
     def try_to_go_back(self):
         """Too late: the old server says so, and harms nothing."""
@@ -402,8 +405,8 @@ class Upgrade:
         node.start()
         status = node.process.wait(timeout=stored.PATIENCE_SECONDS)
         said = node.log().splitlines()[-1]
-        self.check(status == 1 and "written by a newer" in said,
-                   f"the old server ends with {status}: {said}")
+        check(status == 1 and "written by a newer" in said,
+              f"the old server ends with {status}: {said}")
         node.command[0] = self.new
         node.start()
         node.await_serving()
@@ -414,18 +417,18 @@ class Upgrade:
             client.ends.set()
         for client in self.clients:
             client.join()
-            self.check(client.failure is None, client.failure)
+            check(client.failure is None, client.failure)
         self.verify("at the end")
         for node in self.nodes:
             node.do("RAFT", "BARRIER", stored.PATIENCE_SECONDS * 1000)
             for client in self.clients:
                 counts = (int(node.do("GET", f"{client.name}:count")),
                           node.do("LLEN", f"{client.name}:list"))
-                self.check(counts == (client.answered, client.answered),
-                           f"{client.name}: {client.answered} answered, {counts} done")
-            self.check(node.do("EXPIRETIME", "until") == FAR_S, "a date stays")
-            self.check(node.info("raft_unknown_replies") == "0", "every outcome was known")
-            self.check("differs" not in node.log(), f"no state differs:\n{node.log()}")
+                check(counts == (client.answered, client.answered),
+                      f"{client.name}: {client.answered} answered, {counts} done")
+            check(node.do("EXPIRETIME", "until") == FAR_S, "a date stays")
+            check(node.info("raft_unknown_replies") == "0", "every outcome was known")
+            check("differs" not in node.log(), f"no state differs:\n{node.log()}")
 
     def run(self):
         self.begin()
@@ -436,33 +439,13 @@ class Upgrade:
         self.finish()
 
 
-def main(arguments):
-    if len(arguments) != 3 or arguments[2] not in released.NAMES:
-        sys.exit(__doc__)
-    program, folder, release = arguments
-    new = os.path.abspath(os.environ.get("HAMOK_SERVER") or program)
-    try:
-        old = released.server(release, folder)
-    except released.Unavailable as reason:
-        print(f"*** SKIPPED, NOT TESTED: the upgrade from {release}: {reason} ***")
-        return SKIPPED
-    memory = "/dev/shm"
-    root = tempfile.mkdtemp(prefix="hamok-test-",
-                            dir=memory if os.access(memory, os.W_OK) else None)
-    upgrade = Upgrade(old, new, release, root)
-    try:
-        upgrade.run()
-    except (OSError, RuntimeError, redis.RedisError) as error:
-        upgrade.check(False, f"{type(error).__name__}: {error}")
-        for node in upgrade.nodes:
-            print(f"--- {node.address}\n{node.log()[-3000:]}")
-    finally:
-        for node in upgrade.nodes:
-            node.kill()
-        shutil.rmtree(root, ignore_errors=True)
-    print(f"{upgrade.passed} passed, {upgrade.failed} failed")
-    return 1 if upgrade.failed else 0
+def marks_of(release):
+    """Under sanitizers, the shortest and the longest way are enough."""
+    if release == RELEASES[-1]:
+        return []
+    return [pytest.mark.long] if release == RELEASES[0] else [pytest.mark.long, pytest.mark.no_sanitizers]
 
 
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+@pytest.mark.parametrize("release", [pytest.param(name, marks=marks_of(name)) for name in RELEASES])
+def test_upgrade(release):
+    Upgrade(old_releases.server(release), build.SERVER, release, scope.directory()).run()

@@ -1,20 +1,21 @@
 """Machines for tests of the package: each has an overlay of a root directory and a network namespace,
 and runs the package's unit with start-unit. Nothing outside the test's own namespaces is changed."""
+import itertools
 import os
 import re
 import shutil
 import socket
 import subprocess
-import sys
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-
+from harness import build, isolation, scope
+from harness.checks import check
+from harness.process import show_on_failure
 from harness.waits import timeout_error
 
+HERE = os.path.dirname(os.path.abspath(__file__))
 UNIT = "hamok-server.service"
 CONF = "etc/hamok/hamok.conf"
-SKIPPED = 77
 PATIENCE_SECONDS = 60
 # Reserved for tests of networks.
 ADDRESS = "198.18.0.{}"
@@ -22,22 +23,6 @@ ADDRESS = "198.18.0.{}"
 
 def run(*command, **options):
     return subprocess.run(command, check=True, **options)
-
-
-def isolate():
-    """Begins anew in namespaces of its own: what is mounted, which networks there are, what runs."""
-    if os.environ.get("HAMOK_ISOLATED") != "yes":
-        separate = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-        if subprocess.run([*separate, "true"], check=False).returncode != 0:
-            skip("namespaces can't be made")
-        os.environ["HAMOK_ISOLATED"] = "yes"
-        os.execvp(separate[0], [*separate, *sys.argv])
-    run("mount", "-t", "tmpfs", "tmpfs", "/run")  # "ip netns" has its names there
-
-
-def skip(reason):
-    print(f"*** SKIPPED, NOT TESTED: {reason} ***")
-    sys.exit(SKIPPED)
 
 
 class System:
@@ -110,11 +95,16 @@ class System:
 class Machine:
     """A system with a network of its own, on which the unit runs."""
 
-    def __init__(self, system, number):
-        self.system = system
+    numbers = itertools.count(1)
+
+    def __init__(self, work, installed):
+        number = next(self.numbers)
+        self.system = System(work, f"machine{number}", installed.root)
         self.address = ADDRESS.format(number)
         self.name = f"machine{number}"
         self.process = None
+        show_on_failure(self.system.path("service.log"))
+        scope.on_exit(self.kill)
         run("ip", "netns", "add", self.name)
         run("ip", "link", "add", f"port{number}", "type", "veth", "peer", "eth0", "netns", self.name)
         run("ip", "link", "set", f"port{number}", "master", "switch", "up")
@@ -149,7 +139,6 @@ class Machine:
                     return True
             except TimeoutError:
                 continue
-        print(self.log())
         if self.process.poll() is None:
             raise timeout_error(f"{self.name} does not become ready", [self])
         return False
@@ -164,30 +153,30 @@ class Machine:
         self.process.terminate()
         return self.process.wait(PATIENCE_SECONDS)
 
+    def kill(self):
+        if self.process is not None:
+            self.process.kill()
+            self.process.wait()
+
     def status(self):
         with open(f"/proc/{self.process.pid}/status", encoding="ascii") as file:
             return dict(line.strip().split(":\t", 1) for line in file if ":\t" in line)
 
 
-def package_of(build, name):
-    to = os.path.join(build, name)
-    shutil.rmtree(to, ignore_errors=True)
-    script = os.path.join(HERE, "..", "..", "scripts", "package")
-    return run(script, "--built", build, "--to", to, stdout=subprocess.PIPE, text=True).stdout.strip()
+def package_of_build():
+    return run(build.ROOT / "scripts/package", "--built", build.DIRECTORY, "--to", scope.directory(),
+               stdout=subprocess.PIPE, text=True).stdout.strip()
 
 
-def prepare(name):
-    """Takes PACKAGE ROOT, or BUILD, from the command line, and restarts the test in its own namespaces.
-    Returns the package, the root directory and a working directory. `name` is the directory in BUILD
-    for the package."""
-    if os.geteuid() != 0:
-        skip("needs root's rights")
-    if len(sys.argv) == 2:
-        sys.argv[1:] = [package_of(sys.argv[1], name), "/"]
-    isolate()
-    package, root = sys.argv[1:]
-    work = os.path.join(os.path.dirname(package), "systems")
-    shutil.rmtree(work, ignore_errors=True)
+def prepare():
+    """Returns the package, a working directory, and a system with the package installed.
+
+    HAMOK_PACKAGE names the package; by default it is made of the build under test. HAMOK_PACKAGE_ROOT names the root
+    directory of a system that has what the package depends on; by default it is this machine's. It is not changed."""
+    package = os.environ.get("HAMOK_PACKAGE") or package_of_build()
+    work = isolation.enter()
     run("ip", "link", "add", "switch", "type", "bridge")
     run("ip", "link", "set", "switch", "up")
-    return package, root, work
+    installed = System(work, "installed", os.environ.get("HAMOK_PACKAGE_ROOT", "/"))
+    check(installed.install(package), "the package can be installed")
+    return package, work, installed

@@ -1,23 +1,21 @@
 """Runs the manual's examples for machines with the package as they are written, and compares their
 output: installation, migration, bootstrap, backup, restore, node replacement and daily operations.
 
-usage: tests/package/test_examples.py BUILD
-
-There is no systemd here, so the test carries out the systemctl commands itself, with start-unit. Like
-test-package it needs root, changes nothing outside its own namespaces, and ends with "N passed,
-N failed" or exits with 77 (skipped)."""
+There is no systemd here, so the test carries out the systemctl commands itself, with start-unit."""
 import dataclasses
 import os
 import shutil
 import subprocess
-import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.checks import check
+import pytest
+
+from harness import scope
 from harness.examples import Section, Step, check_recovery, check_step, run_in_terminal
 from harness.waits import await_fact
-from package.machines import CONF, HERE, Machine, System, prepare
+from package.machines import CONF, Machine
 
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
 
 BACKUP = "docs/operate/backup-and-restore.md"
 CLUSTER = "docs/start/cluster.md"
@@ -30,14 +28,9 @@ FILL = """redis-cli EVAL "for i = 2, 20000 do redis.call('SET', i, i) end" 0"""
 class Site:
     """The machines a.example, b.example and so on, with the package installed."""
 
-    machine_count = 0
-
-    def __init__(self, work, installed, names):
-        self.machines = {}
-        for name in names:
-            Site.machine_count += 1
-            system = System(work, f"machine{Site.machine_count}", installed.root)
-            self.machines[name] = Machine(system, Site.machine_count)
+    def __init__(self, prepared, names):
+        _, work, installed = prepared
+        self.machines = {name: Machine(work, installed) for name in names}
         hosts = "".join(f"{machine.address} {name}.example\n" for name, machine in self.machines.items())
         for machine in self.machines.values():
             machine.system.write("etc/hosts", "127.0.0.1 localhost\n" + hosts)
@@ -46,22 +39,15 @@ class Site:
         self.exports = []  # the "export" commands so far; they apply to all shells
         self.starting = []  # machines started with --no-block
         self.redis = {}  # the processes of Redis, by machine and unit
+        scope.on_exit(self.kill_redis)
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, failure, *_):
-        for name, machine in self.machines.items():
-            if machine.process is not None:
-                self.kill(name)
-                if failure is not None:
-                    print(f"--- server log of {name}\n{machine.log()}")
+    def kill_redis(self):
         for process in self.redis.values():
             process.kill()
+            process.wait()
 
     def kill(self, name):
-        self.machines[name].process.kill()
-        self.machines[name].process.wait()
+        self.machines[name].kill()
 
     def start_redis(self, name, unit, *arguments, **options):
         machine = self.machines[name]
@@ -120,7 +106,8 @@ def on(name, steps):
             for step in steps]
 
 
-def single_node(site):
+def test_single_node(prepared):
+    site = Site(prepared, "a")
     _, first_start = Section("docs/start/install.md", "Debian package").sessions()
     site.run(first_start)
     site.expect("a", "redis-cli SET greeting hello", "OK")
@@ -131,7 +118,8 @@ def single_node(site):
     site.follow(BACKUP, "Export a stopped node's data")
 
 
-def migration(site):
+def test_migration(prepared):
+    site = Site(prepared, "a")
     machine = site.machines["a"]
     directory = machine.system.path("var/lib/redis")
     shutil.rmtree(directory, ignore_errors=True)
@@ -143,7 +131,8 @@ def migration(site):
     site.follow("docs/start/migrate-from-redis.md", "Replace a Redis on the same machine")
 
 
-def tls_cluster(site):
+def test_tls_cluster(prepared):
+    site = Site(prepared, "abc")
     section = Section(CLUSTER, "Bootstrap three nodes with TLS and users")
     create_certificates, install_certificates, start, verify = section.sessions()
     site.run(create_certificates)
@@ -207,7 +196,8 @@ def replace_dead_node(site):
     site.expect("d", "redis-cli GET greeting", '"hello"')
 
 
-def life_of_a_cluster(site):
+def test_life_of_a_cluster(prepared):
+    site = Site(prepared, "abcd")
     bootstrap = Section(CLUSTER, "Bootstrap three nodes with a password")
     site.configure("abc", bootstrap)
     site.run(bootstrap.steps())
@@ -248,7 +238,8 @@ def restore_from_witness(site):
     restore_cluster(site)
 
 
-def life_with_a_witness(site):
+def test_life_with_a_witness(prepared):
+    site = Site(prepared, "abc")
     start_redis_with_sentinels(site)
     section = Section(WITNESS, "Move from Redis Sentinel on the same three machines")
     prepare_redis, *rest = section.sessions()
@@ -260,23 +251,3 @@ def life_with_a_witness(site):
     site.expect("a", "redis-cli DBSIZE", "(integer) 20000")
     site.follow(WITNESS, "Change a node's role")
     restore_from_witness(site)
-
-
-def main():
-    if len(sys.argv) not in (2, 3):  # prepare() restarts the test with PACKAGE ROOT
-        sys.exit(__doc__)
-    package, root, work = prepare("package-examples")
-    installed = System(work, "installed", root)
-    check(installed.install(package), "the package can be installed")
-    for example, names in ((single_node, "a"), (migration, "a"), (tls_cluster, "abc"),
-                           (life_of_a_cluster, "abcd"), (life_with_a_witness, "abc")):
-        try:
-            with Site(work, installed, names) as site:
-                example(site)
-        except AssertionError as error:
-            check(False, f"{example.__name__}: {error}")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

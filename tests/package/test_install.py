@@ -1,29 +1,24 @@
 """What a person without our scripts does: git clone, meson setup, meson install. The installed server must
-need nothing of the clone, which is gone when it starts.
-
-usage: tests/package/test_install.py CHECKOUT WORK
-
-Ends with "N passed, N failed", or exits with 77 (skipped) if CHECKOUT has no history."""
+need nothing of the clone, which is gone when it starts."""
 import os
 import shutil
 import subprocess
-import sys
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
 
-from harness import nodes
+from harness import build, nodes, scope
+from harness.checks import check
+from harness.waits import PATIENCE_SECONDS
 
-SKIPPED = 77
-PATIENCE_SECONDS = 60
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.starts_first, pytest.mark.timeout(1800)]
 
 
 def run(*command, **options):
     """Quiet, unless it fails."""
     done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
                           stderr=subprocess.STDOUT, check=False, **options)
-    if done.returncode != 0:
-        sys.exit(f"{done.stdout}\n{' '.join(command)}: status {done.returncode}")
+    check(done.returncode == 0, f"{done.stdout}\n{' '.join(command)}: status {done.returncode}")
     return done.stdout
 
 
@@ -47,23 +42,11 @@ def answers(node, command, reply):
     return False
 
 
-def main():
-    if len(sys.argv) != 3:
-        sys.exit(__doc__)
-    checkout, work = sys.argv[1:]
-    if not os.path.exists(os.path.join(checkout, ".git")):
-        print("*** SKIPPED, NOT TESTED: this checkout has no history to clone ***")
-        sys.exit(SKIPPED)
-    shutil.rmtree(work, ignore_errors=True)
-    os.makedirs(work)
-    place = install(checkout, work)
-    results = []
-
-    def check(fact, text):
-        results.append(bool(fact))
-        if not fact:
-            print(f"FAILED {text}")
-
+def test_install():
+    if not (build.ROOT / ".git").exists():
+        pytest.skip("this checkout has no history to clone")
+    work = scope.directory(on_disk=True)
+    place = install(build.ROOT, work)
     for page in ("man1/hamok-server.1", "man5/hamok.conf.5"):
         check(os.path.getsize(os.path.join(place, "share", "man", page)) > 0, page)
     run(os.path.join(place, "bin", "hamok-certificates"), "tls", cwd=work)
@@ -78,11 +61,3 @@ def main():
         check(answers(others[0], "SET greeting again", b"+OK\r\n"), "the others go on")
         leader.start()
         check(answers(leader, "GET greeting", b"$5\r\nagain\r\n"), "it comes back")
-    shutil.rmtree(work)
-
-    print(f"{results.count(True)} passed, {results.count(False)} failed")
-    sys.exit(not all(results))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,31 +1,17 @@
 """The Debian package as people meet it: installed, started under its unit's restrictions, founding
 three nodes with the lines of its own hamok.conf, upgraded, removed, purged.
 
-usage: tests/package/test_package.py PACKAGE ROOT
-       tests/package/test_package.py BUILD
-
-ROOT is the root directory of a system that has what the package depends on. Nothing is changed there: what
-the test does lies above it, beside PACKAGE. With a build directory alone, the package is made of what was
-built there, and ROOT is this machine's own. The servers have networks of their own that lead nowhere else,
-and die with the test. It ends with "N passed, N failed", or exits with 77 (skipped) where the system doesn't
-let it."""
+The servers have networks of their own that lead nowhere else, and die with the test."""
 import os
 import re
 import subprocess
-import sys
 
-from package.machines import CONF, UNIT, Machine, System, prepare, run
+import pytest
 
-passed = failed = 0
+from harness.checks import check
+from package.machines import CONF, UNIT, Machine, run
 
-
-def check(fact, text):
-    global passed, failed
-    if fact:
-        passed += 1
-    else:
-        failed += 1
-        print(f"FAILED {text}", flush=True)
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
 
 
 def changed_package(package, work, version, conf_line):
@@ -45,14 +31,15 @@ def changed_package(package, work, version, conf_line):
 # --- what is tested ----------------------------------------------------------------------------------
 
 
-def test_installation(system, package):
-    check(system.install(package), "the package can be installed")
+def test_installation(prepared):
+    _, _, system = prepared
     check(system.owner(CONF) == "hamok 640", f"others can't read {CONF}: {system.owner(CONF)}")
     check(system.owner("var/lib/hamok") == "hamok 750", "the data directory is the server's")
     symbols = subprocess.run(["nm", system.path("usr/bin/hamok-server")], text=True,
                              capture_output=True, check=False).stdout
     # Link-time optimization can make a static function global, and add a suffix.
-    check(re.search(r" [tT] on_fault(\.lto_priv\.\d+)?\n", symbols), "the program has the symbols that its crash report needs")
+    check(re.search(r" [tT] on_fault(\.lto_priv\.\d+)?\n", symbols),
+          "the program has the symbols that its crash report needs")
     check(os.access(system.path("usr/bin/hamok-certificates"), os.X_OK), "the certificate helper")
     check(os.path.exists(system.path("usr/share/doc/hamok-server/docs/start/cluster.md")), "the manual")
     asked = system.asked()
@@ -64,12 +51,9 @@ def test_installation(system, package):
     check(verified.returncode == 0 and not about, f"systemd-analyze verify: {verified.stderr}")
 
 
-def test_one_node(machine):
+def check_one_node(machine):
     machine.start()
-    serves = machine.await_ready()
-    check(serves, "one node serves under the unit's restrictions")
-    if not serves:
-        sys.exit("nothing more can be tested")
+    check(machine.await_ready(), "one node serves under the unit's restrictions")
     status = machine.status()
     check(status["Seccomp"] == "2" and status["NoNewPrivs"] == "1" and int(status["CapBnd"], 16) == 0
           and "0" not in status["Uid"].split(), f"the restrictions are in force: {status}")
@@ -85,9 +69,11 @@ def test_one_node(machine):
         check(words not in machine.log(), f"nothing it wants is refused: {machine.log()}")
 
 
-def test_upgrade(machine, package, work):
+def test_upgrade_and_removal(prepared):
     """The second version brings another hamok.conf, which has not been edited yet; the third one meets
     an edited one."""
+    package, work, installed = prepared
+    machine = Machine(work, installed)
     system = machine.system
     shipped = system.read(CONF)
     newer = changed_package(package, work, "2", "# Of version 2.\n")
@@ -97,7 +83,7 @@ def test_upgrade(machine, package, work):
           f"it restarts a server that runs, and nothing else: {asked}")
     check(system.read(CONF) == shipped + "# Of version 2.\n", "it brings its hamok.conf")
     check(system.owner(CONF) == "hamok 640", "which others can't read either")
-    test_one_node(machine)
+    check_one_node(machine)
     edited = system.read(CONF)
     newest = changed_package(newer, work, "3", "")
     check(system.install(newest), "another upgrade, without a question")
@@ -105,10 +91,10 @@ def test_upgrade(machine, package, work):
     machine.start()
     check(machine.await_ready() and machine.ask("get", "greeting") == "hello", "and the data")
     check(machine.stop() == 0, "the upgraded one stops")
-    return newest
+    check_removal(system, newest)
 
 
-def test_removal(system, package):
+def check_removal(system, package):
     check(system.run("dpkg", "--remove", "--no-triggers", "hamok-server"), "the package can be removed")
     check(f"stop {UNIT}" in system.asked(), "the server is stopped")
     check(not os.path.exists(system.path("usr/bin/hamok-server")), "the program goes")
@@ -132,7 +118,9 @@ def use_section(system, title, words):
     system.write(CONF, head + found + part + rule + others)
 
 
-def test_three_nodes(machines):
+def test_three_nodes(prepared):
+    _, work, installed = prepared
+    machines = [Machine(work, installed) for _ in range(3)]
     names = "".join(f"{machine.address} {name}.example\n" for machine, name in zip(machines, "abc"))
     password = ["-a", "sesame", "--no-auth-warning"]
     for machine in machines:
@@ -145,24 +133,3 @@ def test_three_nodes(machines):
     check({machine.ask(*password, "get", "nodes") for machine in machines} == {"3"},
           "all see all writes")
     check([machine.stop() for machine in machines] == [0, 0, 0], "they stop")
-
-
-def main():
-    if len(sys.argv) not in (2, 3):
-        sys.exit(__doc__)
-    package, root, work = prepare("package")
-
-    installed = System(work, "installed", root)
-    test_installation(installed, package)
-    test_three_nodes([Machine(System(work, f"three{number}", installed.root), number)
-                      for number in (1, 2, 3)])
-    alone = Machine(System(work, "alone", installed.root), 4)
-    newest = test_upgrade(alone, package, work)
-    test_removal(alone.system, newest)
-
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(failed > 0)
-
-
-if __name__ == "__main__":
-    main()

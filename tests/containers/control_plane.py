@@ -1,4 +1,4 @@
-"""A Kubernetes control plane on loopback. Call this only after runtime.isolate(), which also ends its processes."""
+"""A Kubernetes control plane on loopback. Call this only after isolation.enter()."""
 import http.client
 import json
 import os
@@ -8,8 +8,8 @@ import subprocess
 import time
 
 from containers.runtime import ROOT
-from versions import released
-
+from harness.process import Process
+from versions import old_releases
 
 PROGRAMS = ["etcd", "helm", "kube-apiserver", "kubectl"]
 CHART = ROOT / "scripts/helm/hamok"
@@ -23,7 +23,7 @@ def old_chart(work):
     """Unpacks the chart of OLD_RELEASE, and returns its path."""
     sources = work / OLD_RELEASE
     if not sources.exists():
-        released.unpack_sources(OLD_RELEASE, sources)
+        old_releases.unpack_sources(OLD_RELEASE, sources)
     return sources / CHART.relative_to(ROOT)
 
 
@@ -59,9 +59,9 @@ class ControlPlane:
             f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "warn")}}})
 
     def start(self, program, *arguments):
-        with open(self.directory / f"{program}.log", "wb") as log:
-            process = subprocess.Popen([program, *arguments], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.processes.append(process)
+        server = Process([program, *arguments], self.directory / f"{program}.log")
+        server.start()
+        self.processes.append(server.process)
 
     def await_start(self):
         deadline = time.monotonic() + START_SECONDS

@@ -13,6 +13,7 @@ import traceback
 
 from containers.network import Host, Network
 from containers.runtime import NO_PRIVILEGES, Container
+from harness import scope
 
 CORE = "/api/v1/namespaces/default"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
@@ -30,19 +31,24 @@ KUBECTL_FUNCTION = """kubectl() {{
 
 
 class Probe:
-    """An HTTP probe. `verdict` is True after a success, and False after enough failures in a row."""
+    """An HTTP probe. `verdict` is True after a success, and False after enough failures in a row.
+
+    Until its first success, it also runs between its periods. Such a run counts only if it succeeds."""
 
     def __init__(self, spec, ports, address):
         self.spec, self.address = spec, address
         self.port = ports[spec["httpGet"]["port"]]
         self.verdict = None
+        self.has_ever_passed = False
         self.failures = 0
         self.due = 0
 
     def run_if_due(self):
-        if time.monotonic() < self.due:
+        is_due = time.monotonic() >= self.due
+        if self.has_ever_passed and not is_due:
             return
-        self.due = time.monotonic() + self.spec["periodSeconds"]
+        if is_due:
+            self.due = time.monotonic() + self.spec["periodSeconds"]
         connection = http.client.HTTPConnection(self.address, self.port, timeout=self.spec["timeoutSeconds"])
         try:
             connection.request("GET", self.spec["httpGet"]["path"])
@@ -50,7 +56,8 @@ class Probe:
         except (OSError, http.client.HTTPException):
             has_passed = False
         connection.close()
-        self.failures = 0 if has_passed else self.failures + 1
+        self.has_ever_passed |= has_passed
+        self.failures = 0 if has_passed else self.failures + is_due
         if has_passed or self.failures >= self.spec["failureThreshold"]:
             self.verdict = has_passed
 
@@ -198,7 +205,13 @@ class Kubelet(threading.Thread):
         self.servers = {}
         self.publishes_names = True
         api.call("POST", "/api/v1/nodes", {"metadata": {"name": NODE}})
+        self.stopping = threading.Event()
         self.start()
+        scope.on_exit(self.stop)
+
+    def stop(self):
+        self.stopping.set()
+        self.join()
 
     def volume(self, claim):
         return self.work / "volumes" / self.api.get(f"{CORE}/persistentvolumeclaims/{claim}")["metadata"]["uid"]
@@ -238,7 +251,6 @@ class Kubelet(threading.Thread):
         self.network.records = records
 
     def run(self):
-        while True:
+        while not self.stopping.wait(POLL_SECONDS):
             self.sync_pods()
             self.sync_names()
-            time.sleep(POLL_SECONDS)

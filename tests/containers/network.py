@@ -16,7 +16,7 @@ def ip(*arguments):
 
 
 class Network:
-    """Call this only after runtime.isolate(). `records` maps DNS names to lists of addresses."""
+    """Call this only after isolation.enter(). `records` maps DNS names to lists of addresses."""
 
     def __init__(self, work, resolver_lines=""):
         self.work = work

@@ -1,18 +1,26 @@
 """Builds the container image and runs it under Podman, with a store that only the test uses."""
-import atexit
+import contextlib
+import fcntl
 import hashlib
 import json
 import os
 import pathlib
 import shutil
 import subprocess
-import sys
-import tempfile
+import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+import pytest
 
+from harness import build, isolation, scope
+from harness.process import show_on_failure
 from package import machines
 
+ROOT = build.ROOT
+CACHE = build.DIRECTORY / "containers"
+MARKS = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.isolated, pytest.mark.starts_first,
+         pytest.mark.timeout(1800)]
+# Each call of Podman takes much CPU time, so a loop must not repeat one at once.
+RETRY_SECONDS = 0.3
 # Podman's default limits exceed what a sandbox may allow. The relative cgroup parent keeps each container within the
 # limits of the test itself, and leaves no cgroup behind.
 RUN_OPTIONS = ["--ulimit=nofile=10240:10240", "--ulimit=nproc=1024:1024", "--cgroup-parent=.", "--cgroups=no-conmon",
@@ -21,56 +29,49 @@ NO_PRIVILEGES = ["--cap-drop=ALL", "--security-opt=no-new-privileges"]
 
 
 def require(*programs):
-    """Skips the test unless it runs as root and has these programs."""
-    if os.geteuid() != 0:
-        machines.skip("needs root")
+    """Skips the test unless it has these programs. Only for an isolated file: it changes PATH."""
     tools = os.environ.get("HAMOK_CONTAINER_TOOLS")
     if tools:
         os.environ["PATH"] = f"{tools}:{os.environ['PATH']}"
     missing = [program for program in programs if shutil.which(program) is None]
     if missing:
-        machines.skip(f"needs {', '.join(missing)}: see tests/containers/README.md")
+        pytest.skip(f"needs {', '.join(missing)}: see tests/containers/README.md")
 
 
-def fork_init():
-    """Returns in a child. Process 1 stays behind to reap orphans, because Podman takes a zombie for a live process."""
-    test = os.fork()
-    while test != 0:
-        pid, status = os.wait()
-        if pid == test:
-            os._exit(os.waitstatus_to_exitcode(status))
+@contextlib.contextmanager
+def locked(name):
+    with open(CACHE / f"{name}.lock", "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
-def isolate():
-    """Restarts the test in its own namespaces. Returns a directory that disappears with them."""
-    machines.isolate()
-    fork_init()
-    machines.run("ip", "link", "set", "lo", "up")
-    work = pathlib.Path(tempfile.mkdtemp(dir="/run"))
-    work.chmod(0o755)
-    return work
-
-
-def build_archive(cache, server):
+def run_image_script(archive, server):
     """Runs scripts/image with a store of its own, which keeps the base system and the layers between runs."""
-    cache.mkdir(parents=True, exist_ok=True)
-    inputs = [ROOT / "scripts/image", *(ROOT / "scripts/container").glob("*"), *([server] if server else [])]
+    with locked("store"):
+        storage = CACHE / "storage.conf"
+        storage.write_text(f'[storage]\ndriver = "vfs"\ngraphroot = "{CACHE}/store"\nrunroot = "{CACHE}/run"\n')
+        environment = dict(os.environ, CONTAINERS_STORAGE_CONF=str(storage), BUILDAH_ISOLATION="chroot")
+        done = subprocess.run([ROOT / "scripts/image", "--debootstrap", "--archive", archive,
+                               *(["--server", server] if server else [])], env=environment, check=False,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        assert done.returncode == 0, done.stdout
+        machines.run("buildah", "rmi", "--prune", env=environment, stdout=subprocess.DEVNULL)
+    return archive
+
+
+def build_archive():
+    """The image with the server under test. It is built again only if its inputs have changed."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    inputs = [ROOT / "scripts/image", *(ROOT / "scripts/container").glob("*"), build.SERVER]
     digest = hashlib.sha256(b"".join(pathlib.Path(path).read_bytes() for path in sorted(map(str, inputs))
                                      if os.path.isfile(path))).hexdigest()
-    stamp = cache / "image.inputs"
-    if server and stamp.exists() and stamp.read_text() == digest:
-        return
-    stamp.unlink(missing_ok=True)
-    storage = cache / "storage.conf"
-    storage.write_text(f'[storage]\ndriver = "vfs"\ngraphroot = "{cache}/store"\nrunroot = "{cache}/run"\n')
-    environment = dict(os.environ, CONTAINERS_STORAGE_CONF=str(storage), BUILDAH_ISOLATION="chroot")
-    done = subprocess.run([ROOT / "scripts/image", "--debootstrap", "--archive", cache / "image.tar",
-                           *(["--server", server] if server else [])], env=environment, check=False,
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    if done.returncode != 0:
-        sys.exit(done.stdout)
-    machines.run("buildah", "rmi", "--prune", env=environment, stdout=subprocess.DEVNULL)
-    stamp.write_text(digest)
+    archive, stamp = CACHE / "image.tar", CACHE / "image.inputs"
+    with locked("image"):
+        if not stamp.exists() or stamp.read_text() != digest:
+            stamp.unlink(missing_ok=True)
+            run_image_script(archive, build.SERVER)
+            stamp.write_text(digest)
+    return archive
 
 
 def run_podman(*arguments, seconds=machines.PATIENCE_SECONDS):
@@ -109,20 +110,20 @@ def configure_podman(work):
 def require_podman_to(*arguments):
     done = run_podman(*arguments)
     if done.returncode != 0:
-        machines.skip(f"podman {arguments[0]} fails on this machine: {done.stdout.strip()}")
+        pytest.skip(f"podman {arguments[0]} fails on this machine: {done.stdout.strip()}")
 
 
-def prepare(cache, server, *programs):
+def prepare(*programs, compiles=False):
     """Builds the image while the apt mirror is reachable, then isolates the test. Returns (image, directory)."""
     require("buildah", "debootstrap", "podman", "runc", *programs)
-    cache = pathlib.Path(cache).resolve()
-    if os.environ.get("HAMOK_ISOLATED") != "yes":
-        build_archive(cache, server)
-    work = isolate()
+    archive = build_archive()  # This comes first in any case, so that no other test waits for the compiler.
+    if compiles:
+        archive = run_image_script(CACHE / "compiled.tar", None)
+    work = isolation.enter()
     configure_podman(work)
     require_podman_to("info")
-    atexit.register(remove_containers)
-    image = Image(cache / "image.tar")
+    scope.on_exit(remove_containers)
+    image = Image(archive)
     require_podman_to("run", *RUN_OPTIONS, "--rm", "--network=none", "--entrypoint=/bin/true", image.name)
     return image, work
 
@@ -172,7 +173,9 @@ class Container:
             options += [f"--volume={source}:{target}:{mode}" for target, source in mounts.items()]
         # Warnings come before the id.
         self.id = podman("run", "--detach", *options, image.name, *arguments).split()[-1]
-        self.pid = self.state()["Pid"]
+        (description,) = json.loads(podman("inspect", self.id))
+        self.pid = description["State"]["Pid"]
+        show_on_failure(description["HostConfig"]["LogConfig"]["Path"])
 
     def state(self):
         return json.loads(podman("inspect", self.id))[0]["State"]
@@ -198,7 +201,10 @@ class Container:
 
     def is_healthy(self):
         """Runs the image's health check once."""
-        return run_podman("healthcheck", "run", self.id).returncode == 0
+        has_passed = run_podman("healthcheck", "run", self.id).returncode == 0
+        if not has_passed:
+            time.sleep(RETRY_SECONDS)
+        return has_passed
 
     def wait(self):
         """Returns the exit status."""

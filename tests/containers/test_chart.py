@@ -1,15 +1,16 @@
-"""Checks the Helm chart with helm lint and a real kube-apiserver, with each of its options.
-
-usage: tests/containers/test_chart.py"""
+"""Checks the Helm chart with helm lint and a real kube-apiserver, with each of its options."""
 import json
 import subprocess
-import sys
+
+import pytest
 
 from containers import runtime
 from containers.control_plane import CHART, PROGRAMS, ControlPlane, old_chart
+from harness import isolation
 from harness.checks import check, expect
 from harness.waits import await_fact
 
+pytestmark = runtime.MARKS
 
 IMAGE = {"image": {"repository": "localhost/hamok"}}
 EVERYTHING = {
@@ -95,6 +96,22 @@ def define_operator_kinds(api):
             "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"kind": kind, "plural": plural},
                      "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
         await_fact(lambda plural=plural: run("kubectl", "get", plural).returncode == 0, f"{kind} is defined")
+
+
+@pytest.fixture(scope="module", autouse=True)
+def work():
+    runtime.require(*PROGRAMS)
+    path = isolation.enter()
+    define_operator_kinds(ControlPlane(path))
+    return path
+
+
+@pytest.fixture(scope="module")
+def archive(work):
+    packaged = run("helm", "package", CHART, "--destination", work)
+    check(packaged.returncode == 0, f"helm package: {packaged.stderr}")
+    (path,) = work.glob("hamok-*.tgz")
+    return path
 
 
 def validate(manifests):
@@ -216,7 +233,7 @@ def check_standalone(objects, port, directives):
         expect(6380 in ports, 6379 in ports, "the NetworkPolicy treats both ports alike")
 
 
-def check_witness_is_fixed():
+def test_witness_is_fixed():
     for name, enabled in (("hamok-with", True), ("hamok-without", False)):
         for verb in ("install", "upgrade"):
             done = helm(verb, name, CHART, values={"witness": {"enabled": enabled}})
@@ -225,7 +242,7 @@ def check_witness_is_fixed():
         check(done.returncode != 0 and "witness.enabled cannot change" in done.stderr, f"{name}: {done.stderr}")
 
 
-def check_announce_as_master():
+def test_announce_as_master():
     def is_set(text):
         return "announce-as-master yes" in text
 
@@ -250,7 +267,7 @@ def check_announce_as_master():
         check(not release("upgrade", "hamok-new", {}), "an upgrade of an older release does not add it")
 
 
-def check_restarts():
+def test_restarts():
     """An upgrade restarts the pods if it changes their template."""
     def release(values):
         done = helm("upgrade", "--install", "--no-hooks", "hamok-edited", CHART, values=values)
@@ -270,7 +287,7 @@ def check_restarts():
     check(release(own_secret) != before, "a new password in the user's Secret restarts the pods")
 
 
-def check_shards_are_kept(work):
+def test_shards_are_kept(work):
     """No controller runs, so the Job never succeeds."""
     name = "hamok-kept"
 
@@ -309,46 +326,36 @@ def check_shards_are_kept(work):
     expect_shards(run("helm", "uninstall", name), 0, "helm uninstall")
 
 
-def main():
-    runtime.require(*PROGRAMS)
-    work = runtime.isolate()
-    define_operator_kinds(ControlPlane(work))
-    packaged = run("helm", "package", CHART, "--destination", work)
-    check(packaged.returncode == 0, f"helm package: {packaged.stderr}")
-    (archive,) = work.glob("hamok-*.tgz")
+@pytest.mark.parametrize("values, kinds", ACCEPTED, ids=[
+    "defaults", "one_replica", "maintenance", "everything", "sharded", "witness", "sharded_witnesses", "standalone",
+    "main_port", "maintenance_shards"])
+def test_accepted(archive, values, kinds):
+    linted = helm("lint", "--strict", CHART, values=values)
+    check(linted.returncode == 0, f"helm lint with {values}: {linted.stdout}{linted.stderr}")
+    rendered = helm("template", "hamok", archive, values=values)
+    validated = validate(rendered.stdout)
+    check(rendered.returncode == validated.returncode == 0, f"{values}: {rendered.stderr}{validated.stderr}")
+    objects = list(objects_in(validated.stdout))
+    expect(sorted(each["kind"] for each in objects), sorted(BASIC + kinds), f"the objects for {values}")
+    if values in (EVERYTHING, SHARDED, SHARDED_WITNESSES):
+        check_everything(objects)
+    if values in (SHARDED, WITNESS, SHARDED_WITNESSES):
+        check_selectors(objects)
+    if values is SHARDED_WITNESSES:
+        check_witnesses(objects)
+    if values is STANDALONE:
+        check_standalone(objects, 6380, ["standalone-tls-port 6380"])
+    if values is MAIN_PORT:
+        check_standalone(objects, 6379, ["port-mode standalone", "cluster-client-port 6380"])
 
-    for values, kinds in ACCEPTED:
-        linted = helm("lint", "--strict", CHART, values=values)
-        check(linted.returncode == 0, f"helm lint with {values}: {linted.stdout}{linted.stderr}")
-        rendered = helm("template", "hamok", archive, values=values)
-        validated = validate(rendered.stdout)
-        check(rendered.returncode == validated.returncode == 0, f"{values}: {rendered.stderr}{validated.stderr}")
-        objects = list(objects_in(validated.stdout))
-        expect(sorted(each["kind"] for each in objects), sorted(BASIC + kinds), f"the objects for {values}")
-        if values in (EVERYTHING, SHARDED, SHARDED_WITNESSES):
-            check_everything(objects)
-        if values in (SHARDED, WITNESS, SHARDED_WITNESSES):
-            check_selectors(objects)
-        if values is SHARDED_WITNESSES:
-            check_witnesses(objects)
-        if values is STANDALONE:
-            check_standalone(objects, 6380, ["standalone-tls-port 6380"])
-        if values is MAIN_PORT:
-            check_standalone(objects, 6379, ["port-mode standalone", "cluster-client-port 6380"])
 
+def test_validation():
     manifests = helm("template", "hamok", CHART, values={}).stdout
     for right, wrong in (("periodSeconds", "periodSecond"), ("runAsNonRoot: true", "runAsNonRoot: false")):
         check(validate(manifests.replace(right, wrong)).returncode != 0, f"the validation notices {wrong}")
 
+
+def test_rejected():
     for values, error in REJECTED:
         rendered = helm("template", "hamok", CHART, values=values)
         check(rendered.returncode != 0 and error in rendered.stderr, f"{values} is rejected: {rendered.stderr}")
-    check_announce_as_master()
-    check_witness_is_fixed()
-    check_restarts()
-    check_shards_are_kept(work)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

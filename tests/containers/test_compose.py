@@ -1,10 +1,7 @@
-"""Starts the services of the Compose file under Podman, as docker-compose resolves them, and follows the manual.
-
-usage: tests/containers/test_compose.py CACHE SERVER"""
+"""Starts the services of the Compose file under Podman, as docker-compose resolves them, and follows the manual."""
 import json
 import pathlib
 import shutil
-import sys
 
 from containers import runtime
 from containers.network import Host, Network
@@ -15,6 +12,7 @@ from harness.connection import Connection
 from harness.examples import Section
 from harness.waits import await_fact
 
+pytestmark = runtime.MARKS
 
 PAGE = "docs/start/docker.md"
 # The fields of a service that this test carries out or checks. Any other would be ignored unnoticed.
@@ -116,10 +114,8 @@ def run_with_witness(project, terminal, password):
             project.await_healthy(name)
 
 
-def main():
-    if len(sys.argv) != 3:
-        sys.exit(__doc__)
-    image, work = runtime.prepare(sys.argv[1], sys.argv[2], "docker-compose")
+def test_compose():
+    image, work = runtime.prepare("docker-compose")
     (work / "scripts/container").mkdir(parents=True)
     for name in ("compose.yaml", "compose.witness.yaml"):
         shutil.copy(runtime.ROOT / "scripts/container" / name, work / "scripts/container")
@@ -167,11 +163,3 @@ def main():
         project.await_healthy(*names)
     run_with_witness(project, terminal, password)
     edit_and_restart(project)
-    status = finish()
-    if status != 0:
-        print(*(container.log() for container in project.containers.values()), sep="\n---\n")
-    return status
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,25 +1,22 @@
-"""The image's entry point and health check as plain scripts, with a real server and without a container.
-
-usage: tests/containers/test_entrypoint.py SERVER [--case NAME]..."""
+"""The image's entry point and health check as plain scripts, with a real server and without a container."""
 import contextlib
-import functools
 import os
 import pathlib
 import re
 import ssl
 import subprocess
-import sys
-import tempfile
 
-from containers.runtime import ROOT
-from harness import nodes
+import pytest
+
+from harness import build, nodes, scope
+from harness.build import ROOT
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.process import die_with_parent
+from harness.process import die_with_parent, show_on_failure
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-import cases
+pytestmark = pytest.mark.no_sanitizers
 
 ENTRYPOINT = ROOT / "scripts/container/docker-entrypoint.sh"
 HEALTHCHECK = ROOT / "scripts/container/hamok-healthcheck"
@@ -90,22 +87,17 @@ def output_of(directory, arguments, **environment):
     return process.communicate()[0].rstrip("\n"), process.returncode
 
 
-def in_directory(case):
-    """Gives the case a directory whose hamok-server and redis-server only print their arguments."""
-    @functools.wraps(case)
-    def run(program):
-        with tempfile.TemporaryDirectory() as path:
-            directory = pathlib.Path(path).resolve()
-            directory.chmod(0o755)
-            for name in ("hamok-server", "redis-server"):
-                (directory / name).write_text(f'#!/bin/bash\nset -- {name} "$@"\nIFS="|"\necho "$*"\n')
-                (directory / name).chmod(0o755)
-            case(program, directory)
-    return run
+@pytest.fixture
+def directory(directory):
+    """Its hamok-server and redis-server only print their arguments."""
+    directory.chmod(0o755)
+    for name in ("hamok-server", "redis-server"):
+        (directory / name).write_text(f'#!/bin/bash\nset -- {name} "$@"\nIFS="|"\necho "$*"\n')
+        (directory / name).chmod(0o755)
+    return directory.resolve()
 
 
-@in_directory
-def commands(_, directory):
+def test_commands(directory):
     for arguments, command in COMMANDS:
         expect(output_of(directory, arguments), (command, 0), f"arguments {arguments}")
     output, status = output_of(directory, [], REDIS_PASSWORD="secret", REDIS_PASSWORD_FILE="file")
@@ -124,14 +116,12 @@ def commands(_, directory):
         expect(output_of(directory, show, **environment), (defaults, 0), f"defaults with {environment}")
 
 
-@in_directory
-def flags(_, directory):
+def test_flags(directory):
     for environment, arguments, wanted in FLAGS:
         expect(output_of(directory, arguments, **environment), (f"hamok-server|{wanted}", 0), f"{environment}")
 
 
-@in_directory
-def refusals(_, directory):
+def test_refusals(directory):
     for environment in REFUSED:
         output, status = output_of(directory, [], **environment)
         check(status == 1 and all(name in output for name in environment) and "secret" not in output,
@@ -141,8 +131,7 @@ def refusals(_, directory):
         check(status == 1 and f"{command} asks for" in output, output)
 
 
-@in_directory
-def warnings(_, directory):
+def test_warnings(directory):
     def expect_warning(text, *arguments, **environment):
         output, status = output_of(directory, arguments, **environment)
         check(status == 0 and text in output, f"{arguments} with {environment}: {output}")
@@ -155,21 +144,24 @@ def warnings(_, directory):
 
 
 @contextlib.contextmanager
-def server(program, *arguments, context=None, **environment):
+def server(*arguments, context=None, **environment):
     """Yields a connection to a server that the entry point has started. `context` is for TLS."""
     port = int(environment.get("REDIS_PORT_NUMBER") or nodes.free_port([]))
-    with tempfile.TemporaryDirectory() as directory:
-        environment = {"HAMOK_HTTP_PORT": "0", "SKIP_DROP_PRIVS": "1", "REDIS_PORT_NUMBER": port,
-                       "REDIS_ALLOW_REMOTE_CONNECTIONS": "no", "PATH": os.environ["PATH"], **environment}
-        process = subprocess.Popen([ENTRYPOINT, program, *map(str, arguments)], cwd=directory,
+    directory, log_path = scope.directory(), os.path.join(scope.directory(), "server.log")
+    environment = {"HAMOK_HTTP_PORT": "0", "SKIP_DROP_PRIVS": "1", "REDIS_PORT_NUMBER": port,
+                   "REDIS_ALLOW_REMOTE_CONNECTIONS": "no", "PATH": os.environ["PATH"], **environment}
+    show_on_failure(log_path)
+    with open(log_path, "wb") as log:
+        process = subprocess.Popen([ENTRYPOINT, build.SERVER, *map(str, arguments)], cwd=directory,
                                    env={name: str(value) for name, value in environment.items()},
-                                   stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
-        try:
-            await_fact(lambda: process.poll() is not None or not nodes.is_free(port), "the server listens")
-            yield Connection(("127.0.0.1", port), context)
-        finally:
-            process.kill()
-            process.wait()
+                                   stdout=log, stderr=log, preexec_fn=die_with_parent)
+    try:
+        await_fact(lambda: process.poll() is not None or not nodes.is_free(port), "the server listens")
+        with Connection(("127.0.0.1", port), context) as connection:
+            yield connection
+    finally:
+        process.kill()
+        process.wait()
 
 
 def authenticate(connection, password):
@@ -177,11 +169,10 @@ def authenticate(connection, password):
     return connection.do("AUTH", password)
 
 
-@in_directory
-def defaults(program, directory):
+def test_defaults(directory):
     configuration = directory / "redis.conf"
     configuration.write_text("maxclients 20\ntimeout 20\n")
-    with server(program, configuration, "--timeout", 30, REDIS_PASSWORD=AWKWARD_PASSWORD,
+    with server(configuration, "--timeout", 30, REDIS_PASSWORD=AWKWARD_PASSWORD,
                 HAMOK_DEFAULTS="hz 11\nmaxclients 10\ntimeout 10") as connection:
         check(connection.do("GET", "key").startswith("-NOAUTH"), "REDIS_PASSWORD sets a password")
         expect(authenticate(connection, AWKWARD_PASSWORD), "+OK", "the password arrives unchanged")
@@ -189,19 +180,19 @@ def defaults(program, directory):
             expect(connection.do("CONFIG", "GET", name), [name, value], "the later source wins")
 
     for password in ("first", "second"):
-        with server(program, configuration, REDIS_PASSWORD=password) as connection:
+        with server(configuration, REDIS_PASSWORD=password) as connection:
             expect(authenticate(connection, password), "+OK", "CONFIG REWRITE does not copy the password")
             expect(connection.do("CONFIG", "REWRITE"), "+OK", "CONFIG REWRITE")
         # The next server has another port and directory.
         configuration.write_text(re.sub(r"(?m)^(port|dir) .*", "", configuration.read_text()))
 
     (directory / "password").write_text("from a file\n")
-    with server(program, REDIS_PASSWORD_FILE=str(directory / "password")) as connection:
+    with server(REDIS_PASSWORD_FILE=str(directory / "password")) as connection:
         expect(authenticate(connection, "from a file"), "+OK", "REDIS_PASSWORD_FILE")
-    with server(program, "--requirepass", "argument", REDIS_PASSWORD_FILE=str(directory / "password")) as connection:
+    with server("--requirepass", "argument", REDIS_PASSWORD_FILE=str(directory / "password")) as connection:
         expect(authenticate(connection, "argument"), "+OK", "--requirepass overrides REDIS_PASSWORD_FILE")
 
-    done = subprocess.run([program], env={"HAMOK_DEFAULTS": "hz 11\nno-such-directive 1"}, cwd=directory,
+    done = subprocess.run([build.SERVER], env={"HAMOK_DEFAULTS": "hz 11\nno-such-directive 1"}, cwd=directory,
                           capture_output=True, text=True, check=False, timeout=PATIENCE_SECONDS)
     check(done.returncode == 1 and "HAMOK_DEFAULTS, at line 2" in done.stderr, f"a bad default: {done.stderr}")
 
@@ -211,8 +202,7 @@ def setting(connection, name):
     return connection.do("CONFIG", "GET", name)[1]
 
 
-@in_directory
-def passwords_and_users(program, directory):
+def test_passwords_and_users(directory):
     for name, text in (("password", "sesame"), ("users.acl", "user default on >sesame ~* +@all"),
                        ("overrides.conf", "requirepass sesame")):
         (directory / name).write_text(f"{text}\n")
@@ -220,15 +210,15 @@ def passwords_and_users(program, directory):
                         ("VALKEY_EXTRA_FLAGS", "--user default on >sesame ~* +@all"), ("VALKEY_PASSWORD", "sesame"),
                         ("VALKEY_PASSWORD_FILE", directory / "password"), ("REDIS_ACLFILE", directory / "users.acl"),
                         ("REDIS_OVERRIDES_FILE", directory / "overrides.conf")):
-        with server(program, ALLOW_EMPTY_PASSWORD="no", **{name: value}) as connection:
+        with server(ALLOW_EMPTY_PASSWORD="no", **{name: value}) as connection:
             await_fact(lambda: str(connection.do("GET", "key")).startswith("-NOAUTH"), f"{name} closes the server")
             expect(authenticate(connection, "sesame"), "+OK", name)
             shown = pathlib.Path(f"/proc/{connection.info('process_id')}/cmdline").read_text()
             check("sesame" not in shown, f"ps does not show the password of {name}")
 
 
-def settings(program):
-    with server(program, "--rename-command", "flushall", "", REDIS_DISABLE_COMMANDS="FLUSHDB, FLUSHALL",
+def test_settings():
+    with server("--rename-command", "flushall", "", REDIS_DISABLE_COMMANDS="FLUSHDB, FLUSHALL",
                 VALKEY_RDB_POLICY="900#1 60#5", REDIS_IO_THREADS=2,
                 REDIS_AOF_ENABLED="yes", REDIS_TLS_ENABLED="no", REDISEARCH_ARGS="MAXSEARCHRESULTS 5",
                 REDISTIMESERIES_ARGS="RETENTION_POLICY=20", **SERVICE_LINKS) as connection:
@@ -240,16 +230,14 @@ def settings(program):
             check(connection.do(command).startswith("-ERR unknown command"), f"{command} is disabled")
 
 
-@in_directory
-def data_directory(program, directory):
+def test_data_directory(directory):
     (directory / "included.conf").write_text(f"dir {directory}/own\n")
     for arguments, wanted in (([], directory), (["--include", directory / "included.conf"], directory / "own")):
-        with server(program, *arguments, REDIS_DATA_DIR=directory) as connection:
+        with server(*arguments, REDIS_DATA_DIR=directory) as connection:
             expect(setting(connection, "dir"), str(wanted), f"the directory with {arguments}")
 
 
-@in_directory
-def tls(program, directory):
+def test_tls(directory):
     certificate, key = directory / "tls.crt", directory / "tls.key"
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-subj", "/CN=localhost",
                     "-passout", "pass:phrase", "-out", certificate, "-keyout", key], capture_output=True, check=True)
@@ -258,39 +246,39 @@ def tls(program, directory):
     port = nodes.free_port([])
     environment = {"REDIS_TLS_ENABLED": "yes", "REDIS_TLS_CERT_FILE": certificate, "REDIS_TLS_KEY_FILE": key,
                    "REDIS_TLS_KEY_FILE_PASS": "phrase", "REDIS_TLS_CA_FILE": certificate}
-    with server(program, context=context, REDIS_PORT_NUMBER=port, REDIS_TLS_PORT_NUMBER=port, **environment) as client:
+    with server(context=context, REDIS_PORT_NUMBER=port, REDIS_TLS_PORT_NUMBER=port, **environment) as client:
         expect([setting(client, "port"), setting(client, "tls-auth-clients")], ["0", "yes"], "TLS only")
     port = nodes.free_port([])
-    with server(program, REDIS_TLS_PORT=port, VALKEY_TLS_AUTH_CLIENTS="no", **environment) as client:
+    with server(REDIS_TLS_PORT=port, VALKEY_TLS_AUTH_CLIENTS="no", **environment) as client:
         expect([setting(client, "tls-port"), setting(client, "tls-auth-clients")], [str(port), "no"], "both ports")
 
 
-def replica(program):
+def test_replica():
     with RedisServer("requirepass sesame", "repl-diskless-sync-delay 0") as master, Connection(master) as source:
         expect([source.do("AUTH", "sesame"), source.do("SET", "key", "value")], ["+OK"] * 2, "a key on the master")
-        with server(program, VALKEY_REPLICATION_MODE="replica", VALKEY_PRIMARY_HOST=master.address[0],
+        with server(VALKEY_REPLICATION_MODE="replica", VALKEY_PRIMARY_HOST=master.address[0],
                     VALKEY_PRIMARY_PORT_NUMBER=master.address[1], REDIS_MASTER_PASSWORD="sesame") as connection:
             await_fact(lambda: connection.do("GET", "key") == "value", "the replica has the key")
             check(connection.do("SET", "key", "other").startswith("-READONLY"), "the replica refuses writes")
 
 
-def health(program):
+def test_health():
     def verdict(port):
         done = subprocess.run([HEALTHCHECK], env={"PATH": os.environ["PATH"], "HAMOK_HTTP_PORT": str(port)},
                               capture_output=True, text=True, check=False)
         return done.stdout, done.returncode
 
     port = nodes.free_port([])
-    with server(program, HAMOK_HTTP_PORT=str(port), REDIS_PASSWORD="secret"):
+    with server(HAMOK_HTTP_PORT=str(port), REDIS_PASSWORD="secret"):
         await_fact(lambda: not nodes.is_free(port), "the HTTP port opens")
         await_fact(lambda: verdict(port) == ("/member: 200\n", 0), "a node that serves is healthy")
     port = nodes.free_port([])
-    with server(program, "--join", f"127.0.0.1:{nodes.free_port([])}", HAMOK_HTTP_PORT=str(port)):
+    with server("--join", f"127.0.0.1:{nodes.free_port([])}", HAMOK_HTTP_PORT=str(port)):
         await_fact(lambda: not nodes.is_free(port), "the HTTP port opens")
         expect(verdict(port), ("/member: 503\n", 1), "a node that waits for its cluster is not")
-    with nodes.Cluster(program, 1, ["--raft-secret", "secret"]) as (data_node,):
+    with nodes.Cluster(build.SERVER, 1, ["--raft-secret", "secret"]) as (data_node,):
         port = nodes.free_port([])
-        with server(program, "--raft-role", "witness", "--join", "%s:%d" % data_node.address, "--raft-secret", "secret",
+        with server("--raft-role", "witness", "--join", "%s:%d" % data_node.address, "--raft-secret", "secret",
                     HAMOK_HTTP_PORT=str(port)):
             await_fact(lambda: not nodes.is_free(port), "the HTTP port opens")
             await_fact(lambda: verdict(port) == ("/member: 200\n", 0), "a witness that follows a data node is healthy")
@@ -298,18 +286,7 @@ def health(program):
             await_fact(lambda: verdict(port) == ("/member: 503\n", 1), "a witness without a leader is not")
 
 
-def versions(program):
-    version = re.search(r" v=(\S+)", subprocess.check_output([program, "--version"], text=True))[1]
+def test_versions():
+    version = re.search(r" v=(\S+)", subprocess.check_output([build.SERVER, "--version"], text=True))[1]
     chart = (ROOT / "scripts/helm/hamok/Chart.yaml").read_text()
     expect(re.findall(r'^(?:version|appVersion): "?([\d.]+)', chart, re.M), [version] * 2, "the versions in Chart.yaml")
-
-
-def main():
-    if len(cases.ARGUMENTS) != 1:
-        sys.exit(__doc__)
-    return cases.run([commands, flags, refusals, warnings, defaults, passwords_and_users, settings, tls, replica,
-                      data_directory, health, versions], os.path.abspath(cases.ARGUMENTS[0]))
-
-
-if __name__ == "__main__":
-    sys.exit(main())

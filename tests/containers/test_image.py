@@ -1,22 +1,23 @@
 """Builds the image and runs it under Podman, in the ways in which people run the Redis image.
 
-usage: tests/containers/test_image.py CACHE [SERVER] [--case NAME]...      without SERVER, the build compiles it"""
-import functools
+The build compiles the server, unless HAMOK_SERVER names one."""
 import itertools
 import os
 import subprocess
-import sys
+
+import pytest
 
 from containers import runtime
 from containers.network import Host, Network
 from containers.terminal import Terminal
 from containers.writers import Writers
+from harness import scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.examples import Section
 from harness.waits import await_fact, wait_until
 
-import cases
+pytestmark = runtime.MARKS
 
 PAGE = "docs/start/docker.md"
 SIZE_MAX = 120_000_000
@@ -70,14 +71,25 @@ class Engine:
         return Connection((self.host.address, port)).do(*words)
 
 
+@pytest.fixture(scope="module")
+def shared_engine():
+    return Engine(*runtime.prepare("redis-server", compiles=not os.environ.get("HAMOK_SERVER")))
+
+
+@pytest.fixture
+def engine(shared_engine):
+    """A case that fails must not leave a container on the ports of the next one."""
+    scope.on_exit(runtime.remove_containers)
+    return shared_engine
+
+
 def stop(container):
-    expect(container.stop(STOP_SECONDS), 0, f"the exit status after SIGTERM; log:\n{container.log()}\n")
+    expect(container.stop(STOP_SECONDS), 0, "the exit status after SIGTERM")
 
 
-def metadata(engine):
+def test_metadata(engine):
     image = engine.image
-    print(f"the image has {image.size / 1e6:.1f} MB")
-    check(image.size <= SIZE_MAX, "the image is small enough")
+    check(image.size <= SIZE_MAX, f"the image is small enough: {image.size / 1e6:.1f} MB")
     expect([list(image.config[name]) for name in ("Volumes", "ExposedPorts")], [["/data"], ["6379/tcp"]], "metadata")
     expect(image.user("redis"), REDIS, "the user")
     for program, text in (("redis-server", "Hamok"), ("valkey-server", "Hamok"), ("redis-cli", "redis-cli"),
@@ -86,7 +98,7 @@ def metadata(engine):
         check(container.wait() == 0 and container.log().startswith(text), f"{program}: {container.log()}")
 
 
-def as_root(engine):
+def test_as_root(engine):
     volume, outside = engine.path(), engine.file("")
     volume.mkdir(0o700)
     (volume / "link").symlink_to("/outside")
@@ -109,7 +121,7 @@ def as_root(engine):
     stop(container)
 
 
-def as_other_users(engine):
+def test_as_other_users(engine):
     volume = engine.shared_volume()
     container = engine.serve("--maxmemory", "100mb", volume=volume, user=OTHER_USER, options=runtime.NO_PRIVILEGES)
     expect(engine.ask("CONFIG", "GET", "maxmemory"), ["maxmemory", "104857600"], "options go to the server")
@@ -126,7 +138,7 @@ def as_other_users(engine):
     stop(container)
 
 
-def with_configuration_files(engine):
+def test_with_configuration_files(engine):
     path = "/usr/local/etc/redis/redis.conf"
     container = engine.serve(path, files={path: engine.file("port 7000\nprotected-mode yes\n")})
     check(engine.ask("PING", port=7000).startswith("-DENIED"), "the file overrides the image's defaults")
@@ -137,7 +149,7 @@ def with_configuration_files(engine):
     stop(container)
 
 
-def with_passwords(engine):
+def test_with_passwords(engine):
     for arguments, options in (
             ([], {"environment": {"REDIS_PASSWORD": "sesame"}}),
             ([], {"environment": {"REDIS_PASSWORD_FILE": "/run/secrets/redis"},
@@ -152,7 +164,7 @@ def with_passwords(engine):
         stop(container)
 
 
-def in_a_pod_written_for_redis(engine):
+def test_in_a_pod_written_for_redis(engine):
     for entrypoint in (None, ["redis-server"]):
         container = engine.serve("--save", "", entrypoint=entrypoint, user=REDIS,
                                  environment={"KUBERNETES_SERVICE_HOST": "198.19.0.1"})
@@ -170,14 +182,16 @@ def write_redis_files(volume, options, last_step, user=None):
                                               check=False).returncode == 0, "Redis starts")
             for command in (["SAVE"], ["RPUSH", "list", "a", "b"], last_step):
                 subprocess.run(["redis-cli", *command], stdout=subprocess.DEVNULL, check=True)
-        except subprocess.CalledProcessError:
+        except BaseException:
             redis.kill()
             raise
     if user:
         subprocess.run(["chown", "--recursive", f"{user[0]}:{user[1]}", volume], check=True)
 
 
-def on_the_files_of_redis(engine, options, last_step, user=None):
+@pytest.mark.parametrize("options, last_step, user", [(*DUMP, None), (*DUMP, OTHER_USER), (*AOF, None)],
+                         ids=["dump", "dump_as_another_user", "aof"])
+def test_on_the_files_of_redis(engine, options, last_step, user):
     volume = engine.volume()
     write_redis_files(volume, options, last_step, user)
     for length in (3, 4):
@@ -186,7 +200,7 @@ def on_the_files_of_redis(engine, options, last_step, user=None):
         stop(container)
 
 
-def on_the_volumes_of_other_images(engine):
+def test_on_the_volumes_of_other_images(engine):
     """Each container has a new /data, like an anonymous volume."""
     is_open = {"ALLOW_EMPTY_PASSWORD": "yes"}
     for mount, below, files, owner, arguments, environment in (
@@ -206,7 +220,7 @@ def on_the_volumes_of_other_images(engine):
         expect((volume / below / "node").stat().st_uid, (owner or REDIS)[0], f"the owner of {mount}/{below}")
 
 
-def beside_a_bitnami_volume(engine):
+def test_beside_a_bitnami_volume(engine):
     def expect_refusal(text, **options):
         container = engine.run(volumes=volumes, **options)
         check(container.wait() == 1 and text in container.log(), f"{text}: {container.log()}")
@@ -228,7 +242,7 @@ def beside_a_bitnami_volume(engine):
     expect_refusal("'/bitnami/redis/data': Permission denied", user=REDIS, environment={"REDIS_PASSWORD": "sesame"})
 
 
-def with_the_files_of_other_images(engine):
+def test_with_the_files_of_other_images(engine):
     for path, line, directory in (("/redis-stack.conf", "dir /var/lib/redis", "/data"),
                                   ("/opt/bitnami/redis/mounted-etc/redis.conf", "dir ./", "/bitnami/redis/data"),
                                   ("/opt/bitnami/redis/etc/redis.conf", 'dir "/bitnami/redis/data"',
@@ -242,7 +256,7 @@ def with_the_files_of_other_images(engine):
         stop(container)
 
 
-def restart(engine):
+def test_restart(engine):
     container = engine.serve(environment={"REDIS_PASSWORD": "sesame"})
     for count in ("1", "2"):
         expect(container.state()["Health"]["Status"], "healthy", "the engine's verdict")
@@ -253,20 +267,20 @@ def restart(engine):
     stop(container)
 
 
-def health_check_without_http(engine):
+def test_health_check_without_http(engine):
     container = engine.serve(environment={"HAMOK_HTTP_PORT": "0", "REDIS_PASSWORD": "sesame"})
     output = container.state()["Health"]["Log"][-1]["Output"]
     check(output.startswith("PING: NOAUTH"), f"the health check falls back to PING: {output}")
     stop(container)
 
 
-def with_a_memory_limit(engine):
+def test_with_a_memory_limit(engine):
     container = engine.serve(options=["--memory=256m"])
     expect(Connection((engine.host.address, 6379)).info("total_system_memory"), str(256 << 20), "the node's memory")
     stop(container)
 
 
-def single_node_of_the_manual(engine):
+def test_single_node_of_the_manual(engine):
     """Podman's own bridge, published port and named volume, and a writable root."""
     terminal = Terminal(engine.work, f'docker() {{ [ "$1" != run ] || set -- run {" ".join(runtime.RUN_OPTIONS)} '
                                      '"${@:2}"; podman "$@"; }')
@@ -281,7 +295,7 @@ def single_node_of_the_manual(engine):
         terminal.run("docker stop hamok && docker rm hamok")
 
 
-def three_nodes_on_loopback(engine):
+def test_three_nodes_on_loopback(engine):
     """The containers share the test's network namespace. The leader is killed while clients write."""
     addresses = [("127.0.0.1", port) for port in (7001, 7002, 7003)]
     members = ",".join(f"{host}:{port}" for host, port in addresses)
@@ -322,36 +336,3 @@ def three_nodes_on_loopback(engine):
     (survivor,) = containers.values()
     await_fact(lambda: not survivor.is_healthy(), "a node is unhealthy without a quorum")
     stop(survivor)
-
-
-def cleaning_up(case):
-    """A case that fails must not leave a container on the ports of the next one."""
-    @functools.wraps(case)
-    def run(engine):
-        try:
-            case(engine)
-        finally:
-            runtime.remove_containers()
-    return run
-
-
-CASES = [metadata, as_root, as_other_users, with_configuration_files, with_passwords, in_a_pod_written_for_redis,
-         cases.named("on_a_redis_dump", on_the_files_of_redis, *DUMP),
-         cases.named("on_a_redis_dump_as_another_user", on_the_files_of_redis, *DUMP, OTHER_USER),
-         cases.named("on_a_redis_aof", on_the_files_of_redis, *AOF),
-         on_the_volumes_of_other_images, beside_a_bitnami_volume, with_the_files_of_other_images,
-         restart, health_check_without_http, with_a_memory_limit, single_node_of_the_manual, three_nodes_on_loopback]
-
-
-def main():
-    if cases.OPTIONS.list:
-        return cases.run(CASES)
-    if len(cases.ARGUMENTS) not in (1, 2):
-        sys.exit(__doc__)
-    cache, *server = map(os.path.abspath, cases.ARGUMENTS)
-    engine = Engine(*runtime.prepare(cache, server[0] if server else None, "redis-server"))
-    return cases.run([cleaning_up(case) for case in CASES], engine)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,24 +1,27 @@
-"""Installs the Helm chart and follows the manual's Kubernetes pages, with real controllers and kubelet.py.
-
-usage: tests/containers/test_kubernetes.py CACHE SERVER [--case NAME]..."""
+"""Installs the Helm chart and follows the manual's Kubernetes pages, with real controllers and kubelet.py."""
 import base64
+import contextlib
 import functools
-import pathlib
 import ssl
-import sys
+
+import pytest
 
 from containers import runtime
 from containers.control_plane import OLD_RELEASE, PROGRAMS, ControlPlane, old_chart
 from containers.kubelet import CORE, DOMAIN, Kubelet
 from containers.terminal import Terminal
 from containers.writers import Writers
+from harness import scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.examples import Section, check_recovery, run_in_terminal
 from harness.waits import await_fact
-from versions import released
+from versions import old_releases
 
-import cases
+# The cases mostly wait, so they form three groups that can run side by side, each with its own control plane.
+pytestmark = runtime.MARKS
+WITH_SHARDS = pytest.mark.isolated("shards")
+WITH_OPTIONS = pytest.mark.isolated("options")
 
 INSTALL = "docs/start/kubernetes.md"
 OPERATE = "docs/operate/kubernetes.md"
@@ -27,8 +30,8 @@ HELM_UPGRADE = "helm upgrade hamok scripts/helm/hamok --reset-then-reuse-values"
 
 
 class Site:
-    def __init__(self, image, work, builds):
-        self.work, self.builds = work, builds
+    def __init__(self, image, work):
+        self.work = work
         self.api = ControlPlane(work)
         self.api.start_controllers()
         self.kubelet = Kubelet(self.api, image, work)
@@ -93,10 +96,11 @@ class Site:
         await_fact(lambda: self.are_new([self.kubelet.pods[pod.name] for pod in old], old), "the new pods run")
 
     def check_kubelet(self):
-        check(not self.kubelet.problems, "\n".join(self.kubelet.problems))
-        self.kubelet.problems.clear()
+        problems, self.kubelet.problems = self.kubelet.problems, []
+        check(not problems, "\n".join(problems))
 
     def clean_up(self):
+        self.kubelet.network.is_silent, self.kubelet.publishes_names = False, True
         self.run("kubectl delete jobs --all; rm -rf tls backup")
         self.follow(OPERATE, "Uninstall")
         self.run("kubectl delete secret hamok-tls --ignore-not-found")
@@ -105,7 +109,31 @@ class Site:
         self.kubelet.pods.clear()
 
 
-def bootstrap_with_late_dns(site):
+@pytest.fixture(scope="module")
+def site():
+    return Site(*runtime.prepare("kube-controller-manager", *PROGRAMS))
+
+
+@pytest.fixture
+def old_release(site):
+    """The server and the chart."""
+    return old_releases.server(OLD_RELEASE), old_chart(site.work)
+
+
+def cleaning_up(scenario):
+    """Reports the kubelet's problems, and uninstalls the release."""
+    @functools.wraps(scenario)
+    def run(site, **fixtures):
+        scope.on_exit(runtime.remove_containers)
+        with contextlib.ExitStack() as afterwards:
+            for step in (site.check_kubelet, site.clean_up, site.check_kubelet):
+                afterwards.callback(step)
+            scenario(site, **fixtures)
+    return run
+
+
+@cleaning_up
+def test_bootstrap_with_late_dns(site):
     """First the name server is silent, then it does not know the pods, and then it does."""
     network = site.kubelet.network
     network.is_silent, site.kubelet.publishes_names = True, False
@@ -122,7 +150,8 @@ def bootstrap_with_late_dns(site):
     expect(site.cli("hamok-1", "SET key value"), "OK", "the cluster serves")
 
 
-def upgrade_and_partition(site):
+@cleaning_up
+def test_upgrade_and_partition(site):
     site.follow(INSTALL, "Install")
     secret = site.secret()
     with site.writers() as writers:
@@ -152,7 +181,8 @@ def upgrade_and_partition(site):
     expect(site.cli("hamok-0", "GET greeting"), "hello", "a new installation finds the data and the password")
 
 
-def edited_values(site):
+@cleaning_up
+def test_edited_values(site):
     def expect_state(policy, users, moment):
         for pod in site.pods():
             expect([site.cli(pod.name, words).split() for words in
@@ -179,7 +209,8 @@ def edited_values(site):
     expect_state("noeviction", ["default", "manual"], "with removed lines")
 
 
-def rollback_to_one_shard(site):
+@cleaning_up
+def test_rollback_to_one_shard(site):
     """The older revision lacks cluster-enabled, which the kept shard still needs."""
     site.run(f"{HELM_INSTALL} --wait --set replicas=1,shutdownDelaySeconds=0")
     site.fill()
@@ -190,7 +221,8 @@ def rollback_to_one_shard(site):
     site.expect_spread(1, "after the next upgrade")
 
 
-def lost_volume(site):
+@cleaning_up
+def test_lost_volume(site):
     site.follow(INSTALL, "Install")
     with site.writers() as writers:
         lose, replace = Section(OPERATE, "Replace a lost volume").sessions()
@@ -212,7 +244,8 @@ def lost_volume(site):
         site.await_ready()
 
 
-def scale(site):
+@cleaning_up
+def test_scale(site):
     site.run(f"{HELM_INSTALL} --wait --set replicas=1,podSecurityContext.runAsUser=1001")
     with site.writers() as writers:
         site.run(f"{HELM_UPGRADE} --wait --set replicas=3")
@@ -228,7 +261,9 @@ def scale(site):
         check(site.pods() == before, "scaling restarts no pod")
 
 
-def shards(site):
+@WITH_SHARDS
+@cleaning_up
+def test_shards(site):
     """A release without shards grows to three in place, and shrinks again."""
     site.run(f"{HELM_INSTALL} --wait --set shutdownDelaySeconds=0")
     site.fill()
@@ -246,7 +281,9 @@ def shards(site):
     expect(site.run("kubectl get pvc,configmaps --output name").count("hamok"), 4, "three claims and a ConfigMap")
 
 
-def restored_shards(site):
+@WITH_SHARDS
+@cleaning_up
+def test_restored_shards(site):
     """The first shard loses its volumes, and then all shards are restored."""
     site.run(f"{HELM_INSTALL} --wait --set shards=3,shutdownDelaySeconds=0")
     site.fill()
@@ -281,7 +318,9 @@ def restored_shards(site):
     site.expect_spread(3, "after the restore of all")
 
 
-def rollbacks_with_tls(site):
+@WITH_SHARDS
+@cleaning_up
+def test_rollbacks_with_tls(site):
     """Single-node shards outlive a rollback, a refused drain and an interrupted one."""
     site.follow(INSTALL, "TLS")
     site.run(f"{HELM_INSTALL} --wait --set replicas=1,shards=2,shutdownDelaySeconds=0 "
@@ -316,10 +355,12 @@ def rollbacks_with_tls(site):
     site.expect_spread(3, "with the volume of the drained shard")
 
 
-def shards_of_old_chart(site):
+@WITH_SHARDS
+@cleaning_up
+def test_shards_of_old_chart(site, old_release):
     """Two shards of 0.18, whose users differ."""
-    site.kubelet.servers["localhost/hamok:0.18.0"] = released.server(OLD_RELEASE, site.builds)
-    site.run(f"helm install hamok {old_chart(site.work)} --wait "
+    site.kubelet.servers["localhost/hamok:0.18.0"], chart = old_release
+    site.run(f"helm install hamok {chart} --wait "
              "--set image.repository=localhost/hamok,image.tag=0.18.0,replicas=1,shards=2,shutdownDelaySeconds=0")
     site.run("kubectl exec hamok-0 -- /etc/hamok/shards 2")
     site.fill()
@@ -352,7 +393,9 @@ def shards_of_old_chart(site):
     site.expect_spread(3, "after the rollback has been undone")
 
 
-def backup_and_restore(site):
+@WITH_OPTIONS
+@cleaning_up
+def test_backup_and_restore(site):
     site.follow(INSTALL, "Install")
     site.run(f"{HELM_UPGRADE} --set backup.enabled=true,backup.keep=2")
     backups = site.kubelet.volume("hamok-backups")
@@ -396,8 +439,10 @@ def backup_and_restore(site):
     writers.verify()
 
 
-def tls_and_sentinel(site):
-    site.run(f"{HELM_INSTALL} --wait --set sentinel.enabled=true,sentinel.masterName=main")
+@WITH_OPTIONS
+@cleaning_up
+def test_tls_and_sentinel(site):
+    site.run(f"{HELM_INSTALL} --wait --set sentinel.enabled=true,sentinel.masterName=main,shutdownDelaySeconds=0")
 
     def check_discovery():
         host, port = site.cli("hamok-0", "-h hamok -p 26379 SENTINEL GET-MASTER-ADDR-BY-NAME main").split()
@@ -423,7 +468,9 @@ def tls_and_sentinel(site):
     expect(site.cli("hamok-0", "INFO raft").count("tls=yes"), 2, "encrypted peer links")
 
 
-def witness(site):
+@WITH_OPTIONS
+@cleaning_up
+def test_witness(site):
     def pod(name):
         return site.kubelet.pods[name]
 
@@ -462,49 +509,12 @@ def witness(site):
              "kubectl wait job now --for=condition=complete --timeout=2m")
 
 
-def shards_with_witnesses(site):
-    site.run(f"{HELM_INSTALL} --wait --set witness.enabled=true,shards=2")
+@WITH_OPTIONS
+@cleaning_up
+def test_shards_with_witnesses(site):
+    site.run(f"{HELM_INSTALL} --wait --set witness.enabled=true,shards=2,shutdownDelaySeconds=0")
     site.fill()
     site.expect_spread(2, "after the installation")
     site.run(f"{HELM_UPGRADE} --wait --set shards=1")
     expect(site.shard_names(), ["hamok", "hamok-witness"], "both StatefulSets of the drained shard are deleted")
     site.expect_spread(1, "after the drain")
-
-
-SCENARIOS = [bootstrap_with_late_dns, upgrade_and_partition, lost_volume, scale, shards, restored_shards,
-             rollbacks_with_tls, shards_of_old_chart, backup_and_restore, tls_and_sentinel, witness,
-             shards_with_witnesses, edited_values, rollback_to_one_shard]
-
-
-def cleaning_up(scenario):
-    """Reports the kubelet's problems, shows the pods' logs after a failure, and uninstalls the release."""
-    @functools.wraps(scenario)
-    def run(site):
-        print(f"--- {scenario.__name__}")
-        has_finished = False
-        try:
-            scenario(site)
-            has_finished = True
-        finally:
-            site.check_kubelet()
-            if current.has_failed or not has_finished:
-                for pod in site.kubelet.pods.values():
-                    print(f"--- log of {pod.name}\n{pod.container.log()[-3000:] if pod.container else ''}")
-            site.clean_up()
-            site.check_kubelet()
-    return run
-
-
-def main():
-    if cases.OPTIONS.list:
-        return cases.run(SCENARIOS)
-    if len(cases.ARGUMENTS) != 2:
-        sys.exit(__doc__)
-    sys.stdout.reconfigure(line_buffering=True)
-    builds = pathlib.Path(cases.ARGUMENTS[0]).resolve().parent / "released"
-    site = Site(*runtime.prepare(*cases.ARGUMENTS, "kube-controller-manager", *PROGRAMS), builds)
-    return cases.run([cleaning_up(scenario) for scenario in SCENARIOS], site)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,18 +1,18 @@
-"""The image takes the place of a Redis under BullMQ workers. Then restarts change its password and eviction policy.
-
-usage: tests/containers/test_replace_redis.py CACHE SERVER PACKAGES_DIRECTORY [--case NAME]..."""
+"""The image takes the place of a Redis under BullMQ workers. Then restarts change its password and eviction policy."""
 import contextlib
 import os
 import subprocess
-import sys
+
+import pytest
 
 from containers import runtime
-from harness import packages
+from harness import build, packages, scope
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.process import show_on_failure
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-import cases
+pytestmark = runtime.MARKS
 
 
 @contextlib.contextmanager
@@ -95,8 +95,6 @@ def check_jobs(site):
     expect(added - set(done), set(), "jobs that no worker has done")
     # BullMQ repeats a worker's job if its lock expires while the server is down.
     check(repeated <= 1 + 2 * len(site.ports), f"at most one job is repeated for each stop, not {repeated} in all")
-    errors = sorted({" ".join(words) for words in site.events("error")})
-    print(f"{current.case}: {len(added)} jobs, {repeated} repeated, errors: {errors}")
 
 
 def check_no_eviction(site):
@@ -107,46 +105,35 @@ def check_no_eviction(site):
         check("evicted_keys:0" in site.ask(port, "INFO", "stats").split(), f"{port} has evicted nothing")
 
 
-def replace_redis(image, work, program, count):
+@pytest.fixture(scope="module")
+def prepared():
+    packages.install(build.NPM)
+    return runtime.prepare("redis-server")
+
+
+@pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
+def test_replace_redis(prepared, count):
+    image, work = prepared
+    program = os.path.join(build.NPM, "restarts.mjs")
     site = Site(image, work / str(count), count)
     first = site.ports[0]
-    try:
-        with (running(["redis-server", *site.flags(first).split()], cwd=site.volumes[first],
-                      stdout=subprocess.DEVNULL) as redis,
-              site.output.open("w") as output,
-              running(["node", program, site.password_file, *map(str, site.ports)], stdin=subprocess.PIPE,
-                      stdout=output, stderr=output) as application):
-            site.await_jobs([first])
-            redis.terminate()
-            expect(redis.wait(PATIENCE_SECONDS), 0, "the exit status of Redis")
-            for port in site.ports:
-                site.start(port)
-            site.check_configuration()
-            site.password = "second"
-            site.restart_each()
-            site.policy = "noeviction"
-            site.restart_each()
-            application.stdin.close()
-            check_jobs(site)
-        check_no_eviction(site)
-    finally:
-        if current.has_failed or sys.exc_info()[0]:
-            print(site.output.read_text()[-2000:], *(each.log() for each in site.containers.values()), sep="\n---\n")
-        runtime.remove_containers()
-
-
-CASES = [cases.named("one_node", replace_redis, 1), cases.named("three_nodes", replace_redis, 3)]
-
-
-def main():
-    if cases.OPTIONS.list:
-        return cases.run(CASES)
-    if len(cases.ARGUMENTS) != 3:
-        sys.exit(__doc__)
-    cache, server, directory = map(os.path.abspath, cases.ARGUMENTS)
-    packages.install(directory)
-    return cases.run(CASES, *runtime.prepare(cache, server, "redis-server"), os.path.join(directory, "restarts.mjs"))
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    show_on_failure(site.output)
+    scope.on_exit(runtime.remove_containers)
+    with (running(["redis-server", *site.flags(first).split()], cwd=site.volumes[first],
+                  stdout=subprocess.DEVNULL) as redis,
+          site.output.open("w") as output,
+          running(["node", program, site.password_file, *map(str, site.ports)], stdin=subprocess.PIPE,
+                  stdout=output, stderr=output) as application):
+        site.await_jobs([first])
+        redis.terminate()
+        expect(redis.wait(PATIENCE_SECONDS), 0, "the exit status of Redis")
+        for port in site.ports:
+            site.start(port)
+        site.check_configuration()
+        site.password = "second"
+        site.restart_each()
+        site.policy = "noeviction"
+        site.restart_each()
+        application.stdin.close()
+        check_jobs(site)
+    check_no_eviction(site)

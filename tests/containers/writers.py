@@ -3,6 +3,7 @@ import itertools
 import random
 import threading
 
+from harness import scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
@@ -60,18 +61,22 @@ class Writers:
     def __enter__(self):
         for writer in self.writers:
             writer.start()
+        scope.on_exit(self.stop)
         self.await_progress("at the start")
         return self
 
     def __exit__(self, failure, *_):
         if failure is None:
             self.await_progress("at the end")
+        self.stop()
+        if failure is None:
+            self.verify()
+
+    def stop(self):
         for writer in self.writers:
             writer.stopping.set()
         for writer in self.writers:
             writer.join()
-        if failure is None:
-            self.verify()
 
     def await_progress(self, moment):
         goals = [len(writer.acknowledged) + 10 for writer in self.writers]
@@ -90,4 +95,3 @@ class Writers:
                 expect(sorted(writer.refused & set(stored)), [], f"refused writes that {address} has")
                 check([number for number in stored if number in acknowledged] == writer.acknowledged,
                       f"{address} has each acknowledged write once and in order")
-        print(f"verified {sum(len(writer.acknowledged) for writer in self.writers)} acknowledged writes")

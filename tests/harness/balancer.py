@@ -1,6 +1,6 @@
 """CLUSTER REBALANCE and DRAIN for the groups of shards.py, and slots that keep moving while a test runs.
 
-`operator` is a talking.Connection to a node that stays up."""
+`operator` is a Connection to a node that stays up."""
 import concurrent.futures
 import itertools
 import threading

@@ -4,11 +4,12 @@ import os
 import subprocess
 import threading
 
+from harness import scope
 from harness.checks import check, expect
+from harness.packages import CLIENTS
 from harness.process import die_with_parent
 from harness.waits import await_fact, wait_until
 
-CLIENTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients")
 # Activities that push their numbers, and the hash tags of their lists.
 LISTS = {"single": "a", "script": "b", "multi": "c", "pipeline": "abc", "job": "a"}
 BASIC = ("single", "script", "pipeline", "replica")
@@ -19,7 +20,7 @@ MORE_LIBRARIES = {"ioredis-6": ALL, "redis-6": ALL, "ruby": BASIC}
 
 
 class Client:
-    """A program of clients/, and the lines that it has printed."""
+    """A program of clients/, and the lines that it has printed. It ends with its scope."""
 
     def __init__(self, library, activities, cluster, directory, **environment):
         self.library, self.activities = library, activities
@@ -31,6 +32,7 @@ class Client:
         self.process = subprocess.Popen([*program, library, *(str(node.address[1]) for node in cluster)],
                                         stdout=subprocess.PIPE, text=True, env={**os.environ, **environment},
                                         preexec_fn=die_with_parent)
+        scope.on_exit(self.stop)
         threading.Thread(target=self.read, daemon=True).start()
 
     def read(self):

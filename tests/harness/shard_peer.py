@@ -79,9 +79,9 @@ class Peer:
         self.send(frame(PROOF, hmac.digest(secret.encode(), terms, "sha256")))
         return hello[24:56]
 
-    def introduce(self, node):
-        """Returns the answer."""
-        self.send(frame(INTRODUCTION, introduction(("127.0.0.1", 1), node.address)))
+    def introduce(self, node, own):
+        """Returns the answer. `own` is the address that this end claims to have."""
+        self.send(frame(INTRODUCTION, introduction(own, node.address)))
         return self.read()
 
     def is_open(self):

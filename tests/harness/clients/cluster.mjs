@@ -3,6 +3,7 @@ const [library, ...ports] = process.argv.slice(2);
 const seeds = ports.map((port) => ({ host: "127.0.0.1", port: Number(port) }));
 const key = (activity, tag) => `${library}:${activity}:{${tag}}`;
 const TAGS = ["a", "b", "c"];
+const PAUSE_MS = Number(process.env.PAUSE_MS ?? 50);
 const PUSH = "return redis.call('RPUSH', KEYS[1], ARGV[1])";
 const ignore = () => {}; // only failed commands count
 const report = (activity) => (number) => console.log(`ok ${activity} ${number}`);
@@ -80,7 +81,7 @@ async function repeat(activity, run) {
     } catch (error) {
       console.log(`error ${activity} ${number} ${JSON.stringify([error, ...error.previousErrors ?? []].join("; "))}`);
     }
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
   }
 }
 

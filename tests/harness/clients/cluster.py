@@ -10,6 +10,7 @@ import redis
 from redis.cluster import ClusterNode, RedisCluster
 
 LIBRARY = "redis-py"
+PAUSE_MS = int(os.environ.get("PAUSE_MS", 50))
 PUSH = "return redis.call('RPUSH', KEYS[1], ARGV[1])"
 # redis-py 4.3 raises IndexError if -MOVED has shortened the list of nodes among which it spreads its reads.
 ERRORS = (redis.RedisError, redis.exceptions.RedisClusterException, IndexError)
@@ -63,7 +64,7 @@ def repeat(activity):
         except ERRORS as error:
             client = None
             report("error", activity.__name__, number, repr(error))
-        time.sleep(0.05)
+        time.sleep(PAUSE_MS / 1000)
 
 
 def listen():

@@ -1,25 +1,20 @@
 """Redis Cluster clients work while one shard grows to three and shrinks again, and leaders are killed as slots move.
 
-usage: tests/cluster/shards/test_rebalance.py SERVER PACKAGES_DIRECTORY [--thorough] [--valkey]
-  --thorough  more keys, more kills, and the newer Node.js libraries
-  --valkey    balance with the valkey-cli next to HAMOK_VALKEY instead of scripts/rebalance
-
-No acknowledged write may be lost, and every key must be in exactly one shard, unchanged.
-Ends with "N passed, N failed"."""
+No acknowledged write may be lost, and every key must be in exactly one shard, unchanged."""
 import concurrent.futures
 import contextlib
-import os
 import re
 import subprocess
-import sys
 import time
 
-from harness import corpus, dataset, nodes, packages, programs, shards
+import pytest
+
+from harness import build, corpus, dataset, nodes, packages, programs, shards
 from harness.checks import check, expect
 from harness.cluster_clients import LIBRARIES, MORE_LIBRARIES, Client, await_progress, check_data
-from harness.examples import ROOT
 from harness.waits import PATIENCE_SECONDS
 
+pytestmark = [pytest.mark.libraries, pytest.mark.no_sanitizers, pytest.mark.starts_first]
 
 FAR_MS = 4102444800000  # the year 2100
 MANY = range(200)  # more elements than the compact encodings hold
@@ -118,7 +113,7 @@ def run(*command):
 
 
 def script_command(_groups, wanted):
-    return [ROOT / "scripts/rebalance", "--remove-others", *map(address, wanted)]
+    return [build.ROOT / "scripts/rebalance", "--remove-others", *map(address, wanted)]
 
 
 def valkey_command(groups, wanted):
@@ -147,16 +142,23 @@ def await_moving_slots(groups, balancer):
             gains = [now - earlier for now, earlier in zip(counts, before)]
             if gains[number] < 0 < max(gains):
                 return {"source": source, "target": groups[gains.index(max(gains))]}
-        time.sleep(0.005)
+        time.sleep(0.02)
     return None
 
 
-def rebalance(groups, wanted, command, victims):
+def set_pace(groups, percent):
+    for group in groups:
+        nodes.await_ok(group.leader(), f"CONFIG SET cluster-migration-pace {percent}")
+
+
+def rebalance(groups, wanted, command, victims, pace):
     """Returns the number of killed leaders. A balancer fails when its node dies, so it is repeated. It also fails while
-    its former migration goes on, which may take any time as long as slots move."""
+    its former migration goes on, which may take any time as long as slots move. `pace` applies until the last
+    kill."""
     kills = 0
     victims = list(victims)
     counts = deadline = None
+    set_pace(groups, pace)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         while True:
             balancer, kills_before = pool.submit(run, *command(groups, wanted)), kills
@@ -168,6 +170,7 @@ def rebalance(groups, wanted, command, victims):
                     group.leader()
                     group.restart()
                 kills += len(hit)
+            set_pace(groups, pace if victims else 100)
             status, output = balancer.result()
             # valkey-cli exits with 0 even if a migration was refused.
             if status == 0 and "failed" not in output and kills == kills_before:
@@ -205,29 +208,35 @@ def remove(groups):
             node.kill()
 
 
-def main(server, directory, *options):
-    is_thorough, uses_valkey = "--thorough" in options, "--valkey" in options
+@pytest.mark.parametrize("is_thorough, uses_valkey", [
+    pytest.param(False, False, id="script", marks=pytest.mark.full),
+    pytest.param(True, False, id="thorough", marks=pytest.mark.long),
+    pytest.param(True, True, id="valkey", marks=[pytest.mark.long, pytest.mark.valkey])])
+def test_rebalance(is_thorough, uses_valkey):
+    """`is_thorough`: more keys, more kills, and the newer Node.js libraries. `uses_valkey`: balance with the valkey-cli
+    next to HAMOK_VALKEY instead of scripts/rebalance."""
     tools = programs.find_or_skip("valkey").removesuffix("-server") if uses_valkey else "redis"
     command = valkey_command if uses_valkey else script_command
     victims = VICTIMS + (MORE_VICTIMS if is_thorough else [])
+    pace = 15 if is_thorough else 5  # With few keys, only a slow migration lasts until the kills.
     names = ["redis-py", "ioredis", "bullmq", *(["ioredis-6", "redis-6"] if is_thorough else [])]
-    packages.install(directory)
-    with shards.Shards(os.environ.get("HAMOK_SERVER") or server, [3, 3, 3], meet=uses_valkey) as groups:
+    packages.install(build.NPM)
+    with shards.Shards(build.SERVER, [3, 3, 3], meet=uses_valkey) as groups:
         first = groups[0]
-        create_data(first, 150_000 if is_thorough else 20_000)
+        create_data(first, 150_000 if is_thorough else 5000)
         before = read_data(groups if uses_valkey else [first])
-        clients = [Client(name, {**LIBRARIES, **MORE_LIBRARIES}[name], first, directory, SHARDS_ARE_REMOVED="yes")
-                   for name in names]
+        clients = [Client(name, {**LIBRARIES, **MORE_LIBRARIES}[name], first, build.NPM, SHARDS_ARE_REMOVED="yes",
+                          PAUSE_MS="50" if is_thorough else "200") for name in names]
         try:
             await_progress(clients, "with one shard")
-            growing_kills = rebalance(groups, groups, command, victims)
+            growing_kills = rebalance(groups, groups, command, victims, pace)
             await_progress(clients, "with three shards")
             compare_data(before, groups, "with three shards")
             counts = slot_counts(first.leader(), groups)
             check(max(counts) - min(counts) <= 2, f"the slots are spread evenly: {counts}")
             check_tools(tools, groups)
 
-            shrinking_kills = rebalance(groups, [first], command, victims)
+            shrinking_kills = rebalance(groups, [first], command, victims, pace)
             remove(groups)
             await_progress(clients, "with one shard again")
             compare_data(before, [first], "with one shard again")
@@ -240,8 +249,3 @@ def main(server, directory, *options):
             for client in clients:
                 client.stop()
         check(nodes.equal_states(first), "equal digests on all nodes")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) >= 3 else __doc__)

@@ -1,22 +1,29 @@
 """CLUSTER REBALANCE, CLUSTER DRAIN and cluster-rebalance on-join, with real processes.
-tests/unit/test_balance_plan.c covers the plan, and the simulator the races.
-
-usage: tests/cluster/shards/test_shard_balancing.py SERVER
-Ends with "N passed, N failed"."""
+tests/unit/test_balance_plan.c covers the plan, and the simulator the races."""
 import contextlib
-import os
-import sys
 import threading
+import time
 
-from harness import shards
+import pytest
+
+from harness import build, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.sentinels import fields
 from harness.waits import wait_until
 
+pytestmark = pytest.mark.no_sanitizers
+
 FAST = ["--cluster-migration-pace", "100"]
 FILL = "for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, string.rep('x', ARGV[2])) end"
 OPEN_STATES = ("running", "waiting")
+
+
+@pytest.fixture
+def groups():
+    """The first of three shards has all slots."""
+    with shards.Shards(build.SERVER, [1, 1, 1], FAST) as started:
+        yield started
 
 
 def fill(group, prefix, count, size):
@@ -68,6 +75,7 @@ class Writer(threading.Thread):
         while not self.is_stopped and not self.problems:
             for number in range(len(self.least)):
                 self.increment(number)
+                time.sleep(0.002)
 
     def increment(self, number):
         self.most[number] += 1
@@ -100,8 +108,9 @@ def set_pace(groups, pace):
         wait_until(lambda group=group: group.do("CONFIG", "SET", "cluster-migration-pace", pace) == "+OK", "the pace")
 
 
-def try_failovers_under_load(program):
-    with shards.Shards(program, [3, 1, 1], meet=False) as groups:
+@pytest.mark.full
+def test_failovers_under_load():
+    with shards.Shards(build.SERVER, [3, 1, 1], meet=False) as groups:
         first, second, third = groups
         fill(first, "key:", 20000, 500)
         fill(first, "{skewed}", 2000, 500)
@@ -139,7 +148,8 @@ def try_failovers_under_load(program):
         expect(reach(second, "DRAIN", first.node_id())["state"], "done", "a repeated drain")
 
 
-def try_bad_input(first, second, third):
+def test_bad_input(groups):
+    first, second, third = groups
     for words in (("REBALANCE", "NOW"), ("REBALANCE", "STATUS", "x"), ("REBALANCE", "CANCEL", "x")):
         expect_refusal(first.do("CLUSTER", *words), "syntax error")
     expect_refusal(first.do("CLUSTER", "DRAIN"), "wrong number of arguments")
@@ -159,7 +169,8 @@ def try_bad_input(first, second, third):
     expect(cluster_info(first)["cluster_rebalance_state"], "none", "no goal has begun")
 
 
-def try_waiting_and_cancelling(first, second, third):
+def test_waiting_and_cancelling(groups):
+    first, second, third = groups
     third[0].kill()
     expect(first.do("CLUSTER", "REBALANCE"), "+OK", "CLUSTER REBALANCE while a shard is down")
     await_status(second, lambda status: status["state"] == "waiting", "the wait")
@@ -217,8 +228,16 @@ def try_on_join(first, second, third):
     expect(sorted(slot_counts([first, second, third])), [5461, 5461, 5462], "the slots")
 
 
-def try_lost_home(first, second, third):
+def test_large_slot_and_on_join(groups):
+    shards.spread_slots(groups)
+    try_large_slot(*groups)
+    try_on_join(*groups)
+
+
+def test_lost_home(groups):
     """The goal passes to the heir, and waits for the slots that it has left vacant."""
+    first, second, third = groups
+    shards.spread_slots(groups)
     home_id = first.node_id()
     lost = [slot for low, high in shards.await_agreement([first, second, third])[0] for slot in range(low, high + 1)]
     expect(lost[0], 0, "the first shard is the home")
@@ -234,9 +253,9 @@ def try_lost_home(first, second, third):
     expect(slot_counts([second, third]), [8192, 8192], "the slots")
 
 
-def try_eviction(program):
+def test_eviction():
     """The second shard has a quarter of the memory that the keys need."""
-    with shards.Shards(program, [1, 1], FAST, meet=False) as (large, small):
+    with shards.Shards(build.SERVER, [1, 1], FAST, meet=False) as (large, small):
         fill(large, "key:", 16000, 1000)
         shards.meet(small, large)
         shards.await_agreement([large, small])
@@ -260,20 +279,7 @@ def try_eviction(program):
         expect(await_end(small)["state"], "done", "the drain of a cache")
 
 
-def main():
-    program = os.environ.get("HAMOK_SERVER") or sys.argv[1]
-    with shards.Shards(program, [1, 1, 1], FAST, meet=False) as groups:
-        expect_refusal(groups[0].do("CLUSTER", "REBALANCE"), "has not met another shard")
-        check("cluster_rebalance_state" not in cluster_info(groups[0]), "CLUSTER INFO of a single group")
-        for group in groups[1:]:
-            shards.meet(group, groups[0])
-        shards.await_agreement(groups)
-        for scenario in (try_bad_input, try_waiting_and_cancelling, try_large_slot, try_on_join, try_lost_home):
-            scenario(*groups)
-    try_eviction(program)
-    try_failovers_under_load(program)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_single_group():
+    with shards.Shards(build.SERVER, [1], FAST) as (group,):
+        expect_refusal(group.do("CLUSTER", "REBALANCE"), "has not met another shard")
+        check("cluster_rebalance_state" not in cluster_info(group), "CLUSTER INFO of a single group")

@@ -1,19 +1,17 @@
-"""All shards have the same users, functions and settings (docs/internals/catalog.md).
-
-usage: tests/cluster/shards/test_shard_catalog.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
+"""All shards have the same users, functions and settings (docs/internals/catalog.md)."""
 import itertools
-import sys
 import threading
 
+import pytest
 import redis
 
-import cases
-from harness import nodes, shards
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import Replica
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.libraries, pytest.mark.no_sanitizers]
 
 LIBRARY = "#!lua name={name}\nredis.register_function('{name}', function() return {result} end)"
 
@@ -39,9 +37,10 @@ def cluster_info(node, field):
     return dict(line.split(":", 1) for line in shards.do(node, "CLUSTER", "INFO").split())[field]
 
 
-def changes_hold_everywhere(server):
-    with shards.Shards(server, [1, 3, 1], spread=True) as groups:
+def test_changes_hold_everywhere():
+    with shards.Shards(build.SERVER, [1, 3, 1], spread=True) as groups:
         home, other, third = groups
+        shards.avoid_elections(other)
         everyone = all_nodes(groups)
         expect({cluster_info(node, "cluster_catalog") for node in everyone}, {"shared"}, "CLUSTER INFO")
         with Connection(follower(other)) as admin:
@@ -78,9 +77,9 @@ def changes_hold_everywhere(server):
         check(all(logs_in(node, "everywhere") for node in everyone), "all nodes ask for it")
 
 
-def cluster_client(server):
+def test_cluster_client():
     """redis-py sends these to every master, and fails unless all succeed."""
-    with shards.Shards(server, [1, 1, 1], spread=True) as groups:
+    with shards.Shards(build.SERVER, [1, 1, 1], spread=True) as groups:
         client = redis.RedisCluster(*groups[1][0].address, decode_responses=True)
         expect(list(client.function_load(library("one")).values()), ["one"] * 3, "FUNCTION LOAD")
         expect(list(client.function_load(library("one", 2), replace=True).values()), ["one"] * 3, "with REPLACE")
@@ -92,8 +91,8 @@ def cluster_client(server):
         client.close()
 
 
-def redis_replica_follows(server):
-    with shards.Shards(server, [1, 1]) as (home, other), Replica(other[0]) as replica:
+def test_redis_replica_follows():
+    with shards.Shards(build.SERVER, [1, 1]) as (home, other), Replica(other[0]) as replica:
         await_fact(replica.is_linked, "the replica is linked")
         for result in (1, 2):
             expect(home.do("FUNCTION", "LOAD", "REPLACE", library("one", result)), "one", "a library on the home")
@@ -103,15 +102,15 @@ def redis_replica_follows(server):
         await_fact(lambda: shards.do(replica, "FUNCTION", "LIST") == [], "also on the replica")
 
 
-def failovers(server):
+def test_failovers():
     """Each command adds a selector, so one that ran twice would show."""
-    with shards.Shards(server, [3, 3], spread=True) as groups:
+    with shards.Shards(build.SERVER, [3, 3], spread=True) as groups:
         home, other = groups
         sent, confirmed, done = [], [], threading.Event()
 
         def change(node):
             for number in itertools.count():
-                if done.is_set():
+                if done.wait(0.002):
                     return
                 sent.append(f"k{number}")
                 if shards.do(node, "ACL", "SETUSER", "ann", f"(~k{number} +get)") == "+OK":
@@ -145,8 +144,8 @@ def failovers(server):
         check(all(nodes.equal_states(group) for group in groups), "the nodes of each shard are equal")
 
 
-def home_is_down(server):
-    with shards.Shards(server, [1, 1], spread=True) as (home, other):
+def test_home_is_down():
+    with shards.Shards(build.SERVER, [1, 1], spread=True) as (home, other):
         expect(other.do("ACL", "SETUSER", "ann", "on", ">secret", "+@all"), "+OK", "a user")
         home[0].kill()
         await_fact(lambda: cluster_info(other[0], "cluster_state") == "fail", "the home is unreachable")
@@ -155,9 +154,9 @@ def home_is_down(server):
         expect(other.do("CONFIG", "SET", "raft-election-timeout", 999), "+OK", "so do the settings of Raft")
 
 
-def other_shard_is_down(server):
+def test_other_shard_is_down():
     """A change that gets -INCOMPLETE has been made, so the node must neither undo its own part nor try again."""
-    with shards.Shards(server, [1, 1]) as ((home,), (other,)):
+    with shards.Shards(build.SERVER, [1, 1]) as ((home,), (other,)):
         expect(shards.do(home, "CONFIG", "SET", "requirepass", "old"), "+OK", "a password")
         other.kill()
         home.kill()
@@ -174,8 +173,8 @@ def other_shard_is_down(server):
         check("applied to the cluster: requirepass" in home.log(), "the password counts as applied")
 
 
-def forgotten_shard(server):
-    with shards.Shards(server, [1, 1]) as (home, other):
+def test_forgotten_shard():
+    with shards.Shards(build.SERVER, [1, 1]) as (home, other):
         expect(home.do("CLUSTER", "FORGET", other.node_id()), "+OK", "FORGET")
         await_fact(lambda: cluster_info(other[0], "cluster_catalog") == "apart", "it shares nothing any more")
         expect(home.do("ACL", "SETUSER", "ann", "on", ">a"), "+OK", "a change that it misses")
@@ -183,8 +182,8 @@ def forgotten_shard(server):
         check(logs_in(other[0], "ann", "a"), "it gets the change when it returns")
 
 
-def upgrade_and_unify(server):
-    with shards.Shards(server, [1, 1], ["--raft-peer-protocol", "18"], spread=True) as groups:
+def test_upgrade_and_unify():
+    with shards.Shards(build.SERVER, [1, 1], ["--raft-peer-protocol", "18"], spread=True) as groups:
         first, second = groups
         expect(second.do("ACL", "SETUSER", "bob", "on", ">b"), "+OK", "a user of one shard")
         check("feature level 19" in second.do("CLUSTER", "UNIFY"), "UNIFY needs the upgrade")
@@ -203,8 +202,3 @@ def upgrade_and_unify(server):
             check(logs_in(first[0], "bob", "b") and not logs_in(first[0], "ann", "a"), "the second has won")
             check(bob.ask("PING").startswith("-NOPERM"), "its clients stay connected")
         expect({cluster_info(node, "cluster_catalog") for node in all_nodes(groups)}, {"shared"}, "CLUSTER INFO")
-
-
-if __name__ == "__main__":
-    sys.exit(cases.run([changes_hold_everywhere, cluster_client, redis_replica_follows, failovers, home_is_down,
-                        other_shard_is_down, forgotten_shard, upgrade_and_unify], cases.ARGUMENTS[0], at_once=2))

@@ -1,18 +1,19 @@
-"""Groups that are set up and restored with cluster-slots, cluster-meet and CLUSTER CLAIMSLOTS.
-
-    test-shard-claims SERVER"""
+"""Groups that are set up and restored with cluster-slots, cluster-meet and CLUSTER CLAIMSLOTS."""
 import contextlib
 import os
 import pathlib
 import shutil
 import subprocess
-import sys
 
-from harness import nodes, shards
+import pytest
+
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.sentinels import fields
 from harness.shards import do, even_ranges, is_error, key_slot, tag_in
 from harness.waits import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.no_sanitizers
 
 NOT_SERVED = "-CLUSTERDOWN Hash slot not served"
 KEYS = {f"key:{number}": f"value {number}" for number in range(200)}
@@ -189,19 +190,20 @@ def try_outdated_backup(groups, backup):
     expect(sum(group.do("DBSIZE") for group in groups), len(KEYS), "the number of keys")
 
 
-def try_restores(program):
-    with Setup(program, [1, 3, 1]) as groups:
+@pytest.mark.full
+def test_restores():
+    with Setup(build.SERVER, [1, 3, 1]) as groups:
         ranges = set_up(groups)
         backups = [save(group) for group in groups]
         try_lost_shard(groups, backups[0], ranges)
         try_restore_of_all(groups, ranges)
         try_outdated_backup(groups, backups[2])
-    return backups[2]
+    try_plain_restore(backups[2])
 
 
-def try_plain_restore(program, backup):
+def try_plain_restore(backup):
     """Without the directives a shard's file gives a group with all slots, and they do not apply later."""
-    with Setup(program, [1]) as (group,):
+    with Setup(build.SERVER, [1]) as (group,):
         os.makedirs(group[0].directory)
         wipe(group, backup)
         start(group)
@@ -212,8 +214,8 @@ def try_plain_restore(program, backup):
         expect(group.do("SET", tag_in(0), 1), "+OK", "a write after cluster-meet was added")
 
 
-def try_commands(program):
-    with shards.Shards(program, [1, 1], meet=False) as (first, second):
+def test_commands():
+    with shards.Shards(build.SERVER, [1, 1], meet=False) as (first, second):
         low, high = tag_in(0, 99), tag_in(9000, 9999)
         first.do("SET", low, "low")
         second.do("SET", high, "high")
@@ -246,9 +248,9 @@ def try_commands(program):
         expect([first.do("GET", low), second.do("GET", high)], ["low", "high"], "the keys")
 
 
-def try_passwords(program):
+def test_passwords():
     """The cluster refuses a group without a password, so the join has to wait for the group's users."""
-    with Setup(program, [1, 1], ["--user", "default", "on", ">secret", "~*", "&*", "+@all"]) as (first, second):
+    with Setup(build.SERVER, [1, 1], ["--user", "default", "on", ">secret", "~*", "&*", "+@all"]) as (first, second):
         configure(first, "--cluster-slots", "0-99,100")
         configure(second, "--cluster-slots", "101-16383", "--cluster-meet", f"127.0.0.1:{first[0].address[1]}")
         start(first, second)
@@ -256,10 +258,10 @@ def try_passwords(program):
         check("requires a password" not in second[0].log(), "no MEET was sent before the users were set")
 
 
-def try_large_catalog(program):
+def test_large_catalog():
     """JOIN carries all functions in one argument, which the limits for clients must not refuse."""
     limits = ["--proto-max-bulk-len", "1mb", "--client-query-buffer-limit", "1mb"]
-    with Setup(program, [1, 1], limits) as (first, second):
+    with Setup(build.SERVER, [1, 1], limits) as (first, second):
         first.restart()
         for name in ("one", "two"):
             code = f"#!lua name={name}\nredis.register_function('{name}', function() return 1 end)\n--"
@@ -270,9 +272,9 @@ def try_large_catalog(program):
         expect(second.do("FCALL", "two", 0), 1, "a function of the cluster")
 
 
-def try_first_moment(program):
+def test_first_moment():
     """No write succeeds, from the first connection on, also if the bootstrap is interrupted."""
-    with Setup(program, [3]) as (group,):
+    with Setup(build.SERVER, [3]) as (group,):
         configure(group, "--cluster-meet", f"127.0.0.1:{nodes.free_port([])}")
         replies = set()
 
@@ -290,29 +292,14 @@ def try_first_moment(program):
         expect((group.do("SET", "key", "value"), group.do("DBSIZE")), (NOT_SERVED, 0), "the group that waits")
 
 
-def try_mistakes(program):
+def test_mistakes():
     for arguments, text in ((["--cluster-slots", "5-4"], "give slots from 0 to 16383"),
                             (["--cluster-slots", "16384"], "give slots from 0 to 16383"),
                             (["--cluster-meet", "host"], "give one or more addresses"),
                             (["--cluster-slots", "1"], "require cluster mode"),
                             (["--cluster-enabled", "yes", "--cluster-meet", "127.0.0.1:60000"], "a port above 55535")):
-        with Setup(program, [1]) as ((node,),):
+        with Setup(build.SERVER, [1]) as ((node,),):
             os.makedirs(node.directory)
             result = subprocess.run([*node.command[:5], *arguments], capture_output=True, text=True, check=False,
                                     timeout=PATIENCE_SECONDS)
             check(result.returncode != 0 and text in result.stdout + result.stderr, f"{arguments}: {result}")
-
-
-def main():
-    program = os.environ.get("HAMOK_SERVER") or sys.argv[1]
-    try_mistakes(program)
-    try_commands(program)
-    try_passwords(program)
-    try_large_catalog(program)
-    try_first_moment(program)
-    try_plain_restore(program, try_restores(program))
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,17 +1,15 @@
 """The operator's commands for several shards with their errors, and what INFO, the metrics, the status page and the
-server log show of them. Shard a has three nodes, and b and c have one each.
-
-usage: tests/cluster/shards/test_shard_commands.py SERVER
-Ends with "N passed, N failed"."""
+server log show of them. Shard a has three nodes, and b and c have one each."""
 import contextlib
 import os
 import re
 import shutil
 import signal
 import subprocess
-import sys
 
-from harness import nodes, shards, web
+import pytest
+
+from harness import build, nodes, shards, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
@@ -19,8 +17,23 @@ from harness.sentinels import fields
 from harness.shards import do
 from harness.waits import PATIENCE_SECONDS, await_fact
 
+pytestmark = pytest.mark.no_sanitizers
+
 ARGUMENTS = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
 PRIVATE = "private"
+
+
+@pytest.fixture
+def groups():
+    """a, b and c, which have met. The nodes of a have HTTP ports if the build allows it."""
+    start = web.cluster if build.has_http() else nodes.Cluster
+    with (start(build.SERVER, 3, ARGUMENTS) as first, nodes.Cluster(build.SERVER, 1, ARGUMENTS) as second,
+          nodes.Cluster(build.SERVER, 1, ARGUMENTS) as third):
+        a, b, c = map(shards.Group, (first, second, third))
+        shards.meet(b, a)
+        shards.meet(c, b)
+        shards.await_agreement([a, b, c])
+        yield a, b, c
 
 
 def info(node, *command):
@@ -65,8 +78,9 @@ def ask_lagging_follower(group, change, *commands):
     return [connection.read() for connection in connections]
 
 
-def single_shard(a):
-    node = nodes.follower(a)
+@pytest.mark.cluster(arguments=ARGUMENTS)
+def test_single_shard(cluster):
+    node = nodes.follower(cluster)
     expect(info(node), {"cluster_enabled": "1"}, "INFO has no fields about shards")
     expect(do(node, "CLUSTER", "GETSLOTMIGRATIONS"), [], "no jobs")
     expect(do(node, "CLUSTER", "CANCELSLOTMIGRATIONS"), "-ERR No migrations ongoing", "nothing to cancel")
@@ -74,7 +88,9 @@ def single_shard(a):
         expect_error(do(node, "CLUSTER", "MIGRATESLOTS", keyword, 0, 1, "NODE", "a" * 40), "Unknown node name")
 
 
-def topology(a, b, c):
+@pytest.mark.full
+def test_topology(groups):
+    a, b, c = groups
     expect(shards.await_agreement([a, b, c]), [[(0, 16383)], [], []], "the first shard has all slots")
     expect(len({shard_id(group) for group in (a, b, c)}), 3, "shard ids differ")
     master = a.node_id()
@@ -97,7 +113,8 @@ def redis_cli_is_content(node):
     check(done.returncode == 0 and "All nodes agree" in done.stdout and "WARNING" not in done.stdout, done.stdout)
 
 
-def refusals(a, b):
+def test_refusals(groups):
+    a, b, _ = groups
     client, target = Connection(nodes.follower(a)), b.node_id()
     for line, part in (
             ("CLUSTER MIGRATESLOTS SLOTSRANGE", "wrong number of arguments for 'cluster|migrateslots'"),
@@ -231,9 +248,9 @@ def unreachable_target(a, b, c):
     expect_logged(node, f"Shard {name} is reachable again")
 
 
-def backup_is_one_shard(server, b):
+def backup_is_one_shard(b):
     expect(b.do("SAVE"), "+OK", "SAVE")
-    restored = nodes.Cluster(server, 1)
+    restored = nodes.Cluster(build.SERVER, 1)
     os.mkdir(restored.nodes[0].directory)
     shutil.copy(os.path.join(b[0].directory, "dump.rdb"), restored.nodes[0].directory)
     with restored as (node,):
@@ -265,32 +282,20 @@ def forget(a, b, c):
     expect_info(a[0], {"cluster_enabled": "0"})
 
 
-def older_level(server):
-    with nodes.Cluster(server, 1, [*ARGUMENTS, "--raft-peer-protocol", "11"]) as (node,):
+def test_older_level():
+    with nodes.Cluster(build.SERVER, 1, [*ARGUMENTS, "--raft-peer-protocol", "11"]) as (node,):
         for line in ("MIGRATESLOTS SLOTSRANGE 0 1 NODE x", "CANCELSLOTMIGRATIONS", "FORGET x"):
             expect_error(do(node, "CLUSTER", *line.split()), "needs feature level 12")
 
 
-def main(server):
-    with (web.cluster(server, 3, ARGUMENTS) as first, nodes.Cluster(server, 1, ARGUMENTS) as second,
-          nodes.Cluster(server, 1, ARGUMENTS) as third):
-        a, b, c = map(shards.Group, (first, second, third))
-        single_shard(a)
-        shards.meet(b, a)
-        shards.meet(c, b)
-        topology(a, b, c)
-        refusals(a, b)
-        permissions(a, b)
-        migration(a, b)
-        addresses(a, b)
-        failed_jobs(a, c)
-        unreachable_target(a, b, c)
-        backup_is_one_shard(server, b)
-        forget(a, b, c)
-        check(nodes.equal_states(a), "equal states")
-    older_level(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))
+@pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")
+def test_migrations_and_removal(groups):
+    a, b, c = groups
+    permissions(a, b)
+    migration(a, b)
+    addresses(a, b)
+    failed_jobs(a, c)
+    unreachable_target(a, b, c)
+    backup_is_one_shard(b)
+    forget(a, b, c)
+    check(nodes.equal_states(a), "equal states")

@@ -1,14 +1,9 @@
-"""Compares the commands for slot migration with those of a Valkey cluster, and uses valkey-cli as the balancer.
-
-usage: HAMOK_VALKEY=PATH tests/cluster/shards/test_shard_commands_valkey.py SERVER
-Ends with "N passed, N failed"."""
+"""Compares the commands for slot migration with those of a Valkey cluster, and uses valkey-cli as the balancer."""
 import contextlib
-import os
 import re
 import subprocess
-import sys
 
-from harness import nodes, programs, shards
+from harness import build, nodes, programs, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -101,13 +96,8 @@ def balance(cli, groups):
         expect([group.do("DBSIZE") for group in groups], [KEYS, 0, 0], "all keys are back")
 
 
-def main(server):
-    valkey = programs.find_or_skip("valkey")
-    with shards.Shards(server, [3, 1, 1]) as groups:
-        compare(valkey, *groups[:2])
-        balance(valkey.removesuffix("-server") + "-cli", groups)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))
+@programs.with_reference("valkey")
+def test_compare_and_balance(reference):
+    with shards.Shards(build.SERVER, [3, 1, 1]) as groups:
+        compare(reference, *groups[:2])
+        balance(reference.removesuffix("-server") + "-cli", groups)

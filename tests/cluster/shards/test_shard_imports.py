@@ -1,22 +1,27 @@
 """Migrations to a target that is short of memory, is flushed, or has a Redis replica while a slot arrives in portions.
-tests/unit/test_shard_imports.c covers the races.
-
-usage: tests/cluster/shards/test_shard_imports.py SERVER
-Ends with "N passed, N failed"."""
-import os
+tests/unit/test_shard_imports.c covers the races."""
 import resource
-import sys
 
-from harness import shards
+import pytest
+
+from harness import build, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import Replica, await_log, check_same_data, info
 from harness.waits import await_fact
 
+pytestmark = pytest.mark.no_sanitizers
+
 MB = 1 << 20
 SLOT = (3300, 3300)  # of the keys {b}…
 OWN = (15495, 15495)  # of the keys {a}…
 FILL = "for i = 1, ARGV[1] do redis.call('SET', KEYS[1] .. i, string.rep('x', ARGV[2])) end"
+
+
+@pytest.fixture
+def groups():
+    with shards.Shards(build.SERVER, [1, 1]) as started:
+        yield started
 
 
 def fill(group, prefix, count, size):
@@ -34,9 +39,11 @@ def limit_memory(node, size):
     resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (size, resource.RLIM_INFINITY))
 
 
-def try_process_limit(program):
+@pytest.mark.full
+def test_process_limit():
     """Only a follower is short of memory, and no node has a maxmemory."""
-    with shards.Shards(program, [1, 3], ["--raft-log-memory", "4mb"]) as (source, target):
+    with shards.Shards(build.SERVER, [1, 3], ["--raft-log-memory", "4mb"]) as (source, target):
+        shards.avoid_elections(target)
         small = next(node for node in target if node is not target.leader())
         limit_memory(small, 256 * MB)
         shards.migrate(source, target, OWN)
@@ -53,8 +60,8 @@ def try_process_limit(program):
         expect(shards.do(small, "STRLEN", "{b}3:130"), 100000, "the small node has the slot")
 
 
-def try_maxmemory(program):
-    with shards.Shards(program, [1, 1], ["--cluster-migration-pace", "100"]) as (source, target):
+def test_maxmemory():
+    with shards.Shards(build.SERVER, [1, 1], ["--cluster-migration-pace", "100"]) as (source, target):
         fill(source, "key:", 30000, 1000)
         shards.migrate(source, target, OWN)
         expect(target.do("CONFIG", "SET", "maxmemory", "20mb"), "+OK", "maxmemory")
@@ -65,7 +72,8 @@ def try_maxmemory(program):
         expect(replies, {"+OK"}, "the target accepts writes to its own slots")
 
 
-def try_flushes(source, target):
+def test_flushes(groups):
+    source, target = groups
     for first, second in ((target, source), (source, target)):
         fill(source, "key:", 20000, 1)
         ranges = shards.await_agreement([source, target])[0]
@@ -77,7 +85,8 @@ def try_flushes(source, target):
         shards.migrate(target, source, *shards.await_agreement([source, target])[1])
 
 
-def try_portions(source, target):
+def test_portions(groups):
+    source, target = groups
     with Replica(source.leader()) as of_source, Replica(target.leader()) as of_target:
         pairs = ((source.leader(), of_source), (target.leader(), of_target))
         for _, replica in pairs:
@@ -92,17 +101,3 @@ def try_portions(source, target):
             check_same_data(node, replica, "after a migration in portions")
             expect(info(Connection(node), "stats")["sync_full"], "1", "no second full sync")
         expect([replica.connection.do("DBSIZE") for _, replica in pairs], [0, 2000], "the keys of the replicas")
-
-
-def main():
-    program = os.environ.get("HAMOK_SERVER") or sys.argv[1]
-    try_process_limit(program)
-    try_maxmemory(program)
-    with shards.Shards(program, [1, 1]) as (source, target):
-        try_flushes(source, target)
-        try_portions(source, target)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

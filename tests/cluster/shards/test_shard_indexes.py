@@ -1,17 +1,15 @@
-"""A group never has both a search index and other shards, so no query answers from a part of the keys.
-
-usage: tests/cluster/shards/test_shard_indexes.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
-import os
+"""A group never has both a search index and other shards, so no query answers from a part of the keys."""
 import signal
-import sys
 
-import cases
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
 from harness.shards import Shards, meet, migrate
+
+pytestmark = pytest.mark.no_sanitizers
 
 CREATE = ("FT.CREATE", "index", "SCHEMA", "tag", "TAG")
 HAS_INDEX = "group has a search index: remove it with FT.DROPINDEX"
@@ -24,8 +22,8 @@ def expect_no_index(group, title):
     expect(group.do("FT._LIST"), [], title)
 
 
-def index_first(server):
-    with Shards(server, [1, 1], meet=False) as (first, second):
+def test_index_first():
+    with Shards(build.SERVER, [1, 1], meet=False) as (first, second):
         for group, subject in ((first, "that node's"), (second, "this")):
             expect(group.do(*CREATE), "+OK", "one shard in cluster mode")
             expect(second.do("CLUSTER", "MEET", *first[0].address), f"-ERR {subject} {HAS_INDEX}", "MEET")
@@ -33,8 +31,8 @@ def index_first(server):
         meet(second, first)
 
 
-def shards_first(server):
-    with Shards(server, [1, 1]) as (first, second):
+def test_shards_first():
+    with Shards(build.SERVER, [1, 1]) as (first, second):
         expect_no_index(first, "with all slots")
         expect_no_index(second, "without slots")
         migrate(first, second, (0, 10))
@@ -49,9 +47,10 @@ def shards_first(server):
         expect(first.do(*CREATE), "+OK", "after the reset")
 
 
-def race(server, creator):
+@pytest.mark.parametrize("creator", [0, 1], ids=["in_known_group", "in_new_group"])
+def test_race(creator):
     """The known group is suspended, so that FT.CREATE arrives while MEET is under way."""
-    with Shards(server, [1, 1], meet=False) as groups:
+    with Shards(build.SERVER, [1, 1], meet=False) as groups:
         (known,), (new,) = groups
         with Connection(new) as meeting, Connection(groups[creator][0]) as creating:
             suspend(known)
@@ -62,13 +61,3 @@ def race(server, creator):
             met, created = meeting.read(), creating.read()
         check(met.endswith(HAS_INDEX) if created == "+OK" else met == "+OK" and created.startswith(HAS_SHARDS),
               f"exactly one succeeds: {met}, {created}")
-
-
-def main(server):
-    return cases.run([index_first, shards_first, cases.named("race_in_known_group", race, 0),
-                      cases.named("race_in_new_group", race, 1)],
-                     os.path.abspath(os.environ.get("HAMOK_SERVER") or server))
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) == 1 else __doc__)

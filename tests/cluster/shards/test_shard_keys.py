@@ -1,19 +1,24 @@
 """What a migration of slots means for the users of their keys: WATCH, client-side caches and Redis replicas.
-tests/unit/test_slot_transfer.c covers the values and their times.
+tests/unit/test_slot_transfer.c covers the values and their times."""
+import pytest
 
-usage: tests/cluster/shards/test_shard_keys.py SERVER
-Ends with "N passed, N failed"."""
-import os
-import sys
-
-from harness import shards
+from harness import build, shards
 from harness.checks import expect
 from harness.connection import Connection
 from harness.replicas import Replica, check_same_data, info
 from harness.waits import await_fact
 
+pytestmark = pytest.mark.no_sanitizers
+
 MOVING = (0, 8191)
 HERE, THERE = shards.tag_in(8192, 16383), shards.tag_in(*MOVING)
+
+
+@pytest.fixture
+def groups():
+    with shards.Shards(build.SERVER, [3, 1]) as started:
+        shards.avoid_elections(started[0])
+        yield started
 
 
 def follower_of(group):
@@ -33,7 +38,8 @@ def execute(client, *command):
     return client.do("EXEC")
 
 
-def try_watch(source, target):
+def test_watch(groups):
+    source, target = groups
     node = follower_of(source)
     source.do("SET", THERE + "present", 1)
     unrelated, present, absent, returned = (
@@ -66,7 +72,8 @@ class Cache:
         return keys
 
 
-def try_tracking(source, target):
+def test_tracking(groups):
+    source, target = groups
     node = follower_of(source)
     moving = [f"{shards.tag_in(first, first + 99)}k" for first in (0, 4000, 8000)]
     for key in moving[:2]:
@@ -92,7 +99,8 @@ def fill(group):
             client.ask(line.format(number))
 
 
-def try_replicas(source, target):
+def test_replicas(groups):
+    source, target = groups
     with Replica(source.leader()) as of_source, Replica(target.leader()) as of_target:
         pairs = ((source.leader(), of_source), (target.leader(), of_target))
         for _, replica in pairs:
@@ -105,14 +113,3 @@ def try_replicas(source, target):
             expect(info(Connection(node), "stats")["sync_full"], "1", "no second full sync")
         sizes = [replica.connection.do("DBSIZE") for _, replica in pairs]
         expect((sum(sizes), min(sizes) > 20), (keys, True), "each key is on one replica")
-
-
-def main():
-    with shards.Shards(os.environ.get("HAMOK_SERVER") or sys.argv[1], [3, 1]) as (source, target):
-        for trial in (try_watch, try_tracking, try_replicas):
-            trial(source, target)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,9 +1,4 @@
-"""CLUSTER MEET and the connections between shards, on real processes.
-
-usage: tests/cluster/shards/test_shard_links.py SERVER [--meet | --slow]
-  --meet  the arguments and outcomes of CLUSTER MEET, instead of the connections
-  --slow  time-outs, two network namespaces, and release 0.11 if HAMOK_0_11 names its server
-Ends with "N passed, N failed"."""
+"""CLUSTER MEET and the connections between shards, on real processes."""
 import contextlib
 import os
 import resource
@@ -11,18 +6,20 @@ import socket
 import struct
 import subprocess
 import sys
-import tempfile
 
-from harness import nodes, shard_peer, shards
+import pytest
+
+from harness import build, nodes, scope, shard_peer, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.process import suspend
+from harness.process import die_with_parent, suspend
 from harness.shard_peer import Peer, frame
 from harness.shards import SECRET, Group, Shards, await_agreement, do
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
+from versions import released
 
-CERTIFICATES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "scripts", "certificates")
+CERTIFICATES = build.ROOT / "scripts/certificates"
 ON = ["--cluster-enabled", "yes"]
 WITH_SECRET = ["--raft-secret", SECRET]
 LEVEL_11 = ["--raft-peer-protocol", "11"]
@@ -70,15 +67,23 @@ def publish_arrives(source, target, text="text"):
         return wait_until(has_arrived, "a relayed PUBLISH")
 
 
-def try_arguments(server):
+@pytest.mark.no_sanitizers
+@pytest.mark.redis_7_0
+def test_arguments_as_in_redis():
+    port = nodes.free_port([])
     lines = ["", "127.0.0.1", "127.0.0.1 x", "127.0.0.1 1.5", "127.0.0.1 0", "127.0.0.1 -1", "127.0.0.1 65536",
-             "127.0.0.1 55536", "127.0.0.1 7000 x", "127.0.0.1 7000 0", "127.0.0.1 7000 65536", "a/b 7000",
-             "127.0.0.1 7000 17000 1"]
-    with RedisServer("cluster-enabled yes") as redis, single_nodes(server, ON, ON + LEVEL_11) as (node, old):
+             "127.0.0.1 55536", f"127.0.0.1 {port} x", f"127.0.0.1 {port} 0", f"127.0.0.1 {port} 65536", f"a/b {port}",
+             f"127.0.0.1 {port} {port + nodes.PEER_PORT_DISTANCE} 1"]
+    with RedisServer("cluster-enabled yes") as redis, single_nodes(build.SERVER, ON) as (node,):
         for line in lines:
             words = ["CLUSTER", "MEET", *line.split()]
             expect(do(node, *words), do(redis, *words), f"MEET {line}")
-        expect_error(do(node, "CLUSTER", "MEET", "h" * 256, 7000), "Invalid node address")
+
+
+@pytest.mark.no_sanitizers
+def test_arguments():
+    with single_nodes(build.SERVER, ON, ON + LEVEL_11) as (node, old):
+        expect_error(do(node, "CLUSTER", "MEET", "h" * 256, old.address[1]), "Invalid node address")
         expect_error(meet(old, node), "needs feature level 12")
         check(not peer_port_is_open(old.address), "no peer port below feature level 12")
         with contextlib.closing(Connection(node)) as client:
@@ -87,8 +92,8 @@ def try_arguments(server):
             expect(client.do("EXEC"), ["-ERR CLUSTER MEET is not allowed in a transaction"], "inside MULTI")
 
 
-def try_refusals(server):
-    with single_nodes(server, ON + WITH_SECRET, [*ON, "--raft-secret", "another"], WITH_SECRET,
+def test_refusals():
+    with single_nodes(build.SERVER, ON + WITH_SECRET, [*ON, "--raft-secret", "another"], WITH_SECRET,
                       ON + WITH_SECRET + LEVEL_11) as (node, stranger, standalone, old):
         for _ in range(3):
             expect_error(meet(node, stranger), "has a different raft-secret")
@@ -114,8 +119,9 @@ def try_refusals(server):
                 expect_error(client.read(), "0.11 or older")
 
 
-def try_groups(server):
-    with Shards(server, [3, 3, 1], meet=False) as (a, b, c):
+@pytest.mark.no_sanitizers
+def test_groups():
+    with Shards(build.SERVER, [3, 3, 1], meet=False) as (a, b, c):
         expect_error(meet(nodes.follower(b), b.leader()), "own")
         expect(meet(nodes.follower(b), nodes.follower(a)), "+OK", "from a follower to a follower")
         await_agreement([a, b])
@@ -129,9 +135,9 @@ def try_groups(server):
         check(publish_arrives(a.leader(), c[0]), "messages come from a new leader")
 
 
-def try_single_nodes(server):
+def test_single_nodes():
     """Without a secret, a single node opens its peer port for shards only."""
-    with single_nodes(server, [], ON) as (first, second):
+    with single_nodes(build.SERVER, [], ON) as (first, second):
         check(not peer_port_is_open(first.address), "no peer port without cluster mode")
         for value in ("yes", "no", "yes"):
             expect(do(first, "CONFIG", "SET", "cluster-enabled", value), "+OK", "CONFIG SET")
@@ -153,7 +159,7 @@ def try_single_nodes(server):
             check(publish_arrives(first, second) and publish_arrives(second, first), "after a restart")
         check(first.log().count(FAILURE_LINE) <= 2, "a failure is not logged at each attempt")
 
-        joiner = nodes.Node(server, moved[1], second.directory + "-joiner", ["--join", "%s:%d" % second.address])
+        joiner = nodes.Node(build.SERVER, moved[1], second.directory + "-joiner", ["--join", "%s:%d" % second.address])
         try:
             joiner.start()
             await_fact(lambda: "accepts no members yet" in joiner.log(), "--join is refused")
@@ -164,12 +170,13 @@ def try_single_nodes(server):
             joiner.kill()
 
 
-def try_other_loopback(server):
+@pytest.mark.no_sanitizers
+def test_other_loopback():
     """Single nodes that do not listen on 127.0.0.1 announce the address that they are bound to."""
     hosts = ["127.0.0.2", "127.0.0.3"]
     with contextlib.suppress(OSError), socket.create_server(("::1", 0), family=socket.AF_INET6):
         hosts[1] = "::1"
-    cluster = Shards(server, [1, 1])
+    cluster = Shards(build.SERVER, [1, 1])
     for (node,), host in zip(cluster.groups, hosts):
         node.command += ["--bind", host]
         node.address = host, node.address[1]
@@ -179,10 +186,11 @@ def try_other_loopback(server):
         check("%s:%d@" % a[0].address in a.do("CLUSTER", "NODES"), "the node's own address")
 
 
-def try_mutual_meet(server):
+@pytest.mark.no_sanitizers
+def test_mutual_meet():
     """Both may be refused, but they never both give their slots up."""
     for _ in range(3):
-        with Shards(server, [1, 1], meet=False) as groups:
+        with Shards(build.SERVER, [1, 1], meet=False) as groups:
             clients = [Connection(group[0]) for group in groups]
             for client, other in zip(clients, reversed(groups)):
                 client.send("CLUSTER", "MEET", *other[0].address)
@@ -199,40 +207,42 @@ def try_mutual_meet(server):
                 expect(meet(groups[1][0], groups[0][0]), "+OK", "after the documented remedy")
 
 
-def try_tls(server):
-    with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([CERTIFICATES, folder, "server", "other=other.example"], check=True)
+def test_tls():
+    folder = scope.directory()
+    subprocess.run([CERTIFICATES, folder, "server", "other=other.example"], check=True)
 
-        def files(name):
-            return [*ON, "--tls-cert-file", f"{folder}/{name}.crt", "--tls-key-file", f"{folder}/{name}.key",
-                    "--tls-ca-cert-file", f"{folder}/ca.crt"]
+    def files(name):
+        return [*ON, "--tls-cert-file", f"{folder}/{name}.crt", "--tls-key-file", f"{folder}/{name}.key",
+                "--tls-ca-cert-file", f"{folder}/ca.crt"]
 
-        encrypts = ["--tls-cluster", "yes"]
-        arguments = files("server") + encrypts, files("server"), files("other") + encrypts
-        with single_nodes(server, *arguments) as (first, second, other):
-            expect_error(meet(second, first), "does not use TLS")
-            expect_error(meet(first, other), "failed the TLS handshake")
-            expect_error(meet(other, first), "certificate that does not match its address")
-            expect(do(second, "CONFIG", "SET", "tls-cluster", "yes"), "+OK", "TLS at run time")
-            expect(meet(second, first), "+OK", "over TLS")
-            await_agreement([Group([first]), Group([second])])
-            large = "x" * (17 << 20)
-            with contextlib.closing(Connection(second)) as subscriber:
-                check(publish_arrives(first, second), "a small message")
-                do(second, "CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 0 0")
-                subscriber.do("SUBSCRIBE", "large")
-                do(first, "PUBLISH", "large", large)
-                check(subscriber.read() == ["message", "large", large], "a message larger than the queue")
+    encrypts = ["--tls-cluster", "yes"]
+    arguments = files("server") + encrypts, files("server"), files("other") + encrypts
+    with single_nodes(build.SERVER, *arguments) as (first, second, other):
+        expect_error(meet(second, first), "does not use TLS")
+        expect_error(meet(first, other), "failed the TLS handshake")
+        expect_error(meet(other, first), "certificate that does not match its address")
+        expect(do(second, "CONFIG", "SET", "tls-cluster", "yes"), "+OK", "TLS at run time")
+        expect(meet(second, first), "+OK", "over TLS")
+        await_agreement([Group([first]), Group([second])])
+        large = "x" * (17 << 20)
+        with contextlib.closing(Connection(second)) as subscriber:
+            check(publish_arrives(first, second), "a small message")
+            do(second, "CONFIG", "SET", "client-output-buffer-limit", "pubsub 0 0 0")
+            subscriber.do("SUBSCRIBE", "large")
+            do(first, "PUBLISH", "large", large)
+            check(subscriber.read() == ["message", "large", large], "a message larger than the queue")
 
 
-def try_bad_input(server):
-    with Shards(server, [3], meet=False) as (group,):
+def test_bad_input():
+    with Shards(build.SERVER, [3], meet=False) as (group,):
+        shards.avoid_elections(group)
         node, member = group.leader(), nodes.follower(group)
+        own = "127.0.0.1", nodes.free_port([])
 
         def connect(**options):
             peer = Peer.dial(node)
             peer.prove(SECRET, **options)
-            expect(peer.introduce(node)[0], shard_peer.WELCOME, "the answer to an introduction")
+            expect(peer.introduce(node, own)[0], shard_peer.WELCOME, "the answer to an introduction")
             return peer
 
         with Peer.dial(node) as peer:
@@ -283,11 +293,10 @@ def info_field(node, field):
         return client.info(field)
 
 
-# --- --slow ---------------------------------------------------------------------------------------------------------
-
-
-def try_timeouts(server):
-    with Shards(server, [3, 1], meet=False) as (group, (node,)):
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_timeouts():
+    with Shards(build.SERVER, [3, 1], meet=False) as (group, (node,)):
         closed = "127.0.0.1", nodes.free_port([])
         expect_error(meet(node, closed), "Connection refused")
         expect(node.log().count(FAILURE_LINE), 1, "log lines about a closed port")
@@ -303,8 +312,9 @@ def try_timeouts(server):
         expect(meet(node, group[0]), "+OK", "after a MEET whose client has gone")
 
 
-def try_descriptors(server):
-    with Shards(server, [1, 1], ["--maxclients", "100"], meet=False) as (a, b):
+@pytest.mark.no_sanitizers
+def test_descriptors():
+    with Shards(build.SERVER, [1, 1], ["--maxclients", "100"], meet=False) as (a, b):
         pid, files = b[0].process.pid, resource.RLIMIT_NOFILE
         resource.prlimit(pid, files, (256, resource.getrlimit(files)[1]))
         shards.meet(b, a)
@@ -312,16 +322,19 @@ def try_descriptors(server):
         expect(b.do("CONFIG", "GET", "maxclients")[1], "100", "maxclients")
 
 
-def try_idle(server):
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@pytest.mark.starts_first
+def test_idle():
     """Neither connection carries a second message."""
-    with single_nodes(server, ON + WITH_SECRET) as (node,), Peer.dial(node) as incoming:
+    with single_nodes(build.SERVER, ON + WITH_SECRET) as (node,), Peer.dial(node) as incoming:
         def sockets():
             with open(f"/proc/{node.process.pid}/net/tcp", encoding="ascii") as table:
                 peer_port = ":%04X" % shard_peer.peer_address(node.address)[1]
                 return sum(row[2].endswith(peer_port) and row[3] == "01" for row in map(str.split, table))
 
         incoming.prove(SECRET)
-        incoming.introduce(node)
+        incoming.introduce(node, ("127.0.0.1", nodes.free_port([])))
         expect_error(meet(node, node), "own")
         expect(sockets(), 2, "connections to the peer port")
         incoming.socket.settimeout(2 * IDLE_SECONDS)
@@ -331,8 +344,14 @@ def try_idle(server):
         expect_error(meet(node, node), "own")
 
 
-def try_release(server, release):
-    with single_nodes(server, ON + WITH_SECRET) as (node,), single_nodes(release, ON + WITH_SECRET) as (old,):
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_release():
+    try:
+        release = released.server("5f36367", build.RELEASED)
+    except released.Unavailable as error:
+        pytest.skip(str(error))
+    with single_nodes(build.SERVER, ON + WITH_SECRET) as (node,), single_nodes(release, ON + WITH_SECRET) as (old,):
         expect_error(meet(node, old), "0.11 or older")
         expect(do(old, "SET", "key", "value"), "+OK", "the old node serves")
 
@@ -392,28 +411,13 @@ def try_two_machines(server):
             check(publish_arrives(near, far) and publish_arrives(far, near), "after a partition")
 
 
-def try_slow(server):
-    try_timeouts(server)
-    try_idle(server)
-    if "HAMOK_0_11" in os.environ:
-        try_release(server, os.environ["HAMOK_0_11"])
-    else:
-        print("*** SKIPPED, NOT TESTED: release 0.11 needs HAMOK_0_11 ***")
-    if subprocess.run(["unshare", "-rn", "ip", "link", "add", "type", "veth"], check=False).returncode == 0:
-        done = subprocess.run(["unshare", "-rn", __file__, server, "--in-namespace"], check=False)
-        expect(done.returncode, 0, "two machines")
-    else:
-        print("*** SKIPPED, NOT TESTED: two machines need network namespaces ***")
-
-
-def main(server, mode=None):
-    trials = {None: (try_refusals, try_single_nodes, try_tls, try_bad_input),
-              "--meet": (try_arguments, try_groups, try_other_loopback, try_mutual_meet, try_descriptors),
-              "--slow": (try_slow,), "--in-namespace": (try_two_machines,)}
-    for trial in trials[mode]:
-        trial(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or sys.argv[1]), *sys.argv[2:]))
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_two_machines():
+    probe = "unshare -rn ip link add type veth"
+    if subprocess.run(probe, shell=True, check=False).returncode != 0:
+        pytest.skip(f"two machines need network namespaces, and this fails: {probe}")
+    code = f"import runpy; runpy.run_path({__file__!r})['try_two_machines']({build.SERVER!r})"
+    done = subprocess.run(["unshare", "-rn", sys.executable, "-c", code], check=False, preexec_fn=die_with_parent,
+                          env={**os.environ, "PYTHONPATH": str(build.TESTS)})
+    expect(done.returncode, 0, "two machines")

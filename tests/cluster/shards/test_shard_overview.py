@@ -1,22 +1,21 @@
-"""Every node shows the whole cluster in INFO, its metrics and its status, and marks what it cannot vouch for.
-
-usage: tests/cluster/shards/test_shard_overview.py SERVER [--case NAME]...
-Ends with "N passed, N failed"."""
+"""Every node shows the whole cluster in INFO, its metrics and its status, and marks what it cannot vouch for."""
 import contextlib
-import sys
 
-import cases
-from harness import nodes, shards, web
+import pytest
+
+from harness import build, nodes, shards, web
 from harness.checks import check, expect
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
 
 ARGUMENTS = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
 
 
 @contextlib.contextmanager
-def group(server, count, *arguments):
+def group(count, *arguments):
     """Unlike nodes.Cluster it awaits no write, which a group without the slots would refuse."""
-    cluster = web.cluster(server, count, [*ARGUMENTS, *arguments])
+    cluster = web.cluster(build.SERVER, count, [*ARGUMENTS, *arguments])
     with contextlib.ExitStack() as stack:
         stack.push(cluster)
         members = shards.Group(cluster.nodes)
@@ -43,8 +42,8 @@ def await_summary(node, text):
     await_fact(lambda: text in web.summary(node), f"the summary has {text!r}")
 
 
-def figures_and_failures(server):
-    with group(server, 3, "--maxmemory", "1gb") as a, group(server, 1, "--maxmemory", "2gb") as b:
+def test_figures_and_failures():
+    with group(3, "--maxmemory", "1gb") as a, group(1, "--maxmemory", "2gb") as b:
         shards.meet(b, a)
         shards.await_agreement([a, b])
         shards.migrate(a, b, (0, 99))
@@ -79,23 +78,23 @@ def figures_and_failures(server):
         await_shard(leader, first, condition="unknown", figures="stale")
 
 
-def vacant_slots_and_goal(server):
-    with group(server, 1, "--cluster-slots", "0-9999") as a:
+def test_vacant_slots_and_goal():
+    with group(1, "--cluster-slots", "0-9999") as a:
         await_summary(a[0], "6384 slots are vacant")
         await_metrics(a[0], {"hamok_slots_vacant": 6384})
         address = f"127.0.0.1:{a[0].address[1]}"
-        with group(server, 1, "--cluster-meet", address, "--cluster-slots", "9999") as refused:
+        with group(1, "--cluster-meet", address, "--cluster-slots", "9999") as refused:
             await_summary(refused[0], "has not joined")
             await_metrics(refused[0], {"hamok_shard_joining": 1})
-        with group(server, 1, "--cluster-meet", address, "--cluster-slots", "10000-16383") as b:
+        with group(1, "--cluster-meet", address, "--cluster-slots", "10000-16383") as b:
             await_summary(a[0], "Healthy")
             await_fact(lambda: b.do("CLUSTER", "REBALANCE") == "+OK", "CLUSTER REBALANCE")
             await_metrics(a[0], {'hamok_shard_rebalance_state{state="done"}': 1, "hamok_shards_draining": 0})
             await_fact(lambda: web.status(b[0])["cluster"]["rebalance"] == "done", "the status has the goal")
 
 
-def older_shard(server):
-    with group(server, 1) as a, group(server, 1, "--raft-peer-protocol", "18") as b:
+def test_older_shard():
+    with group(1) as a, group(1, "--raft-peer-protocol", "18") as b:
         shards.meet(b, a)
         name = b.do("CLUSTER", "MYSHARDID")
         await_shard(a[0], name, figures="none", is_older=True, catalog="apart", condition="up")
@@ -111,7 +110,3 @@ def older_shard(server):
         await_fact(lambda: a.do("CLUSTER", "UNIFY") == "+OK", "CLUSTER UNIFY")
         await_shard(a[0], name, figures="current", catalog="shared")
         await_summary(b[0], "Healthy")
-
-
-if __name__ == "__main__":
-    sys.exit(cases.run([figures_and_failures, vacant_slots_and_goal, older_shard], cases.ARGUMENTS[0]))

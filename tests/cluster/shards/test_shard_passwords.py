@@ -1,16 +1,16 @@
-"""CLUSTER MEET is refused if the new group is open to clients without a password and the cluster is not.
-
-usage: tests/cluster/shards/test_shard_passwords.py SERVER
-environment: HAMOK_0_12, the server of release 0.12, adds the cases with mixed versions
-Ends with "N passed, N failed"."""
+"""CLUSTER MEET is refused if the new group is open to clients without a password and the cluster is not."""
 import contextlib
-import os
-import sys
 
+import pytest
+
+from harness import build
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.shards import Shards
 from harness.waits import await_fact
+from versions import released
+
+pytestmark = pytest.mark.no_sanitizers
 
 PASSWORD = "CONFIG SET requirepass pw"
 GUEST = "ACL SETUSER guest on nopass &* +subscribe"
@@ -61,9 +61,9 @@ def run_cases(cluster_server, new_server, cases):
                 await_fact(lambda: f"takes over the cluster's {replaced}\n" in node.log(), f"{title}: the notice")
 
 
-def check_joined_shards(server):
+def test_joined_shards():
     """The guard applies only to joining, which includes the return of a forgotten shard."""
-    with prepared(server, []) as (known, first), prepared(server, []) as (_, second):
+    with prepared(build.SERVER, []) as (known, first), prepared(build.SERVER, []) as (_, second):
         meet = ("CLUSTER", "MEET", *known.address)
         own_id, other_id = first.ask("CLUSTER MYID"), second.ask("CLUSTER MYID")
         expect(second.do(*meet), "+OK", "MEET")
@@ -80,9 +80,9 @@ def check_joined_shards(server):
         expect([second.ask(PASSWORD), second.do(*meet)], ["+OK"] * 2, "the same with a password")
 
 
-def check_own_password(server):
+def test_own_password():
     """requirepass in the file of a cluster without a password protects only that node."""
-    with prepared(server, []) as (known, _), prepared(server, []) as (_, new):
+    with prepared(build.SERVER, []) as (known, _), prepared(build.SERVER, []) as (_, new):
         known.kill()
         known.command += ["--requirepass", "pw"]
         known.start()
@@ -90,15 +90,22 @@ def check_own_password(server):
         await_fact(lambda: OPEN in new.do("CLUSTER", "MEET", *known.address), "MEET is refused")
 
 
-def main(server):
-    run_cases(server, server, CASES)
-    check_joined_shards(server)
-    check_own_password(server)
-    if "HAMOK_0_12" in os.environ:
-        run_cases(server, os.environ["HAMOK_0_12"], OLD_GROUP_CASES)
-        run_cases(os.environ["HAMOK_0_12"], server, OLD_CLUSTER_CASES)
-    return finish()
+def release_0_12():
+    try:
+        return released.server("6e87958", build.RELEASED)
+    except released.Unavailable as error:
+        return pytest.skip(str(error))
 
 
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or sys.argv[1])))
+def test_meet():
+    run_cases(build.SERVER, build.SERVER, CASES)
+
+
+@pytest.mark.long
+def test_old_group():
+    run_cases(build.SERVER, release_0_12(), OLD_GROUP_CASES)
+
+
+@pytest.mark.long
+def test_old_cluster():
+    run_cases(release_0_12(), build.SERVER, OLD_CLUSTER_CASES)

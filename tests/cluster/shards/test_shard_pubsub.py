@@ -1,14 +1,12 @@
 """Pub/sub with several shards, on real processes: the relay of PUBLISH through leader failures, and sharded channels
-whose slot moves. tests/unit/test_shard_pubsub.c covers lost messages and the limits.
+whose slot moves. tests/unit/test_shard_pubsub.c covers lost messages and the limits."""
+import pytest
 
-usage: tests/cluster/shards/test_shard_pubsub.py SERVER
-Ends with "N passed, N failed"."""
-import os
-import sys
-
-from harness import nodes, shards
+from harness import build, nodes, shards
 from harness.checks import check, expect
-from harness.connection import Connection
+from harness.connection import Connection, request
+
+pytestmark = pytest.mark.no_sanitizers
 
 
 def subscribe(node, command, name):
@@ -18,8 +16,7 @@ def subscribe(node, command, name):
 
 
 def publish(connection, texts):
-    for text in texts:
-        connection.send("PUBLISH", "news", text)
+    connection.socket.sendall(b"".join(request("PUBLISH", "news", text) for text in texts))
     return {connection.read() for _ in texts}
 
 
@@ -32,6 +29,8 @@ def numbers(first, count):
 
 
 def try_relay(a, b, c):
+    for group in a, b:
+        shards.avoid_elections(group)
     writer = Connection(nodes.follower(a))
     readers = [subscribe(nodes.follower(b), "SUBSCRIBE", "news"), subscribe(c[0], "PSUBSCRIBE", "n*")]
 
@@ -40,6 +39,7 @@ def try_relay(a, b, c):
     for reader in readers:
         check(receive(reader, len(texts)) == texts, "all messages arrive in order")
 
+    shards.set_election_timeout(b, 1000)
     publish(writer, numbers(0, 500))
     b.kill_leader()
     publish(writer, numbers(500, 500))
@@ -47,6 +47,7 @@ def try_relay(a, b, c):
         expect(receive(reader, 1000), numbers(0, 1000), "the receiving leader dies")
     b.restart()
 
+    shards.set_election_timeout(a, 1000)
     a.kill_leader()
     expect(writer.do("SET", "written", "by the new leader"), "+OK", "a write after the election")
     publish(writer, ["new leader"])
@@ -73,12 +74,11 @@ def try_sharded_channels(a, b):
     expect(reader.read(), ["smessage", moving, "x"], "its message")
 
 
-def main():
-    with shards.Shards(os.environ.get("HAMOK_SERVER") or sys.argv[1], [3, 3, 1]) as (a, b, c):
-        try_relay(a, b, c)
-        try_sharded_channels(a, b)
-    return finish()
+def test_relay():
+    with shards.Shards(build.SERVER, [3, 3, 1]) as groups:
+        try_relay(*groups)
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def test_sharded_channels():
+    with shards.Shards(build.SERVER, [3, 3]) as groups:
+        try_sharded_channels(*groups)

@@ -1,23 +1,35 @@
 """SCAN, KEYS, FLUSHALL and scripts on the standalone port of three shards, while slots move and a leader dies.
-tests/unit/test_all_keys.c covers the replies, and each moment of a step.
-
-usage: tests/cluster/gateway/test_all_keys.py SERVER
-Ends with "N passed, N failed"."""
+tests/unit/test_all_keys.c covers the replies, and each moment of a step."""
 import contextlib
 import itertools
-import sys
 import threading
 
-from harness import shards
+import pytest
+
+from harness import build, shards
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.replicas import Replica, check_same_data
 from harness.waits import await_fact
 
+pytestmark = pytest.mark.no_sanitizers
+
 MOVING = shards.even_ranges(3)[1]
 TAGS = [shards.tag_in(*slots) for slots in shards.even_ranges(3)]
 KEYS = [f"key{number}" for number in range(600)] + [f"{TAGS[1]}{number}" for number in range(400)]
 SCRIPT = "return redis.call('incr', KEYS[1])"
+
+
+@pytest.fixture
+def groups():
+    with shards.Shards(build.SERVER, [1, 3, 1], spread=True, standalone=True) as started:
+        yield started
+
+
+@pytest.fixture
+def clients(groups):
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(Connection(group[0].standalone)) for group in groups]
 
 
 def fill(client):
@@ -62,7 +74,7 @@ def is_within_large_slot(cursor):
     return cursor >> 39 == shards.key_slot(TAGS[1]) and cursor % (1 << 22) != 0
 
 
-def try_walks(groups, clients):
+def test_walks(groups, clients):
     fill(clients[0])
     with moving(groups[1], groups[2]) as is_moving:
         while True:
@@ -74,7 +86,7 @@ def try_walks(groups, clients):
                 break
 
 
-def try_scan_through_failover(groups, clients):
+def test_scan_through_failover(groups, clients):
     def kill(cursor):
         if is_within_large_slot(cursor) and len(groups[1].running()) == len(groups[1]):
             groups[1].kill_leader()
@@ -85,7 +97,7 @@ def try_scan_through_failover(groups, clients):
     check(len(groups[1].running()) < len(groups[1]), "the leader has died within a slot")
 
 
-def try_flushes(groups, clients):
+def test_flushes(groups, clients):
     for client, (source, target) in zip(clients, (groups[1:], groups[:0:-1])):
         fill(client)
         expect(shards.start_migration(source, target, MOVING), "+OK", "MIGRATESLOTS")
@@ -103,7 +115,7 @@ def try_flushes(groups, clients):
     check(0 < clients[0].do("DBSIZE") < len(KEYS), "it flushes one shard")
 
 
-def try_other_databases(clients):
+def test_other_databases(clients):
     client = clients[2]
     for db, flush, left in ((1, "FLUSHDB", [len(KEYS), 0]), (0, "FLUSHDB", [0, 1]), (2, "FLUSHALL", [0, 0])):
         fill(clients[0])
@@ -120,7 +132,7 @@ def try_other_databases(clients):
     client.do("SELECT", 0)
 
 
-def try_permissions(clients):
+def test_permissions(clients):
     commands = {"scan": ["0"], "keys": ["*"], "dbsize": [], "randomkey": [], "flushdb": [], "flushall": []}
     for allowed in commands:
         expect(clients[0].do("ACL", "SETUSER", "ann", "reset", "on", ">pw", "+" + allowed), "+OK", "ACL SETUSER")
@@ -137,7 +149,7 @@ def try_permissions(clients):
     expect(clients[1].do("AUTH", "default", ""), "+OK", "AUTH")
 
 
-def try_script_pipeline(clients):
+def test_script_pipeline(clients):
     client = clients[2]
     sha = client.do("SCRIPT", "LOAD", SCRIPT)
     for order in ("slot", "connection"):
@@ -149,7 +161,7 @@ def try_script_pipeline(clients):
                f"EVAL, then EVALSHA on other shards, in the order of the {order}")
 
 
-def try_output_limit(groups, clients):
+def test_output_limit(groups, clients):
     for tag in TAGS:
         clients[0].do("SET", tag + "x" * 100_000, 1)
     expect(clients[0].do("CONFIG", "SET", "client-output-buffer-limit", "normal 150000 0 0"), "+OK", "CONFIG SET")
@@ -159,20 +171,3 @@ def try_output_limit(groups, clients):
         except ConnectionError:
             check(True, "KEYS beyond the output limit ends the connection")
     clients[0].do("CONFIG", "SET", "client-output-buffer-limit", "normal 0 0 0")
-
-
-def main():
-    with shards.Shards(sys.argv[1], [1, 3, 1], spread=True, standalone=True) as groups:
-        clients = [Connection(group[0].standalone) for group in groups]
-        try_walks(groups, clients)
-        try_flushes(groups, clients)
-        try_other_databases(clients)
-        try_permissions(clients)
-        try_script_pipeline(clients)
-        try_output_limit(groups, clients)
-        try_scan_through_failover(groups, clients)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,26 +1,25 @@
-"""On the standalone port, any node serves any key (docs/internals/gateway.md).
-
-usage: tests/cluster/gateway/test_gateway.py SERVER [--case NAME]
-Ends with "N passed, N failed"."""
+"""On the standalone port, any node serves any key (docs/internals/gateway.md)."""
 import contextlib
 import itertools
 import signal
-import sys
 import threading
 
-import cases
-from harness import shards
+import pytest
+
+from harness import build, shards
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.process import suspend
 from harness.waits import await_fact, wait_until
 
+pytestmark = pytest.mark.no_sanitizers
+
 SMALL = ["--raft-unsealed-timeout", "500"]
 QUICK = ["--raft-heartbeat-interval", "30", "--raft-election-timeout", "300"]
 
 
-def cluster(server, sizes, arguments=()):
-    return shards.Shards(server, sizes, arguments, spread=True, standalone=True)
+def sharded(sizes, arguments=()):
+    return shards.Shards(build.SERVER, sizes, arguments, spread=True, standalone=True)
 
 
 def tags(count):
@@ -54,7 +53,7 @@ def converse(client, table):
         expect(got[:len(wanted)] if shards.is_error(wanted) and shards.is_error(got) else got, wanted, line)
 
 
-def commands(server):
+def test_commands():
     a, b = tags(2)
     table = [
         (f"SET {a}s 1", "+OK"), (f"SET {b}s 2", "+OK"), (f"INCR {b}s", 3), (f"GET {a}s", "1"),
@@ -76,7 +75,7 @@ def commands(server):
         (f"PFADD {b}h x y", 1), (f"PFCOUNT {b}h", 2), (f"BLPOP {b}none 0.01", None), (f"DEL {b}m {b}h", 2),
         ("SELECT 1", "+OK"), (f"MSETNX {a}1 a {b}1 b", 1), (f"RENAME {a}1 {b}2", "+OK"), (f"DEL {b}1 {b}2", 2),
     ]
-    with cluster(server, [3, 1]) as (first, second):
+    with sharded([3, 1]) as (first, second):
         for node in first.leader(), follower(first), second[0]:
             with Connection(node.standalone) as client:
                 converse(client, table)
@@ -90,13 +89,13 @@ def commands(server):
             check(client.ask(f"MGET {a} {b}").startswith("-CROSSSLOT"), "standalone-split no")
 
 
-def watching(server):
+def test_watching():
     a, b = tags(2)
 
     def transaction(wanted):
         return [("MULTI", "+OK"), (f"INCR {b}n", "+QUEUED"), ("EXEC", wanted)]
 
-    with cluster(server, [1, 1]) as (first, second), Connection(first[0].standalone) as client:
+    with sharded([1, 1]) as (first, second), Connection(first[0].standalone) as client:
         converse(client, [(f"WATCH {b}x", "+OK"), *transaction([1])])
         converse(client, [(f"WATCH {b}x", "+OK"), (f"SET {b}x 1", "+OK"), *transaction(None)])
         converse(client, [(f"WATCH {b}x", "+OK"), (f"SET {b}y 1", "+OK"), (f"WATCH {b}y", "+OK"), *transaction([2])])
@@ -112,9 +111,9 @@ def watching(server):
         converse(client, [*transaction(None), (f"WATCH {b}x", "+OK"), *transaction([4])])
 
 
-def blocking(server):
+def test_blocking():
     _, b = tags(2)
-    with cluster(server, [1, 3], QUICK) as (first, second), contextlib.ExitStack() as stack:
+    with sharded([1, 3], QUICK) as (first, second), contextlib.ExitStack() as stack:
         node = first[0]
         client, popper, reader = (stack.enter_context(Connection(node.standalone)) for _ in range(3))
         popper.send("BLPOP", f"{b}list", 0)
@@ -147,10 +146,10 @@ def blocking(server):
         expect(reader.read(), [[f"{b}stream", [["2-1", ["f", "v"]]]]], "a reader whose slot has moved")
 
 
-def leaving_while_the_node_stalls(server):
+def test_leaving_while_the_node_stalls():
     """The node reads the end of the connection and the popped element in the same iteration."""
     _, b = tags(2)
-    with cluster(server, [1, 1]) as (first, second):
+    with sharded([1, 1]) as (first, second):
         for number in range(3):
             key = f"{b}{number}"
             with Connection(first[0].standalone) as leaving:
@@ -162,9 +161,9 @@ def leaving_while_the_node_stalls(server):
             await_fact(lambda key=key: second.do("LLEN", key) == 1, "the element is put back")
 
 
-def blocked_before_the_first_shard(server):
+def test_blocked_before_the_first_shard():
     _, b = tags(2)
-    with shards.Shards(server, [1, 1], meet=False, standalone=True) as (first, second):
+    with shards.Shards(build.SERVER, [1, 1], meet=False, standalone=True) as (first, second):
         with Connection(first[0].standalone) as client, Connection(first[0].standalone) as popper:
             converse(client, [("MSET a 1 b 2", "+OK"), ("MGET b a", ["2", "1"]), ("SUNION a b", "-CROSSSLOT")])
             popper.send("BRPOP", f"{b}list", 3600)
@@ -176,9 +175,9 @@ def blocked_before_the_first_shard(server):
             expect(popper.read(), [f"{b}list", "x"], "the pop")
 
 
-def stopping_with_blocked_clients(server):
+def test_stopping_with_blocked_clients():
     _, b = tags(2)
-    with cluster(server, [1, 1]) as (first, second), Connection(first[0].standalone) as popper:
+    with sharded([1, 1]) as (first, second), Connection(first[0].standalone) as popper:
         popper.send("BLPOP", b, 0)
         await_blocked(first[0], 1)
         first[0].process.terminate()
@@ -187,9 +186,10 @@ def stopping_with_blocked_clients(server):
         expect(second.do("LLEN", b), 1, "nobody has taken it")
 
 
-def exactly_once_and_in_order(server, order):
+@pytest.mark.parametrize("order", ["connection", "slot"])
+def test_exactly_once_and_in_order(order):
     keys = tags(3)
-    with cluster(server, [1, 3, 3], [*QUICK, "--standalone-pipeline-order", order]) as groups:
+    with sharded([1, 3, 3], [*QUICK, "--standalone-pipeline-order", order]) as groups:
         stop, rounds, failures = threading.Event(), [0], []
 
         def count():
@@ -223,9 +223,9 @@ def exactly_once_and_in_order(server, order):
         expect(failures, [], "replies")
 
 
-def users(server):
+def test_users():
     a, b = tags(2)
-    with cluster(server, [1, 1]) as (first, second), Connection(first[0].standalone) as client:
+    with sharded([1, 1]) as (first, second), Connection(first[0].standalone) as client:
         first.do("ACL", "SETUSER", "ann", "on", ">a", "+@all", "~*mine")
         converse(client, [("AUTH ann a", "+OK"), (f"SET {b}mine 1", "+OK"), (f"GET {b}other", "-NOPERM"),
                           (f"MGET {a}mine {b}other", "-NOPERM"), (f"MGET {a}mine {b}mine", [None, "1"]),
@@ -238,9 +238,9 @@ def users(server):
         check(client.read().startswith("-NOPERM"), "a blocked client loses its permission")
 
 
-def memory_and_pause(server):
+def test_memory_and_pause():
     a, b = tags(2)
-    with cluster(server, [1, 1]) as (first, second), Connection(first[0].standalone) as client:
+    with sharded([1, 1]) as (first, second), Connection(first[0].standalone) as client:
         second.do("CLIENT", "PAUSE", 3600000, "WRITE")
         with Connection(first[0].standalone) as paused:
             paused.send("SET", b, 1)
@@ -260,18 +260,18 @@ def memory_and_pause(server):
         expect(set(pipeline(client, writes)), {"+OK"}, "writes with eviction")
 
 
-def waiting_for_copies(server):
+def test_waiting_for_copies():
     a, b, c = tags(3)
-    with cluster(server, [3, 3, 1]) as (first, _, _), Connection(first.leader().standalone) as client:
+    with sharded([3, 3, 1]) as (first, _, _), Connection(first.leader().standalone) as client:
         converse(client, [(f"SET {a} 1", "+OK"), ("WAIT 2 0", 2), ("WAITAOF 1 2 0", [1, 2]),
                           (f"GET {c}", None), ("WAIT 2 0", 2),
                           (f"SET {b} 1", "+OK"), ("WAIT 2 0", 1), ("WAITAOF 1 2 0", [1, 1]),
                           (f"MSET {a} 1 {c} 1", "+OK"), ("WAIT 1 0", 0), ("WAITAOF 1 0 0", [1, 0])])
 
 
-def shard_is_down(server):
+def test_shard_is_down():
     a, b = tags(2)
-    with cluster(server, [1, 1], SMALL) as (first, second), Connection(first[0].standalone) as client:
+    with sharded([1, 1], SMALL) as (first, second), Connection(first[0].standalone) as client:
         expect(client.ask(f"SET {b} 1"), "+OK", "a write")
         second[0].process.send_signal(signal.SIGSTOP)
         await_fact(lambda: shards.is_error(client.ask(f"GET {b}"), "-CLUSTERDOWN"), "a read fails")
@@ -284,11 +284,11 @@ def shard_is_down(server):
         await_fact(lambda: client.ask(f"INCR {b}") == 2, "a write after a restart")
 
 
-def removed_shard(server):
+def test_removed_shard():
     """It gets no more changes of users, so it must not wait for them, and its users may have been deleted."""
     a, b = tags(2)
     refusal = "-CLUSTERDOWN this shard was removed from its cluster: not executed"
-    with cluster(server, [1, 1]) as (first, second), contextlib.ExitStack() as stack:
+    with sharded([1, 1]) as (first, second), contextlib.ExitStack() as stack:
         client, cache, subscriber = (stack.enter_context(Connection(second[0].standalone)) for _ in range(3))
         expect(client.ask(f"SET {b} 1"), "+OK", "a write")
         cache.socket.sendall(b"HELLO 3\r\nCLIENT TRACKING ON BCAST\r\n")
@@ -306,11 +306,3 @@ def removed_shard(server):
         expect(first.do("GET", b), "2", "the refused writes have not run")
         cache.send("PING")
         check("secret" not in str(list(iter(cache.read, "+PONG"))), "a cache gets no more names of keys")
-
-
-if __name__ == "__main__":
-    sys.exit(cases.run([commands, watching, blocking, blocked_before_the_first_shard, stopping_with_blocked_clients,
-                        cases.named("connection_order", exactly_once_and_in_order, "connection"),
-                        cases.named("slot_order", exactly_once_and_in_order, "slot"),
-                        users, memory_and_pause, waiting_for_copies, shard_is_down, removed_shard,
-                        leaving_while_the_node_stalls], cases.ARGUMENTS[0], at_once=2))

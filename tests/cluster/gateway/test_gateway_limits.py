@@ -1,26 +1,23 @@
-"""One client of the gateway cannot exhaust a shard's memory, and a full disk fails only writes.
-
-usage: tests/cluster/gateway/test_gateway_limits.py SERVER [FAULTY_DISK_LIBRARY | --long] [--case NAME]
-With the library, it tests the disk instead of the memory. With --long, it tests what takes 10 s.
-Ends with "N passed, N failed"."""
+"""One client of the gateway cannot exhaust a shard's memory, and a full disk fails only writes."""
 import contextlib
 import os
 import pathlib
 import signal
-import sys
-import tempfile
 
-import cases
-from harness import shards
+import pytest
+
+from harness import build, shards
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.waits import await_fact, wait_until
+
+pytestmark = pytest.mark.no_sanitizers
 
 MIB = 1 << 20
 OWN, OTHER = (shards.tag_in(first + 1, last) for first, last in shards.even_ranges(2))
 
 
-def cluster(server, arguments=()):
+def sharded(server, arguments=()):
     return shards.Shards(server, [1, 1], arguments, spread=True, standalone=True)
 
 
@@ -35,8 +32,8 @@ def await_blocked(client, count):
     await_fact(lambda: client.info("blocked_clients") == str(count), f"{count} blocked clients")
 
 
-def many_replies(server):
-    with cluster(server, ["--maxmemory-clients", "32mb"]) as (first, _):
+def test_many_replies():
+    with sharded(build.SERVER, ["--maxmemory-clients", "32mb"]) as (first, _):
         with Connection(first[0].standalone) as client, Connection(first[0].standalone) as bystander:
             bystander.send("BLPOP", f"{OTHER}list", 0)
             await_blocked(client, 1)
@@ -48,14 +45,14 @@ def many_replies(server):
             expect(bystander.read(), [f"{OTHER}list", "1"], "another client of that shard")
 
 
-def many_readers(server):
+def test_many_readers():
     def outcome(reader):
         try:
             return "served" if isinstance(reader.read(), list) else "error"
         except (ConnectionError, ValueError):
             return "disconnected"
 
-    with cluster(server) as (first, second), contextlib.ExitStack() as stack:
+    with sharded(build.SERVER) as (first, second), contextlib.ExitStack() as stack:
         second.do("CONFIG", "SET", "maxmemory-clients", "32mb")
         client, *readers = (stack.enter_context(Connection(first[0].standalone)) for _ in range(31))
         for reader in readers:
@@ -65,39 +62,41 @@ def many_readers(server):
         expect({outcome(reader) for reader in readers}, {"served", "disconnected"}, "the readers")
 
 
-def small_process(server):
-    with tempfile.TemporaryDirectory() as directory:
-        limited = os.path.join(directory, "limited")
-        with open(os.open(limited, os.O_WRONLY | os.O_CREAT, 0o700), "w", encoding="utf-8") as file:
-            file.write(f'#!/bin/sh\nexec prlimit --data={256 * MIB} "{server}" "$@"\n')
-        with cluster(limited) as (first, _), Connection(first[0].standalone) as client:
-            for tag in OWN, OTHER:
-                client.do("SADD", tag, "x" * MIB)
-                read = ("SRANDMEMBER", tag, -180)
-                check(is_disconnected_by(first[0], [read]), "a large read")
-                check(is_disconnected_by(first[0], [("MULTI",), read, ("EXEC",)]), "a large read in the log")
-                expect(client.ask(f"SCARD {tag}"), 1, "the shard still serves")
-            check(is_disconnected_by(first[0], [("SET", OWN, "x" * 80 * MIB)]), "a large request")
-            expect(client.ask(f"TYPE {OWN}"), "+set", "it has not run")
+def test_small_process(directory):
+    limited = os.path.join(directory, "limited")
+    with open(os.open(limited, os.O_WRONLY | os.O_CREAT, 0o700), "w", encoding="utf-8") as file:
+        file.write(f'#!/bin/sh\nexec prlimit --data={256 * MIB} "{build.SERVER}" "$@"\n')
+    with sharded(limited) as (first, _), Connection(first[0].standalone) as client:
+        for tag in OWN, OTHER:
+            client.do("SADD", tag, "x" * MIB)
+            read = ("SRANDMEMBER", tag, -180)
+            check(is_disconnected_by(first[0], [read]), "a large read")
+            check(is_disconnected_by(first[0], [("MULTI",), read, ("EXEC",)]), "a large read in the log")
+            expect(client.ask(f"SCARD {tag}"), 1, "the shard still serves")
+        check(is_disconnected_by(first[0], [("SET", OWN, "x" * 80 * MIB)]), "a large request")
+        expect(client.ask(f"TYPE {OWN}"), "+set", "it has not run")
 
 
-def small_owner(server):
+@pytest.mark.full
+def test_small_owner():
     """The client's node has room for the request, and the key's shard has not."""
-    with cluster(server) as (first, second), Connection(first[0].standalone) as client:
+    with sharded(build.SERVER) as (first, second), Connection(first[0].standalone) as client:
         second[0].kill()
         second[0].command[:0] = ["prlimit", f"--data={256 * MIB}"]
         second.restart()
         wait_until(lambda: client.do("SET", f"{OTHER}kept", "x" * 30 * MIB) == "+OK", "a large write that fits")
+        too_large = request("SET", OTHER, b"x" * (80 * MIB))
         for _ in range(2):
-            check(client.do("SET", OTHER, "x" * 80 * MIB).startswith("-OOM"), "one that does not")
+            client.socket.sendall(too_large)
+            check(client.read().startswith("-OOM"), "one that does not")
         expect(client.ask(f"STRLEN {OTHER}kept"), 30 * MIB, "the shard still serves")
-        client.socket.sendall(request("SET", OTHER, "x" * 80 * MIB) + request("SET", OTHER, "small"))
+        client.socket.sendall(too_large + request("SET", OTHER, "small"))
         expect([client.read()[:4] for _ in range(2)], ["-OOM", "+OK"], "a write behind it")
 
 
-def full_disk(server, library):
-    with cluster(server) as (first, second), Connection(first[0].standalone) as client:
-        owner = second[0]
+def test_full_disk():
+    with sharded(build.SERVER) as (first, second), Connection(first[0].standalone) as client:
+        owner, library = second[0], build.preload("faulty_disk")
         owner.kill()
         owner.command[:0] = ["env", f"LD_PRELOAD={library}", f"HAMOK_FAULTY_DISK={owner.directory}"]
         second.restart()
@@ -118,8 +117,9 @@ def full_disk(server, library):
         await_fact(lambda: client.ask(f"SET {OTHER} 1") == "+OK", "a write with space")
 
 
-def stalled_owner(server):
-    with cluster(server) as (first, second), Connection(first[0].standalone) as client:
+@pytest.mark.long
+def test_stalled_owner():
+    with sharded(build.SERVER) as (first, second), Connection(first[0].standalone) as client:
         with Connection(first[0].standalone) as blocked:
             blocked.send("BLPOP", f"{OTHER}list", 0)
             await_blocked(client, 1)
@@ -133,20 +133,3 @@ def stalled_owner(server):
             check(blocked.read().startswith("-UNBLOCKED"), "the stall is as long as a gateway may be silent")
         second[0].process.send_signal(signal.SIGCONT)
         check(not shards.is_error(client.read(), "-UNKNOWN"), "the outcome of the write is known")
-
-
-def is_sanitized(program):
-    with open(program, "rb") as file:
-        image = file.read()
-    return b"__asan_init" in image or b"__tsan_init" in image
-
-
-if __name__ == "__main__":
-    SERVER = cases.ARGUMENTS[0]
-    if "--long" in cases.ARGUMENTS:
-        sys.exit(cases.run([stalled_owner], SERVER))
-    if len(cases.ARGUMENTS) > 1:
-        sys.exit(cases.run([full_disk], SERVER, os.path.abspath(cases.ARGUMENTS[1])))
-    # A sanitizer's shadow memory exceeds any limit.
-    LIMITED = [] if is_sanitized(SERVER) else [small_process, small_owner]
-    sys.exit(cases.run([many_replies, many_readers, *LIMITED], SERVER))

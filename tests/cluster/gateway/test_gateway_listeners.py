@@ -1,22 +1,18 @@
 """Sharded channels, keyspace events and CLIENT TRACKING on the standalone port
-(docs/internals/gateway-listeners.md). Races and failures are in tests/unit/test_gateway_listeners.c.
-
-usage: tests/cluster/gateway/test_gateway_listeners.py SERVER [--libraries DIRECTORY] [--case NAME]
-  --libraries  ioredis and node-redis instead, which are installed there
-
-Ends with "N passed, N failed"."""
+(docs/internals/gateway-listeners.md). Races and failures are in tests/unit/test_gateway_listeners.c."""
 import os
 import subprocess
-import sys
 
+import pytest
 import redis
 
-import cases
-from harness import packages, shards
+from harness import build, packages, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import die_with_parent
 from harness.waits import PATIENCE_SECONDS, await_fact
+
+pytestmark = pytest.mark.no_sanitizers
 
 # A shard that is silent for most of an election timeout invalidates all keys, which a busy machine must not cause.
 PATIENT = ["--raft-election-timeout", "30000", "--raft-unsealed-timeout", "60000"]
@@ -46,8 +42,8 @@ class Resp3(Connection):
         return taken
 
 
-def cluster(server, sizes, arguments=()):
-    return shards.Shards(server, sizes, arguments, spread=True, standalone=True)
+def sharded(sizes, arguments=()):
+    return shards.Shards(build.SERVER, sizes, arguments, spread=True, standalone=True)
 
 
 def tags(count):
@@ -63,9 +59,9 @@ def library(node):
     return redis.Redis(*node.standalone, decode_responses=True)
 
 
-def sharded_channels(server):
+def test_sharded_channels():
     a, b = tags(2)
-    with cluster(server, [1, 3]) as (first, second), Connection(first[0].standalone) as writer:
+    with sharded([1, 3]) as (first, second), Connection(first[0].standalone) as writer:
         with Connection(first[0].standalone) as plain, Resp3(first[0].standalone) as pushed:
             for client in plain, pushed:
                 expect([client.ask(f"SSUBSCRIBE {a} {b}"), client.read()],
@@ -85,9 +81,9 @@ def sharded_channels(server):
             expect([plain.ask("MULTI"), plain.ask("SUNSUBSCRIBE")[:10]], ["+OK", "-CROSSSLOT"], "inside MULTI")
 
 
-def permissions(server):
+def test_permissions():
     _, b = tags(2)
-    with cluster(server, [1, 1]) as (first, _), Connection(first[0].standalone) as client:
+    with sharded([1, 1]) as (first, _), Connection(first[0].standalone) as client:
         first.do("ACL", "SETUSER", "ann", "on", ">a", "+@all", f"&{b}mine")
         client.ask("AUTH ann a")
         check(client.ask(f"SSUBSCRIBE {b}mine {b}other").startswith("-NOPERM"), "a forbidden channel")
@@ -96,9 +92,9 @@ def permissions(server):
         check(client.ends(), "the subscriber is disconnected")
 
 
-def keyspace_events(server):
+def test_keyspace_events():
     a, b = tags(2)
-    with shards.Shards(server, [1, 1], PATIENT, meet=False, standalone=True) as (first, second):
+    with shards.Shards(build.SERVER, [1, 1], PATIENT, meet=False, standalone=True) as (first, second):
         with library(first[0]) as writer, library(second[0]) as far, writer.pubsub() as early, far.pubsub() as late:
             def received(pubsub, count):
                 messages = (pubsub.get_message(timeout=PATIENCE_SECONDS) for _ in range(count))
@@ -130,7 +126,7 @@ def keyspace_events(server):
                 expect([key for _, key in received(pubsub, 2)], sorted([a, b]), "none is repeated")
 
 
-def tracking(server):
+def test_tracking():
     _, b = tags(2)
     table = [  # options, commands, the keys that are invalidated
         ("", [f"GET {b}1", f"MGET none {b}2"], "12"),
@@ -142,7 +138,7 @@ def tracking(server):
         ("NOLOOP", [f"GET {b}1", f"SET {b}1 own", f"GET {b}2"], "2"),
         (f"BCAST PREFIX {b}2 PREFIX {b}end", [], "2"),
     ]
-    with cluster(server, [1, 1], PATIENT) as (first, second), Connection(second[0]) as writer:
+    with sharded([1, 1], PATIENT) as (first, second), Connection(second[0]) as writer:
         for options, commands, wanted in table:
             with Resp3(first[0].standalone) as client:
                 expect(client.ask(f"CLIENT TRACKING ON {options}"), "+OK", options)
@@ -163,10 +159,14 @@ def tracking(server):
             expect(target.read(), ["message", "__redis__:invalidate", None], "a flush of another shard")
 
 
-def node_library(server, program, directory):
-    with cluster(server, [1, 1, 1], PATIENT) as groups:
+@pytest.mark.full
+@pytest.mark.libraries
+@pytest.mark.parametrize("program", ["ioredis", "redis"])
+def test_node_library(program):
+    packages.install(build.NPM)
+    with sharded([1, 1, 1], PATIENT) as groups:
         def run(script, *arguments):
-            command = ["node", os.path.join(directory, script), program, *map(str, arguments)]
+            command = ["node", os.path.join(build.NPM, script), program, *map(str, arguments)]
             return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False,
                                   timeout=4 * PATIENCE_SECONDS, preexec_fn=die_with_parent).stdout
 
@@ -175,15 +175,3 @@ def node_library(server, program, directory):
         others = [group[0].standalone[1] for group, (first, last) in zip(groups, shards.even_ranges(3))
                   if not first <= shards.key_slot("cached") <= last]
         expect(run("sessions.mjs", *others, "caches"), "ok caches\n", "a cache of a third shard's key")
-
-
-def main(server, *options):
-    if not options:
-        return cases.run([sharded_channels, permissions, keyspace_events, tracking], server, at_once=2)
-    _, directory = options
-    packages.install(directory)
-    return cases.run([cases.named(name, node_library, name, directory) for name in ("ioredis", "redis")], server)
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) in (1, 3) else __doc__)

@@ -1,10 +1,5 @@
 """Clients of a single Redis, and job queues in database 1, use the standalone port while one shard grows to three and
-shrinks again, and leaders are killed. Their nodes stay up, so they must see no error.
-
-usage: tests/cluster/gateway/test_standalone_clients.py SERVER [--long PACKAGES_DIRECTORY]
-  --long  all libraries and job queues instead of redis-py alone, more data, and more kills
-
-Ends with "N passed, N failed"."""
+shrinks again, and leaders are killed. Their nodes stay up, so they must see no error."""
 import collections
 import contextlib
 import os
@@ -12,12 +7,15 @@ import subprocess
 import sys
 import threading
 
-from harness import balancer, nodes, packages, shards
+import pytest
+
+from harness import balancer, build, nodes, packages, shards
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.process import die_with_parent
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
-import cases
+
+pytestmark = [pytest.mark.libraries, pytest.mark.no_sanitizers]
 
 LIBRARIES = ("redis-py", "ioredis", "ioredis-6", "redis", "redis-6")  # "redis" is node-redis
 QUEUES = ("sidekiq", "rq", "celery", "bullmq")
@@ -25,25 +23,25 @@ QUEUES = ("sidekiq", "rq", "celery", "bullmq")
 PATIENT = ["--raft-unsealed-timeout", "60000"]
 
 
-def command_of(program, port, name, directory):
+def command_of(program, port, name):
     if program.startswith("sidekiq"):
         path = os.path.join(packages.CLIENTS, "standalone.rb")
         return ["ruby", path, name] if program == "sidekiq" else ["sidekiq", "-r", path, "-q", name, "-c", "2"]
     if program.startswith(("redis-py", "rq", "celery")):
         return [sys.executable, os.path.join(packages.CLIENTS, "standalone.py"), program, str(port), name]
-    return ["node", os.path.join(directory, "standalone.mjs"), program, str(port), name]
+    return ["node", os.path.join(build.NPM, "standalone.mjs"), program, str(port), name]
 
 
 class Application:
     """A program of clients/standalone.*, with its worker if it is a job queue."""
 
-    def __init__(self, program, node, directory):
+    def __init__(self, program, node):
         port = node.standalone[1]
         self.name, self.has_jobs = f"{program}-{port}", program in QUEUES
         self.rounds, self.done, self.errors, self.output = 0, collections.Counter(), [], []
         environment = {**os.environ, "REDIS_URL": f"redis://127.0.0.1:{port}/1"}
         self.processes = [
-            subprocess.Popen(command_of(each, port, self.name, directory), stdin=subprocess.PIPE, text=True,
+            subprocess.Popen(command_of(each, port, self.name), stdin=subprocess.PIPE, text=True,
                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment,
                              preexec_fn=die_with_parent)
             for each in ([program, f"{program}-worker"] if self.has_jobs else [program])]
@@ -92,10 +90,10 @@ def await_progress(applications, when):
 
 
 @contextlib.contextmanager
-def running(programs, node, directory):
+def running(programs, node):
     """Checks the applications' results at the end."""
     with contextlib.ExitStack() as stack:
-        applications = [stack.enter_context(contextlib.closing(Application(program, node, directory)))
+        applications = [stack.enter_context(contextlib.closing(Application(program, node)))
                         for program in programs]
         await_progress(applications, "at its start")
         yield applications
@@ -144,22 +142,31 @@ def pursue(operator, goal, victims, applications):
     await_progress(applications, f"after {goal[0]}")
 
 
-def grow_and_shrink(server, programs, directory, order):
-    is_long = directory is not None
+LONG = [pytest.mark.long, pytest.mark.starts_first]
+
+
+@pytest.mark.parametrize("programs, order, is_long", [
+    pytest.param(["redis-py"], "connection", False, id="redis_py"),
+    pytest.param(LIBRARIES, "connection", True, id="libraries", marks=LONG),
+    pytest.param(QUEUES, "connection", True, id="job_queues", marks=LONG),
+    pytest.param(("redis-py", "ioredis", "bullmq"), "slot", True, id="slot_order", marks=LONG)])
+def test_grow_and_shrink(programs, order, is_long):
+    if is_long:
+        packages.install(build.NPM)
     sizes, keys = ([3, 3, 3], 15_000) if is_long else ([3, 3, 1], 3000)
     arguments = [*PATIENT, "--standalone-pipeline-order", order]
-    with shards.Shards(server, sizes, arguments, meet=False, standalone=True) as groups:
+    with shards.Shards(build.SERVER, sizes, arguments, meet=False, standalone=True) as groups:
         first, second, third = groups
         node = survivor(first)
         fill(node, keys)
-        with running(programs, node, directory) as applications, Connection(node) as operator:
+        with running(programs, node) as applications, Connection(node) as operator:
             for group in groups[1:]:
                 shards.meet(group, first)
             shards.await_agreement(groups)
             pursue(operator, ["REBALANCE"], [first, second, third, first] if is_long else [second], applications)
             check(all(group.do("DBSIZE") > keys // 4 for group in groups), "the keys are spread")
             if is_long:  # Database 1 is on another shard than these clients' node.
-                with running(programs, survivor(second), directory) as visitors:
+                with running(programs, survivor(second)) as visitors:
                     for group in groups:
                         fail_over(group, applications + visitors)
             pursue(operator, ["DRAIN", second.node_id(), third.node_id()],
@@ -169,18 +176,3 @@ def grow_and_shrink(server, programs, directory, order):
             await_progress(applications, "with one shard again")
         expect(len(first.do("KEYS", "filler:*")), keys, "the keys of the remaining shard")
         check(nodes.equal_states(first), "equal digests")
-
-
-def main(server, *options):
-    if not options:
-        return cases.run([cases.named("redis_py", grow_and_shrink, ["redis-py"], None, "connection")], server)
-    _, directory = options
-    packages.install(directory)
-    return cases.run([cases.named("libraries", grow_and_shrink, LIBRARIES, directory, "connection"),
-                      cases.named("job_queues", grow_and_shrink, QUEUES, directory, "connection"),
-                      cases.named("slot_order", grow_and_shrink, ("redis-py", "ioredis", "bullmq"), directory, "slot")],
-                     server)
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) in (1, 3) else __doc__)

@@ -1,23 +1,15 @@
 """The listeners for standalone clients in cluster mode: how a node presents itself on each port, which addresses it
-announces, and the way from one group to several shards with an unchanged address.
-
-usage: tests/cluster/gateway/test_standalone_ports.py SERVER
-
-Ends with "N passed, N failed"."""
+announces, and the way from one group to several shards with an unchanged address."""
 import contextlib
-import os
 import pathlib
 import signal
 import socket
 import ssl
 import subprocess
-import sys
 
-import cases
-from harness import nodes, sentinels, shards
+from harness import build, nodes, sentinels, shards
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.examples import ROOT
 from harness.nodes import RedisServer
 from harness.process import suspend
 from harness.sentinels import ask, fields
@@ -63,9 +55,9 @@ def succeeds(*command):
     return output
 
 
-def single_redis(server):
+def test_single_redis():
     """Every data node looks like Redis on its standalone port, and is unchanged on `port`."""
-    cluster = nodes.Cluster(server, 3, [*ON, "--io-threads", "2"], witnesses=1, standalone=True)
+    cluster = nodes.Cluster(build.SERVER, 3, [*ON, "--io-threads", "2"], witnesses=1, standalone=True)
     cluster.nodes[2].add_standalone_port()
     with cluster as (*members, witness), RedisServer() as redis, Connection(redis) as reference:
         for node in members:
@@ -83,9 +75,9 @@ def single_redis(server):
         expect(do(witness.standalone, "GET", "key"), do(witness, "GET", "key"), "a witness refuses on both ports")
 
 
-def listeners(server):
+def test_listeners():
     """The ports share their limits, and CONFIG SET changes one without touching the others."""
-    cluster = nodes.Cluster(server, 1, [*ON, "--unixsocket", "socket", "--admin-socket", "yes"], standalone=True)
+    cluster = nodes.Cluster(build.SERVER, 1, [*ON, "--unixsocket", "socket", "--admin-socket", "yes"], standalone=True)
     (node,) = cluster.nodes
     path = pathlib.Path(cluster.root, "hamok.conf")
     path.write_text("port-mode standalone\n", encoding="utf-8")
@@ -94,7 +86,7 @@ def listeners(server):
         expect(operator.info_fields("redis_mode", "cluster_client_port"), ["standalone", "0"], "port-mode in a file")
         expect(info(f"{node.directory}/socket", "redis_mode"), ["standalone"], "unixsocket follows port-mode")
         expect(info(f"{node.directory}/admin.sock", "redis_mode"), ["cluster"], "the admin socket does not")
-        status, output = run(ROOT / "scripts/rebalance", "%s:%d" % node.address)
+        status, output = run(build.ROOT / "scripts/rebalance", "%s:%d" % node.address)
         check(status == 1 and "set cluster-client-port" in output, f"no port for the script: {output}")
 
         with socket.create_server(local(nodes.free_port([]))) as taken:
@@ -119,13 +111,13 @@ def listeners(server):
         for port in (moved, added):
             with Connection(local(port)) as client:
                 expect(client.read(), "-ERR max number of clients reached", "maxclients counts all ports")
-    status, output = run(server, "--port", 7000, "--standalone-port", 7000, "--check-config")
-    check(status == 1 and "port and standalone-port are both 7000" in output, output)
+    status, output = run(build.SERVER, "--port", moved, "--standalone-port", moved, "--check-config")
+    check(status == 1 and f"port and standalone-port are both {moved}" in output, output)
 
 
-def members_by_standalone_port(server):
+def test_members_by_standalone_port():
     """Without cluster mode, commands that name a member accept the port under which ROLE lists it."""
-    with nodes.Cluster(server, 2, standalone=True) as members:
+    with nodes.Cluster(build.SERVER, 2, standalone=True) as members:
         named = {}
 
         def fails_over():
@@ -138,17 +130,17 @@ def members_by_standalone_port(server):
         expect(do(members[0], "SET", "key", "value"), "+OK", "the cluster does not follow itself")
 
 
-def members_by_tls_port(server):
-    with sentinels.Cluster(server, 2, tls=True) as cluster:
+def test_members_by_tls_port():
+    with sentinels.Cluster(build.SERVER, 2, tls=True) as cluster:
         asked, other = cluster.nodes
         await_fact(lambda: "flags" in str(do(asked.sentinel, "SENTINEL", "SENTINELS", sentinels.NAME)), "its profile")
         expect(do(asked, "REPLICAOF", "127.0.0.1", other.tls_port), "+OK", "REPLICAOF a member's tls-port")
         expect(do(asked, "SET", "key", "value"), "+OK", "the cluster does not follow itself")
 
 
-def sentinel_and_tls(server):
+def test_sentinel_and_tls():
     """Sentinel clients get the standalone ports, and the real roles there."""
-    cluster = sentinels.Cluster(server, 2, ON, tls=True)
+    cluster = sentinels.Cluster(build.SERVER, 2, ON, tls=True)
     for node in cluster.nodes:
         node.add_standalone_port()
         node.standalone_tls, node.cluster_tls = nodes.free_port([]), nodes.free_port([])
@@ -196,11 +188,11 @@ def give_port_to_standalone_clients(node):
     expect(ask(node, f"CONFIG SET port-mode standalone cluster-client-port {node.cluster[1]}"), "+OK", "port-mode")
 
 
-def same_address(server):
+def test_same_address():
     """A running group becomes a shard. Operators keep using its address too."""
     secret = ["--raft-secret", shards.SECRET]
-    cluster = nodes.Cluster(server, 2, [*secret, "--announce-as-master", "yes"])
-    with cluster as (first, second), nodes.Cluster(server, 1, [*secret, *ON]) as (other,):
+    cluster = nodes.Cluster(build.SERVER, 2, [*secret, "--announce-as-master", "yes"])
+    with cluster as (first, second), nodes.Cluster(build.SERVER, 1, [*secret, *ON]) as (other,):
         early, late = Connection(first), Connection(second)
         early.ask("SET a 1")
         give_port_to_standalone_clients(first)
@@ -217,7 +209,7 @@ def same_address(server):
 
         give_port_to_standalone_clients(other)
         expect(do(other, "CLUSTER", "MEET", *first.address), "+OK", "MEET between two standalone ports")
-        succeeds(ROOT / "scripts/rebalance", "%s:%d" % first.address, "%s:%d" % other.address)
+        succeeds(build.ROOT / "scripts/rebalance", "%s:%d" % first.address, "%s:%d" % other.address)
         ports = {node.cluster[1] for node in (first, second, other)}
         for node in (first, other):
             with Connection(node.cluster) as client:
@@ -227,16 +219,16 @@ def same_address(server):
         check(f":{other.cluster[1]}@{peer_port}" in ask(first.cluster, "CLUSTER NODES"), "the peer port stays")
         report = succeeds("redis-cli", "--cluster", "check", "%s:%d" % first.cluster)
         check("All 16384 slots covered" in report, report)
-        succeeds(ROOT / "scripts/backup", "%s:%d" % second.address, f"{cluster.root}/backups")
+        succeeds(build.ROOT / "scripts/backup", "%s:%d" % second.address, f"{cluster.root}/backups")
         expect(len(list(pathlib.Path(cluster.root).glob("backups/*/*.rdb"))), 2, "the files of the backup")
 
 
-def meet_by_any_port(server):
+def test_meet_by_any_port():
     """Two machines with the same ports."""
-    cluster = nodes.Cluster(server, 1, [*ON, "--bind", "127.0.0.1"], standalone=True)
+    cluster = nodes.Cluster(build.SERVER, 1, [*ON, "--bind", "127.0.0.1"], standalone=True)
     (known,) = cluster.nodes
     for host, arguments in (("127.0.0.2", []), ("127.0.0.3", ["--cluster-meet", "%s:%d" % known.standalone])):
-        node = nodes.Node(server, known.address[1], f"{cluster.root}/{host}",
+        node = nodes.Node(build.SERVER, known.address[1], f"{cluster.root}/{host}",
                           [*ON, "--bind", host, "--standalone-port", str(known.standalone[1]), *arguments])
         node.address = host, known.address[1]
         cluster.nodes.append(node)
@@ -250,9 +242,9 @@ def meet_by_any_port(server):
         await_fact(lambda: "cluster_known_nodes:3" in ask(known, "CLUSTER INFO"), "cluster-meet with that port")
 
 
-def replication(server):
+def test_replication():
     """A replica must not take one shard's keys for all."""
-    with shards.Shards(server, [1, 1], meet=False, standalone=True) as (first, second):
+    with shards.Shards(build.SERVER, [1, 1], meet=False, standalone=True) as (first, second):
         do(first[0], "SET", "key", "value")
         with RedisServer("replicaof %s %d" % first[0].standalone) as redis:
             await_fact(lambda: do(redis, "GET", "key") == "value", "a replica of a single shard")
@@ -264,9 +256,9 @@ def replication(server):
         succeeds("redis-cli", "-p", first[0].address[1], "--rdb", f"{first[0].directory}.rdb")
 
 
-def migrate(server):
+def test_migrate():
     """MIGRATE runs on the client's node, and reaches the keys of another shard."""
-    with shards.Shards(server, [1, 1], spread=True, standalone=True) as (first, second), RedisServer() as redis:
+    with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as (first, second), RedisServer() as redis:
         client = Connection(first[0].standalone)
         target = "MIGRATE %s %d" % redis.address
         expect(client.ask("MSET {a}1 x {a}2 y b z"), "+OK", "keys of both shards")
@@ -277,9 +269,9 @@ def migrate(server):
         expect([do(group[0], "DBSIZE") for group in (first, second)], [0, 0], "and no shard has")
 
 
-def figures(server):
+def test_figures():
     """Keys a and b are on the second and the first shard."""
-    with shards.Shards(server, [1, 1], spread=True, standalone=True) as (first, second):
+    with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as (first, second):
         (node,), (owner,) = first, second
         client, monitor, observer = Connection(node.standalone), Connection(node.standalone), Connection(node)
 
@@ -308,9 +300,9 @@ def figures(server):
             expect(client.read(), ["{a}list", "element"], "the reply that was kept")
 
 
-def figures_of_outages(server):
+def test_figures_of_outages():
     """A write is in flight only if it is sent before the node notices the outage, so each step may be repeated."""
-    with shards.Shards(server, [1, 1], spread=True, standalone=True) as (first, second):
+    with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as (first, second):
         (node,), (owner,) = first, second
 
         def figure(name):
@@ -344,9 +336,10 @@ def figures_of_outages(server):
         check(figure("gateway_lost_sessions") > 0, "and is counted")
 
 
-def graceful_stop(server):
+def test_graceful_stop():
     """A former leader redirects its cluster clients, and goes on serving the standalone ones."""
-    with nodes.Cluster(server, 3, ON, standalone=True) as cluster:
+    with nodes.Cluster(build.SERVER, 3, ON, standalone=True) as cluster:
+        shards.avoid_elections(cluster)
         former = nodes.leader(cluster)
         blocked, redirected, writer = Connection(former.standalone), Connection(former), Connection(former.standalone)
         for client in (blocked, redirected):
@@ -361,10 +354,3 @@ def graceful_stop(server):
             replies.append(blocked.read())
         check(not any(shards.is_error(reply, "-MOVED") for reply in replies), f"the standalone clients: {replies}")
         expect(former.process.wait(PATIENCE_SECONDS), 0, "the exit status")
-
-
-if __name__ == "__main__":
-    sys.exit(cases.run([single_redis, listeners, members_by_standalone_port, members_by_tls_port, sentinel_and_tls,
-                        same_address, meet_by_any_port, replication, migrate, figures, figures_of_outages,
-                        graceful_stop],
-                       os.path.abspath(cases.ARGUMENTS[0]), at_once=2))

@@ -1,9 +1,5 @@
 """CLUSTER BACKUP and scripts/backup with real processes: the reply, the files and their lifetime, restore points, and
-backups under writes, migrations and failures. tests/unit/test_cuts.c covers the races of the protocol.
-
-usage: tests/cluster/cluster_mode/test_cluster_backup.py SERVER FAULTY_DISK_LIBRARY [--long] [--case NAME] [--list]
-With --long, it runs the cases with faults instead.
-Ends with "N passed, N failed"."""
+backups under writes, migrations and failures. tests/unit/test_cuts.c covers the races of the protocol."""
 import contextlib
 import glob
 import itertools
@@ -12,19 +8,20 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
-import tempfile
 import threading
 
-import cases
-from harness import nodes, shards
+import pytest
+
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import info
 from harness.sentinels import fields
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-SCRIPTS = pathlib.Path(__file__).resolve().parents[2] / "scripts"
+pytestmark = pytest.mark.no_sanitizers
+
+SCRIPTS = build.ROOT / "scripts"
 CHAIN_TAGS = 64
 SNAPSHOT_BEGINS = "Background saving started"
 # A busy machine may make a shard miss all its holds. The command may then be repeated.
@@ -62,8 +59,8 @@ def label_of(path):
     return re.search(rb"\xfa\x08raft-cut(.{20,70}?)\xfa", read(path), re.S)[1]
 
 
-def keys_in(program, path):
-    cluster = nodes.Cluster(program, 1)
+def keys_in(path):
+    cluster = nodes.Cluster(build.SERVER, 1)
     os.makedirs(cluster.nodes[0].directory)
     shutil.copy(path, os.path.join(cluster.nodes[0].directory, "dump.rdb"))
     with cluster as (node,):
@@ -76,9 +73,9 @@ class Unstarted(shards.Shards):
 
 
 @contextlib.contextmanager
-def restoring(program, paths):
+def restoring(paths):
     """Yields a new node for each file."""
-    with Unstarted(program, [1] * len(paths)) as groups:
+    with Unstarted(build.SERVER, [1] * len(paths)) as groups:
         for (node,), path in zip(groups, paths):
             os.makedirs(node.directory)
             shutil.copy(path, os.path.join(node.directory, "dump.rdb"))
@@ -87,9 +84,9 @@ def restoring(program, paths):
         yield [node for (node,) in groups]
 
 
-def restored_keys(program, paths):
+def restored_keys(paths):
     """The keys of each shard of a cluster that is restored from these files."""
-    with restoring(program, paths) as restored:
+    with restoring(paths) as restored:
         for node in restored:
             wait_until(lambda node=node: b"cluster_state:ok" in node.ask("CLUSTER INFO"), "the restore", restored)
         return [shards.do(node, "KEYS", "*") for node in restored]
@@ -110,8 +107,8 @@ def fetch_backup(address, directory, *options, may_fail=False, **environment):
     return wait_until(attempt, "a fetched backup")
 
 
-def one_group(program):
-    with shards.Shards(program, [3], witnesses=1) as (group,):
+def test_one_group():
+    with shards.Shards(build.SERVER, [3], witnesses=1) as (group,):
         follower = nodes.follower(group)
         expect(info(Connection(follower), "cluster").get("cluster_backup_id"), None, "no backup yet")
         expect(group.do("SET", "a", "1"), "+OK", "SET")
@@ -124,7 +121,7 @@ def one_group(program):
         expect(group.do("SET", "b", "1"), "+OK", "a later write")
         expect(shards.do(node, "SAVE"), "+OK", "SAVE")
         expect(read(path), saved, "a later snapshot leaves the file alone")
-        expect(keys_in(program, path), {"a"}, "the keys in the file")
+        expect(keys_in(path), {"a"}, "the keys in the file")
         check(b"raft-cut" not in read(os.path.join(node.directory, "dump.rdb")), "a later file names no cut")
         expect(files_of(group.witnesses[0]), [], "a witness has no file")
         await_fact(lambda: info(Connection(node), "cluster").get("cluster_backup_id") == first["id"], "INFO has the id")
@@ -138,8 +135,8 @@ def one_group(program):
                f"-ERR the file of backup {first['id']} is not on this node", "VERIFY of the older one")
 
 
-def arguments_and_permissions(program):
-    with shards.Shards(program, [1]) as ((node,),), contextlib.closing(Connection(node)) as client:
+def test_arguments_and_permissions():
+    with shards.Shards(build.SERVER, [1]) as ((node,),), contextlib.closing(Connection(node)) as client:
         backup = back_up(node)
         name, path = backup["id"], os.path.join(node.directory, backup["shards"][0]["file"])
         size = os.path.getsize(path)
@@ -168,8 +165,8 @@ def arguments_and_permissions(program):
         expect(client.do("CLUSTER", "BACKUP", "VERIFY", name), f"-ERR the file of backup {name} is corrupt", "VERIFY")
 
 
-def no_file_is_an_error(program):
-    with shards.Shards(program, [1, 1]) as (first, (node,)):
+def test_no_file_is_an_error():
+    with shards.Shards(build.SERVER, [1, 1]) as (first, (node,)):
         blocker = os.path.join(node.directory, "cluster-backups")
         with open(blocker, "w", encoding="ascii"):
             pass
@@ -181,16 +178,18 @@ def no_file_is_an_error(program):
 
 
 @contextlib.contextmanager
-def with_faulty_disks(program, count):
-    with Unstarted(program, [count], ["--raft-disk-timeout", "3000"]) as (group,):
+def with_faulty_disks(count):
+    library = build.preload("faulty_disk")
+    with Unstarted(build.SERVER, [count], ["--raft-disk-timeout", "3000"]) as (group,):
         for node in group:
-            node.command[:0] = ["env", f"LD_PRELOAD={cases.ARGUMENTS[1]}", f"HAMOK_FAULTY_DISK={node.directory}"]
+            node.command[:0] = ["env", f"LD_PRELOAD={library}", f"HAMOK_FAULTY_DISK={node.directory}"]
         group.restart()
         yield group
 
 
-def hung_disk(program):
-    with with_faulty_disks(program, 3) as group:
+@pytest.mark.long
+def test_hung_disk():
+    with with_faulty_disks(3) as group:
         leader = group.leader()
         hung = next(node for node in group if node is not leader)
         pathlib.Path(hung.directory + ".hung").touch()
@@ -198,8 +197,9 @@ def hung_disk(program):
         check(hung not in holders(shard, [group]), "the backup does not wait for that node, and does not name it")
 
 
-def full_disk(program):
-    with with_faulty_disks(program, 1) as (node,), contextlib.closing(Connection(node)) as client:
+@pytest.mark.long
+def test_full_disk():
+    with with_faulty_disks(1) as (node,), contextlib.closing(Connection(node)) as client:
         back_up(node)
         expect([client.do("SET", "a", "1"), client.do("SAVE")], ["+OK", "+OK"], "the file takes space of its own")
         pathlib.Path(node.directory + ".full").touch()
@@ -208,8 +208,8 @@ def full_disk(program):
         expect(files_of(node), [], "its files")
 
 
-def the_script(program):
-    with shards.Shards(program, [1, 1], spread=True) as groups, tempfile.TemporaryDirectory() as directory:
+def test_the_script(directory):
+    with shards.Shards(build.SERVER, [1, 1], spread=True) as groups:
         low, high = shards.tag_in(0, 100), shards.tag_in(16000, 16383)
         expect(groups[0].do("SET", low, os.urandom(5 << 19).hex()), "+OK", "a file of several parts")
         expect(groups[1].do("SET", high, "x"), "+OK", "SET")
@@ -232,37 +232,36 @@ def the_script(program):
         expect(set(glob.glob(f"{directory}/*")), set(kept), "it deletes no backup, and leaves nothing")
 
 
-def scripts_with_tls_and_resp3(program):
+def test_scripts_with_tls_and_resp3(directory):
     """The nodes have a plain port too, so the replies must name the TLS ports. The last shard gets no slots."""
-    cluster = shards.Shards(program, [1, 1, 1], meet=False)
-    with tempfile.TemporaryDirectory() as directory:
-        expect(run_script("certificates", directory).returncode, 0, "scripts/certificates")
-        secure = [("127.0.0.1", nodes.free_port([])) for _ in cluster.groups]
-        for (node,), (_, port) in zip(cluster.groups, secure):
-            node.command += ["--tls-port", str(port), "--tls-ca-cert-file", f"{directory}/ca.crt",
-                             "--tls-cert-file", f"{directory}/server.crt", "--tls-key-file", f"{directory}/server.key"]
-        client = (f"redis-cli --tls --cacert {directory}/ca.crt "
-                  f"--cert {directory}/client.crt --key {directory}/client.key")
-        with cluster as groups:
-            # Enough keys that the script has to wait for the migration.
-            expect(groups[0].do("EVAL", "for i = 0, 9999 do redis.call('SET', 'k' .. i, i) end", 0), None, "EVAL")
-            moved = {key for key in map("k{}".format, range(10000)) if shards.key_slot(key) >= 8192}
-            result = run_script("rebalance", *("%s:%d" % node.address for (node,) in groups[:2]),
-                                REDIS_CLI="redis-cli -3")
-            assert result.returncode == 0, result
-            shards.meet(groups[2], groups[0])
-            shards.await_agreement(groups)
-            for protocol in ("-2", "-3"):
-                backup = fetch_backup(secure[1], f"{directory}/backups", REDIS_CLI=f"{client} {protocol}")
-                expect(read(f"{backup}/manifest.txt").decode().splitlines(),
-                       [f"shard-{number}.rdb {groups[number].do('CLUSTER', 'MYSHARDID')} {slots}"
-                        for number, slots in enumerate(("0-8191", "8192-16383", ""))], f"the manifest with {protocol}")
-                check(keys_in(program, f"{backup}/shard-1.rdb") == moved, f"the keys with {protocol}")
+    cluster = shards.Shards(build.SERVER, [1, 1, 1], meet=False)
+    expect(run_script("certificates", directory).returncode, 0, "scripts/certificates")
+    secure = [("127.0.0.1", nodes.free_port([])) for _ in cluster.groups]
+    for (node,), (_, port) in zip(cluster.groups, secure):
+        node.command += ["--tls-port", str(port), "--tls-ca-cert-file", f"{directory}/ca.crt",
+                         "--tls-cert-file", f"{directory}/server.crt", "--tls-key-file", f"{directory}/server.key"]
+    client = (f"redis-cli --tls --cacert {directory}/ca.crt "
+              f"--cert {directory}/client.crt --key {directory}/client.key")
+    with cluster as groups:
+        # Enough keys that the script has to wait for the migration.
+        expect(groups[0].do("EVAL", "for i = 0, 9999 do redis.call('SET', 'k' .. i, i) end", 0), None, "EVAL")
+        moved = {key for key in map("k{}".format, range(10000)) if shards.key_slot(key) >= 8192}
+        result = run_script("rebalance", *("%s:%d" % node.address for (node,) in groups[:2]),
+                            REDIS_CLI="redis-cli -3")
+        assert result.returncode == 0, result
+        shards.meet(groups[2], groups[0])
+        shards.await_agreement(groups)
+        for protocol in ("-2", "-3"):
+            backup = fetch_backup(secure[1], f"{directory}/backups", REDIS_CLI=f"{client} {protocol}")
+            expect(read(f"{backup}/manifest.txt").decode().splitlines(),
+                   [f"shard-{number}.rdb {groups[number].do('CLUSTER', 'MYSHARDID')} {slots}"
+                    for number, slots in enumerate(("0-8191", "8192-16383", ""))], f"the manifest with {protocol}")
+            check(keys_in(f"{backup}/shard-1.rdb") == moved, f"the keys with {protocol}")
 
 
-def restore_points(program):
-    with shards.Shards(program, [1, 1], ["--raft-history", "1h"], spread=True) as groups, \
-            tempfile.TemporaryDirectory() as directory, shards.Client(*groups) as client:
+def test_restore_points(directory):
+    with shards.Shards(build.SERVER, [1, 1], ["--raft-history", "1h"], spread=True) as groups, \
+            shards.Client(*groups) as client:
         keys = [shards.tag_in(*slots) for slots in shards.even_ranges(2)]
         for key in keys:
             expect(client.do("SET", key, 1), "+OK", "SET")
@@ -281,7 +280,7 @@ def restore_points(program):
         later = back_up(groups[0][0])
 
         def offline(node, *options):
-            return subprocess.run([program, "--dir", node.directory, *options], capture_output=True, text=True,
+            return subprocess.run([build.SERVER, "--dir", node.directory, *options], capture_output=True, text=True,
                                   timeout=PATIENCE_SECONDS, check=False)
 
         for number, (node,) in enumerate(groups):
@@ -292,9 +291,9 @@ def restore_points(program):
                 result = offline(node, "--export", path, "--restore-point", cut["id"])
                 check(f"index {cut['shards'][number]['index']}," in result.stdout, f"the export: {result}")
         before, after = (sorted(glob.glob(f"{directory}/{cut['id']}-*")) for cut in (point, later))
-        expect(restored_keys(program, before), [[key] for key in keys], "the restore of the first")
-        expect(restored_keys(program, after), [[], []], "the restore of the second")
-        with restoring(program, [before[0], after[1]]) as (first, second):
+        expect(restored_keys(before), [[key] for key in keys], "the restore of the first")
+        expect(restored_keys(after), [[], []], "the restore of the second")
+        with restoring([before[0], after[1]]) as (first, second):
             await_fact(lambda: re.search(rb"cluster_claim_problem:.*backup", second.ask("CLUSTER INFO")),
                        "a file of another cut is refused")
             check("vacant slots" in shards.do(first, "CLUSTER", "BACKUP"), "an incomplete restore gives no backup")
@@ -329,8 +328,8 @@ class Chain(threading.Thread):
         return self.length
 
 
-def check_chain(program, directory, length):
-    keys = list(itertools.chain(*restored_keys(program, glob.glob(f"{directory}/*.rdb"))))
+def check_chain(directory, length):
+    keys = list(itertools.chain(*restored_keys(glob.glob(f"{directory}/*.rdb"))))
     check(sorted(keys) == sorted(map(link, range(len(keys)))), f"{directory} has a prefix of the chain, each key once")
     check(len(keys) >= length, f"it has {len(keys)} links, and {length} were acknowledged before")
 
@@ -342,8 +341,9 @@ def kill_at_mark(node, snapshots, has_ended):
     node.kill()
 
 
-def chain_under_faults(program):
-    with shards.Shards(program, [3, 3, 1], spread=True) as groups, tempfile.TemporaryDirectory() as directory:
+@pytest.mark.long
+def test_chain_under_faults(directory):
+    with shards.Shards(build.SERVER, [3, 3, 1], spread=True) as groups:
         first, second, third = groups
         chain, backups = Chain(groups), {}
         chain.start()
@@ -370,18 +370,6 @@ def chain_under_faults(program):
             chain.ends.set()
             chain.join()
         for path, length in backups.items():
-            check_chain(program, path, length)
+            check_chain(path, length)
         for group in groups:
             check(nodes.equal_states(group), "the nodes agree")
-
-
-def main():
-    program = os.environ.get("HAMOK_SERVER") or cases.ARGUMENTS[0]
-    if "--long" in cases.ARGUMENTS:
-        return cases.run([hung_disk, full_disk, chain_under_faults], program)
-    return cases.run([one_group, arguments_and_permissions, no_file_is_an_error, the_script,
-                      scripts_with_tls_and_resp3, restore_points], program)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

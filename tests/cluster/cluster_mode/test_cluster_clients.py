@@ -1,20 +1,18 @@
 """Unchanged Redis Cluster clients work while leadership is transferred and the leader is killed.
 
-usage: tests/cluster/cluster_mode/test_cluster_clients.py SERVER PACKAGES_DIRECTORY [--thorough]
-  --thorough  adds Ruby's redis and the newer Node.js libraries, stops the leader, and kills three leaders in turn
-
-A transfer must cause no error. No acknowledged write may be lost, and no read from a replica may be stale.
-Ends with "N passed, N failed"."""
+A transfer must cause no error. No acknowledged write may be lost, and no read from a replica may be stale."""
 import contextlib
-import os
 import shutil
-import sys
 
-from harness import nodes, packages, shards
+import pytest
+
+from harness import build, nodes, packages, shards
 from harness.checks import check, expect
 from harness.cluster_clients import ALL, LIBRARIES, MORE_LIBRARIES, Client, await_progress, check_data, repeats
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
+
+pytestmark = [pytest.mark.libraries, pytest.mark.no_sanitizers]
 
 # Activities that continue only when the killed node is back, because the library does not look for a new master.
 WAIT_FOR_RESTART = {"redis": ALL}
@@ -56,20 +54,25 @@ def kill(node, cluster, clients):
     await_progress(clients, "after its restart")
 
 
-def main(server, directory, *options):
-    is_thorough = "--thorough" in options
+@pytest.mark.parametrize("is_thorough", [pytest.param(False, id="basic", marks=pytest.mark.full),
+                                         pytest.param(True, id="thorough", marks=pytest.mark.long)])
+def test_cluster_clients(is_thorough):
+    """`is_thorough` adds Ruby's redis and the newer Node.js libraries, stops the leader, and kills three leaders in
+    turn."""
     if is_thorough and shutil.which("sidekiq") is None:
         packages.skip("there is no ruby-sidekiq, which brings Ruby's redis")
-    packages.install(directory)
+    packages.install(build.NPM)
     libraries = {**LIBRARIES, **(MORE_LIBRARIES if is_thorough else {})}
     kills = 3 if is_thorough else 1
-    with nodes.Cluster(os.environ.get("HAMOK_SERVER") or server, 3, ["--cluster-enabled", "yes"]) as cluster:
-        clients = [Client(library, activities, cluster, directory) for library, activities in libraries.items()]
+    with nodes.Cluster(build.SERVER, 3, ["--cluster-enabled", "yes"]) as cluster:
+        shards.avoid_elections(cluster)
+        clients = [Client(library, activities, cluster, build.NPM) for library, activities in libraries.items()]
         try:
             await_progress(clients, "at the start")
             transfer_leadership(cluster, clients)
             if is_thorough:
                 stop(nodes.leader(cluster), clients)
+            shards.set_election_timeout(cluster, 400)
             for _ in range(kills):
                 kill(nodes.leader(cluster), cluster, clients)
             with shards.Client(cluster) as reader:
@@ -79,8 +82,3 @@ def main(server, directory, *options):
             for client in clients:
                 client.stop()
         check(nodes.equal_states(cluster), "equal digests on all nodes")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) >= 3 else __doc__)

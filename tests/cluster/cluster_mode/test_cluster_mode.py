@@ -1,22 +1,23 @@
 """Cluster mode on real processes: the topology through failures, turning the mode on and off, bootstrap, restarts,
-backups, and what is refused. test-cluster-replies compares the replies with Redis's.
-
-usage: tests/cluster/cluster_mode/test_cluster_mode.py SERVER
-Ends with "N passed, N failed"."""
+backups, and what is refused. test-cluster-replies compares the replies with Redis's."""
 import os
 import shutil
 import signal
 import subprocess
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.process import suspend
 from harness.waits import PATIENCE_SECONDS, await_fact
 
+pytestmark = pytest.mark.no_sanitizers
+
 ON = ["--cluster-enabled", "yes"]
+ARGUMENTS = [*ON, "--raft-unsealed-timeout", "3000"]
 DISABLED = "-ERR This instance has cluster support disabled"
 CROSSSLOT = "-CROSSSLOT Keys in request don't hash to the same slot"
 OTHER_DATABASE = "-ERR only database 0 is available in cluster mode: run SELECT 0"
@@ -43,6 +44,13 @@ cluster-announce-human-nodename first
 cluster-preferred-endpoint-type hostname
 appendonly yes
 """
+
+
+@pytest.fixture
+def members():
+    with nodes.Cluster(build.SERVER, 3, ARGUMENTS) as started:
+        shards.avoid_elections(started)
+        yield started
 
 
 def ask(node, line):
@@ -80,8 +88,9 @@ def await_all_listed(members):
                    "all members are listed")
 
 
-def try_bootstrap(cluster):
+def test_bootstrap():
     """No node ever looks like a standalone server."""
+    cluster = nodes.Cluster(build.SERVER, 3, ARGUMENTS)
     first = cluster.nodes[0]
     first.start()
     await_fact(lambda: first.ask("SELECT 0") == b"+OK\r\n", "the node listens")
@@ -120,7 +129,7 @@ def try_topology(members):
     return ids
 
 
-def try_quick_switches(members):
+def test_quick_switches(members):
     """CONFIG SET takes effect although its node has not applied the previous switch yet."""
     leader = nodes.leader(members)
     first, second = Connection(leader), Connection(nodes.follower(members))
@@ -131,9 +140,10 @@ def try_quick_switches(members):
     first.socket.sendall(b"CONFIG SET cluster-enabled no\r\nCONFIG SET cluster-enabled yes\r\nEXISTS a b\r\n")
     expect([first.read() for _ in range(3)], ["+OK", "+OK", CROSSSLOT], "two switches in one pipeline")
     await_all_listed(members)
+    check(nodes.equal_states(members), "equal states")
 
 
-def try_quick_changes(members):
+def test_quick_changes(members):
     """The same holds for the other cluster settings."""
     first, second = Connection(nodes.leader(members)), Connection(nodes.follower(members))
     for _ in range(5):
@@ -150,6 +160,7 @@ def try_quick_changes(members):
                   ("MULTI", "CONFIG SET maxmemory-samples 6", "EXEC NX missing")):
         expect([first.ask(line) for line in lines][-1], [refusal], lines)
         expect(first.ask("CONFIG GET maxmemory-samples"), ["maxmemory-samples", "5"], "the refused value is not set")
+    check(nodes.equal_states(members), "equal states")
 
 
 def try_failures(members, ids):
@@ -185,15 +196,10 @@ def try_failures(members, ids):
     check(nodes.equal_states(members), "equal states")
 
 
-def try_three_nodes(server):
-    cluster = nodes.Cluster(server, 3, [*ON, "--raft-unsealed-timeout", "3000"])
-    try:
-        try_bootstrap(cluster)
-        try_quick_switches(cluster.nodes)
-        try_quick_changes(cluster.nodes)
-        try_failures(cluster.nodes, try_topology(cluster.nodes))
-    finally:
-        cluster.__exit__()
+def test_topology_and_failures(members):
+    ids = try_topology(members)
+    shards.set_election_timeout(members, 400)
+    try_failures(members, ids)
 
 
 def try_switching(node):
@@ -257,26 +263,26 @@ def failed_start(server, arguments, dump=None):
         cluster.__exit__()
 
 
-def try_one_node(server):
-    with nodes.Cluster(server, 1) as (node,):
+def test_one_node():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         try_switching(node)
         dump = os.path.join(node.directory, "dump.rdb")
-        try_restore(server, dump)
+        try_restore(build.SERVER, dump)
         client = Connection(node)
         for line in ("CONFIG SET cluster-enabled no", "SELECT 1", "MSET a 1 b 2", "SAVE"):
             expect(client.ask(line), "+OK", line)
         expect(client.ask("CLUSTER SLOTS"), DISABLED, "after turning it off")
-        check("database 1 has keys" in failed_start(server, [], dump), "a dump with another database")
+        check("database 1 has keys" in failed_start(build.SERVER, [], dump), "a dump with another database")
         for arguments, text in ((["--replicaof", "127.0.0.1", str(port(node))], "replicaof is not allowed"),
                                 (["--cluster-databases", "2"], "only database 0"),
                                 (["--raft-peer-protocol", "10"], "needs feature level 11")):
-            check(text in failed_start(server, arguments), text)
-    with nodes.Cluster(server, 1, ["--raft-peer-protocol", "10"]) as (node,):
+            check(text in failed_start(build.SERVER, arguments), text)
+    with nodes.Cluster(build.SERVER, 1, ["--raft-peer-protocol", "10"]) as (node,):
         check("older version" in ask(node, "CONFIG SET cluster-enabled yes"), "below feature level 11")
 
 
-def try_redis_conf(server):
-    cluster = nodes.Cluster(server, 1)
+def test_redis_conf():
+    cluster = nodes.Cluster(build.SERVER, 1)
     path = os.path.join(cluster.root, "redis.conf")
     with open(path, "w", encoding="utf-8") as file:
         file.write(REDIS_CONF)
@@ -284,13 +290,3 @@ def try_redis_conf(server):
     with cluster as (node,):
         expect(ask(node, "CLUSTER SLOTS")[0][2][:2], ["node.example", 6380], "the announced endpoint")
         check("Without effect: cluster-node-timeout" in node.log(), "a directive without effect is logged")
-
-
-def main():
-    for trial in (try_three_nodes, try_one_node, try_redis_conf):
-        trial(os.environ.get("HAMOK_SERVER") or sys.argv[1])
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,16 +1,13 @@
-"""What clients ask a node in cluster mode: its subscribers, the keys of a slot, and the subcommands of CLUSTER.
-
-usage: tests/cluster/cluster_mode/test_cluster_queries.py SERVER
-Ends with "N passed, N failed"."""
-import os
+"""What clients ask a node in cluster mode: its subscribers, the keys of a slot, and the subcommands of CLUSTER."""
 import pathlib
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.shards import do, key_slot
+from harness.shards import avoid_elections, do, key_slot
 from harness.waits import await_fact
 
 ON = ["--cluster-enabled", "yes"]
@@ -19,6 +16,14 @@ SLOT = key_slot("{t}")
 COUNT, LIST = f"CLUSTER COUNTKEYSINSLOT {SLOT}", f"CLUSTER GETKEYSINSLOT {SLOT} 10"
 CALL = "return redis.call(unpack(ARGV))"
 STORE = "local reply = redis.call(unpack(ARGV)) redis.call('SET', KEYS[1], cjson.encode(reply)) return reply"
+
+
+@pytest.fixture
+def members():
+    with nodes.Cluster(build.SERVER, 3, ON) as started:
+        avoid_elections(started)
+        yield started
+        check(nodes.equal_states(started), "all nodes have the same state")
 
 
 def transaction(client, *lines):
@@ -40,7 +45,7 @@ def await_setting(node, value):
     await_fact(lambda: do(node, "CONFIG", "GET", SETTING) == [SETTING, value], f"{SETTING} is {value}")
 
 
-def try_subscribers(members):
+def test_subscribers(members):
     for node in members:
         await_setting(node, "no")
     for command, query in (("SUBSCRIBE", "NUMSUB"), ("SSUBSCRIBE", "SHARDNUMSUB")):
@@ -59,8 +64,9 @@ def try_subscribers(members):
             client.close()
 
 
-def try_slot_keys(node):
-    client = Connection(node)
+@pytest.mark.parametrize("find_node", [nodes.leader, nodes.follower])
+def test_slot_keys(members, find_node):
+    client = Connection(find_node(members))
     client.ask("FLUSHALL")
     lines = (COUNT, "MSET {t}a 1 {t}b 2", COUNT, "DEL {t}a", LIST, "CLUSTER KEYSLOT {t}", "FLUSHALL", COUNT,
              "CLUSTER COUNTKEYSINSLOT 16384")
@@ -81,10 +87,14 @@ def try_slot_keys(node):
     check("can't run this command" in client.do("EVAL", CALL, 0, *COUNT.split()), "permissions in a script")
 
 
-def try_descriptions(node):
-    def described(server):
-        return {row[0]: row for row in do(server, "COMMAND", "INFO", "cluster")[0][9]}
+def described(server):
+    return {row[0]: row for row in do(server, "COMMAND", "INFO", "cluster")[0][9]}
 
+
+@pytest.mark.redis_7_0
+@pytest.mark.cluster(nodes=1, arguments=ON)
+def test_descriptions_as_in_redis(cluster):
+    (node,) = cluster
     own = described(node)
     with RedisServer() as redis:
         of_redis = described(redis)
@@ -97,6 +107,11 @@ def try_descriptions(node):
     of_redis["cluster|forget"][1] = -3  # FORCE
     for name in own.keys() & of_redis.keys():
         expect(own[name], of_redis[name], name)
+
+
+def test_descriptions(members):
+    node = members[0]
+    own = described(node)
     expect(do(node, "COMMAND", "INFO", "CLUSTER|Slots", "cluster|reset", "cluster|", "|", "get|slots"),
            [own["cluster|slots"], None, None, None, None], "COMMAND INFO of a subcommand")
     expect(do(node, "COMMAND", "LIST", "FILTERBY", "PATTERN", "cluster|*"), list(own), "COMMAND LIST")
@@ -110,8 +125,8 @@ def try_descriptions(node):
         expect(do(node, "ACL", "DRYRUN", "plain", *name.split("|")) != "+OK", is_admin, f"-@admin and {name}")
 
 
-def try_upgrade(server):
-    cluster = nodes.Cluster(server, 1, [*ON, "--raft-peer-protocol", "13"])
+def test_upgrade():
+    cluster = nodes.Cluster(build.SERVER, 1, [*ON, "--raft-peer-protocol", "13"])
     path = pathlib.Path(cluster.root, "redis.conf")
     path.touch()
     cluster.nodes[0].command.insert(1, str(path))
@@ -129,18 +144,3 @@ def try_upgrade(server):
         expect(do(node, "CONFIG", "GET", SETTING), [SETTING, "yes"], "after the upgrade")
         check(SETTING not in node.log(), "the default is not reported as without effect")
         expect(do(node, "CONFIG", "SET", SETTING, "no"), "+OK", "CONFIG SET after the upgrade")
-
-
-def main(server):
-    with nodes.Cluster(server, 3, ON) as members:
-        try_subscribers(members)
-        try_slot_keys(nodes.leader(members))
-        try_slot_keys(nodes.follower(members))
-        try_descriptions(members[0])
-        check(nodes.equal_states(members), "all nodes have the same state")
-    try_upgrade(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))

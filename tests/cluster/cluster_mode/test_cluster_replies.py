@@ -1,20 +1,18 @@
 """Compares the replies in cluster mode with those of a real Redis Cluster node that owns all slots, in RESP2 and RESP3.
 
-usage: tests/cluster/cluster_mode/test_cluster_replies.py SERVER [VARIABLE]
-  VARIABLE  an environment variable with the path of a Redis 8 server, which is compared with redis-compatibility 8;
-            default: Debian's redis-server
-
 Node ids, ports, epochs and offsets differ, so they are masked in replies about the topology. All else must be equal.
-Ends with "N passed, N failed", or exits with 77 (skipped) if the variable is not set."""
-import os
+Redis 8 is compared with redis-compatibility 8."""
 import re
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, corpus, nodes, programs
 from harness.checks import expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.no_sanitizers, programs.with_reference("debian", "redis_8")]
 
 RULES = r"""
 MSET {t}a 1 {t}b 2
@@ -216,7 +214,7 @@ def masked(reply, port):
 class Side:
     def __init__(self, server, protocol):
         self.port = server.address[1]
-        self.client = nodes.corpus.Client(server.address, protocol)
+        self.client = corpus.Client(server.address, protocol)
         self.id = self.client.ask("CLUSTER MYID").split()[1].decode()
 
     def ask(self, line):
@@ -234,25 +232,28 @@ def compare(ours, theirs, protocol):
         for name in ("MYID", "INFO", "NODES", "SLOTS", "SHARDS"):
             replies = [masked(side.ask(f"CLUSTER {name}"), side.port) for side in sides]
             expect(*replies, f"RESP{protocol} CLUSTER {name} with {pairs}")
-    # Last, because Redis 8 allows it and sends two replies.
-    expect(*(side.ask("SUNSUBSCRIBE a b") for side in sides), f"RESP{protocol} SUNSUBSCRIBE")
 
 
-def main(server, variable=None):
-    program = "redis-server" if variable is None else os.environ.get(variable)
-    if not program:
-        print(f"*** SKIPPED, NOT TESTED: {variable} is not set ***")
-        return 77
-    arguments = ["--cluster-enabled", "yes", "--redis-compatibility", "8" if variable else "7.0"]
-    with RedisServer("cluster-enabled yes", program=program) as theirs, \
-            nodes.Cluster(os.environ.get("HAMOK_SERVER") or server, 1, arguments) as (ours,):
+@pytest.fixture
+def servers(reference):
+    compatibility = "8" if programs.redis_version(reference) >= (8, 0) else "7.0"
+    arguments = ["--cluster-enabled", "yes", "--redis-compatibility", compatibility]
+    with RedisServer("cluster-enabled yes", program=reference) as theirs, \
+            nodes.Cluster(build.SERVER, 1, arguments) as (ours,):
         client = Connection(theirs)
         expect(client.ask("CLUSTER ADDSLOTSRANGE 0 16383"), "+OK", "Redis takes all slots")
         await_fact(lambda: "cluster_state:ok" in client.ask("CLUSTER INFO"), "Redis serves")
-        for protocol in (2, 3):
-            compare(ours, theirs, protocol)
-    return finish()
+        yield ours, theirs
 
 
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+def test_replies(servers):
+    for protocol in (2, 3):
+        compare(*servers, protocol)
+
+
+def test_sunsubscribe(reference, servers):
+    """Redis 8 allows it and sends two replies, so each protocol has its own connections."""
+    if programs.redis_version(reference) == (8, 0):
+        pytest.skip("Redis 8.0 refuses SUNSUBSCRIBE of several slots, unlike the later version that Hamok follows")
+    for protocol in (2, 3):
+        expect(*(Side(server, protocol).ask("SUNSUBSCRIBE a b") for server in servers), f"RESP{protocol} SUNSUBSCRIBE")

@@ -1,27 +1,32 @@
-"""The cluster options of redis-cli and redis-benchmark, against three nodes in cluster mode and single ones.
-
-usage: tests/cluster/cluster_mode/test_cluster_tools.py SERVER [VARIABLE]
-  VARIABLE  names another redis-server or valkey-server, whose directory has the tools to use instead of Debian's
-
-Ends with "N passed, N failed"."""
+"""The cluster options of redis-cli and redis-benchmark, against three nodes in cluster mode and single ones."""
 import os
 import re
 import subprocess
-import sys
 
-from harness import nodes, programs, shards
+import pytest
+
+from harness import build, nodes, programs, shards
 from harness.checks import check, expect
 from harness.sentinels import ask
 from harness.waits import PATIENCE_SECONDS, await_fact
 
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, programs.with_reference("debian", "redis_8", "valkey")]
+
 KEYS = 20
 
 
-def find_tools(variable):
-    """Returns the path of the tools without "-cli" or "-benchmark"."""
-    if variable is None:
-        return "redis"
-    return programs.find_or_skip(variable.removeprefix("HAMOK_").lower()).removesuffix("-server")
+@pytest.fixture
+def cli(reference):
+    return reference.removesuffix("-server") + "-cli"
+
+
+@pytest.fixture
+def cluster():
+    with nodes.Cluster(build.SERVER, 3, ["--cluster-enabled", "yes"]) as members:
+        shards.avoid_elections(members)
+        await_fact(lambda: all([len(slots) for slots in ask(node, "CLUSTER SLOTS")] == [5] for node in members),
+                   "every node lists a master and two replicas")
+        yield members
 
 
 def run(*command, text=None):
@@ -39,7 +44,7 @@ def address(node):
     return "%s:%d" % node.address
 
 
-def check_cli(cli, cluster):
+def test_cli(cli, cluster):
     commands = "".join(f"SET key:{number} {number}\n" for number in range(KEYS))
     for node in cluster:
         expect(run(cli, "-c", "-p", node.address[1], text=commands), (0, "OK\n" * KEYS), "-c is never redirected")
@@ -52,8 +57,9 @@ def check_cli(cli, cluster):
     expect_output([cli, "--cluster", "call", first, "DBSIZE"], [rf"{address(node)}: {KEYS}\n" for node in cluster])
 
 
-def check_benchmark(benchmark, cluster):
+def test_benchmark(reference, cluster):
     """Redis's benchmark needs two masters, with a Redis Cluster too. Valkey's accepts one."""
+    benchmark = reference.removesuffix("-server") + "-benchmark"
     command = [benchmark, "--cluster", "-p", cluster[0].address[1], "-q", "-c", 4, "-n", 200, "-t", "set,get,mset"]
     if "valkey" in os.path.basename(benchmark):
         expect_output(command, [rf"{test}: [0-9.]+ requests per second" for test in ("SET", "GET", r"keys\)")])
@@ -62,9 +68,11 @@ def check_benchmark(benchmark, cluster):
         check(status == 1 and "Invalid cluster: 1 node(s)" in output, f"{command}: {status}\n{output}")
 
 
-def check_after_failover(cli, cluster):
+def test_after_failover(cli, cluster):
+    shards.set_election_timeout(cluster, 400)
     dead = nodes.leader(cluster)
     dead.kill()
+    shards.avoid_elections(cluster.running())
     leader = nodes.leader(cluster)
     nodes.await_ok(leader, "SET key:0 again")
     expect_output([cli, "--cluster", "check", address(leader)],
@@ -75,22 +83,23 @@ def known_nodes(node):
     return len(ask(node, "CLUSTER NODES").splitlines())
 
 
-def check_create(cli, server):
-    with shards.Shards(server, [1] * 6, meet=False) as groups:
+def test_create(cli):
+    with shards.Shards(build.SERVER, [1] * 6, meet=False) as groups:
         singles = [node for (node,) in groups]
         status, output = run(cli, "--cluster", "create", *map(address, singles), "--cluster-replicas", 1,
                              "--cluster-yes")
         check(status == 1 and "docs/operate/shards.md" in output, f"create: {status}\n{output}")
+        unused = nodes.free_port([])
         for node in singles:
-            check("MEET is refused" in ask(node, "CLUSTER MEET 127.0.0.1 1"), "each master and replica refuses")
+            check("MEET is refused" in ask(node, f"CLUSTER MEET 127.0.0.1 {unused}"), "each master and replica refuses")
             expect(known_nodes(node), 1, "no node has joined")
         groups[1][0].kill()
         groups[1].restart()
         expect(groups[1].do("CLUSTER", "MEET", *singles[0].address), "+OK", "MEET works after a restart")
 
 
-def check_add_node(cli, server):
-    with shards.Shards(server, [1, 1], meet=False) as ((first,), (second,)):
+def test_add_node(cli):
+    with shards.Shards(build.SERVER, [1, 1], meet=False) as ((first,), (second,)):
         # A script for a Redis Cluster of one node asks for all slots.
         for line in ("ADDSLOTSRANGE 0 99 101 16383", "ADDSLOTS 100 100", "ADDSLOTS x", "ADDSLOTSRANGE 0 16384"):
             check("is not supported" in ask(second, f"CLUSTER {line}"), line)
@@ -106,21 +115,3 @@ def check_add_node(cli, server):
         await_fact(lambda: known_nodes(first) == 2, "a plain add-node adds a shard")
         reply = ask(first, f"CLUSTER REPLICATE {ask(second, 'CLUSTER MYID')}")
         check(reply.endswith("use RAFT ADD"), f"a shard with slots stays: {reply}")
-
-
-def main(server, variable=None):
-    tools = find_tools(variable)
-    server = os.environ.get("HAMOK_SERVER") or server
-    check_create(f"{tools}-cli", server)
-    check_add_node(f"{tools}-cli", server)
-    with nodes.Cluster(server, 3, ["--cluster-enabled", "yes"]) as cluster:
-        await_fact(lambda: all([len(slots) for slots in ask(node, "CLUSTER SLOTS")] == [5] for node in cluster),
-                   "every node lists a master and two replicas")
-        check_cli(f"{tools}-cli", cluster)
-        check_benchmark(f"{tools}-benchmark", cluster)
-        check_after_failover(f"{tools}-cli", cluster)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) in (2, 3) else __doc__)

@@ -1,21 +1,20 @@
 """In cluster mode, a former leader answers with MOVED before it stops. go-redis 9 and Lettuce depend on that.
 
-usage: tests/cluster/cluster_mode/test_stop_redirects.py SERVER [--slow]
-  --slow  instead: the cases without redirection, several shards, and a Sentinel port
-
 The node redirects for only a second. So the commands under test are pipelined behind a BLPOP, and are parsed when the
-redirection ends its wait. Ends with "N passed, N failed"."""
+redirection ends its wait."""
 import contextlib
-import os
 import signal
-import sys
 import time
 
-from harness import nodes, sentinels, shards
+import pytest
+
+from harness import build, nodes, sentinels, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.shards import do, key_slot
 from harness.waits import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.no_sanitizers
 
 ON = ["--cluster-enabled", "yes"]
 
@@ -43,6 +42,7 @@ def remaining_replies(connection):
 
 def transfer(cluster):
     """Returns the former leader and the new one."""
+    shards.avoid_elections(cluster)
     former = nodes.leader(cluster)
     nodes.await_ok(former, "RAFT TRANSFER")
     return former, nodes.leader([node for node in cluster if node is not former])
@@ -53,8 +53,8 @@ def await_exit(node):
     node.process = None
 
 
-def try_commands(server):
-    with nodes.Cluster(server, 3, [*ON, "--io-threads", "2"]) as cluster:
+def test_commands():
+    with nodes.Cluster(build.SERVER, 3, [*ON, "--io-threads", "2"]) as cluster:
         former, leader = transfer(cluster)
         do(leader, "XGROUP", "CREATE", "stream", "group", "$", "MKSTREAM")
         do(leader, "ACL", "SETUSER", "worker", "on", "nopass", "~queue", "+blpop", "+client|id")
@@ -87,10 +87,11 @@ def try_commands(server):
                [0, 1, 1], "no redirected command has run")
 
 
-def try_abort(server):
+def test_abort():
     """SHUTDOWN of the current leader. Like go-redis, the client asks for CLUSTER SLOTS after MOVED."""
     arguments = [*ON, "--cluster-announce-hostname", "node.example", "--cluster-preferred-endpoint-type", "hostname"]
-    with nodes.Cluster(server, 3, arguments) as cluster:
+    with nodes.Cluster(build.SERVER, 3, arguments) as cluster:
+        shards.avoid_elections(cluster)
         former = nodes.leader(cluster)
         client = pipeline(former, "BLPOP queue 0", "INCR key", "SHUTDOWN ABORT", "INCR key", "CLUSTER SLOTS")
         operator = Connection(former)
@@ -108,16 +109,17 @@ def try_abort(server):
         await_exit(former)
 
 
-def try_without_redirection(server):
+@pytest.mark.long
+def test_without_redirection():
     def stop(node, text):
         client = pipeline(node, "BLPOP queue 0")
         node.process.terminate()
         expect(remaining_replies(client), [], text)
         await_exit(node)
 
-    with nodes.Cluster(server, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         stop(nodes.leader(cluster), "without cluster mode")
-    with nodes.Cluster(server, 3, [*ON, "--shutdown-timeout", "2"]) as cluster:
+    with nodes.Cluster(build.SERVER, 3, [*ON, "--shutdown-timeout", "2"]) as cluster:
         followers = [node for node in cluster if node is not nodes.leader(cluster)]
         stop(next(node for node in followers if "Became leader" not in node.log()), "a node that has never led")
         leader = nodes.leader([node for node in cluster if node.process is not None])
@@ -130,8 +132,9 @@ def try_without_redirection(server):
         await_exit(leader)
 
 
-def try_shards(server):
-    with shards.Shards(server, [3, 1]) as (first, second):
+@pytest.mark.long
+def test_shards():
+    with shards.Shards(build.SERVER, [3, 1]) as (first, second):
         foreign = shards.tag_in(0)
         shards.migrate(first, second, (0, 0))
         shards.await_agreement([first, second])
@@ -144,9 +147,10 @@ def try_shards(server):
         await_exit(former)
 
 
-def try_sentinel_port(server):
+@pytest.mark.long
+def test_sentinel_port():
     """Sentinel clients cannot follow MOVED, so the node serves and releases them first."""
-    with sentinels.Cluster(server, 3, ON) as cluster:
+    with sentinels.Cluster(build.SERVER, 3, ON) as cluster:
         former = cluster.settled_leader()
         client = pipeline(former, "BLPOP queue 0")
         began = time.monotonic()
@@ -156,15 +160,3 @@ def try_sentinel_port(server):
         leader = nodes.leader([node for node in cluster.nodes if node is not former])
         expect(reply, moved("queue", leader), "the clients that stay are redirected")
         await_exit(former)
-
-
-def main():
-    server = os.environ.get("HAMOK_SERVER") or sys.argv[1]
-    slow = (try_without_redirection, try_shards, try_sentinel_port)
-    for trial in slow if "--slow" in sys.argv else (try_commands, try_abort):
-        trial(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

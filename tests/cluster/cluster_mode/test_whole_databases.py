@@ -1,13 +1,11 @@
-"""The databases above 0 in cluster mode, and RAFT PRECHECK, on real processes.
-
-usage: tests/cluster/cluster_mode/test_whole_databases.py SERVER
-Ends with "N passed, N failed"."""
+"""The databases above 0 in cluster mode, and RAFT PRECHECK, on real processes."""
 import hashlib
 import os
 import shutil
-import sys
 
-from harness import nodes, shards
+import pytest
+
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
@@ -70,7 +68,9 @@ def report(client, prefix):
     return [line.split(":", 1)[1] for line in client.ask("RAFT PRECHECK").splitlines() if line.startswith(prefix)]
 
 
-def try_counting(node):
+@pytest.mark.cluster(nodes=1)
+def test_counting(cluster):
+    (node,) = cluster
     with Connection(node) as admin:
         run(node, ["MGET a b"])
         expect(report(admin, ("counting", "checked", "finding")), ["no", "0"], "nothing is counted by default")
@@ -113,12 +113,10 @@ def try_switching(node):
         expect(run(node, ["SELECT 1"]), [NO_SELECT], "a cluster client")
 
 
-def try_one_group(server):
-    with nodes.Cluster(server, 1) as (node,):
-        try_counting(node)
-    with nodes.Cluster(server, 1) as (node,):
+def test_switching():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         try_switching(node)
-        restored = nodes.Cluster(server, 1, ON, standalone=True)
+        restored = nodes.Cluster(build.SERVER, 1, ON, standalone=True)
         os.makedirs(restored.nodes[0].directory)
         shutil.copy(os.path.join(node.directory, "dump.rdb"), restored.nodes[0].directory)
         with restored as (copy,):
@@ -151,9 +149,9 @@ def try_moving_home(first, second):
     check("db1:keys=1" in second.do("INFO", "keyspace"), "the key is on the new home")
 
 
-def try_restoring_home(server, home):
+def try_restoring_home(home):
     expect(shards.do(home, "SAVE"), "+OK", "SAVE")
-    restored = nodes.Cluster(server, 1, [*ON, "--cluster-slots", "0-9", "8192-16383"])
+    restored = nodes.Cluster(build.SERVER, 1, [*ON, "--cluster-slots", "0-9", "8192-16383"])
     try:
         (node,) = restored.nodes
         os.makedirs(node.directory)
@@ -172,29 +170,30 @@ def try_clients_during(node, change, text):
         popper.send("BRPOP", "x", "y", 0)
         await_fact(lambda: watcher.info("blocked_clients") == "1", "the client blocks")
         change()
-        expect(run(node.standalone, ["SELECT 1", "SET watched 1", "LPUSH y 1", "DEL watched"]), ["+OK", "+OK", 1, 1], text)
+        expect(run(node.standalone, ["SELECT 1", "SET watched 1", "LPUSH y 1", "DEL watched"]), ["+OK", "+OK", 1, 1],
+               text)
         expect(popper.read(), ["y", "1"], f"a blocked client during {text}")
         expect([watcher.ask(line) for line in ("MULTI", "SET watched 2", "EXEC")][-1], None, f"WATCH during {text}")
 
 
-def try_ending_mode(server):
-    with shards.Shards(server, [1, 1], standalone=True) as (first, second):
+def test_ending_mode():
+    with shards.Shards(build.SERVER, [1, 1], standalone=True) as (first, second):
         expect(first.do("CLUSTER", "FORGET", second.node_id()), "+OK", "FORGET")
-        try_clients_during(first[0], lambda: nodes.await_ok(first[0], "CONFIG SET cluster-enabled no"), "the mode's end")
+        try_clients_during(first[0], lambda: nodes.await_ok(first[0], "CONFIG SET cluster-enabled no"),
+                           "the mode's end")
 
 
-def main(server):
-    try_one_group(server)
-    try_ending_mode(server)
-    with shards.Shards(server, [1, 1], meet=False, standalone=True) as (first, second):
+def test_clients_during_meet():
+    with shards.Shards(build.SERVER, [1, 1], meet=False, standalone=True) as (first, second):
         try_clients_during(first[0], lambda: shards.meet(second, first), "MEET")
-        shards.await_agreement([first, second])
-        shards.spread_slots([first, second])
+
+
+def test_predictions():
+    with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as (first, _):
         try_predictions(first[0])
+
+
+def test_moving_and_restoring_home():
+    with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as (first, second):
         try_moving_home(first, second)
-        try_restoring_home(server, second[0])
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or sys.argv[1])))
+        try_restoring_home(second[0])

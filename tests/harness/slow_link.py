@@ -1,37 +1,65 @@
 """A new node that receives the traffic of its peers through a proxy with a limited rate."""
+import contextlib
 import os
 import socket
 import threading
 import time
 
-from harness import nodes
+from harness import nodes, scope
 from harness.connection import Connection
 
 PIECE_BYTES = 16384
 ARGUMENTS = ["--save", "", "--rdbcompression", "no", "--raft-log-retain", "0"]
 
 
+def shut_down(end):
+    """Unlike close(), this wakes a thread that waits for the socket."""
+    with contextlib.suppress(OSError):
+        end.shutdown(socket.SHUT_RDWR)
+
+
 class SlowLink:
     """Forwards from one loopback port to another. `rate` is in bytes per second, for all connections together, and
     may be changed at any time. After `bytes_left`, the link waits until that is raised. Small reads are not delayed, so
-    heartbeats arrive on time."""
+    heartbeats arrive on time. The link ends with its scope."""
 
     def __init__(self, port, target, rate):
         self.target, self.rate, self.free_at = target, rate, 0
         self.bytes_left = float("inf")
         self.listener = socket.create_server(("127.0.0.1", port))
-        threading.Thread(target=self.accept, daemon=True).start()
+        self.is_open, self.sockets, self.forwarders = True, [], []
+        self.acceptor = threading.Thread(target=self.accept, daemon=True)
+        self.acceptor.start()
+        scope.on_exit(self.close)
+
+    def close(self):
+        self.is_open = False
+        shut_down(self.listener)
+        self.acceptor.join()
+        for end in self.sockets:
+            shut_down(end)
+        for thread in self.forwarders:
+            thread.join()
+        for end in (self.listener, *self.sockets):
+            end.close()
 
     def accept(self):
         while True:
-            near = self.listener.accept()[0]
+            try:
+                near = self.listener.accept()[0]
+            except OSError:
+                if self.is_open:
+                    raise
+                return
             try:
                 far = socket.create_connection(("127.0.0.1", self.target))
             except OSError:
                 near.close()
                 continue
             for pair in ((near, far), (far, near)):
-                threading.Thread(target=self.forward, args=pair, daemon=True).start()
+                self.sockets.append(pair[0])
+                self.forwarders.append(threading.Thread(target=self.forward, args=pair, daemon=True))
+                self.forwarders[-1].start()
 
     def forward(self, source, sink):
         try:
@@ -41,14 +69,12 @@ class SlowLink:
                 now = time.monotonic()
                 self.free_at = max(self.free_at, now - 0.05) + len(data) / self.rate
                 self.bytes_left -= len(data)
-                while len(data) == PIECE_BYTES and (self.bytes_left < 0 or time.monotonic() < self.free_at):
+                while (self.is_open and len(data) == PIECE_BYTES
+                       and (self.bytes_left < 0 or time.monotonic() < self.free_at)):
                     time.sleep(0.005)
         except OSError:
             pass
-        try:
-            sink.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass
+        shut_down(sink)
         source.close()
 
 

@@ -1,17 +1,16 @@
 """A new node catches up over a slow link while saves replace the snapshot in transfer, with raft-history on.
-tests/unit/test_catch_up.c has the other cases, in virtual time.
-
-usage: tests/cluster/consensus/test_catch_up.py SERVER
-Ends with "N passed, N failed"."""
+tests/unit/test_catch_up.c has the other cases, in virtual time."""
 import glob
 import re
-import sys
 
-from harness import nodes, slow_link, web
+import pytest
+
+from harness import build, corpus, nodes, slow_link, web
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.nodes import corpus
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
 
 MEGABYTES = 8
 PROGRESS = r"phase=transfer,done_bytes=[1-9]\d*,total_bytes=\d+,eta_seconds=[1-9]\d*,slows_writes=no"
@@ -50,8 +49,9 @@ def write_and_save(members):
         expect(Connection(node).do("SAVE"), "+OK", "SAVE during the transfer")
 
 
-def main(server):
-    with web.cluster(server, 3, [*slow_link.ARGUMENTS, "--raft-history", "1h"]) as members:
+@pytest.mark.full
+def test_catch_up_over_slow_link():
+    with web.cluster(build.SERVER, 3, [*slow_link.ARGUMENTS, "--raft-history", "1h"]) as members:
         slow_link.fill(members, MEGABYTES)
         founders = list(members)
         new = slow_link.add_node(members, 1_000_000)
@@ -75,8 +75,3 @@ def main(server):
         await_fact(lambda: not kept_files(founders), "the kept snapshot is removed")
         await_fact(lambda: not any(b"raft_catch_up" in node.ask("INFO raft") for node in members), "the catch-up ends")
         expect({Connection(node).info("raft_history_gaps") for node in founders}, {"0"}, "gaps in the history")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))

@@ -1,14 +1,12 @@
-"""A new leader publishes on __Booksleeve_MasterChanged, which makes StackExchange.Redis read the nodes' roles again.
+"""A new leader publishes on __Booksleeve_MasterChanged, which makes StackExchange.Redis read the nodes' roles again."""
+import pytest
 
-usage: tests/cluster/consensus/test_leader_notice.py SERVER
-Ends with "N passed, N failed"."""
-import os
-import sys
-
-from harness import nodes
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.no_sanitizers
 
 CHANNEL = "__Booksleeve_MasterChanged"
 MESSAGE = ["message", CHANNEL, "*"]
@@ -36,8 +34,8 @@ class Multiplexer:
         expect(self.interactive[leader].do("SET", "key", text), "+OK", "the connections stay open")
 
 
-def main(server):
-    with nodes.Cluster(os.environ.get("HAMOK_SERVER") or server, 5) as cluster:
+def test_leader_notice():
+    with nodes.Cluster(build.SERVER, 5) as cluster:
         client = Multiplexer(cluster)
         bystanders = {node: Connection(node) for node in cluster}
         for connection in bystanders.values():
@@ -57,8 +55,3 @@ def main(server):
         check(followers and all(client.subscriptions[node].ask("PING") == ["pong", ""] for node in followers),
               "followers send nothing")
         check(nodes.equal_states([third, *followers]), "equal digests")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))

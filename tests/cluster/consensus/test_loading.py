@@ -1,21 +1,17 @@
-"""A node that is loading its data has no log, members or slot map yet. It must answer every command, and survive.
-
-usage: tests/cluster/consensus/test_loading.py SERVER FAULTY_DISK
-
-Ends with "N passed, N failed"."""
+"""A node that is loading its data has no log, members or slot map yet. It must answer every command, and survive."""
 import contextlib
-import os
 import pathlib
-import sys
 
-import cases
-from harness import nodes, shards
+import pytest
+
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.waits import await_fact, wait_until
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
-FAULTY_DISK = os.path.abspath(cases.ARGUMENTS[1])
+pytestmark = pytest.mark.no_sanitizers
+
+FAULTY_DISK = build.preload("faulty_disk")
 LARGE = bytes(5 << 20)  # Larger requests are compared with the memory of the smallest member.
 ENDS_THE_NODE = {"shutdown"}
 VALID_CALLS = ["INFO everything", "CONFIG GET *", "CLIENT TRACKING ON BCAST", "CLIENT KILL TYPE pubsub", "HELLO 2",
@@ -64,12 +60,16 @@ def send_alone(node, address, words):
     client = Connection(address)
     client.socket.sendall(text + (b"" if LARGE in words else request("MULTI") + text + request("EXEC")) + b"QUIT\r\n")
     # CONFIG RESETSTAT makes the counter fall.
-    wait_until(lambda: not 0 <= received() - before <= len(text), f"the node reads {str(words)[:100]}")
+    wait_until(lambda: not 0 <= received() - before <= len(text), f"the node reads {text[:100]}")
     return client
 
 
-def every_command(count, arguments, is_standalone):
-    with nodes.Cluster(PROGRAM, count, arguments, standalone=True) as cluster:
+@pytest.mark.parametrize("count, arguments, is_standalone", [
+    pytest.param(1, [], False, id="single_node"),
+    pytest.param(3, [], False, id="member", marks=pytest.mark.full),
+    pytest.param(3, ["--cluster-enabled", "yes"], True, id="standalone_port", marks=pytest.mark.full)])
+def test_every_command(count, arguments, is_standalone):
+    with nodes.Cluster(build.SERVER, count, arguments, standalone=True) as cluster:
         node = cluster[0]
         address = node.standalone if is_standalone else node.address
         client = Connection(node)
@@ -88,9 +88,9 @@ def every_command(count, arguments, is_standalone):
         await_fact(lambda: node.ask("GET kept") == b"$1\r\n1\r\n", "it serves its data")
 
 
-def shard_of_one_node():
+def test_shard_of_one_node():
     """It must not accept a message that the subscribers on other shards would miss."""
-    with shards.Shards(PROGRAM, [1, 1]) as ((node,), (other,)):
+    with shards.Shards(build.SERVER, [1, 1]) as ((node,), (other,)):
         subscriber = Connection(other)
         expect(subscriber.ask("SUBSCRIBE news"), ["subscribe", "news", 1], "the subscription")
         held = restart_and_hold(node)
@@ -99,8 +99,3 @@ def shard_of_one_node():
         held.unlink()
         await_fact(lambda: not shards.is_error(shards.do(node, "PUBLISH", "news", "late")), "PUBLISH afterwards")
         expect(subscriber.read(), ["message", "news", "late"], "the first message")
-
-
-sys.exit(cases.run([shard_of_one_node, cases.named("single_node", every_command, 1, [], False),
-                    cases.named("member", every_command, 3, [], False),
-                    cases.named("standalone_port", every_command, 3, ["--cluster-enabled", "yes"], True)]))

@@ -1,15 +1,12 @@
-"""Survivors that all have raft-priority 0 name the trouble and a remedy that works.
+"""Survivors that all have raft-priority 0 name the trouble and a remedy that works."""
+import pytest
 
-usage: tests/cluster/consensus/test_priority.py SERVER
-Ends with "N passed, N failed"."""
-import os
-import sys
-
-import cases
-from harness import nodes, web
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact, wait_until
+
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
 
 TROUBLE = "No leader is being elected, and this node has raft-priority 0"
 REMEDY = "CONFIG SET raft-priority 1"
@@ -22,8 +19,11 @@ def ask(node, line):
         return client.ask(line)
 
 
-def no_candidate(server, leader_returns):
-    with web.cluster(server, 3) as cluster:
+@pytest.mark.parametrize("leader_returns", [
+    pytest.param(False, id="leader_fails"),
+    pytest.param(True, id="leader_returns_with_priority_0", marks=pytest.mark.full)])
+def test_no_candidate(leader_returns):
+    with web.cluster(build.SERVER, 3) as cluster:
         survivors = cluster[1:]
         for node in survivors:
             nodes.await_ok(node, "CONFIG SET raft-priority 0")
@@ -45,9 +45,3 @@ def no_candidate(server, leader_returns):
         for node in survivors:
             await_fact(lambda node=node: ask(node, "SET key value") == "+OK", "the cluster serves again")
             await_fact(lambda node=node: TROUBLE not in ask(node, "RAFT STATUS") + web.summary(node), "no trouble")
-
-
-if __name__ == "__main__":
-    sys.exit(cases.run([cases.named("leader_fails", no_candidate, False),
-                        cases.named("leader_returns_with_priority_0", no_candidate, True)],
-                       os.path.abspath(os.environ.get("HAMOK_SERVER") or cases.ARGUMENTS[0]), at_once=2))

@@ -1,9 +1,4 @@
-"""Two data nodes and a witness, as real processes.
-
-usage: tests/cluster/consensus/test_witness.py SERVER [--long FAULTY_DISK OTHER_STRTOD]
-  --long  the cases that take longer, with the libraries faulty_disk.c and other_strtod.c
-
-Ends with "N passed, N failed"."""
+"""Two data nodes and a witness, as real processes."""
 import contextlib
 import os
 import pathlib
@@ -11,20 +6,19 @@ import re
 import shutil
 import ssl
 import subprocess
-import sys
-import tempfile
 
-import cases
-from harness import nodes, web
+import pytest
+
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.replicas import Replica, await_log
 from harness.waits import PATIENCE_SECONDS, wait_until
 
-PROGRAM = os.environ.get("HAMOK_SERVER") or os.path.abspath(cases.ARGUMENTS[0])
-LIBRARIES = [os.path.abspath(path) for path in cases.ARGUMENTS[2:]]
-CERTIFICATES = pathlib.Path(__file__).resolve().parents[2] / "scripts" / "certificates"
+CERTIFICATES = build.ROOT / "scripts/certificates"
+FAULTY_DISK = build.preload("faulty_disk")
+OTHER_STRTOD = build.preload("other_strtod")
 SHORT_LOG = ["--raft-snapshot-log-min", "256kb", "--raft-log-retain", "0", "--save", ""]
 VALUE = "v" * 16384
 
@@ -32,13 +26,13 @@ VALUE = "v" * 16384
 # --- helpers -------------------------------------------------------------------------------------
 
 def trio(*arguments):
-    return nodes.Cluster(PROGRAM, 3, arguments, witnesses=1)
+    return nodes.Cluster(build.SERVER, 3, arguments, witnesses=1)
 
 
 @contextlib.contextmanager
 def stopped(count=3, arguments=(), witnesses=1):
     """Nodes that have not been started."""
-    cluster = nodes.Cluster(PROGRAM, count, arguments, witnesses)
+    cluster = nodes.Cluster(build.SERVER, count, arguments, witnesses)
     try:
         for node in cluster.nodes:
             os.makedirs(node.directory)
@@ -120,8 +114,8 @@ def write(node, keys, value=VALUE):
 
 
 def offline(node, *arguments):
-    return subprocess.run([PROGRAM, "--dir", node.directory, *map(str, arguments)], capture_output=True, text=True,
-                          check=False, timeout=PATIENCE_SECONDS)
+    return subprocess.run([build.SERVER, "--dir", node.directory, *map(str, arguments)], capture_output=True,
+                          text=True, check=False, timeout=PATIENCE_SECONDS)
 
 
 def exported_keys(node, *arguments):
@@ -133,7 +127,7 @@ def exported_keys(node, *arguments):
 
 # --- no write is lost ----------------------------------------------------------------------------
 
-def last_data_node_lost():
+def test_last_data_node_lost():
     """The only data node that is left has missed writes that the other logs no longer have."""
     with trio(*SHORT_LOG) as (first, second, witness):
         write(first, ["before"])
@@ -163,7 +157,7 @@ def last_data_node_lost():
             check(text not in witness.log(), f"the witness does not log {text!r}")
 
 
-def witness_catches_up():
+def test_witness_catches_up():
     with trio(*SHORT_LOG, "--user", "operator", "on", ">own", "+info") as (first, second, witness):
         missed = number(witness, "last-index")
         stop(witness)
@@ -183,7 +177,7 @@ def witness_catches_up():
 
 # --- start-up ------------------------------------------------------------------------------------
 
-def refused_starts():
+def test_refused_starts():
     for arguments, file, text in (
             ([], None, "add --cluster or --join"),
             (["--raft-peer-protocol", "15"], None, "remove raft-peer-protocol"),
@@ -197,14 +191,14 @@ def refused_starts():
             node.start()
             expect_exit(node, text)
             check(not os.path.exists(f"{node.directory}/node"), f"{text}: the directory stays unused")
-    with nodes.Cluster(PROGRAM, 1) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         stop(node)
         node.set_role("witness")
         node.start()
         expect_exit(node, "only node of its cluster")
 
 
-def only_witnesses():
+def test_only_witnesses():
     with stopped(2, witnesses=2) as members:
         for node in members:
             node.start()
@@ -221,7 +215,7 @@ def only_witnesses():
         expect_exit(first, "no voter of the cluster is a data node")
 
 
-def older_members():
+def test_older_members():
     with stopped() as (old, new, witness):
         old.command += ["--raft-peer-protocol", "15"]
         for node in (old, new, witness):
@@ -247,7 +241,7 @@ def older_members():
             await_ready(node)
 
 
-def shared_configuration():
+def test_shared_configuration():
     with stopped() as members:
         first, _, witness = members
         users = pathlib.Path(first.directory + ".acl")
@@ -284,9 +278,9 @@ def shared_configuration():
         expect_error(wait_until(lambda: witness.ask("CONFIG GET raft-secret"), "a reply", [witness]).decode(), "NOAUTH")
 
 
-def initial_data():
+def test_initial_data():
     """The witness's settings do not count, although it is node 1, and it has the dump's keys before it votes."""
-    with nodes.Cluster(PROGRAM, 1) as (source,), stopped(witnesses=0) as members:
+    with nodes.Cluster(build.SERVER, 1) as (source,), stopped(witnesses=0) as members:
         write(source, range(10))
         expect(ask(source, "SAVE"), "+OK", "the dump")
         witness, first, second = sorted(members, key=lambda node: node.address)
@@ -324,7 +318,7 @@ def log_position(data_nodes):
             "batches": Connection(data_nodes[0]).info("raft_batches_applied")}
 
 
-def every_command():
+def test_every_command():
     with trio("--enable-debug-command", "yes") as (first, second, witness):
         wait_until(lambda: Connection(first).info("raft_memory_limit_node") != "0", "the last entry of the start-up")
         before = log_position([first, second])
@@ -363,7 +357,7 @@ def every_command():
         expect(witness.process.wait(PATIENCE_SECONDS), 0, "it has nothing to save")
 
 
-def no_password():
+def test_no_password():
     with stopped(arguments=["--raft-secret", "between-nodes"]) as (first, second, witness):
         witness.command += ["--admin-socket", "yes"]
         start(first, second, witness)
@@ -393,7 +387,7 @@ def no_password():
         expect(witness.process.wait(PATIENCE_SECONDS), 0, "a local client may stop it")
 
 
-def administration():
+def test_administration():
     with trio("--raft-election-timeout", "1000") as (*data_nodes, witness):
         leader, follower = by_role(data_nodes)
         ids = {node: number(node, "node") for node in (leader, follower, witness)}
@@ -427,9 +421,11 @@ def administration():
         check((times[1] - times[0]) % 86400 < 3, f"nor does it wait three election timeouts for a successor: {times}")
 
 
-def safe_shutdown():
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_safe_shutdown():
     """The witnesses would remain a majority."""
-    with nodes.Cluster(PROGRAM, 3, witnesses=2) as (data, witness, _):
+    with nodes.Cluster(build.SERVER, 3, witnesses=2) as (data, witness, _):
         expect_error(ask(data, "SHUTDOWN SAFE"), "no other data node serves")
         stop(data)
         expect_error(ask(witness, "RAFT SNAPSHOT"), "no data node can supply")
@@ -460,9 +456,9 @@ def replace(member, lost, role):
     wait_until(lambda: old not in members_of(member), "the old member leaves", [member, lost])
 
 
-def joining_and_replacing():
+def test_joining_and_replacing():
     secret = ["--raft-secret", "between-the-nodes"]
-    with nodes.Cluster(PROGRAM, 1, secret) as (first,), joining(first, "witness", *secret) as witness:
+    with nodes.Cluster(build.SERVER, 1, secret) as (first,), joining(first, "witness", *secret) as witness:
         await_ready(witness)
         write(first, range(10))
         with joining(witness, "data", *secret) as second:
@@ -475,10 +471,11 @@ def joining_and_replacing():
             expect(ask(witness, "DBSIZE"), 11, "the keys")
 
 
-def replacing_the_last_data_node():
+@pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")
+def test_replacing_the_last_data_node():
     """The witness stays a learner, the verdict says so, and its advice works."""
     secret = ["--raft-secret", "between-the-nodes"]
-    with web.cluster(PROGRAM, 1, secret) as (first,), \
+    with web.cluster(build.SERVER, 1, secret) as (first,), \
             stopped(1, ["--join", "%s:%d" % first.address, "--raft-role", "witness", *secret], 0) as (second,):
         write(first, range(10))
         with Connection(first) as client:
@@ -493,7 +490,7 @@ def replacing_the_last_data_node():
         expect(ask(second, "DBSIZE"), 11, "the keys")
 
 
-def changing_roles():
+def test_changing_roles():
     with trio() as (first, second, third):
         write(first, range(10))
         expect(ask(first, "ACL SETUSER app on >app +get ~*"), "+OK", "a user")
@@ -516,7 +513,7 @@ def changing_roles():
         expect(len(ask(first, "RAFT VERIFY")[5]), 3, "three data nodes agree")
 
 
-def unsynced():
+def test_unsynced():
     """With raft-fsync no, a witness's directory is as unsafe after a reboot as any other, in either role."""
     with trio("--raft-fsync", "no") as (first, _, witness):
         expect(ask(first, "WAITAOF 0 1 1"), [0, 0], "WAITAOF counts no disk")
@@ -534,7 +531,7 @@ def unsynced():
 
 # --- its directory -------------------------------------------------------------------------------
 
-def its_directory():
+def test_its_directory():
     with trio("--raft-history", "1h", "--raft-log-retain", "0") as (first, second, witness):
         write(first, range(10))
         ask(witness, "RAFT SNAPSHOT")
@@ -567,7 +564,7 @@ def corrupt_snapshot_of(node):
     path.write_bytes(contents)
 
 
-def corrupt_snapshot():
+def test_corrupt_snapshot():
     with trio() as (first, _, witness):
         write(first, range(10), os.urandom(1000))
         ask(witness, "RAFT SNAPSHOT")
@@ -579,10 +576,12 @@ def corrupt_snapshot():
         expect(exported_keys(witness), 10, "its files are complete again")
 
 
-def corrupt_snapshot_of_former_single_node():
+@pytest.mark.full
+@pytest.mark.heavy
+def test_corrupt_snapshot_of_former_single_node():
     """Only the snapshot says that it has got company, once its log is compacted."""
     options = ["--raft-secret", "between-the-nodes", "--raft-log-retain", "0", "--save", ""]
-    with nodes.Cluster(PROGRAM, 1, options) as (first,), joining(first, "data", *options) as second:
+    with nodes.Cluster(build.SERVER, 1, options) as (first,), joining(first, "data", *options) as second:
         await_ready(second)
         with joining(first, "data", *options) as third:
             await_voters(first, first, second, third)
@@ -610,7 +609,7 @@ def corrupt_snapshot_of_former_single_node():
 
 # --- other features ------------------------------------------------------------------------------
 
-def following_redis():
+def test_following_redis():
     with RedisServer("repl-diskless-sync-delay 0") as redis, trio() as (*data_nodes, witness):
         write(redis, range(10))
         expect(ask(data_nodes[0], "REPLICAOF %s %d" % redis.address), "+OK", "REPLICAOF")
@@ -625,7 +624,7 @@ def following_redis():
         nodes.await_ok(follower, "SET own yes")
 
 
-def redis_replicas():
+def test_redis_replicas():
     with trio() as (first, _, witness), Replica(first) as replica:
         write(first, range(10))
         wait_until(lambda: ask(replica, "DBSIZE") == 10, "a data node feeds a replica")
@@ -633,17 +632,17 @@ def redis_replicas():
             expect_error(ask(witness, line), "witness")
 
 
-def tls():
-    with tempfile.TemporaryDirectory() as folder, stopped() as members:
-        subprocess.run([CERTIFICATES, folder], check=True)
+def test_tls(directory):
+    with stopped() as members:
+        subprocess.run([CERTIFICATES, directory], check=True)
         for node in members:
             node.command += ["--port", "0", "--tls-port", str(node.address[1]), "--tls-cluster", "yes",
-                             "--tls-cert-file", f"{folder}/server.crt", "--tls-key-file", f"{folder}/server.key",
-                             "--tls-ca-cert-file", f"{folder}/ca.crt", "--tls-auth-clients-user", "CN",
+                             "--tls-cert-file", f"{directory}/server.crt", "--tls-key-file", f"{directory}/server.key",
+                             "--tls-ca-cert-file", f"{directory}/ca.crt", "--tls-auth-clients-user", "CN",
                              "--user", "default", "off", "--user", "client", "on", "~*", "+@all", "-shutdown"]
         start(*members)
-        context = ssl.create_default_context(cafile=f"{folder}/ca.crt")
-        context.load_cert_chain(f"{folder}/client.crt", f"{folder}/client.key")
+        context = ssl.create_default_context(cafile=f"{directory}/ca.crt")
+        context.load_cert_chain(f"{directory}/client.crt", f"{directory}/client.key")
         first, _, witness = (Connection(node, context) for node in members)
         expect(first.ask("SET a 1"), "+OK", "a write")
         expect(witness.ask("ACL WHOAMI"), "client", "a certificate names one of the witness's users")
@@ -658,7 +657,9 @@ def resident_megabytes(node):
     return int(re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{node.process.pid}/status").read_text())[1]) >> 10
 
 
-def memory():
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_memory():
     """The data and the log are each larger than the limit. The witness fetches, and later feeds a data node."""
     with trio("--save", "", "--rdbcompression", "no", "--raft-snapshot-log-min", "64mb", "--raft-log-retain", "0",
               "--raft-election-timeout", "2000") as (first, second, witness):
@@ -676,7 +677,9 @@ def memory():
         check(peak < 95, f"at most 100 MB, not {peak} MiB")
 
 
-def memory_with_large_entries():
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_memory_with_large_entries():
     """The witness stores them, feeds a data node, and reads them again at a start."""
     size = 80
     with trio("--save", "", "--raft-election-timeout", "2000") as (first, second, witness):
@@ -693,10 +696,12 @@ def memory_with_large_entries():
         check(resident_megabytes(witness) < 95 + size, "a start takes at most 100 MB plus one entry")
 
 
-def slow_successor():
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_slow_successor():
     with stopped(arguments=["--save", ""]) as (leader, follower, witness):
         switch = follower.directory + ".disk"
-        follower.command = ["env", f"LD_PRELOAD={LIBRARIES[0]}", f"HAMOK_FAULTY_DISK={switch}", *follower.command,
+        follower.command = ["env", f"LD_PRELOAD={FAULTY_DISK}", f"HAMOK_FAULTY_DISK={switch}", *follower.command,
                             "--raft-priority", "0"]
         start(leader, follower, witness)
         pathlib.Path(switch + ".late").write_text("400")
@@ -709,7 +714,9 @@ def slow_successor():
         await_log(leader, "no longer slowed down")
 
 
-def differing_digests():
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_differing_digests():
     """One data node has a script's result in its snapshot, and the other replays it with a Lua that differs."""
     with trio() as members:
         first, _, witness = members
@@ -718,7 +725,7 @@ def differing_digests():
         ask(first, "RAFT SNAPSHOT")
         for node in members:
             node.kill()
-            node.command = ["env", f"LD_PRELOAD={LIBRARIES[1]}", *node.command]
+            node.command = ["env", f"LD_PRELOAD={OTHER_STRTOD}", *node.command]
         witness.start()
         expect_exit(witness, "here RAFT SNAPSHOT")
         probe = re.search(r"--lua-accept-probe (\w+)", witness.log())[1]
@@ -730,7 +737,9 @@ def differing_digests():
         expect_error(ask(witness, "RAFT SNAPSHOT"), "no snapshot was made")
 
 
-def crashing_command():
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_crashing_command():
     """The witness's promise lets the cluster skip the command, and it is skipped again after a change of role."""
     with trio("--enable-debug-command", "yes") as (*data_nodes, witness):
         Connection(data_nodes[0]).send("RAFT", "CRASH")
@@ -744,14 +753,3 @@ def crashing_command():
         nodes.await_ok(data_nodes[0], "SET after yes")
         restart(witness, "data")
         expect(ask(witness, "GET after"), "yes", "the former witness gets past it")
-
-
-SHORT = [last_data_node_lost, witness_catches_up, refused_starts, only_witnesses, older_members, shared_configuration,
-         initial_data, every_command, no_password, administration, joining_and_replacing, replacing_the_last_data_node,
-         changing_roles, unsynced, its_directory, corrupt_snapshot, corrupt_snapshot_of_former_single_node,
-         following_redis, redis_replicas, tls]
-LONG = [safe_shutdown, memory, memory_with_large_entries, crashing_command, slow_successor, differing_digests]
-
-if "--long" in cases.ARGUMENTS:
-    sys.exit(cases.run(LONG))
-sys.exit(cases.run(SHORT, at_once=3))

@@ -1,25 +1,23 @@
 """How witnesses appear in INFO, RAFT STATUS, the probes, the metrics and the verdict, and that Sentinel and cluster
-clients are never sent to one.
-
-usage: tests/cluster/consensus/test_witness_discovery.py SERVER FAULTY_DISK_LIBRARY OTHER_STRTOD_LIBRARY [--long PACKAGES_DIRECTORY]
-  --long  runs the slower cases instead, which include real client libraries
-
-Ends with "N passed, N failed"."""
+clients are never sent to one."""
 import contextlib
 import os
 import pathlib
 import re
-import sys
-import types
 
-import cases
-from harness import cluster_clients, nodes, packages, sentinels, shards, web
+import pytest
+
+from harness import build, cluster_clients, nodes, packages, sentinels, shards, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.sentinels import NAME, ask, fields
 from harness.waits import await_fact, wait_until
 
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+
+FAULTY_DISK = build.preload("faulty_disk")
+OTHER_STRTOD = build.preload("other_strtod")
 MEGABYTE = "x" * 2 ** 20
 COMPACTS_AT_ONCE = ["--raft-log-retain", "0", "--raft-log-memory", "1mb"]
 
@@ -60,9 +58,9 @@ def by_role(members):
     return leader, next(node for node in members[:2] if node is not leader), members[2]
 
 
-def with_faulty_disks(cluster, setup):
+def with_faulty_disks(cluster):
     for node in cluster.nodes:
-        node.command[:0] = ["env", f"LD_PRELOAD={setup.faulty_disk}", f"HAMOK_FAULTY_DISK={node.directory}"]
+        node.command[:0] = ["env", f"LD_PRELOAD={FAULTY_DISK}", f"HAMOK_FAULTY_DISK={node.directory}"]
     return cluster
 
 
@@ -95,8 +93,8 @@ def check_roles_of_members(node, witness_id):
     expect(node.ask("HELLO 3").count(b"witness"), int(node.is_witness), "HELLO")
 
 
-def roles(setup):
-    cluster = web.cluster(setup.server, 3, ["--maxmemory", "100mb"], witnesses=1)
+def test_roles():
+    cluster = web.cluster(build.SERVER, 3, ["--maxmemory", "100mb"], witnesses=1)
     cluster.nodes[2].command += ["--announce-as-master", "yes"]
     with cluster as members:
         leader, follower, witness = by_role(members)
@@ -130,8 +128,8 @@ def roles(setup):
         check(figures["hamok_witness_scanned_index"] > 0, "the scanned index is a metric")
 
 
-def verdicts(setup):
-    with web.cluster(setup.server, 3, witnesses=1) as members:
+def test_verdicts():
+    with web.cluster(build.SERVER, 3, witnesses=1) as members:
         leader, follower, witness = by_role(members)
         witness_id = id_of(witness)
         follower.kill()
@@ -157,9 +155,9 @@ def verdicts(setup):
             check_roles_of_members(node, witness_id)
 
 
-def witness_that_leads(setup):
+def test_witness_that_leads():
     """It must send its snapshot to the only data node, and leads for as long as it cannot read the file."""
-    cluster = with_faulty_disks(sentinels.Cluster(setup.server, arguments=COMPACTS_AT_ONCE, witnesses=1), setup)
+    cluster = with_faulty_disks(sentinels.Cluster(build.SERVER, arguments=COMPACTS_AT_ONCE, witnesses=1))
     for node in cluster.nodes:
         node.http_port = nodes.free_port([])
         node.command += ["--http-port", str(node.http_port)]
@@ -192,8 +190,8 @@ def witness_that_leads(setup):
         await_info(witness, {"raft_witness_replaces_files": "0"})
 
 
-def failing_fetch(setup):
-    with with_faulty_disks(web.cluster(setup.server, 3, witnesses=1), setup) as members:
+def test_failing_fetch():
+    with with_faulty_disks(web.cluster(build.SERVER, 3, witnesses=1)) as members:
         leader, follower, witness = by_role(members)
         with fault(leader, "closed"), fault(follower, "closed"), Connection(witness) as operator:
             operator.send("RAFT", "SNAPSHOT")
@@ -207,9 +205,9 @@ def failing_fetch(setup):
         await_verdict(witness, "^Healthy")
 
 
-def diverged_data_nodes(setup):
-    cluster, number = web.cluster(setup.server, 3, witnesses=1), "0.4242"
-    cluster.nodes[0].command[:0] = ["env", f"LD_PRELOAD={setup.other_strtod}", f"HAMOK_OTHER_STRTOD_ONLY={number}"]
+def test_diverged_data_nodes():
+    cluster, number = web.cluster(build.SERVER, 3, witnesses=1), "0.4242"
+    cluster.nodes[0].command[:0] = ["env", f"LD_PRELOAD={OTHER_STRTOD}", f"HAMOK_OTHER_STRTOD_ONLY={number}"]
     with cluster as members:
         leader, _, witness = by_role(members)
         with Connection(leader) as client:
@@ -221,8 +219,8 @@ def diverged_data_nodes(setup):
         check(web.metrics(witness)["hamok_witness_disagreement_index"] > 0, "the disagreement is a metric")
 
 
-def sentinel_port(setup):
-    with sentinels.Cluster(setup.server, witnesses=1) as cluster:
+def test_sentinel_port():
+    with sentinels.Cluster(build.SERVER, witnesses=1) as cluster:
         cluster.settled_leader()
         leader, follower, witness = by_role(cluster.nodes)
         for node in cluster.nodes:
@@ -247,8 +245,8 @@ def sentinel_port(setup):
         await_fact(lambda: witness.address[1] in listed_ports(follower, "REPLICAS"), "as a data node it is a replica")
 
 
-def sentinel_passwords(setup):
-    with sentinels.Cluster(setup.server, witnesses=1, sentinel_password="own") as cluster:
+def test_sentinel_passwords():
+    with sentinels.Cluster(build.SERVER, witnesses=1, sentinel_password="own") as cluster:
         leader, witness = cluster.settled_leader(), cluster.nodes[2]
         expect(ask(leader, "ACL SETUSER operator on >word +@all"), "+OK", "a user of the cluster")
         with Connection(witness.sentinel) as client:
@@ -258,8 +256,8 @@ def sentinel_passwords(setup):
             check(re.match("-ERR.*witness", client.ask(f"SENTINEL FAILOVER {NAME}")), "FAILOVER is still refused")
 
 
-def followed_redis(setup):
-    with sentinels.Cluster(setup.server, witnesses=1) as cluster, RedisServer("repl-diskless-sync-delay 0") as redis:
+def test_followed_redis():
+    with sentinels.Cluster(build.SERVER, witnesses=1) as cluster, RedisServer("repl-diskless-sync-delay 0") as redis:
         leader, follower, witness = by_role(cluster.nodes)
         expect(ask(leader, "REPLICAOF %s %d" % redis.address), "+OK", "REPLICAOF")
         await_info(witness, {"source_state": "streaming", "role": "witness"})
@@ -271,9 +269,9 @@ def followed_redis(setup):
         await_fact(lambda: master_port(witness) == nodes.leader(cluster.nodes).address[1], "the leader is the master")
 
 
-def bootstrap_from_redis(setup):
+def test_bootstrap_from_redis():
     with RedisServer("repl-diskless-sync-delay 0") as redis:
-        cluster = sentinels.Cluster(setup.server, 2, witnesses=1)
+        cluster = sentinels.Cluster(build.SERVER, 2, witnesses=1)
         data_node, witness = cluster.nodes
         data_node.command += ["--replicaof", *map(str, redis.address)]
         try:
@@ -298,8 +296,8 @@ def check_topology(groups):
         expect(len(group.do("CLUSTER", "REPLICAS", group.node_id())), len(group) - 1, "CLUSTER REPLICAS")
 
 
-def two_shards(setup):
-    with shards.Shards(setup.server, [3, 3], meet=False, witnesses=1) as (first, second):
+def test_two_shards():
+    with shards.Shards(build.SERVER, [3, 3], meet=False, witnesses=1) as (first, second):
         check("is a witness" in second.do("CLUSTER", "MEET", *first.witnesses[0].address), "MEET of a witness")
         shards.meet(second, first)
         shards.await_agreement([first, second])
@@ -321,9 +319,9 @@ def two_shards(setup):
             expect([client.do("GET", key) for key in keys], keys, "the keys")
 
 
-def shard_contact_becomes_a_witness(setup):
+def test_shard_contact_becomes_a_witness():
     """The other shard has been talking to that address."""
-    with shards.Shards(setup.server, [1, 3]) as (first, second):
+    with shards.Shards(build.SERVER, [1, 3]) as (first, second):
         former = second.kill_leader()
         former.set_role("witness")
         former.start()
@@ -334,8 +332,9 @@ def shard_contact_becomes_a_witness(setup):
         check_topology([first, second])
 
 
-def three_and_two(setup):
-    with web.cluster(setup.server, 5, witnesses=2) as (first, second, third, witness, _):
+@pytest.mark.long
+def test_three_and_two():
+    with web.cluster(build.SERVER, 5, witnesses=2) as (first, second, third, witness, _):
         await_verdict(witness, "^Healthy.*can tolerate 2 node failures")
         first.kill()
         await_verdict(witness, "can tolerate 1 more failure")
@@ -344,8 +343,9 @@ def three_and_two(setup):
             await_verdict(node, f"are unreachable.*only node {id_of(third)} has the data loaded.*no write would be")
 
 
-def loading_data_node(setup):
-    with with_faulty_disks(web.cluster(setup.server, 3, witnesses=1), setup) as members:
+@pytest.mark.long
+def test_loading_data_node():
+    with with_faulty_disks(web.cluster(build.SERVER, 3, witnesses=1)) as members:
         leader, follower, witness = by_role(members)
         with Connection(follower) as client:
             for number in range(30):
@@ -359,8 +359,9 @@ def loading_data_node(setup):
         await_verdict(witness, "^Healthy")
 
 
-def stalled_witness(setup):
-    with with_faulty_disks(web.cluster(setup.server, 3, witnesses=1), setup) as members:
+@pytest.mark.long
+def test_stalled_witness():
+    with with_faulty_disks(web.cluster(build.SERVER, 3, witnesses=1)) as members:
         leader, _, witness = by_role(members)
         with fault(witness, "hung"):
             expect(ask(leader, "SET key value"), "+OK", "a write")
@@ -372,9 +373,10 @@ def stalled_witness(setup):
         await_probe(witness, "/member", 200)
 
 
-def full_leader_and_priority_zero(setup):
+@pytest.mark.long
+def test_full_leader_and_priority_zero():
     """The only other data node takes over in spite of its priority, until there is space again."""
-    with with_faulty_disks(web.cluster(setup.server, 3, witnesses=1), setup) as members:
+    with with_faulty_disks(web.cluster(build.SERVER, 3, witnesses=1)) as members:
         leader, follower, _ = by_role(members)
         expect(ask(follower, "CONFIG SET raft-priority 0"), "+OK", "the priority")
         with fault(leader, "full"), Connection(follower) as client:
@@ -387,9 +389,9 @@ def full_leader_and_priority_zero(setup):
         expect(ask(leader, "GET after"), "yes", "the last write")
 
 
-def paced_successor(setup):
-    with with_faulty_disks(web.cluster(setup.server, 3, ["--raft-disk-timeout", "60000"], witnesses=1),
-                           setup) as members:
+@pytest.mark.long
+def test_paced_successor():
+    with with_faulty_disks(web.cluster(build.SERVER, 3, ["--raft-disk-timeout", "60000"], witnesses=1)) as members:
         leader, follower, _ = by_role(members)
         follower_id, seen = id_of(follower), set()
         await_info(leader, {"raft_paced_successor": "0"})
@@ -406,11 +408,14 @@ def paced_successor(setup):
         await_info(leader, {"raft_paced_successor": "0"})
 
 
-def sentinel_libraries(setup):
+@pytest.mark.long
+@pytest.mark.libraries
+def test_sentinel_libraries():
     """They are given only the witness's Sentinel port."""
-    with sentinels.Cluster(setup.server, witnesses=1) as cluster:
+    packages.install(build.NPM)
+    with sentinels.Cluster(build.SERVER, witnesses=1) as cluster:
         cluster.settled_leader()
-        with sentinels.Writers(cluster, ("redis-py", "ioredis", "redis"), setup.packages, timeout=30,
+        with sentinels.Writers(cluster, ("redis-py", "ioredis", "redis"), build.NPM, timeout=30,
                                known=cluster.nodes[2:]) as writers:
             for _ in range(2):
                 outcome = sentinels.survive(cluster, writers, cluster.kill, cluster.settled_leader())
@@ -421,10 +426,13 @@ def sentinel_libraries(setup):
                     expect(set(writer.acknowledged) - set(writer.stored(connection)), set(), f"{writer.library} loses")
 
 
-def cluster_libraries(setup):
-    with shards.Shards(setup.server, [3, 3], witnesses=1) as groups:
+@pytest.mark.long
+@pytest.mark.libraries
+def test_cluster_libraries():
+    packages.install(build.NPM)
+    with shards.Shards(build.SERVER, [3, 3], witnesses=1) as groups:
         first, second = groups
-        clients = [cluster_clients.Client(library, cluster_clients.LIBRARIES[library], first, setup.packages)
+        clients = [cluster_clients.Client(library, cluster_clients.LIBRARIES[library], first, build.NPM)
                    for library in ("redis-py", "ioredis")]
         try:
             cluster_clients.await_progress(clients, "at the start")
@@ -442,19 +450,3 @@ def cluster_libraries(setup):
             for client in clients:
                 client.stop()
         check_topology(groups)
-
-
-def main(server, faulty_disk, other_strtod, option=None, directory=None):
-    setup = types.SimpleNamespace(server=os.environ.get("HAMOK_SERVER") or server, packages=directory,
-                                  faulty_disk=os.path.abspath(faulty_disk), other_strtod=os.path.abspath(other_strtod))
-    if option != "--long":
-        return cases.run([roles, verdicts, witness_that_leads, failing_fetch, diverged_data_nodes, sentinel_port,
-                          sentinel_passwords, followed_redis, bootstrap_from_redis, two_shards,
-                          shard_contact_becomes_a_witness], setup, at_once=3)
-    packages.install(directory)
-    return cases.run([three_and_two, loading_data_node, stalled_witness, full_leader_and_priority_zero,
-                      paced_successor, sentinel_libraries, cluster_libraries], setup)
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if len(cases.ARGUMENTS) in (3, 5) else __doc__)

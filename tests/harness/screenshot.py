@@ -1,11 +1,13 @@
 """Takes the manual's screenshot of the status page; see scripts/screenshot.
 
-usage: screenshot.py SERVER FILE"""
+usage: python3 -m harness.screenshot SERVER FILE"""
 import math
 import pathlib
 import random
 import sys
 import time
+
+import pytest
 
 from harness import nodes, web
 from harness.browser import Browser
@@ -45,4 +47,7 @@ def main(server, path):
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    try:
+        main(*sys.argv[1:])
+    except pytest.skip.Exception as missing:
+        sys.exit(f"screenshot: {missing}")

@@ -1,8 +1,4 @@
-"""The HTTP port: probes and status through a cluster's life, and bad requests.
-
-usage: tests/cluster/monitoring/test_http.py SERVER [--timeouts]
---timeouts instead runs the cases that wait for a time limit: a blocked event loop and a slow request.
-Ends with "N passed, N failed"."""
+"""The HTTP port: probes and status through a cluster's life, and bad requests."""
 import contextlib
 import json
 import os
@@ -10,17 +6,26 @@ import select
 import signal
 import socket
 import subprocess
-import sys
 import threading
 
-from harness import nodes, web
+import pytest
+
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
 from harness.waits import PATIENCE_SECONDS, await_fact
 
+needs_http = pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")
+
 CONNECTIONS_MAX = 64
 HEALTHY = "Healthy: the cluster is serving and can tolerate 1 node failure."
+
+
+@pytest.fixture
+def node():
+    with web.cluster(build.SERVER, 1) as (node,):
+        yield node
 
 
 def await_status(node, path, status):
@@ -97,8 +102,10 @@ def probes_after_failures(members):
     expect([figures[name] for name in ("hamok_has_leader", "hamok_voters_up", "hamok_ready")], [0, 1, 0], "metrics")
 
 
-def three_nodes(server):
-    cluster = web.cluster(server, 3)
+@needs_http
+@pytest.mark.threaded
+def test_three_nodes():
+    cluster = web.cluster(build.SERVER, 3)
     try:
         probes_during_bootstrap(cluster)
         probes_when_healthy(cluster.nodes)
@@ -149,7 +156,9 @@ BAD_REQUESTS = [
 ]
 
 
-def bad_requests(node):
+@needs_http
+@pytest.mark.threaded
+def test_bad_requests(node):
     for request, statuses in BAD_REQUESTS:
         with connect(node) as connection:
             with contextlib.suppress(ConnectionError):
@@ -162,7 +171,9 @@ def bad_requests(node):
           and "unsafe" not in head.headers["Content-Security-Policy"], "the page has a strict policy")
 
 
-def idle_connections(node):
+@needs_http
+@pytest.mark.threaded
+def test_idle_connections(node):
     def descriptors():
         return len(os.listdir(f"/proc/{node.process.pid}/fd"))
 
@@ -178,7 +189,9 @@ def idle_connections(node):
     await_fact(lambda: descriptors() <= before + 8, "descriptors are released")
 
 
-def burst_of_connections(node):
+@needs_http
+@pytest.mark.threaded
+def test_burst_of_connections(node):
     """Many wait in the backlog while the server is almost full. libmicrohttpd 1.0 reports them only after a delay."""
     with contextlib.ExitStack() as stack:
         for _ in range(CONNECTIONS_MAX - 3):
@@ -191,9 +204,11 @@ def burst_of_connections(node):
         expect(web.get(node, "/livez").status, 200, "after a burst of connections")
 
 
-def addresses(server):
+@needs_http
+@pytest.mark.threaded
+def test_addresses():
     for directives, expected in (([], [200, 0]), (["--http-bind", "127.0.0.2"], [0, 200])):
-        with web.cluster(server, 1, directives) as (node,):
+        with web.cluster(build.SERVER, 1, directives) as (node,):
             expect([web.get(node, "/livez", host=host).status for host in ("127.0.0.1", "127.0.0.2")], expected,
                    f"addresses with {directives}")
             with connect(node) if not directives else contextlib.nullcontext():
@@ -201,37 +216,35 @@ def addresses(server):
                 expect(node.process.wait(), 0, "a clean exit, also with an open connection")
 
 
-def busy_port(server, node):
+@needs_http
+@pytest.mark.threaded
+def test_busy_port(node):
     directory = node.directory + "-second"
-    done = subprocess.run([server, "--port", str(nodes.free_port([])), "--dir", directory, "--bind", "127.0.0.1",
+    done = subprocess.run([build.SERVER, "--port", str(nodes.free_port([])), "--dir", directory, "--bind", "127.0.0.1",
                            "--http-port", str(node.http_port)], capture_output=True, text=True,
                           timeout=PATIENCE_SECONDS)
     check(done.returncode == 1 and "--http-port" in done.stderr, f"a busy port fails the start: {done.stderr}")
     check(not os.path.exists(os.path.join(directory, "node")), "and does not create a cluster")
 
 
-def timeouts(server):
-    with web.cluster(server, 1, ["--enable-debug-command", "yes"]) as (node,), connect(node) as slow:
+@needs_http
+@pytest.mark.full
+@pytest.mark.no_sanitizers
+def test_timeouts():
+    with web.cluster(build.SERVER, 1, ["--enable-debug-command", "yes"]) as (node,), connect(node) as slow:
         sender = threading.Thread(target=trickle, args=[slow])
         sender.start()
-        blocked_event_loop(node)
-        expect(read_until_closed(slow), b"", "a request that never ends is closed")
-        sender.join()
+        try:
+            blocked_event_loop(node)
+            expect(read_until_closed(slow), b"", "a request that never ends is closed")
+        finally:
+            node.kill()  # This ends the sender.
+            sender.join()
 
 
-def main(server):
-    if "--timeouts" in sys.argv:
-        timeouts(server)
-        return finish()
-    with web.cluster(server, 1) as (node,):
-        bad_requests(node)
-        idle_connections(node)
-        burst_of_connections(node)
-        busy_port(server, node)
-    three_nodes(server)
-    addresses(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))
+@pytest.mark.no_sanitizers
+@pytest.mark.skipif(build.has_http(), reason="the build has an HTTP port")
+def test_http_disabled():
+    done = subprocess.run([build.SERVER, "--http-port", "9121", "--check-config"], capture_output=True, text=True,
+                          timeout=PATIENCE_SECONDS)
+    check(done.returncode != 0, f"a build without libmicrohttpd refuses --http-port: {done.stdout}{done.stderr}")

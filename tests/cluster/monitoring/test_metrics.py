@@ -1,25 +1,25 @@
 """/metrics agrees with INFO and shows no user data. Its reference page is current, and the alert rules and the
 dashboard name only metrics that exist.
 
-usage: tests/cluster/monitoring/test_metrics.py SERVER [--write]      --write updates docs/reference/metrics.md
-Ends with "N passed, N failed"."""
+With HAMOK_WRITE=yes, test_reference_page updates docs/reference/metrics.md."""
 import json
 import os
-import pathlib
 import re
 import socket
-import sys
 
-from harness import nodes, web
+import pytest
+
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.replicas import Stream
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-MONITORING = ROOT / "scripts/monitoring"
-PAGE = ROOT / "docs/reference/metrics.md"
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+
+MONITORING = build.ROOT / "scripts/monitoring"
+PAGE = build.ROOT / "docs/reference/metrics.md"
 PRIVATE = "private"
 REPLICA_SERIES_MAX = 32
 
@@ -39,6 +39,18 @@ CONDITIONAL |= {f"hamok_witness_{name}" for name in ("scanned_index", "wanted_in
 OF_CLUSTER_INFO = ("state", "slots_assigned", "slots_ok", "slots_fail", "slots_pfail", "known_nodes", "size",
                    "current_epoch", "my_epoch")
 CONDITIONAL |= {f"redis_cluster_{name}" for name in OF_CLUSTER_INFO}
+
+
+@pytest.fixture
+def members():
+    with web.cluster(build.SERVER, 3) as members:
+        await_fact(lambda: all(web.metrics(node).get("hamok_ready") for node in members), "all nodes are ready")
+        yield members
+
+
+@pytest.fixture
+def text(members):
+    return web.get(nodes.leader(members), "/metrics").text
 
 
 def families(text):
@@ -95,7 +107,14 @@ def every_metric_has_a_sample(node):
     expect(without_sample(), CONDITIONAL, "metrics without a sample")
 
 
-def cluster_state(members):
+def test_samples(members):
+    values_follow_commands(members)
+    leader = nodes.leader(members)
+    histograms_are_consistent(leader)
+    every_metric_has_a_sample(leader)
+
+
+def test_cluster_state(members):
     """Stops the followers."""
     leader = nodes.leader(members)
     client = Connection(leader)
@@ -112,9 +131,10 @@ def cluster_state(members):
                == [0, 16384], "the state without a quorum")
 
 
-def no_user_data(server):
-    with web.cluster(server, 1, ["--rename-command", "ECHO", f"{PRIVATE}-name", "--raft-secret", f"{PRIVATE}-secret",
-                                 "--dbfilename", f"{PRIVATE}.rdb", "--raft-history", "1h"]) as (node,):
+def test_no_user_data():
+    with web.cluster(build.SERVER, 1, ["--rename-command", "ECHO", f"{PRIVATE}-name",
+                                       "--raft-secret", f"{PRIVATE}-secret", "--dbfilename", f"{PRIVATE}.rdb",
+                                       "--raft-history", "1h"]) as (node,):
         client = Connection(node)
         for command in (["SET", f"{PRIVATE}-key", f"{PRIVATE}-value"], ["CLIENT", "SETNAME", PRIVATE],
                         ["ACL", "SETUSER", PRIVATE, "on", f">{PRIVATE}"], [f"{PRIVATE}-name", "a"], [PRIVATE],
@@ -126,8 +146,8 @@ def no_user_data(server):
             check(PRIVATE not in web.get(node, path).text.lower(), f"{path} shows no user data")
 
 
-def replication_with_redis(server):
-    with web.cluster(server, 1) as (node,), RedisServer("repl-diskless-sync-delay 0") as redis:
+def test_replication_with_redis():
+    with web.cluster(build.SERVER, 1) as (node,), RedisServer("repl-diskless-sync-delay 0") as redis:
         client, other = Connection(node), Connection(redis)
         other.do("REPLICAOF", *node.address)
         await_fact(lambda: {"redis_connected_slaves": 1, "redis_replica_resyncs_full": 1}.items()
@@ -145,9 +165,9 @@ def replication_with_redis(server):
         check("lag_bytes" not in web.status(node)["source"], "and is not shown")
 
 
-def stuck_cut_over(server):
+def test_stuck_cut_over():
     """The promoted server closes the connection without a reply, and then cannot be reached."""
-    with web.cluster(server, 1) as (node,), socket.create_server(("127.0.0.1", 0)) as listener:
+    with web.cluster(build.SERVER, 1) as (node,), socket.create_server(("127.0.0.1", 0)) as listener:
         client, replica, address = Connection(node), Stream(node), listener.getsockname()
         replica.do("REPLCONF", "listening-port", address[1], "capa", "psync2")
         replica.full_sync()
@@ -167,8 +187,8 @@ def stuck_cut_over(server):
         await_fact(lambda: web.summary(node).startswith("Healthy"), "the abort ends it")
 
 
-def many_replicas(server):
-    with web.cluster(server, 1) as (node,):
+def test_many_replicas():
+    with web.cluster(build.SERVER, 1) as (node,):
         replicas = [Connection(node) for _ in range(REPLICA_SERIES_MAX + 5)]
         for port, replica in enumerate(replicas):
             replica.do("REPLCONF", "listening-port", port, "ip-address", '"<b>\\')
@@ -179,14 +199,14 @@ def many_replicas(server):
         check(r'slave_ip="\"<b>\\' in series[0], f"an announced address is escaped: {series[0]}")
 
 
-def files_name_existing_metrics(text):
+def test_files_name_existing_metrics(text):
     json.loads((MONITORING / "dashboard.json").read_text())
     for path in (MONITORING / "alerts.yml", MONITORING / "alerts-test.yml", MONITORING / "dashboard.json"):
         named = set(re.findall(r"\b(?:hamok|redis)_\w+", path.read_text()))
         check(len(named) > 10, f"{path.name} names metrics")
         expect(named - series_names(text), set(), f"unknown metrics in {path.name}")
     alerts = set(re.findall(r"- alert: (\w+)", (MONITORING / "alerts.yml").read_text()))
-    for path in (MONITORING / "alerts-test.yml", ROOT / "docs/operate/monitoring.md"):
+    for path in (MONITORING / "alerts-test.yml", build.ROOT / "docs/operate/monitoring.md"):
         expect(set(re.findall(r"\bHamok[A-Z]\w+", path.read_text())), alerts, f"the alerts in {path.name}")
 
 
@@ -201,25 +221,8 @@ def reference_page(text):
     return page
 
 
-def main(server, writes_page):
-    with web.cluster(server, 3) as members:
-        await_fact(lambda: all(web.metrics(node).get("hamok_ready") for node in members), "all nodes are ready")
-        values_follow_commands(members)
-        leader = nodes.leader(members)
-        histograms_are_consistent(leader)
-        every_metric_has_a_sample(leader)
-        text = web.get(leader, "/metrics").text
-        cluster_state(members)
-    no_user_data(server)
-    replication_with_redis(server)
-    stuck_cut_over(server)
-    many_replicas(server)
-    files_name_existing_metrics(text)
-    if writes_page:
+def test_reference_page(text):
+    if os.environ.get("HAMOK_WRITE") == "yes":
         PAGE.write_text(reference_page(text))
-    check(PAGE.read_text() == reference_page(text), f"{PAGE.name} is current; otherwise run this test with --write")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1], "--write" in sys.argv))
+    check(PAGE.read_text() == reference_page(text),
+          f"{PAGE.name} is current; otherwise run this test with HAMOK_WRITE=yes")

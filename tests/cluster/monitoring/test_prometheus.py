@@ -2,33 +2,32 @@
 evaluates the dashboard's queries, and fires HamokNoLeader after two nodes are killed. Takes about 90 s, because the
 rules are used unchanged.
 
-usage: [HAMOK_PROMETHEUS=PATH HAMOK_PROMTOOL=PATH] tests/cluster/monitoring/test_prometheus.py SERVER
-Ends with "N passed, N failed"."""
-import contextlib
+HAMOK_PROMETHEUS and HAMOK_PROMTOOL name the two programs if they are not in PATH."""
 import json
-import os
 import pathlib
 import subprocess
-import sys
-import tempfile
 import time
 import types
 import urllib.parse
 
-from harness import nodes, shards, web
+import pytest
+
+from harness import build, nodes, scope, shards, web
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.process import die_with_parent
+from harness.process import Process
 from harness.programs import find_or_skip
 from harness.waits import await_fact
 
-MONITORING = pathlib.Path(__file__).resolve().parents[2] / "scripts/monitoring"
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers,
+              pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+
+MONITORING = build.ROOT / "scripts/monitoring"
 FIRING_SECONDS = 180
 
 
-@contextlib.contextmanager
 def prometheus(program, members):
-    """Yields a function that returns the results of a query, or None if it fails."""
+    """Starts it, and returns a function that returns the results of a query, or None if it fails."""
     server = types.SimpleNamespace(http_port=nodes.free_port([]))
     targets = [f"127.0.0.1:{node.http_port}" for node in members]
     config = {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
@@ -39,16 +38,11 @@ def prometheus(program, members):
         response = web.get(server, "/api/v1/query?" + urllib.parse.urlencode({"query": expression}))
         return json.loads(response.text)["data"]["result"] if response.status == 200 else None
 
-    with tempfile.TemporaryDirectory() as directory:
-        pathlib.Path(directory, "config.yml").write_text(json.dumps(config))
-        with subprocess.Popen([program, f"--config.file={directory}/config.yml",
-                               f"--storage.tsdb.path={directory}/data",
-                               f"--web.listen-address=127.0.0.1:{server.http_port}", "--log.level=error"],
-                              preexec_fn=die_with_parent) as process:
-            try:
-                yield query
-            finally:
-                process.kill()
+    directory = scope.directory()
+    pathlib.Path(directory, "config.yml").write_text(json.dumps(config))
+    Process([program, f"--config.file={directory}/config.yml", f"--storage.tsdb.path={directory}/data",
+             f"--web.listen-address=127.0.0.1:{server.http_port}", "--log.level=error"], f"{directory}/log").start()
+    return query
 
 
 def run_promtool(program, *arguments, text=None):
@@ -83,12 +77,17 @@ def no_leader_fires(query, members):
     await_fact(lambda: not firing(), "the alert is resolved when a majority is back")
 
 
-def main(server):
+def test_rules():
+    run_promtool(find_or_skip("promtool"), "test", "rules", str(MONITORING / "alerts-test.yml"))
+
+
+@pytest.mark.starts_first
+def test_prometheus():
     program, promtool = find_or_skip("prometheus"), find_or_skip("promtool")
-    run_promtool(promtool, "test", "rules", str(MONITORING / "alerts-test.yml"))
     arguments = ["--maxmemory", "1gb", "--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
-    with (web.cluster(server, 3, arguments, witnesses=1) as members,
-          nodes.Cluster(server, 1, arguments) as other_shard, prometheus(program, members) as query):
+    with (web.cluster(build.SERVER, 3, arguments, witnesses=1) as members,
+          nodes.Cluster(build.SERVER, 1, arguments) as other_shard):
+        query = prometheus(program, members)
         shards.meet(shards.Group(other_shard), shards.Group(members))
         await_fact(lambda: len(query("hamok_participates == 1") or []) == 3, "Prometheus sees three nodes")
         await_fact(lambda: len(query("hamok_ready == 1") or []) == 2, "two of them are ready for clients")
@@ -98,8 +97,3 @@ def main(server):
         await_fact(lambda: query(f'ALERTS{{instance="127.0.0.1:{members[2].http_port}",alertname!~"HamokDiskF.*"}}')
                    == [], "no alert is pending for a healthy witness")
         no_leader_fires(query, members)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.environ.get("HAMOK_SERVER") or sys.argv[1]))

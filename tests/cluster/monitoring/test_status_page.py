@@ -1,21 +1,25 @@
 """The status page in headless Chromium: healthy, a node down, no quorum, offline, loading, stalled disks,
 a catch-up, a witness, shards, and hostile text.
 
-usage: [HAMOK_CHROMIUM=PATH] tests/cluster/monitoring/test_status_page.py SERVER FAULTY_DISK_LIBRARY [DIRECTORY]
-With DIRECTORY, it saves screenshots of each state there: wide and narrow, light and dark.
-Ends with "N passed, N failed"."""
+HAMOK_CHROMIUM names the browser if it is not in PATH. If HAMOK_SCREENSHOTS names a directory, the cases save
+screenshots of each state there: wide and narrow, light and dark."""
 import os
 import pathlib
 import re
-import sys
 
-from harness import hanging, nodes, shards, slow_link, web
+import pytest
+
+from harness import build, hanging, nodes, shards, slow_link, web
 from harness.browser import Browser
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.programs import find_or_skip
 from harness.waits import await_fact
 
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers,
+              pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+
+FAULTY_DISK = build.preload("faulty_disk")
 VIEWS = [(1200, "light"), (1200, "dark"), (360, "light"), (360, "dark")]
 MARKUP = "<img/src=x/onerror=alert(1)><b>\"'\\&amp;"
 
@@ -37,6 +41,12 @@ class Page:
                 pathlib.Path(self.directory, f"{state}-{width}-{scheme}.png").write_bytes(self.browser.screenshot())
         expect(len(backgrounds), 2, f"{state}: color schemes")
         check(not re.search("NaN|undefined|null|Infinity", self.browser.text("body")), f"{state}: all values are set")
+
+
+@pytest.fixture
+def page():
+    with Browser(find_or_skip("chromium")) as browser:
+        yield Page(browser, os.environ.get("HAMOK_SCREENSHOTS"))
 
 
 def healthy(page, node):
@@ -87,15 +97,25 @@ def failures(page, members, node):
     page.check_views("offline")
 
 
-def loading(page, server, faulty_disk):
-    with web.cluster(server, 1, ["--raft-snapshot-log-min", "1gb"]) as (node,):
+def test_healthy_and_failing(page):
+    with web.cluster(build.SERVER, 3) as members:
+        node = nodes.follower(members)
+        page.browser.open(node)
+        healthy(page, node)
+        slow_and_blocked(page, node)
+        failures(page, members, node)
+    check_console(page.browser)
+
+
+def test_loading(page):
+    with web.cluster(build.SERVER, 1, ["--raft-snapshot-log-min", "1gb"]) as (node,):
         client = Connection(node)
         for number in range(200):
             client.do("SET", number, "x" * 1_000_000)
         node.kill()
         slow = pathlib.Path(node.directory + ".slow")
         slow.touch()
-        node.command = ["env", f"LD_PRELOAD={faulty_disk}", f"HAMOK_FAULTY_DISK={node.directory}", *node.command]
+        node.command = ["env", f"LD_PRELOAD={FAULTY_DISK}", f"HAMOK_FAULTY_DISK={node.directory}", *node.command]
         node.start()
         await_fact(lambda: web.status(node), "the node responds while it loads")
         expect([web.get(node, path).status for path in ("/livez", "/readyz")], [200, 503], "probes while loading")
@@ -104,10 +124,11 @@ def loading(page, server, faulty_disk):
         page.check_views("loading")
         slow.unlink()
         page.await_text("#health", "Healthy.*single node")
+    check_console(page.browser)
 
 
-def stalled_disks(page, server, faulty_disk):
-    with hanging.cluster(server, faulty_disk, 3) as members:
+def test_stalled_disks(page):
+    with hanging.cluster(build.SERVER, FAULTY_DISK, 3) as members:
         leader = nodes.leader(members)
         hung, other = (node for node in members if node is not leader)
         page.browser.open(other)
@@ -125,10 +146,11 @@ def stalled_disks(page, server, faulty_disk):
         page.await_text("#health", "Critical.*only 1 of 3 voters is reachable and has a working disk")
         page.await_text("#advice", "Restart the unreachable nodes.*check the failed volumes")
         page.check_views("stalled-quorum")
+    check_console(page.browser)
 
 
-def catching_up(page, server):
-    with web.cluster(server, 3, slow_link.ARGUMENTS) as members:
+def test_catching_up(page):
+    with web.cluster(build.SERVER, 3, slow_link.ARGUMENTS) as members:
         slow_link.fill(members, 24)
         leader, lost = nodes.leader(members), nodes.follower(members)
         follower = next(node for node in members if node not in (leader, lost))
@@ -151,12 +173,13 @@ def catching_up(page, server):
         new.link.rate = 1e9
         page.await_text("#health", "Healthy")
         expect(page.browser.text("#catch-ups"), "", "the progress is gone")
+    check_console(page.browser)
 
 
-def hostile_text(page, server):
+def test_hostile_text(page):
     """A host is the only text from users. The C library rejects this one without a DNS query. A forged status then
     puts markup into all other texts."""
-    with web.cluster(server, 1) as (node,):
+    with web.cluster(build.SERVER, 1) as (node,):
         expect(Connection(node).do("REPLICAOF", MARKUP, 1), "+OK", "REPLICAOF")
         page.browser.open(node)
         page.await_text("#links", re.escape(MARKUP))
@@ -178,8 +201,8 @@ def hostile_text(page, server):
                "TypeError", "the policy forbids parsing markup")
 
 
-def with_witness(page, server):
-    with web.cluster(server, 3, witnesses=1) as (first, second, witness):
+def test_with_witness(page):
+    with web.cluster(build.SERVER, 3, witnesses=1) as (first, second, witness):
         page.browser.open(witness)
         page.await_text("#health", "Healthy.*can tolerate 1 node failure.*This node is a witness")
         page.await_text("#identity", r"^Node \d · witness")
@@ -194,12 +217,13 @@ def with_witness(page, server):
         page.await_text("#health", r"Degraded.*only node \d has the data loaded.*no write would be lost")
         check("is a witness" not in page.browser.text("#health"), "a data node has no note")
         page.check_views("one-data-node")
+    check_console(page.browser)
 
 
-def with_shards(page, server):
+def test_with_shards(page):
     arguments = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET, "--maxmemory", "1gb"]
-    with (web.cluster(server, 3, arguments) as first, nodes.Cluster(server, 3, arguments) as second,
-          nodes.Cluster(server, 1, arguments) as third):
+    with (web.cluster(build.SERVER, 3, arguments) as first, nodes.Cluster(build.SERVER, 3, arguments) as second,
+          nodes.Cluster(build.SERVER, 1, arguments) as third):
         a, b, c = groups = [shards.Group(members) for members in (first, second, third)]
         for group in (b, c):
             shards.meet(group, a)
@@ -222,6 +246,7 @@ def with_shards(page, server):
         page.await_text("#shards", r"Degraded\s+2 of 3 up.*To \w{8} · 0 %")
         page.await_text("#shards", "Unreachable.*last known figures")
         page.check_views("shard-down")
+    check_console(page.browser)
 
 
 def check_console(browser):
@@ -231,26 +256,3 @@ def check_console(browser):
     urls = {event["request"]["url"] for event in browser.events_of("Network.requestWillBeSent")}
     expect({re.sub(r":\d+", "", url) for url in urls if not url.startswith("data:")},
            {"http://127.0.0.1/", "http://127.0.0.1/status.json"}, "requests")
-
-
-def main(server, faulty_disk, directory=None):
-    with Browser(find_or_skip("chromium")) as browser:
-        page = Page(browser, directory)
-        with web.cluster(server, 3) as members:
-            node = nodes.follower(members)
-            browser.open(node)
-            healthy(page, node)
-            slow_and_blocked(page, node)
-            failures(page, members, node)
-        loading(page, server, os.path.abspath(faulty_disk))
-        stalled_disks(page, server, os.path.abspath(faulty_disk))
-        catching_up(page, server)
-        with_witness(page, server)
-        with_shards(page, server)
-        check_console(browser)
-        hostile_text(page, server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))

@@ -4,16 +4,15 @@ A ```console block holds commands and their output; a ```conf block holds a conf
 docs/README.md explains the prompts."""
 import dataclasses
 import os
-import pathlib
 import re
 import select
 import subprocess
 import time
 
+from harness.build import ROOT
 from harness.checks import check
 from harness.waits import PATIENCE_SECONDS
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROMPT = re.compile(r"^(?:\$|root@(\w)#) ", re.MULTILINE)
 # The manual's sample values for what differs between runs: log index, term, time and digest.
 SAMPLE_VALUES = re.compile(r"\b5312\b|(?<=term )\d+|1700000000\.250|8bbec607ad1f5c51")

@@ -1,29 +1,24 @@
 """Runs the manual's examples that need neither root nor the package, as they are written except for
-the port numbers. tests/package/test_examples.py runs the others.
-
-usage: tests/cluster/manual/test_examples.py SERVER [--shards]
-  --shards  instead runs the examples with several shards
-Ends with "N passed, N failed"."""
+the port numbers. tests/package/test_examples.py runs the others."""
 import concurrent.futures
 import contextlib
 import dataclasses
 import itertools
 import os
-import pathlib
 import random
 import re
 import select
 import shutil
 import signal
 import subprocess
-import sys
-import tempfile
 import threading
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check
 from harness.connection import Connection
-from harness.examples import ROOT, Section, Step, check_step, parse_session, run_in_terminal
+from harness.examples import Section, Step, check_step, parse_session, run_in_terminal
 from harness.nodes import RedisServer
 from harness.sentinels import ask
 from harness.waits import PATIENCE_SECONDS, await_fact
@@ -31,6 +26,8 @@ from harness.waits import PATIENCE_SECONDS, await_fact
 HTTP_PORT_DISTANCE = 1000
 STANDALONE_PORT_DISTANCE = 2000
 SENTINEL_PORT_DISTANCE = 20000  # in scripts/run
+# Depending on the kernel's settings, Redis 8 prints this before it becomes a daemon.
+OVERCOMMIT_WARNING = re.compile(r"^\d+:C .* # WARNING Memory overcommit must be enabled!.*\n", re.M)
 
 
 def with_ports(text, ports):
@@ -45,12 +42,13 @@ class Shell:
         programs = directory / "bin"
         programs.mkdir()
         (programs / "hamok-server").symlink_to(server)
-        (programs / "hamok-certificates").symlink_to(ROOT / "scripts/certificates")
+        (programs / "hamok-certificates").symlink_to(build.ROOT / "scripts/certificates")
         self.environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"}
         self.environment.pop("REDISCLI_AUTH", None)
 
     def execute(self, command):
-        return run_in_terminal(["bash", "-ec", command], cwd=self.directory, env=self.environment)
+        status, output = run_in_terminal(["bash", "-ec", command], cwd=self.directory, env=self.environment)
+        return status, OVERCOMMIT_WARNING.sub("", output)
 
     def run(self, step, ports):
         """`ports` maps the manual's port numbers to free ones."""
@@ -69,6 +67,13 @@ class Shell:
             signal.pidfd_send_signal(daemon, signal.SIGTERM)
 
 
+@pytest.fixture
+def shell(directory):
+    shell = Shell(build.SERVER, directory)
+    yield shell
+    shell.stop_daemon()
+
+
 def free_ports(count):
     """The first of so many consecutive ports. Their peer and Sentinel ports are a pair from nodes.PORTS."""
     while True:
@@ -83,14 +88,14 @@ def free_ports(count):
 
 def make_built_checkout(shell):
     """Has the real scripts/run, and nothing left to install or build."""
-    scripts, build = shell.directory / "scripts", shell.directory / "build/src/server"
+    scripts, built = shell.directory / "scripts", shell.directory / "build/src/server"
     scripts.mkdir()
     for name in ("run", "rebalance", "backup"):
-        shutil.copy(ROOT / "scripts" / name, scripts)
+        shutil.copy(build.ROOT / "scripts" / name, scripts)
     for name in ("install", "build"):
         (scripts / name).symlink_to(shutil.which("true"))
-    build.mkdir(parents=True)
-    (build / "hamok-server").symlink_to(shell.server)
+    built.mkdir(parents=True)
+    (built / "hamok-server").symlink_to(shell.server)
 
 
 @contextlib.contextmanager
@@ -103,7 +108,8 @@ def local_cluster(shell, start):
                           stdout=subprocess.PIPE, text=True) as script:
         try:
             shown = list(itertools.takewhile(lambda line: "Restart" not in line, script.stdout))
-            check(f"Status page: http://127.0.0.1:{first + HTTP_PORT_DISTANCE}/\n" in shown, f"the page's address: {shown}")
+            check(f"Status page: http://127.0.0.1:{first + HTTP_PORT_DISTANCE}/\n" in shown,
+                  f"the page's address: {shown}")
             check(any("Ctrl-C" in line for line in script.stdout), "scripts/run starts the nodes")
             yield {7001 + i + distance: first + i + distance
                    for i in range(3) for distance in (0, SENTINEL_PORT_DISTANCE)}
@@ -113,14 +119,17 @@ def local_cluster(shell, start):
     check(script.returncode == 0, "scripts/run stops the nodes")
 
 
-def readme(shell):
+@pytest.mark.heavy
+def test_readme(shell):
     (start,), other_terminal = Section("README.md", "Hamok").sessions()
     with local_cluster(shell, start) as ports:
         for step in other_terminal:
             shell.run(step, ports)
 
 
-def hamok_library(shell):
+@pytest.mark.heavy
+@pytest.mark.full
+def test_hamok_library(shell):
     page = "docs/start/hamok-library.md"
     (start,), steps = Section(page, "Quick start").sessions()
     programs = {"room.py": "Emitter", "events.py": "Events of maps, queues and records"}
@@ -135,7 +144,9 @@ def hamok_library(shell):
             shell.run(step, ports)
 
 
-def sentinel_clients(shell):
+@pytest.mark.heavy
+@pytest.mark.full
+def test_sentinel_clients(shell):
     page = "docs/start/sentinel-clients.md"
     section = Section(page, "Try a failover")
     (start,), steps = section.sessions()
@@ -163,7 +174,9 @@ def redis_cluster(keys):
         yield first.address[1]
 
 
-def cluster_mode(shell):
+@pytest.mark.heavy
+@pytest.mark.full
+def test_cluster_mode(shell):
     page = "docs/start/cluster-mode.md"
     trial = Section(page, "Try it")
     move = Section("docs/start/migrate-from-redis-cluster.md", "Managed services without PSYNC")
@@ -205,10 +218,13 @@ def background_clusters(shell, port_count):
             shell.execute(f"scripts/run stop --dir {shape.parent}")
 
 
-def shards(shell):
+@pytest.mark.full
+@pytest.mark.no_sanitizers
+def test_shards(shell):
     page = "docs/operate/shards.md"
     with background_clusters(shell, 10) as (run, _):
-        for block in re.findall(r"^```console\n(.*?)^```$", (ROOT / page).read_text(encoding="utf-8"), re.M | re.S):
+        text = (build.ROOT / page).read_text(encoding="utf-8")
+        for block in re.findall(r"^```console\n(.*?)^```$", text, re.M | re.S):
             for step in parse_session(block):
                 run(step)
 
@@ -228,7 +244,6 @@ def application(address):
                 replies = [queue.ask(line) for line in ("MULTI", f"LPUSH app:low {sent}", "INCR app:sent", "EXEC")]
                 sent += 1
                 assert replies[-1][1] == sent, replies
-            queue.do("LPUSH", "app:low", "end")
         return [str(job) for job in range(sent)]
 
     def work():
@@ -242,10 +257,16 @@ def application(address):
             yield
         finally:
             is_stopped.set()
+            concurrent.futures.wait([sent])
+            with Connection(address) as queue:  # The worker must also end if the producer has failed.
+                queue.do("SELECT", 1)
+                queue.do("LPUSH", "app:low", "end")
         check(sent.result() and sent.result() == done.result(), "each job is done once, and in order")
 
 
-def grow_to_shards(shell):
+@pytest.mark.full
+@pytest.mark.no_sanitizers
+def test_grow_to_shards(shell):
     page = "docs/start/grow-to-shards.md"
     with background_clusters(shell, 9) as (run, with_free_ports):
         def run_sections(*headings):
@@ -258,7 +279,9 @@ def grow_to_shards(shell):
                          "Go back to one group")
 
 
-def restart_shards(shell):
+@pytest.mark.full
+@pytest.mark.no_sanitizers
+def test_restart_shards(shell):
     """A restart keeps the keys, and does not undo a migration."""
     session = """$ scripts/run start --shards 3 --nodes 1 -- --requirepass secret
 ...
@@ -308,7 +331,8 @@ $ cli -p 7001 GET a
             run(step)
 
 
-def witness(shell):
+@pytest.mark.heavy
+def test_witness(shell):
     *steps, stop = Section("docs/operate/witness.md", "Try it").steps()
     after_restart = """$ scripts/run status | cut -d ' ' -f 1,3
 127.0.0.1:7001 running
@@ -324,7 +348,9 @@ $ scripts/run status --dir other --nodes 5 --witness | grep -c witness
             run(step)
 
 
-def shards_with_witnesses(shell):
+@pytest.mark.full
+@pytest.mark.no_sanitizers
+def test_shards_with_witnesses(shell):
     session = """$ scripts/run start --shards 2 --witness
 ...
 Shard 1: 127.0.0.1:7001, 127.0.0.1:7002, 127.0.0.1:7003 (witness)
@@ -346,7 +372,8 @@ $ redis-cli -p 7002 DBSIZE
             run(step)
 
 
-def go_back_to_redis(shell):
+@pytest.mark.heavy
+def test_go_back_to_redis(shell):
     page = "docs/start/go-back-to-redis.md"
     steps = Section(page, "Attach the new server as a replica").steps() + Section(page, "Switch roles").steps()
     with local_cluster(shell, Step(None, "scripts/run", "")) as ports:
@@ -358,7 +385,8 @@ def go_back_to_redis(shell):
             shell.execute(f"redis-cli -p {ports[6380]} SHUTDOWN NOSAVE")
 
 
-def migrate_without_downtime(shell):
+@pytest.mark.heavy
+def test_migrate_without_downtime(shell):
     page = "docs/start/migrate-without-downtime.md"
     for cut_over in ("Cut over", "Cut over without FAILOVER"):
         steps = [step for heading in ("Prepare", "Start replicating", cut_over)
@@ -370,7 +398,8 @@ def migrate_without_downtime(shell):
                 shell.run(step, ports)
 
 
-def managed_service(shell):
+@pytest.mark.heavy
+def test_managed_service(shell):
     section = Section("docs/start/migrate-without-downtime.md", "Managed services without PSYNC")
     (program,) = section.blocks("python")
     with RedisServer('rename-command PSYNC ""', 'rename-command SYNC ""') as redis, \
@@ -386,7 +415,8 @@ def managed_service(shell):
         check(0 < ask(node, "TTL expiring") <= 1000, "the copy keeps a TTL")
 
 
-def single_node(shell):
+@pytest.mark.heavy
+def test_single_node(shell):
     port = nodes.free_port([])
     for step in Section("docs/start/single-node.md", "Run a single node").steps():
         ends_daemon = re.search("^kill |SHUTDOWN", step.command)
@@ -394,7 +424,8 @@ def single_node(shell):
             shell.run(step, {6379: port})
 
 
-def client_library(shell):
+@pytest.mark.heavy
+def test_client_library(shell):
     section = Section("docs/start/client-libraries.md", "Connect with a client library")
     (program,) = section.blocks("python")
     with nodes.Cluster(shell.server, 1) as (node,):
@@ -405,18 +436,21 @@ def client_library(shell):
         shell.run(Step(None, "/usr/bin/python3 client.py", "b'hello'"), {})
 
 
-def client_tls(shell):
+@pytest.mark.heavy
+def test_client_tls(shell):
     port = nodes.free_port([])
     for step in Section("docs/operate/tls.md", "Encrypt client connections").steps():
         shell.run(step, {6380: port})
 
 
-def check_config(shell):
+@pytest.mark.heavy
+def test_check_config(shell):
     for step in Section("docs/reference/directives.md", "Check a configuration").steps():
         shell.run(step, {})
 
 
-def lost_volume(shell):
+@pytest.mark.heavy
+def test_lost_volume(shell):
     section = Section("docs/operate/membership.md", "Replace a lost volume")
     (logged,), (step,) = section.blocks("text"), section.steps()
     with nodes.Cluster(shell.server, 3) as cluster:
@@ -433,31 +467,10 @@ def lost_volume(shell):
         nodes.await_ok(lost, "SET key value")
 
 
-def search(shell):
+@pytest.mark.heavy
+def test_search(shell):
     with nodes.Cluster(shell.server, 1) as (node,):
         for step in (*Section("docs/reference/search.md", "Search").steps(),
                      *Section("docs/reference/aggregate.md", "Aggregation").steps()):
             command = step.command.replace("redis-cli", f"redis-cli -p {node.address[1]}")
             check_step(dataclasses.replace(step, command=command), shell.execute)
-
-
-EXAMPLES = (readme, hamok_library, go_back_to_redis, single_node, client_library, client_tls, check_config,
-            lost_volume, sentinel_clients, cluster_mode, migrate_without_downtime, managed_service, witness, search)
-SHARD_EXAMPLES = (shards, grow_to_shards, restart_shards, shards_with_witnesses)
-
-
-def main(server, *options):
-    for example in SHARD_EXAMPLES if "--shards" in options else EXAMPLES:
-        with tempfile.TemporaryDirectory(prefix="hamok-test-") as directory:
-            shell = Shell(server, pathlib.Path(directory))
-            try:
-                example(shell)
-            except AssertionError as error:
-                check(False, f"{example.__name__}: {error}")
-            finally:
-                shell.stop_daemon()
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or sys.argv[1]), *sys.argv[2:]))

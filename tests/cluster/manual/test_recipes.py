@@ -1,21 +1,17 @@
-"""Runs the commands of docs/start/recipes.md on three nodes, and kills the leader in the middle of each recipe.
-
-usage: tests/cluster/manual/test_recipes.py SERVER
-Ends with "N passed, N failed"."""
+"""Runs the commands of docs/start/recipes.md on three nodes, and kills the leader in the middle of each recipe."""
 import contextlib
-import os
-import pathlib
 import re
 import shlex
-import sys
-import tempfile
 
-import cases
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import expect
 from harness.connection import Connection
 from harness.examples import Section, check_step, run_in_terminal
 from harness.waits import await_fact
+
+pytestmark = pytest.mark.no_sanitizers
 
 PAGE = "docs/start/recipes.md"
 LOCK = Section(PAGE, "Lock with a fencing token")
@@ -64,7 +60,15 @@ class Client:
         nodes.await_ok(killed, "SET served 1")
 
 
-def lock(client):
+@pytest.fixture
+def client(cluster, directory):
+    for name, section in (("acquire.lua", LOCK), ("once.lua", RESEND)):
+        (script,) = section.blocks("lua")
+        (directory / name).write_text(script, encoding="utf-8")
+    return Client(cluster, directory)
+
+
+def test_lock(client):
     acquire, renew, take_over, after_recovery = LOCK.sessions()
     client.run(acquire)
     with client.without_leader():
@@ -77,10 +81,10 @@ def lock(client):
     expect(tokens, [1, 2, None], "a resent acquisition succeeds, and still excludes others")
 
 
-def late_acquisition(client):
+def test_late_acquisition(client):
     """The first attempt of owner a runs after owner b has held the lock. Only the token shows that."""
     (script,) = LOCK.blocks("lua")
-    page = (pathlib.Path(__file__).resolve().parents[2] / PAGE).read_text(encoding="utf-8")
+    page = (build.ROOT / PAGE).read_text(encoding="utf-8")
     *fenced_exec, _ = re.search(r"`(EXEC IFEQ [^`]+)`", page)[1].split()
 
     def acquire(owner):
@@ -101,7 +105,7 @@ def late_acquisition(client):
     expect(write(acquire("a"), 111), ["+OK"], "it writes after a new acquisition")
 
 
-def queue(client):
+def test_queue(client):
     deliver, deliver_again, resend = QUEUE.sessions()
     client.run(deliver)
     with client.without_leader():
@@ -110,14 +114,14 @@ def queue(client):
         client.run(deliver_again, resend)
 
 
-def counter(client):
+def test_counter(client):
     before, after = COUNTER.sessions()
     client.run(before)
     with client.without_leader():
         client.run(after)
 
 
-def resend(client):
+def test_resend(client):
     """Also kills the leader with requests in flight, and resends all of them."""
     before, after = RESEND.sessions()
     (script,) = RESEND.blocks("lua")
@@ -139,15 +143,3 @@ def resend(client):
     expect(sorted(value for value, granted in replies[::2] if granted), list(range(1, limit + 1)),
            "each seat is granted to one request")
     expect(client.do("XLEN", "jobs"), count, "each job is added once")
-
-
-def main(server):
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as directory, nodes.Cluster(server, 3) as cluster:
-        for name, section in (("acquire.lua", LOCK), ("once.lua", RESEND)):
-            (script,) = section.blocks("lua")
-            pathlib.Path(directory, name).write_text(script, encoding="utf-8")
-        return cases.run([lock, late_acquisition, queue, counter, resend], Client(cluster, directory))
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or cases.ARGUMENTS[0])))

@@ -1,22 +1,38 @@
 """A cache accepts every write, and evicts only for data: not for the Raft log, a snapshot, a full
-sync or a follower's catch-up. On three nodes with allkeys-lru.
-
-usage: tests/cluster/memory/test_cache.py SERVER [CASE...]
-Ends with "N passed, N failed"."""
+sync or a follower's catch-up. On three nodes with allkeys-lru."""
 import os
 import signal
 import subprocess
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
 from harness.replicas import Stream, info
 from harness.waits import await_fact
 
+pytestmark = pytest.mark.no_sanitizers
+
 MB = 1 << 20
 VALUE = "x" * 100000
+
+
+@pytest.fixture
+def members():
+    """The leader is first."""
+    with nodes.Cluster(build.SERVER, 3, ["--maxmemory", "30mb", "--maxmemory-policy", "allkeys-lru",
+                                         "--save", "", "--raft-election-timeout", "2000"]) as cluster:
+        leader = nodes.leader(cluster)
+        yield sorted(cluster, key=lambda node: node is not leader)
+
+
+@pytest.fixture
+def client(members):
+    with Connection(members[0]) as connection:
+        await_fact(lambda: connection.ask("HTTL none FIELDS 1 f") == [-2], "the feature level is set")
+        yield connection
 
 
 def pipeline(client, commands):
@@ -42,7 +58,7 @@ def evicted_keys(client):
     return int(info(client, "stats")["evicted_keys"])
 
 
-def try_deferred_batches(client, members):
+def test_deferred_batches(client, members):
     replies = pipeline(client, [["SETBIT", f"k{n}", 8000000, 1] for n in range(180)])
     expect(set(replies), {0}, "every SETBIT succeeds")
     expect(client.ask("SET k v"), "+OK", "a SET succeeds afterwards")
@@ -51,7 +67,8 @@ def try_deferred_batches(client, members):
     await_fact(lambda: max(map(used_memory, members)) < 16 * MB, "FLUSHALL frees the memory")
 
 
-def try_benchmark(client, members):
+@pytest.mark.full
+def test_benchmark(client, members):
     result = subprocess.run(["redis-benchmark", "-p", str(members[0].address[1]),
                              *"-c 50 -P 16 -d 1000 -t set -r 100000000 -n 60000 -q".split()],
                             capture_output=True, check=False, text=True)
@@ -59,7 +76,8 @@ def try_benchmark(client, members):
     check("errorstat_OOM" not in info(client, "errorstats"), "nothing was refused")
 
 
-def try_former_leader(client, members):
+@pytest.mark.full
+def test_former_leader(client, members):
     """It must not wait for the answers to its last poll about the use of keys."""
     fill(client, 40)
     expect(client.ask("RAFT TRANSFER"), "+OK", "another node leads")
@@ -67,9 +85,10 @@ def try_former_leader(client, members):
     check(nodes.equal_states(members), "the nodes agree")
 
 
-def try_change_of_policy(client, _members):
+@pytest.mark.parametrize("rounds", [2, pytest.param(5, marks=pytest.mark.long)])
+def test_change_of_policy(client, rounds):
     fill(client, 20)
-    for _ in range(5):
+    for _ in range(rounds):
         client.ask("CONFIG SET maxmemory-policy noeviction")
         client.ask("CONFIG SET maxmemory 18mb")
         check(client.ask("SET k v").startswith("-OOM"), "noeviction refuses")
@@ -79,7 +98,8 @@ def try_change_of_policy(client, _members):
         fill(client, 20)
 
 
-def try_full_sync_of_valkey(client, members):
+@pytest.mark.full
+def test_full_sync_of_valkey(client, members):
     """The replica stops reading in the middle of the list, so the conversion is under way."""
     fill(client, 2)
     pipeline(client, [["RPUSH", "list", os.urandom(500000).hex()] for _ in range(18)])
@@ -100,7 +120,7 @@ def try_full_sync_of_valkey(client, members):
     replica.close()
 
 
-def try_snapshot(client, _members):
+def test_snapshot(client):
     """The list is removed when the snapshot has hardly begun, so that the snapshot keeps it."""
     for policy, removal in (("allkeys-lru", "FLUSHALL"), ("allkeys-lru", "DEL list"),
                             ("noeviction", "FLUSHALL")):
@@ -119,7 +139,7 @@ def try_snapshot(client, _members):
     client.ask("CONFIG SET maxmemory-policy allkeys-lru")
 
 
-def try_catch_up(client, members):
+def test_catch_up(client, members):
     fill(client, 22)
     before = evicted_keys(client)
     suspend(members[2])
@@ -128,19 +148,3 @@ def try_catch_up(client, members):
     members[2].process.send_signal(signal.SIGCONT)
     check(nodes.equal_states(members), "the follower catches up")
     expect(evicted_keys(client), before, "entries in flight evict nothing")
-
-
-CASES = (try_deferred_batches, try_benchmark, try_former_leader,
-         try_change_of_policy, try_snapshot, try_catch_up, try_full_sync_of_valkey)
-
-with nodes.Cluster(sys.argv[1], 3, ["--maxmemory", "30mb", "--maxmemory-policy", "allkeys-lru",
-                                    "--save", "", "--raft-election-timeout", "2000"]) as cluster:
-    for case in CASES:
-        if sys.argv[2:] and case.__name__.removeprefix("try_") not in sys.argv[2:]:
-            continue
-        leader = nodes.leader(cluster)
-        connection = Connection(leader)
-        await_fact(lambda: connection.ask("HTTL none FIELDS 1 f") == [-2], "the feature level is set")
-        connection.ask("FLUSHALL")
-        case(connection, sorted(cluster, key=lambda node: node is not leader))
-sys.exit(finish())

@@ -1,20 +1,19 @@
 """Clients cannot exhaust a node's memory. A full cache runs in a limited process, and clients that
-read nothing make it hold far more than that limit. The node must disconnect them and keep its keys.
-
-usage: tests/cluster/memory/test_client_memory.py SERVER [--long]
---long: 512 MB with maxmemory at 70 %, twice the clients, and all loads at once.
-Ends with "N passed, N failed"."""
+read nothing make it hold far more than that limit. The node must disconnect them and keep its keys."""
 import contextlib
-import os
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.client_loads import LOCAL_LOADS, LOGGED_LOADS, MB, Crowd, create_keys, encode, number, peak_mb
 from harness.connection import Connection
 from harness.waits import await_fact
 
+pytestmark = pytest.mark.no_sanitizers
+
 THREADS = ("--io-threads", "3")
+ALL_LOADS = LOCAL_LOADS + LOGGED_LOADS
 CLOSED = (ConnectionError, ValueError)
 
 
@@ -58,21 +57,24 @@ def try_tracked_keys(node, limit_mb):
     client.close()
 
 
-def try_limited(program, count, limit_mb, maxmemory_mb, *, loads=LOCAL_LOADS + LOGGED_LOADS,
-                scale=1, options=(), on_leader=False):
-    cluster = nodes.Cluster(program, count, [
+@pytest.mark.parametrize("count, limit_mb, maxmemory_mb, loads, scale, options, on_leader", [
+    pytest.param(1, 200, 40, ALL_LOADS, 1, THREADS, False, id="one_node", marks=pytest.mark.full),
+    pytest.param(3, 200, 40, LOCAL_LOADS[3:5], 1, (), False, id="follower", marks=pytest.mark.full),
+    pytest.param(3, 200, 40, LOCAL_LOADS[:5], 1, (), False, id="follower_more_loads", marks=pytest.mark.long),
+    pytest.param(1, 512, 358, ALL_LOADS, 2, THREADS, False, id="one_full_node", marks=pytest.mark.long),
+    pytest.param(3, 512, 358, ALL_LOADS, 2, (), False, id="full_follower", marks=pytest.mark.long),
+    pytest.param(3, 512, 358, ALL_LOADS, 2, THREADS, True, id="full_leader", marks=pytest.mark.long)])
+def test_limited(count, limit_mb, maxmemory_mb, loads, scale, options, on_leader):
+    """A `scale` of 2 has twice the clients, and all loads at once."""
+    cluster = nodes.Cluster(build.SERVER, count, [
         "--maxmemory", f"{maxmemory_mb}mb", "--maxmemory-policy", "volatile-lru", *options])
     for node in cluster.nodes:
         node.command[:0] = ["prlimit", f"--data={limit_mb * MB}"]
     with cluster as members:
-        try:
-            fill(Connection(nodes.leader(members)))
-            node = nodes.leader(members) if on_leader or count == 1 else nodes.follower(members)
-            try_loads(node, loads, scale)
-            try_tracked_keys(node, limit_mb)
-        except CLOSED:
-            print(*(member.log()[-3000:] for member in members), sep="\n")
-            raise
+        fill(Connection(nodes.leader(members)))
+        node = nodes.leader(members) if on_leader or count == 1 else nodes.follower(members)
+        try_loads(node, loads, scale)
+        try_tracked_keys(node, limit_mb)
         check(nodes.equal_states(members), "all nodes have the same state")
         peaks = [peak_mb(member) for member in members]
         print(f"{limit_mb} MB, maxmemory {maxmemory_mb} MB {' '.join(options)}: peaks {peaks}")
@@ -96,7 +98,9 @@ def stays(client):
     return False
 
 
-def try_directive(node):
+@pytest.mark.cluster(nodes=1)
+def test_directive(cluster):
+    (node,) = cluster
     control = Connection(node)
     clients = [holding(node, size * MB) for size in (1, 4, 2)]
     clients.append(holding(node, 5 * MB, "CLIENT NO-EVICT ON"))
@@ -124,28 +128,10 @@ def try_directive(node):
     await_fact(lambda: f" qbuf={3 * MB + 26} " in control.ask("CLIENT LIST"), "a replica stays")
 
 
-def try_large_reply(node):
+@pytest.mark.cluster(nodes=1)
+def test_large_reply(cluster):
+    (node,) = cluster
     control = Connection(node)
     expect(control.ask("CONFIG SET maxmemory-clients 0 maxmemory 100mb"), "+OK", "ample memory")
     control.do("SET", "big", "v" * MB)
     check(control.do("MGET", *["big"] * 140) == ["v" * MB] * 140, "a reply above maxmemory arrives")
-
-
-def main(program, is_long):
-    if is_long:
-        try_limited(program, 1, 512, 358, scale=2, options=THREADS)
-        try_limited(program, 3, 512, 358, scale=2)
-        try_limited(program, 3, 512, 358, scale=2, options=THREADS, on_leader=True)
-        return finish()
-    with nodes.Cluster(program, 1) as (node,):
-        try_directive(node)
-        try_large_reply(node)
-    try_limited(program, 1, 200, 40, options=THREADS)
-    try_limited(program, 3, 200, 40, loads=LOCAL_LOADS[:5])
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) < 2 or sys.argv[2:] not in ([], ["--long"]):
-        sys.exit(__doc__)
-    sys.exit(main(sys.argv[1], len(sys.argv) > 2))

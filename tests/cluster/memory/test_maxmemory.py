@@ -1,17 +1,16 @@
 """No log entry takes a node far beyond maxmemory: on one node and on three, with maxmemory 100mb
-and 500 MB of memory for each process, and again when the log is replayed.
-
-usage: tests/cluster/memory/test_maxmemory.py SERVER
-Ends with "N passed, N failed"."""
-import os
+and 500 MB of memory for each process, and again when the log is replayed."""
 import socket
 import struct
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers]
 
 MB = 1 << 20
 CAP = ["prlimit", f"--data={500 * MB}"]
@@ -25,6 +24,9 @@ BALLAST = ["SETRANGE", "ballast", 75 * MB, "x"]
 FILL = ("for i = 1, ARGV[2] + 0 do local member = string.rep('x', 1000) .. i "
         "if ARGV[3] then redis.call(ARGV[1], 'source', ARGV[3], member) "
         "else redis.call(ARGV[1], 'source', member) end end")
+ON_ONE_AND_THREE = pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
+LONG_ON_THREE = pytest.mark.parametrize("count", [pytest.param(1, id="one_node"),
+                                                  pytest.param(3, id="three_nodes", marks=pytest.mark.long)])
 
 
 def encode(words):
@@ -62,15 +64,51 @@ def flush(client, members):
     await_fact(lambda: has_limits(client), "maxmemory is the nearest limit")
 
 
-def try_pipelined_copies(client, _members):
+@pytest.fixture
+def members(count):
+    """The leader is first."""
+    # No snapshots: the restart has to replay every case, and a snapshot in progress keeps flushed data.
+    cluster = nodes.Cluster(build.SERVER, count, ["--maxmemory", "100mb", "--save", "",
+                                                  "--raft-snapshot-replay-time", "0"])
+    for node in cluster.nodes:
+        node.command = CAP + node.command
+    with cluster as members:
+        yield sorted(members, key=lambda node: b"slave" in node.ask("ROLE"))
+
+
+@pytest.fixture
+def client(members):
+    with Connection(members[-1]) as client:
+        await_fact(lambda: has_limits(client), "the cluster reaches the feature level of limits")
+        yield client
+
+
+def check_replay(members):
+    count = len(members)
+    check(nodes.equal_states(members), f"{count} nodes agree")
+    for node in members:
+        node.kill()
+    for node in members:
+        node.start()
+    await_fact(lambda: all(node.ask("DEL served") == b":0\r\n" for node in members),
+               f"{count} nodes replay their logs")
+    for node in members:
+        check(node.process.poll() is None, f"the node is running:\n{node.log()[-2000:]}")
+    check(nodes.equal_states(members), f"{count} nodes agree after the restart")
+
+
+@LONG_ON_THREE
+def test_pipelined_copies(client, members):
     client.do("SET", "big", "x" * 10 * MB)
     replies = pipeline(client, [*copies("copy"), ["FLUSHALL"], ["SET", "k", 1]])
     done = replies.count(1)
     check(7 <= done <= 10, f"about 9 copies fit: {done}")
     expect(replies, [1] * done + [FULL] * (100 - done) + ["+OK", "+OK"], "the others are refused")
+    check_replay(members)
 
 
-def try_copies_in_many_batches(client, members):
+@ON_ONE_AND_THREE
+def test_copies_in_many_batches(client, members):
     """Each SET is large enough to end a batch, so several are in flight from each node."""
     client.do("SETRANGE", "big", 10 * MB - 1, "x")
     clients = [Connection(node) for node in members]
@@ -80,30 +118,37 @@ def try_copies_in_many_batches(client, members):
     replies = [other.read() for other in clients for _ in range(60)]
     check(set(replies) <= {1, "+OK", FULL}, f"copies are made or refused: {set(replies)}")
     check(7 <= replies.count(1) <= 9 + len(members), f"about 9 copies fit: {replies.count(1)}")
+    check_replay(members)
 
 
-def try_rounded_allocations(client, _members):
+@LONG_ON_THREE
+def test_rounded_allocations(client, members):
     """The allocator rounds each of these values up by almost a quarter."""
     replies = pipeline(client, [["SETRANGE", f"rounded:{n}", 2 * MB + 1000, "x"] for n in range(60)])
     made = 60 - replies.count(FULL)
     check(34 <= made <= 41, f"about 40 values of 2.5 MB fit: {made}")
+    check_replay(members)
 
 
-def try_eviction(client, _members):
+@ON_ONE_AND_THREE
+@pytest.mark.parametrize("rounds", [24, pytest.param(60, marks=pytest.mark.long)])
+def test_eviction(client, members, rounds):
     """The first key has no expiry, so it is not evicted. The RPUSHes show the order."""
     expect(client.ask("CONFIG SET maxmemory-policy volatile-lru"), "+OK", "the policy is set")
     client.do("SETRANGE", "big", 10 * MB - 1, "x")
     script = "redis.call('COPY', 'big', KEYS[1]) return redis.call('EXPIRE', KEYS[1], 1000)"
     commands, wanted = [], []
-    for n in range(60):
+    for n in range(rounds):
         commands += [["EVAL", script, 1, f"copy:{n}"], ["RPUSH", "order", n], ["LLEN", "order"]]
         wanted += [1, n + 1, n + 1]
     expect(pipeline(client, commands), wanted, "with eviction nothing is refused or reordered")
-    check(int(client.info("evicted_keys")) >= 45, "keys were evicted instead")
+    check(int(client.info("evicted_keys")) >= rounds - 15, "keys were evicted instead")
     expect(client.ask("CONFIG SET maxmemory-policy noeviction"), "+OK", "the policy is reset")
+    check_replay(members)
 
 
-def try_endless_scripts(client, members):
+@LONG_ON_THREE
+def test_endless_scripts(client, members):
     for call in ("'RPUSH', 'list', v", "'SET', i, v", "'HSET', 'hash', i, v",
                  "'XADD', 'stream', '*', 'f', v", "'RPUSH', 'list', unpack(many)"):
         script = ("local v, i, many = string.rep('x', 100000), 0, {} "
@@ -111,14 +156,17 @@ def try_endless_scripts(client, members):
                   f"while true do i = i + 1 redis.pcall({call}) end")
         expect(client.do("EVAL", script, 0), STOPPED, f"a loop of {call}")
         flush(client, members)
+    check_replay(members)
 
 
-def try_moderate_scripts(client, _members):
+@ON_ONE_AND_THREE
+def test_moderate_scripts(client, members):
     script = ("local v = string.rep('x', 1048576) "
               "for i = 1, ARGV[1] + 0 do redis.call('SET', i % ARGV[2], v) end return 1")
     expect(client.do("EVAL", script, 0, 600, 2), 1, "overwriting does not count as growth")
     expect(client.do("EVAL", script, 0, 140, 140), 1, "a script may finish above maxmemory")
     expect(client.ask("SET k 1"), FULL, "the next write is refused")
+    check_replay(members)
 
 
 def crc64(data):
@@ -145,7 +193,8 @@ def compressed_dump(size, opcode=b"\x00"):
 HUGE_DUMP, HUGE_LIBRARY = compressed_dump(510 * MB), compressed_dump(200 * MB, b"\xf5")
 
 
-def try_huge_results(client, _members):
+@LONG_ON_THREE
+def test_huge_results(client, members):
     client.do("SETRANGE", "big", 10 * MB - 1, "x")
     client.ask("RPUSH list big big big")
     for command in ("SETBIT k 4294967295 1".split(), "SETRANGE k 536870000 x".split(),
@@ -155,9 +204,11 @@ def try_huge_results(client, _members):
         expect(pipeline(client, [command, ["EXISTS", "k"]]), [TOO_LARGE, 0], command[0])
     expect(pipeline(client, [["RESTORE", "k", 0, compressed_dump(MB)]]), ["+OK"], "a smaller one")
     expect(client.do("SETBIT", "bits", 8 * 120 * MB, 1), 0, "one command may exceed maxmemory")
+    check_replay(members)
 
 
-def try_transactions(client, members):
+@LONG_ON_THREE
+def test_transactions(client, members):
     for fill, command in ((["SETRANGE", "source", 10 * MB, "x"], "BITOP NOT {} source"),
                           (["SETRANGE", "source", 10 * MB, "x"], "COPY source {}"),
                           (["EVAL", FILL, 0, "SADD", 10000], "SUNIONSTORE {} source"),
@@ -173,9 +224,11 @@ def try_transactions(client, members):
     expect(transaction(client, made + copies("copy")), DISCARDED, "it creates its source")
     expect(transaction(client, made + copies("copy", 13)), [10 * MB + 1] + [1] * 13,
            "one that exceeds maxmemory moderately runs completely")
+    check_replay(members)
 
 
-def try_blocked_clients(client, members):
+@LONG_ON_THREE
+def test_blocked_clients(client, members):
     """Each of 150 groups would get 100,000 pending entries."""
     groups = range(150)
     client.do(*BALLAST)
@@ -192,39 +245,6 @@ def try_blocked_clients(client, members):
     check(pending[0] == 100000 and 0 < pending[-1] < 100, f"the last get fewer: {pending[-1]}")
     for reader in readers:
         reader.close()
-
-
-CASES = (try_pipelined_copies, try_copies_in_many_batches, try_rounded_allocations, try_eviction,
-         try_endless_scripts, try_moderate_scripts, try_huge_results, try_transactions, try_blocked_clients)
-
-
-def try_cases(program, count):
-    # No snapshots: the restart has to replay every case, and a snapshot in progress keeps flushed data.
-    cluster = nodes.Cluster(program, count, ["--maxmemory", "100mb", "--save", "",
-                                             "--raft-snapshot-replay-time", "0"])
-    for node in cluster.nodes:
-        node.command = CAP + node.command
-    with cluster as members:
-        members = sorted(members, key=lambda node: b"slave" in node.ask("ROLE"))
-        client = Connection(members[-1])
-        await_fact(lambda: has_limits(client), "the cluster reaches the feature level of limits")
-        for case in CASES:
-            flush(client, members)
-            case(client, members)
-        check(nodes.equal_states(members), f"{count} nodes agree")
-        pending = client.ask("XPENDING s 149")
-        for node in members:
-            node.kill()
-        for node in members:
-            node.start()
-        await_fact(lambda: all(node.ask("DEL served") == b":0\r\n" for node in members),
-                   f"{count} nodes replay their logs")
-        for node in members:
-            check(node.process.poll() is None, f"the node is running:\n{node.log()[-2000:]}")
-        expect(Connection(members[0]).ask("XPENDING s 149"), pending, "with the same result")
-        check(nodes.equal_states(members), f"{count} nodes agree after the restart")
-
-
-for node_count in (1, 3):
-    try_cases(sys.argv[1], node_count)
-sys.exit(finish())
+    pending = client.ask("XPENDING s 149")
+    check_replay(members)
+    expect(Connection(members[0]).ask("XPENDING s 149"), pending, "the replay has the same result")

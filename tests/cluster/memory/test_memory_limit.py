@@ -1,25 +1,25 @@
 """Nothing that clients send kills a node whose process has a memory limit, and its log replays
 within that limit.
 
-usage: tests/cluster/memory/test_memory_limit.py SERVER [--long] [CASE...]
-  --long  runs the cases on full nodes of 512 MB, and prints their peak memory: each by itself, and
-          all together with other loads. The CASE `together` selects only the latter.
-Ends with "N passed, N failed"."""
+The long cases on full nodes of 512 MB print their peak memory, which pytest shows with -s."""
 import contextlib
 import itertools
 import os
 import signal
 import subprocess
-import sys
 import threading
 
-from harness import client_loads, nodes
+import pytest
+
+from harness import build, client_loads, nodes
 from harness.checks import check, expect
 from harness.client_loads import MB, encode, peak_mb
 from harness.connection import Connection
 from harness.process import suspend
 from harness.replicas import Replica
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers]
 
 FULL = "-OOM command not allowed when used memory > 'maxmemory'."
 
@@ -38,9 +38,9 @@ def names_limit(reply):
 
 
 @contextlib.contextmanager
-def limited(program, limits_mb, maxmemory, *options):
+def limited(limits_mb, maxmemory, *options):
     """One node for each limit; None is a node without one."""
-    cluster = nodes.Cluster(program, len(limits_mb), ["--maxmemory", maxmemory, *options])
+    cluster = nodes.Cluster(build.SERVER, len(limits_mb), ["--maxmemory", maxmemory, *options])
     for node, limit_mb in zip(cluster.nodes, limits_mb):
         if limit_mb is not None:
             node.command = ["prlimit", f"--data={limit_mb * MB}", *node.command]
@@ -247,22 +247,31 @@ def large_temporary_results(client):
     return run
 
 
-CASES = [large_temporary_results, feeds_of_expiry, feeds_of_deletions, feeds_of_long_names, conversions_in_a_transaction,
-         conversions_by_smove, growing_lua_values, keys_and_lua_values]
-ON_THREE = [feeds_of_expiry, conversions_in_a_transaction, growing_lua_values]  # without --long
+CASES = [large_temporary_results, feeds_of_expiry, feeds_of_deletions, feeds_of_long_names,
+         conversions_in_a_transaction, conversions_by_smove, growing_lua_values, keys_and_lua_values]
+ON_THREE = [feeds_of_expiry, keys_and_lua_values]  # The others are long there.
 
 
-def try_cases(program, limits_mb, maxmemory, cases, is_full):
-    with limited(program, limits_mb, maxmemory) as members:
+def variants(name, limits_mb, maxmemory, is_full, not_long=()):
+    return [pytest.param(limits_mb, maxmemory, case, is_full, id=f"{name}-{case.__name__}",
+                         marks=[] if case in not_long else pytest.mark.long) for case in CASES]
+
+
+@pytest.mark.parametrize("limits_mb, maxmemory, case, is_full", [
+    *variants("one_node", [200], "40mb", False, not_long=CASES),
+    *variants("three_nodes", [None, None, 200], "40mb", False, not_long=ON_THREE),
+    *variants("one_full_node", [512], "70%", True),
+    *variants("three_full_nodes", [512] * 3, "70%", True)])
+def test_cases(limits_mb, maxmemory, case, is_full):
+    with limited(limits_mb, maxmemory) as members:
         client = Connection(members[0])
-        for case in cases:
-            empty(client)
-            run = case(client)
-            if is_full:
-                fill(client)
-            run()
+        empty(client)
+        run = case(client)
+        if is_full:
+            fill(client)
+        run()
         peak = max(peak_mb(node) for node, limit in zip(members, limits_mb) if limit is not None)
-        print(f"{', '.join(case.__name__ for case in cases)}: {limits_mb}, peak {peak} MB", flush=True)
+        print(f"{case.__name__}: {limits_mb}, peak {peak} MB", flush=True)
         check(peak < min(limit for limit in limits_mb if limit is not None), "a control group would not kill it")
 
 
@@ -324,8 +333,11 @@ def restart(node, stop):
     node.kill()
 
 
-def try_together(program, count):
-    with limited(program, [512] * count, "70%", "--maxmemory-policy", "volatile-lru",
+@pytest.mark.long
+@pytest.mark.starts_first
+@pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
+def test_together(count):
+    with limited([512] * count, "70%", "--maxmemory-policy", "volatile-lru",
                  "--raft-election-timeout", "3000") as members:
         leader = nodes.leader(members)
         others = [node for node in members if node is not leader]
@@ -337,7 +349,6 @@ def try_together(program, count):
                  for load in (write_to_cache, send_crowds, take_snapshots)]
         loads += [(sync_replicas, leader), *((restart, node) for node in others[1:])]
         done = threading.Event()
-        threading.excepthook = lambda failure: check(False, f"a load failed: {failure.exc_value!r}")
         threads = [threading.Thread(target=load, args=(node, done.is_set), daemon=True) for load, node in loads]
         for thread in threads:
             thread.start()
@@ -347,8 +358,8 @@ def try_together(program, count):
                 client.do("DEL", "words", "large", "numbers", *(f"set:{n}" for n in range(20000)))
         finally:
             done.set()
-        for thread in threads:
-            thread.join()
+            for thread in threads:
+                thread.join()
         for node in others[1:]:
             node.start()
         peaks = [peak_mb(node) for node in [leader, *others[:1]]]
@@ -356,17 +367,17 @@ def try_together(program, count):
         check(max(peaks) < 512, "a control group would not kill a node")
 
 
-def try_ample_memory(program):
+def test_ample_memory():
     """The limit comes from the process, not from maxmemory."""
-    with nodes.Cluster(program, 1, ["--maxmemory", "40mb"]) as members:
+    with nodes.Cluster(build.SERVER, 1, ["--maxmemory", "40mb"]) as members:
         client = Connection(members[0])
         expect(client.do("EVAL", "return #string.rep('x', 200000000)", 0), 200000000, "a large Lua value")
         keys = create_sets(client)[:8000]
         expect(transaction(client, [["SADD", key, "word"] for key in keys]), [1] * len(keys), "conversions")
 
 
-def try_without_maxmemory(program):
-    with limited(program, [200], "0") as members:
+def test_without_maxmemory():
+    with limited([200], "0") as members:
         client = Connection(members[0])
         check(names_limit(client.ask("SETRANGE k 500000000 x")), "one large result is refused")
         check(names_limit(client.do("EVAL", "local s = 'x' while true do s = s .. s end", 0)), "so is a script")
@@ -376,31 +387,32 @@ def try_without_maxmemory(program):
             check(names_limit(client.ask(command)), f"{command}: no second copy fits")
 
 
-def try_large_results(program):
+def test_large_results():
     """The room is enough for each result, but the process is too small for two copies of it."""
-    with limited(program, [400], "0") as members:
+    with limited([400], "0") as members:
         client = Connection(members[0])
         size = 120 * MB
         client.do("SETRANGE", "k", size - 1, "x")
         for command, wanted in (("BITOP NOT result k", size), ("COPY k result", 1)):
-            await_fact(lambda: size < int(client.info("raft_memory_room_bytes")) < size * 3 // 2, "the log has the room")
+            await_fact(lambda: size < int(client.info("raft_memory_room_bytes")) < size * 3 // 2,
+                       "the log has the room")
             expect(client.ask(command), wanted, command)
             # Otherwise that measurement could enter the log between the DEL and the next command.
             await_fact(lambda: int(client.info("raft_memory_room_bytes")) < size, "the log learns of the result")
             client.ask("DEL result")
 
 
-def try_one_large_reply(program):
-    with limited(program, [200], "100mb") as members:
+def test_one_large_reply():
+    with limited([200], "100mb") as members:
         client = Connection(members[0])
         client.do("SETRANGE", "k", 45 * MB - 1, "x")
         await_fact(lambda: int(client.info("raft_memory_room_bytes")) < 80 * MB, "the node has measured it")
         expect(len(client.ask("GET k")), 45 * MB, "one client may use what is kept free for entries")
 
 
-def try_refused_buffers(program):
+def test_refused_buffers():
     """The system refuses a client's buffer before the limit for clients does."""
-    with limited(program, [400], "0", "--maxmemory-clients", "10gb") as members:
+    with limited([400], "0", "--maxmemory-clients", "10gb") as members:
         client = Connection(members[0])
         client.do("SETRANGE", "k", 60 * MB - 1, "x")
         readers = [Connection(members[0]) for _ in range(10)]
@@ -411,10 +423,11 @@ def try_refused_buffers(program):
             reader.close()
 
 
-def try_large_requests(program, limits_mb):
+@pytest.mark.parametrize("limits_mb", [[200], [None, None, 200]], ids=["one_node", "three_nodes"])
+def test_large_requests(limits_mb):
     """The last node could hold the value once, but a write needs it at least twice."""
     value = b"v" * (82 * MB)
-    with limited(program, limits_mb, "0") as members:
+    with limited(limits_mb, "0") as members:
         clients = [Connection(node) for node in members]
         for client in clients:
             check(names_limit(client.do("SET", "k", value)), "SET is refused")
@@ -425,12 +438,15 @@ def try_large_requests(program, limits_mb):
         expect(clients[-1].do("SET", "k", value[:10 * MB]), "+OK", "a smaller request runs")
 
 
-def try_unreadable_request(program, start, *options):
+@pytest.mark.parametrize("start, options", [
+    pytest.param(lambda: encode("MSET", "a", b"v" * 90 * MB, "b", b"v" * 2 * MB)[:-2 * MB], [], id="second_value"),
+    pytest.param(lambda: b"*2\r\n$4\r\nECHO\r\n$400000000\r\n", ["--maxmemory-clients", "10gb"], id="announced_size")])
+def test_unreadable_request(start, options):
     """A request that does not even fit in the buffer evicts its client."""
-    with limited(program, [200], "0", *options) as (node,), Connection(node) as sender:
+    with limited([200], "0", *options) as (node,), Connection(node) as sender:
         client = Connection(node)
         with contextlib.suppress(ConnectionError):
-            sender.socket.sendall(start + b"v" * MB)
+            sender.socket.sendall(start() + b"v" * MB)
         await_fact(lambda: client.info("evicted_clients") == "1", "the sender is evicted")
 
 
@@ -466,12 +482,13 @@ def delay_io_threads(node):
             os.sched_setscheduler(thread, os.SCHED_BATCH, os.sched_param(0))
 
 
-def try_replies_and_entries(program, io_threads=False):
+@pytest.mark.parametrize("io_threads", [False, True], ids=["event_loop", "io_threads"])
+def test_replies_and_entries(io_threads):
     """Replies take the free memory after the log has promised it to an entry."""
     entries = [["EVAL", "local t = {} for i = 1, 130 do t[i] = string.rep('x', 1e6) .. i end return 1", 0],
                ["SETRANGE", "result", 140 * MB, "x"],
                ["SORT", "list", "BY", "nosort", "GET", "*", "STORE", "result"]]
-    with limited(program, [400], "0", *(["--io-threads", "3"] if io_threads else [])) as (node,):
+    with limited([400], "0", *(["--io-threads", "3"] if io_threads else [])) as (node,):
         if io_threads:
             delay_io_threads(node)
         client = Connection(node)
@@ -484,9 +501,9 @@ def try_replies_and_entries(program, io_threads=False):
         check(peak_mb(node) < 400, "a control group would not kill it")
 
 
-def try_deleted_values(program):
+def test_deleted_values():
     """A deleted value is freed in steps, but the log already counts its memory as free."""
-    with limited(program, [400], "0") as (node,):
+    with limited([400], "0") as (node,):
         client = Connection(node)
         await_fact(lambda: int(client.info("raft_memory_room_bytes")) > 200 * MB, "the log has room")
         replies = pipeline(client, [["SETRANGE", "large", 195 * MB, "x"], ["DEL", "large"]] * 3)
@@ -524,20 +541,23 @@ def replaces(client, old, during_snapshot, deletion, new):
     return not names_limit(reply)
 
 
-def try_replacement(program, maxmemory, *steps):
+@pytest.mark.parametrize("replacement", REPLACEMENTS, ids=[
+    "string_by_heap", "hash_by_heap", "saved_list_by_string", "saved_string_by_hash", "saved_keys_by_list"])
+def test_replacement(replacement):
     """The process cannot hold both the old data and the new."""
-    with limited(program, [400], maxmemory) as (node,):
+    maxmemory, *steps = replacement
+    with limited([400], maxmemory) as (node,):
         client = Connection(node)
         await_fact(lambda: replaces(client, *steps), "the command runs")
         await_fact(lambda: client.info("rdb_bgsave_in_progress") == "0", "no snapshot is left open")
         expect(client.info("rdb_last_bgsave_status"), "ok", "no snapshot has failed")
 
 
-def try_restore_after_deletion(program):
+def test_restore_after_deletion():
     """The payload is compressed, so its size says nothing about the memory that it needs."""
-    with limited(program, [400], "70%") as (node,):
+    with limited([400], "70%") as (node,):
         client = Connection(node)
-        with nodes.Cluster(program, 1) as (roomy,), Connection(roomy) as source:
+        with nodes.Cluster(build.SERVER, 1) as (roomy,), Connection(roomy) as source:
             source.do(*add_elements("'HSET', 'k', i, v"))
             source.send("DUMP", "k")
             payload = source.file.read(int(source.file.readline()[1:]))
@@ -546,10 +566,10 @@ def try_restore_after_deletion(program):
         expect(client.do("EVAL", script, 0, payload), "+OK", "RESTORE takes the memory of the deleted value")
 
 
-def try_repeated_replacement(program):
+def test_repeated_replacement():
     """Each of these entries would end the snapshot."""
     script = f"redis.call('DEL', 'k') return redis.call('SETRANGE', 'k', {190 * MB}, 'x')"
-    with limited(program, [400], "70%") as (node,):
+    with limited([400], "70%") as (node,):
         client = Connection(node)
         client.do(*LARGE_STRING)
 
@@ -559,22 +579,22 @@ def try_repeated_replacement(program):
         await_fact(has_saved, "a snapshot succeeds")
 
 
-def try_export_after_deletion(program):
+def test_export_after_deletion():
     """An export replays the log without measuring its memory, as does a node that reloads its data."""
-    with limited(program, [400], "70%") as (node,):
+    with limited([400], "70%") as (node,):
         script = f"redis.call('SETRANGE', 'k', {195 * MB}, 'x') redis.call('DEL', 'k') {LARGE_HEAP[1]}"
         expect(Connection(node).do("EVAL", script, 0), 1, "the script runs")
         node.ask("DEL k")  # Its entry records that the script is committed.
         node.kill()
-        export = subprocess.run(["prlimit", f"--data={400 * MB}", program, "--dir", node.directory,
+        export = subprocess.run(["prlimit", f"--data={400 * MB}", build.SERVER, "--dir", node.directory,
                                  "--export", node.directory + ".rdb"], capture_output=True)
         expect(export.returncode, 0, f"the export within the same limit: {export.stderr[-300:]}")
         node.start()
         await_fact(lambda: node.ask("DEL k") == b":0\r\n", "the node serves again")
 
 
-def try_reply_after_deletion(program):
-    with limited(program, [400], "0") as (node,):
+def test_reply_after_deletion():
+    with limited([400], "0") as (node,):
         client = Connection(node)
         client.do("SETRANGE", "other", 90 * MB - 1, "x")
         client.do(*add_elements("'HSET', 'k', i, v"))
@@ -582,17 +602,17 @@ def try_reply_after_deletion(program):
         expect(len(replies[-1]), 90 * MB, "a deleted value evicts no client")
 
 
-def try_loading_a_large_string(program):
+def test_loading_a_large_string():
     """limited() restarts the node, which has no memory for a second copy."""
-    with limited(program, [400], "70%") as (node,):
+    with limited([400], "70%") as (node,):
         client = Connection(node)
         expect(client.do(*LARGE_STRING), 190 * MB + 1, "the string fits")
         expect(client.ask("SAVE"), "+OK", "it is in a snapshot")
 
 
-def try_loading_a_large_document(program):
+def test_loading_a_large_document():
     """The node has memory for two copies, but not for three."""
-    with limited(program, [400], "70%", "--enabled-modules", "all") as (node,):
+    with limited([400], "70%", "--enabled-modules", "all") as (node,):
         client = Connection(node)
         client.do("JSON.SET", "k", "$", "[]")
         script = "for i = 1, 33000 do redis.call('JSON.ARRAPPEND', 'k', '$', ARGV[1]) end return 1"
@@ -600,9 +620,12 @@ def try_loading_a_large_document(program):
         expect(client.ask("SAVE"), "+OK", "it is in a snapshot")
 
 
-def try_saving_large_elements(program):
+@pytest.mark.parametrize("options", [
+    pytest.param(["--save", "", "--raft-snapshot-log-min", "1gb", "--raft-snapshot-replay-time", "0"], id="once"),
+    pytest.param([], id="also_while_filling", marks=pytest.mark.long)])
+def test_saving_large_elements(options):
     """The full node has memory for copies of only a few of them."""
-    with limited(program, [400], "70%") as (node,):
+    with limited([400], "70%", *options) as (node,):
         client, value = Connection(node), os.urandom(12 * MB)
         while "OOM" not in str(client.do("XADD", "k", "*", "field", value)):
             continue
@@ -612,8 +635,8 @@ def try_saving_large_elements(program):
         expect(client.ask("SAVE"), "+OK", "the snapshot succeeds")
 
 
-def try_writes_while_saving_large_elements(program):
-    with limited(program, [400], "70%") as (node,):
+def test_writes_while_saving_large_elements():
+    with limited([400], "70%") as (node,):
         client, value = Connection(node), os.urandom(MB // 2).hex()
         for key in range(60):
             client.do("HSET", key, "field", value)
@@ -626,9 +649,9 @@ def try_writes_while_saving_large_elements(program):
         await_fact(overtakes_snapshot, "writes do not wait until the snapshot has read all keys")
 
 
-def try_stalled_followers(program):
+def test_stalled_followers():
     """What the leader cannot send stays in its memory."""
-    with limited(program, [200] * 3, "100mb") as members:
+    with limited([200] * 3, "100mb") as members:
         leader = nodes.leader(members)
         stalled = next(node for node in members if node is not leader)
         client = Connection(leader)
@@ -640,47 +663,3 @@ def try_stalled_followers(program):
             most = max(most, int(client.info("used_memory")))
         stalled.process.send_signal(signal.SIGCONT)
         check(most - before < 25 * MB, f"the leader has grown by {(most - before) // MB} MB")
-
-
-def main():
-    program, names = sys.argv[1], [word for word in sys.argv[2:] if word != "--long"]
-    cases = [case for case in CASES if case.__name__ in names or not names]
-    if "--long" not in sys.argv:
-        try_ample_memory(program)
-        try_without_maxmemory(program)
-        try_large_results(program)
-        try_one_large_reply(program)
-        try_refused_buffers(program)
-        try_large_requests(program, [200])
-        try_large_requests(program, [None, None, 200])
-        try_unreadable_request(program, encode("MSET", "a", b"v" * 90 * MB, "b", b"v" * 2 * MB)[:-2 * MB])
-        try_unreadable_request(program, b"*2\r\n$4\r\nECHO\r\n$400000000\r\n", "--maxmemory-clients", "10gb")
-        try_replies_and_entries(program)
-        try_replies_and_entries(program, io_threads=True)
-        try_deleted_values(program)
-        for replacement in REPLACEMENTS:
-            try_replacement(program, *replacement)
-        try_restore_after_deletion(program)
-        try_repeated_replacement(program)
-        try_export_after_deletion(program)
-        try_reply_after_deletion(program)
-        try_loading_a_large_string(program)
-        try_loading_a_large_document(program)
-        try_saving_large_elements(program)
-        try_writes_while_saving_large_elements(program)
-        try_stalled_followers(program)
-        try_cases(program, [200], "40mb", cases, False)
-        try_cases(program, [None, None, 200], "40mb", [case for case in cases if case in ON_THREE], False)
-        return finish()
-    if cases:
-        try_cases(program, [None, None, 200], "40mb", cases, False)
-    for count in (1, 3):
-        for case in cases:
-            try_cases(program, [512] * count, "70%", [case], True)
-        if "together" in names or not names:
-            try_together(program, count)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

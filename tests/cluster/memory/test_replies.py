@@ -1,17 +1,16 @@
 """Huge and unread replies do not exhaust a node, alone or as a follower of three. Each case has 700
-MB of replies or more, and compares the node's peak resident memory with what it had before.
-
-usage: tests/cluster/memory/test_replies.py SERVER
-Ends with "N passed, N failed"."""
+MB of replies or more, and compares the node's peak resident memory with what it had before."""
 import contextlib
-import os
 import resource
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
+
+pytestmark = pytest.mark.no_sanitizers
 
 MB = 1 << 20
 COUNT = 700
@@ -95,23 +94,17 @@ def try_unread_pipeline(node, control, before, after):
     client.close()
 
 
-def main(program):
-    for count in (1, 3):
-        with nodes.Cluster(program, count) as members:
-            node = members[0] if count == 1 else nodes.follower(members)
-            control = Connection(node)
-            for words in (("SET", "big"), ("SADD", "set"), ("HSET", "hash", "field"),
-                          ("ZADD", "zset", 1), ("XADD", "stream", "*", "field")):
-                control.do(*words, VALUE)
-            try_configured_limit(node, control)
-            try_unread_pipeline(node, control, "SET other 1\r\n" + "GET other\r\n" * 100, "")
-            try_implied_limit(node, control)
-            try_unread_pipeline(node, control, "SET other 1\r\n", "SET big small\r\n")
-            check(nodes.equal_states(members), "all nodes have the same state")
-    return finish()
-
-
-if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    sys.exit(main(sys.argv[1]))
+@pytest.mark.parametrize("count", [pytest.param(1, id="one_node"),
+                                   pytest.param(3, id="follower", marks=pytest.mark.full)])
+def test_replies(count):
+    with nodes.Cluster(build.SERVER, count) as members:
+        node = members[0] if count == 1 else nodes.follower(members)
+        control = Connection(node)
+        for words in (("SET", "big"), ("SADD", "set"), ("HSET", "hash", "field"),
+                      ("ZADD", "zset", 1), ("XADD", "stream", "*", "field")):
+            control.do(*words, VALUE)
+        try_configured_limit(node, control)
+        try_unread_pipeline(node, control, "SET other 1\r\n" + "GET other\r\n" * 100, "")
+        try_implied_limit(node, control)
+        try_unread_pipeline(node, control, "SET other 1\r\n", "SET big small\r\n")
+        check(nodes.equal_states(members), "all nodes have the same state")

@@ -204,7 +204,7 @@ class Writer:
     def __init__(self, library, settings, packages):
         self.library, self.key = library, f"queue:{library}"
         self.acknowledged, self.times, self.errors = [], [], []
-        program = {"redis-py": ["/usr/bin/python3", os.path.join(HERE, "clients", "sentinel.py")],
+        program = {"redis-py": ["/usr/bin/python3", "-P", os.path.join(HERE, "clients", "sentinel.py")],
                    "sidekiq": ["ruby", os.path.join(HERE, "clients", "sentinel.rb")],
                    }.get(library, ["node", os.path.join(packages, "sentinel.mjs")])
         self.process = subprocess.Popen([*program, json.dumps({**settings, "library": library, "key": self.key})],
@@ -234,11 +234,12 @@ class Writer:
 
 class Writers(list):
     """`with Writers(...) as writers:` gives libraries that are already writing. `timeout` is theirs, in seconds.
-    They are given the Sentinel ports of the nodes `known`, by default of all."""
+    They are given the Sentinel ports of the nodes `known`, by default of all. `interval` is the pause after a
+    write, in seconds."""
 
-    def __init__(self, cluster, libraries, packages, timeout, known=None):
+    def __init__(self, cluster, libraries, packages, timeout, known=None, interval=0.01):
         ports = [node.sentinel_tls_port if cluster.tls else node.sentinel[1] for node in known or cluster.nodes]
-        settings = {"sentinels": ports, "tls": cluster.tls, "timeout": timeout, "interval": 0.01,
+        settings = {"sentinels": ports, "tls": cluster.tls, "timeout": timeout, "interval": interval,
                     "sentinel_password": cluster.sentinel_password}
         super().__init__(Writer(library, settings, packages) for library in libraries)
 

@@ -1,20 +1,18 @@
-"""Moves a Redis Cluster of one shard into cluster mode, by its dump and by REPLICAOF.
-
-usage: tests/cluster/replication/test_cluster_migration.py SERVER [VARIABLE]
-  VARIABLE  names another redis-server or valkey-server to move from, instead of Debian's
-
-Ends with "N passed, N failed"."""
+"""Moves a Redis Cluster of one shard into cluster mode, by its dump and by REPLICAOF."""
 import contextlib
 import os
 import shutil
-import sys
 
-from harness import nodes, programs
+import pytest
+
+from harness import build, nodes, programs
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.sentinels import ask
 from harness.waits import await_fact
+
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, programs.with_reference("debian", "redis_8", "valkey")]
 
 KEYS = [f"{{{number % 20}}}{number}" for number in range(200)] + [f"key:{number}" for number in range(100)]
 
@@ -33,9 +31,16 @@ def fill(redis):
     expect({ask(redis, f"SET {key} value") for key in KEYS}, {"+OK"}, "the keys are written")
 
 
-def import_dump(server, redis):
+@pytest.fixture
+def redis(reference):
+    with RedisServer("cluster-enabled yes", "repl-diskless-sync-delay 0", program=reference) as server:
+        fill(server)
+        yield server
+
+
+def test_import_dump(redis):
     expect(ask(redis, "SAVE"), "+OK", "SAVE")
-    cluster = nodes.Cluster(server, 3, ["--cluster-enabled", "yes"])
+    cluster = nodes.Cluster(build.SERVER, 3, ["--cluster-enabled", "yes"])
     os.makedirs(cluster.nodes[0].directory)
     shutil.copy(os.path.join(redis.directory, "dump.rdb"), cluster.nodes[0].directory)
     with cluster as members:
@@ -43,8 +48,8 @@ def import_dump(server, redis):
             expect(keys_by_slot(node), keys_by_slot(redis), "the slots after an import")
 
 
-def replicate(server, redis):
-    with nodes.Cluster(server, 3) as members:
+def test_replicate(redis):
+    with nodes.Cluster(build.SERVER, 3) as members:
         expect(ask(members[0], "REPLICAOF %s %d" % redis.address), "+OK", "REPLICAOF")
         await_fact(lambda: "source_state:streaming" in ask(members[0], "INFO replication"), "the full sync ends")
         expect(ask(redis, f"DEL {KEYS[0]}"), 1, "a last write")
@@ -54,17 +59,3 @@ def replicate(server, redis):
             nodes.await_ok(node, "READONLY")
             expect(keys_by_slot(node), keys_by_slot(redis), "the slots after replication")
         check(nodes.equal_states(members), "equal digests on all nodes")
-
-
-def main(server, variable=None):
-    server = os.environ.get("HAMOK_SERVER") or server
-    program = programs.find_or_skip(variable.removeprefix("HAMOK_").lower()) if variable else "redis-server"
-    with RedisServer("cluster-enabled yes", "repl-diskless-sync-delay 0", program=program) as redis:
-        fill(redis)
-        import_dump(server, redis)
-        replicate(server, redis)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) in (2, 3) else __doc__)

@@ -1,20 +1,20 @@
 """Sentinel clients write all the while: to a Redis, which three nodes follow through the loss of their leader; then to
 those nodes after FAILOVER TO on the Redis; then to the Redis again after FAILOVER TO on the leader.
 
-usage: tests/cluster/replication/test_move_in_and_out.py SERVER PACKAGES_DIRECTORY [VARIABLE]
-  VARIABLE  an environment variable with the path of another Redis or Valkey server; default: Debian's redis-server
-
-Every acknowledged write must be there once, on both sides. Ends with "N passed, N failed"."""
-import os
+Every acknowledged write must be there once, on both sides."""
 import shutil
-import sys
 
-from harness import nodes, packages, sentinels
+import pytest
+
+from harness import build, nodes, packages, programs, sentinels
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
+from harness.replicas import CALM
 from harness.sentinels import NAME, ask
 from harness.waits import wait_until
+
+pytestmark = [pytest.mark.full, pytest.mark.libraries, pytest.mark.no_sanitizers]
 
 TIMEOUT_SECONDS = 30
 # So that Redis does not wait before a full sync, and an election is covered by a partial resync.
@@ -82,20 +82,18 @@ def hand_back(cluster, redis, writers, leader):
     expect(ask(redis, "ROLE")[0], "master", "the Redis is the master again")
 
 
-def main(server, directory, variable=None):
-    program = "redis-server" if variable is None else os.environ.get(variable)
-    if not program:
-        print(f"*** SKIPPED, NOT TESTED: {variable} is not set ***")
-        return packages.SKIPPED
+@programs.with_reference("debian", "redis_8", "valkey")
+def test_move_in_and_out(reference):
+    interval = 0.04 if reference == "redis-server" else 0.01  # The long cases write faster.
     if shutil.which("sidekiq") is None:
         packages.skip("there is no ruby-sidekiq")
-    packages.install(directory)
-    with (RedisServer(*REDIS_SETTINGS, program=program) as redis,
-          sentinels.Cluster(os.environ.get("HAMOK_SERVER") or server) as cluster):
+    packages.install(build.NPM)
+    with (RedisServer(*REDIS_SETTINGS, program=reference) as redis,
+          sentinels.Cluster(build.SERVER, arguments=CALM) as cluster):
         expect(ask(redis, "SET earlier value"), "+OK", "data from before the move")
         wait_until(lambda: ask(cluster.nodes[0], f"REPLICAOF 127.0.0.1 {redis.address[1]}") == "+OK", "REPLICAOF")
         await_master(cluster, redis)
-        with sentinels.Writers(cluster, sentinels.LIBRARIES, directory, TIMEOUT_SECONDS) as writers:
+        with sentinels.Writers(cluster, sentinels.LIBRARIES, build.NPM, TIMEOUT_SECONDS, interval=interval) as writers:
             for node in cluster.nodes:
                 wait_until(lambda: node.ask("GET earlier") == b"$5\r\nvalue\r\n", "the full sync")
             lose_leader(cluster, redis, writers)
@@ -107,10 +105,3 @@ def main(server, directory, variable=None):
             wait_until(lambda: node.ask("GET last") == b"$5\r\nvalue\r\n", "the cluster follows again")
             check_writes(node, acknowledged_so_far(writers), node.address)
         check(nodes.equal_states(cluster.nodes), "equal digests on all nodes")
-        for writer in writers:
-            print(f"{writer.library}: {len(writer.acknowledged)} writes, {len(writer.errors)} refused {writer.errors[:3]}")
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) >= 3 else __doc__)

@@ -1,10 +1,4 @@
-"""Moves a Redis Cluster into Hamok with scripts/move-in.
-
-usage: tests/cluster/replication/test_move_in_cluster.py SERVER [--slow] [VARIABLE]
-  --slow    also runs the cases for the suite `long`
-  VARIABLE  names another redis-server or valkey-server to move from, instead of Debian's
-
-Ends with "N passed, N failed"."""
+"""Moves a Redis Cluster into Hamok with scripts/move-in."""
 import contextlib
 import itertools
 import os
@@ -13,22 +7,22 @@ import re
 import signal
 import ssl
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 
-import cases
-from harness import dataset, nodes, programs, replicas, shards
+import pytest
+
+from harness import build, dataset, nodes, programs, replicas, scope, shards
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.examples import ROOT, Section, Step, check_step, run_in_terminal
+from harness.examples import Section, Step, check_step, run_in_terminal
 from harness.nodes import RedisServer
-from harness.process import die_with_parent
 from harness.redis_cluster import RedisCluster
 from harness.waits import PATIENCE_SECONDS, wait_until
 
-SCRIPT = ROOT / "scripts/move-in"
+pytestmark = [pytest.mark.no_sanitizers, programs.with_reference("debian", "redis_8", "valkey")]
+
+SCRIPT = build.ROOT / "scripts/move-in"
 GUIDE = "docs/start/migrate-from-redis-cluster.md"
 LIBRARY = "#!lua name=moved\nredis.register_function('answer', function() return 42 end)"
 # Runs the script, but stops before it sends a command that matches a pattern, until its standard input ends.
@@ -56,7 +50,7 @@ class Operator(contextlib.ExitStack):
 
     def __init__(self, **variables):
         super().__init__()
-        self.directory = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="hamok-test-")))
+        self.directory = pathlib.Path(scope.directory())
         self.environment = {name: value for name, value in os.environ.items() if not name.endswith("_AUTH")} | variables
 
     def start(self, *arguments, program=(SCRIPT,)):
@@ -91,8 +85,8 @@ def follow(source, groups):
     return ["follow", "--from", address(source.masters[0]), *(address(group[0]) for group in groups)]
 
 
-def new_groups(server, sizes, arguments=()):
-    return shards.Shards(server, sizes, arguments, meet=False)
+def new_groups(sizes, arguments=()):
+    return shards.Shards(build.SERVER, sizes, arguments, meet=False)
 
 
 def key_of(source, index):
@@ -122,7 +116,12 @@ class Writer(threading.Thread):
     def __init__(self, source, name):
         super().__init__(name=name, daemon=True)
         self.client, self.acknowledged, self.last_reply = shards.Client(source.servers), [], None
+        self.stopped = threading.Event()
         self.start()
+
+    def stop(self):
+        self.stopped.set()
+        self.join()
 
     def run(self):
         deadline = time.monotonic() + 4 * PATIENCE_SECONDS
@@ -133,7 +132,8 @@ class Writer(threading.Thread):
                 if shards.is_error(self.last_reply):
                     return
                 self.acknowledged.append((key, str(number)))
-            time.sleep(0.001)  # limits the load
+            if self.stopped.wait(0.004):  # limits the load
+                return
 
     def await_writes(self):
         """Returns how many writes were acknowledged by then."""
@@ -142,12 +142,15 @@ class Writer(threading.Thread):
         return wanted
 
 
-def under_load(server, program):
+@pytest.mark.full
+def test_under_load(reference):
     """One master dies, another becomes a replica, and a group loses the leader that the script was given."""
-    with RedisCluster(3, 1, program) as source, new_groups(server, [3, 1, 1]) as groups, Operator() as operator:
+    with RedisCluster(3, 1, reference) as source, new_groups([3, 1, 1]) as groups, Operator() as operator:
         for master in source.masters:
             source.do(master, "FUNCTION", "LOAD", LIBRARY)
         writers = [Writer(source, name) for name in ("first", "second")]
+        for writer in writers:
+            operator.callback(writer.stop)
         writers[0].await_writes()
         groups[0].sort(key=lambda node, leader=groups[0].leader(): node is not leader)
         operator.succeeds(*follow(source, groups))
@@ -184,8 +187,9 @@ def changed(source, server, change, undo):
     assert not shards.is_error(reply := source.do(server, *undo)), reply
 
 
-def bad_setups(server, program):
-    with RedisCluster(2, 0, program) as source, new_groups(server, [1, 1]) as groups, Operator() as operator:
+@pytest.mark.full
+def test_bad_setups(reference):
+    with RedisCluster(2, 0, reference) as source, new_groups([1, 1]) as groups, Operator() as operator:
         (first, second), (one, other) = source.masters, (group[0] for group in groups)
         command = follow(source, groups)
         for text, arguments in (
@@ -207,7 +211,7 @@ def bad_setups(server, program):
             with changed(source, node, change, undo):
                 operator.refuses(text, *command)
         for text, mode in (("only 100 of the source's 16384 slots", "yes"), ("is not in cluster mode", "no")):
-            with RedisServer(f"cluster-enabled {mode}", program=program) as single:
+            with RedisServer(f"cluster-enabled {mode}", program=reference) as single:
                 shards.do(single, "CLUSTER", "ADDSLOTSRANGE", 0, 99)
                 operator.refuses(text, "follow", "--from", address(single), address(one))
         check(not (operator.directory / "move-in.json").exists(), "no refusal leaves a state file")
@@ -222,8 +226,9 @@ def give_empty_slot(source, slot, target):
     source.do(target, "CLUSTER", "BUMPEPOCH")
 
 
-def resharding(server, program):
-    with RedisCluster(2, 0, program) as source, new_groups(server, [1, 1]) as groups, Operator() as operator:
+@pytest.mark.long
+def test_resharding(reference):
+    with RedisCluster(2, 0, reference) as source, new_groups([1, 1]) as groups, Operator() as operator:
         first, second = source.masters
         write_to_each(source, "early")
         source.do(second, "ACL", "SETUSER", "application")
@@ -243,8 +248,9 @@ def resharding(server, program):
         expect([group.do("GET", key_of(source, index)) for index, group in enumerate(groups)], ["late"] * 2, "the keys")
 
 
-def interruptions(server, program):
-    with RedisCluster(2, 0, program) as source, new_groups(server, [1, 1]) as groups, Operator() as operator:
+@pytest.mark.full
+def test_interruptions(reference):
+    with RedisCluster(2, 0, reference) as source, new_groups([1, 1]) as groups, Operator() as operator:
         second, (one, other) = address(source.masters[1]), (address(group[0]) for group in groups)
         operator.start_until(f"{other} REPLICAOF", *follow(source, groups)).kill()
         operator.succeeds(*follow(source, groups))
@@ -279,8 +285,9 @@ def interruptions(server, program):
         expect(source.do(source.masters[1], "SET", key_of(source, 1), "back"), "+OK", "the source after abort --force")
 
 
-def guide(server, program):
-    with RedisCluster(3, 0, program) as source, new_groups(server, [1, 1, 1]) as groups, Operator() as operator:
+@pytest.mark.full
+def test_guide(reference):
+    with RedisCluster(3, 0, reference) as source, new_groups([1, 1, 1]) as groups, Operator() as operator:
         (operator.directory / "hamok-move-in").symlink_to(SCRIPT)
         environment = operator.environment | {"PATH": f"{operator.directory}:{os.environ['PATH']}"}
         ports = dict(zip(("6379", "6380", "6381", "7001", "7004", "7007"),
@@ -300,8 +307,9 @@ def guide(server, program):
         expect({group.do("AUTH", "application", "secret") for group in groups}, {"+OK"}, "the user")
 
 
-def failover_during_the_pause(server, program):
-    with RedisCluster(3, 1, program) as source, new_groups(server, [1, 1, 1]) as groups, Operator() as operator:
+@pytest.mark.long
+def test_failover_during_the_pause(reference):
+    with RedisCluster(3, 1, reference) as source, new_groups([1, 1, 1]) as groups, Operator() as operator:
         operator.succeeds(*follow(source, groups))
         write_to_each(source, "early")
         process = operator.start_until(r"\S+ CONFIG SET", "cut-over", "--max-pause", PATIENCE_SECONDS)
@@ -319,14 +327,14 @@ def failover_during_the_pause(server, program):
 
 
 def restart_of(server):
-    server.process.kill()
-    server.process.wait()
-    server.process = subprocess.Popen(server.process.args, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
+    server.kill()
+    server.start()
     server.__enter__()
 
 
-def restarted_masters(server, program):
-    with RedisCluster(3, 1, program) as source, new_groups(server, [1, 1, 1]) as groups, Operator() as operator:
+@pytest.mark.long
+def test_restarted_masters(reference):
+    with RedisCluster(3, 1, reference) as source, new_groups([1, 1, 1]) as groups, Operator() as operator:
         write_to_each(source, "early")
         operator.succeeds(*follow(source, groups))
         # Without watch, a group reconnects to its former master, which comes back without its data.
@@ -347,14 +355,15 @@ def restarted_masters(server, program):
         check(shards.is_error(write_to_each(source, "late")[0], "-NOREPLICAS"), "the fence survives a restart")
 
 
-def passwords_and_tls(server, program):
+@pytest.mark.long
+def test_passwords_and_tls(reference):
     with Operator(SOURCE_AUTH="old", REDISCLI_AUTH="new") as operator:
-        subprocess.run([ROOT / "scripts/certificates", operator.directory], check=True, capture_output=True)
+        subprocess.run([build.ROOT / "scripts/certificates", operator.directory], check=True, capture_output=True)
         files = {"tls-cert-file": "server.crt", "tls-key-file": "server.key", "tls-ca-cert-file": "ca.crt"}
         lines = [f"{name} {operator.directory / file}" for name, file in files.items()] + ["tls-replication yes"]
         source = operator.enter_context(RedisCluster(
-            2, 0, program, "old", lambda: [*lines, "tls-cluster yes", f"tls-port {nodes.free_port([])}"]))
-        started = new_groups(server, [1, 1], [word for line in lines for word in f"--{line}".split()])
+            2, 0, reference, "old", lambda: [*lines, "tls-cluster yes", f"tls-port {nodes.free_port([])}"]))
+        started = new_groups([1, 1], [word for line in lines for word in f"--{line}".split()])
         ports = [nodes.free_port([]) for _ in started.groups]
         for group, port in zip(started.groups, ports):
             group[0].command += ["--tls-port", str(port)]
@@ -385,36 +394,22 @@ def passwords_and_tls(server, program):
         check(not re.search(r'"(old|new)"', (operator.directory / "move-in.json").read_text()), "no stored password")
 
 
-def one_master(server, program):
-    with RedisCluster(1, 0, program) as source, new_groups(server, [3]) as groups, Operator() as operator:
+@pytest.mark.long
+def test_one_master(reference):
+    with RedisCluster(1, 0, reference) as source, new_groups([3]) as groups, Operator() as operator:
         write_to_each(source, "early")
         operator.succeeds(*follow(source, groups))
         operator.succeeds("cut-over")
         check_moved(source, groups)
 
 
-def standalone_addresses(server, program):
+@pytest.mark.long
+def test_standalone_addresses(reference):
     """The groups are named by ports that hide cluster mode."""
-    with (RedisCluster(2, 0, program) as source, shards.Shards(server, [1, 1], meet=False, standalone=True) as groups,
-          Operator() as operator):
+    with (RedisCluster(2, 0, reference) as source,
+          shards.Shards(build.SERVER, [1, 1], meet=False, standalone=True) as groups, Operator() as operator):
         write_to_each(source, "early")
         operator.succeeds("follow", "--from", address(source.masters[0]),
                           *("%s:%d" % group[0].standalone for group in groups))
         operator.succeeds("cut-over")
         check_moved(source, groups)
-
-
-CASES = [under_load, guide, interruptions, bad_setups]
-SLOW_CASES = [resharding, failover_during_the_pause, restarted_masters, passwords_and_tls, one_master,
-              standalone_addresses]
-
-
-def main(server, *options):
-    server = os.path.abspath(os.environ.get("HAMOK_SERVER") or server)
-    variable = next((option for option in options if option != "--slow"), None)
-    program = programs.find_or_skip(variable.removeprefix("HAMOK_").lower()) if variable else "redis-server"
-    return cases.run(CASES + SLOW_CASES * ("--slow" in options), server, program, at_once=3)
-
-
-if __name__ == "__main__":
-    sys.exit(main(*cases.ARGUMENTS) if cases.ARGUMENTS else __doc__)

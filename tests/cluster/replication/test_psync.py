@@ -1,44 +1,28 @@
-"""Redis replicas and redis-cli behind Hamok: backups, full and partial sync, limits and FAILOVER.
-
-usage: tests/cluster/replication/test_psync.py SERVER [--replica VARIABLE] [TEST ...]
-  TEST       a name such as partial_sync; default: all
-  VARIABLE   an environment variable with the path of a newer Redis or Valkey; default: Debian's redis-server
-Ends with "N passed, N failed"."""
-import argparse
+"""Redis replicas and redis-cli behind Hamok: backups, full and partial sync, limits and FAILOVER."""
 import contextlib
 import os
 import pathlib
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 
-from harness import dataset, nodes
+import pytest
+
+from harness import build, dataset, nodes, programs, scope
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.examples import ROOT
 from harness.nodes import RedisServer
 from harness.process import suspend
-from harness.replicas import Replica, Stream, await_log, check_same_data, info, server_program
+from harness.replicas import CALM, Replica, Stream, await_log, check_same_data, info
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-PARSER = argparse.ArgumentParser()
-PARSER.add_argument("server")
-PARSER.add_argument("--replica")
-PARSER.add_argument("tests", nargs="*")
-OPTIONS = PARSER.parse_intermixed_args()
-SERVER = os.path.abspath(os.environ.get("HAMOK_SERVER") or OPTIONS.server)
-PROGRAM = server_program(OPTIONS.replica)
+with_each_reference = programs.with_reference("debian", "redis_8", "valkey")
 
 LIBRARY = "#!lua name=library\nredis.register_function('one', function() return 1 end)"
 YEAR_2100_MS = 4102444800000
 MEGABYTE = 1 << 20
 TRANSFERS_MAX = 8
-
-
-def replica_of(node, *lines):
-    return Replica(node, *lines, program=PROGRAM)
 
 
 def fill(client):
@@ -71,7 +55,7 @@ def loaded_by_redis(rdb):
 
 @contextlib.contextmanager
 def restored(rdb):
-    cluster = nodes.Cluster(SERVER, 1)
+    cluster = nodes.Cluster(build.SERVER, 1)
     directory = pathlib.Path(cluster.nodes[0].directory)
     directory.mkdir()
     (directory / "dump.rdb").write_bytes(rdb)
@@ -96,8 +80,9 @@ def await_online(node, replica):
 
 # --- redis-cli --------------------------------------------------------------------------------
 
+@pytest.mark.threaded
 def test_backups():
-    with nodes.Cluster(SERVER, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3, CALM) as cluster:
         writer, follower = Connection(nodes.leader(cluster)), nodes.follower(cluster)
         fill(writer)
         writer.ask("ACL SETUSER backup on >secret +sync +replconf")
@@ -127,7 +112,10 @@ def test_backups():
         check(redis_cli(follower, "--rdb", os.devnull).returncode != 0, "a corrupt snapshot is no backup")
         await_log(follower, "its checksum is wrong")
 
-    with nodes.Cluster(SERVER, 1, ["--rename-command", "ACL", "renamed"]) as (node,):
+
+@pytest.mark.threaded
+def test_backup_with_renamed_acl():
+    with nodes.Cluster(build.SERVER, 1, ["--rename-command", "ACL", "renamed"]) as (node,):
         Connection(node).ask("renamed SETUSER backup on >secret +sync +replconf")
         expect([b"hamok-users" in download(node, "--rdb", *login)
                 for login in ([], ["--user", "backup", "--pass", "secret"])], [True, False], "with ACL renamed")
@@ -163,8 +151,9 @@ def check_positions(node, client, replid, offset):
     check("'get'" in info(client)["repl_last_replica_error"], "INFO has the reason")
 
 
+@pytest.mark.threaded
 def test_protocol():
-    with nodes.Cluster(SERVER, 1, ["--repl-backlog-size", "20mb"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--repl-backlog-size", "20mb"]) as (node,):
         check_handshake(node)
         client, stream = Connection(node), Stream(node)
         stream.ask("REPLCONF listening-port 7 ip-address replica.example")
@@ -191,40 +180,47 @@ def test_protocol():
         check(stream.ends(), "the replica is killed")
         check_positions(node, client, replid, int(offset))
 
-        with subprocess.Popen(["stdbuf", "-oL", "redis-cli", "-p", str(node.address[1]), "--replica"],
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as cli:
-            check(any("SYNC done" in line for line in cli.stdout), "redis-cli --replica attaches")
+        command = ["timeout", str(PATIENCE_SECONDS), "stdbuf", "-oL", "redis-cli", "-p", str(node.address[1])]
+        with subprocess.Popen([*command, "--replica"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True) as cli:
+            # The first text is that of redis-cli 7.0.
+            check(any("SYNC done" in line or "Full resync done" in line for line in cli.stdout),
+                  "redis-cli --replica attaches")
             client.ask("INCRBYFLOAT a 0.5")
             check(any('"a","1.5"' in line for line in cli.stdout), "redis-cli --replica prints effects")
-            cli.kill()
+            cli.terminate()
 
 
-def test_wait():
-    for size in (1, 3):
-        with nodes.Cluster(SERVER, size) as cluster:
-            leader = nodes.leader(cluster)
-            client, stream = Connection(leader), Stream(leader)
-            stream.full_sync()
-            # INFO lists the other members as replicas too.
-            await_fact(lambda: client.ask("INFO replication").count("state=online") == size, "the transfer has ended")
-            client.ask("SET a 1")
-            end = info(client)["master_repl_offset"]
-            client.send("WAIT", size, 0)
-            expect([stream.command()[0], stream.command()], ["SET", ["REPLCONF", "GETACK", "*"]], "WAIT sends GETACK")
-            stream.send("REPLCONF", "ACK", end)
-            expect(client.read(), size, "WAIT counts the replica after the members")
-            client.ask("SET a 2")
-            check(client.do("WAIT", size, 20) < size, "but not before it has acknowledged")
-            if size > 1:
-                with stopped(nodes.follower(cluster)):
-                    client.ask("SET a 3")
-                    stream.send("REPLCONF", "ACK", info(client)["master_repl_offset"])
-                    check(client.ask("WAIT 2 50") == 1 or info(client)["connected_slaves"] == "2",
-                          "and not in place of a member that INFO still lists")
+@pytest.mark.full
+@pytest.mark.heavy
+@pytest.mark.parametrize("size", [1, 3])
+def test_wait(size):
+    with nodes.Cluster(build.SERVER, size) as cluster:
+        leader = nodes.leader(cluster)
+        client, stream = Connection(leader), Stream(leader)
+        stream.full_sync()
+        # INFO lists the other members as replicas too.
+        await_fact(lambda: client.ask("INFO replication").count("state=online") == size, "the transfer has ended")
+        client.ask("SET a 1")
+        end = info(client)["master_repl_offset"]
+        client.send("WAIT", size, 0)
+        expect([stream.command()[0], stream.command()], ["SET", ["REPLCONF", "GETACK", "*"]], "WAIT sends GETACK")
+        stream.send("REPLCONF", "ACK", end)
+        expect(client.read(), size, "WAIT counts the replica after the members")
+        client.ask("SET a 2")
+        check(client.do("WAIT", size, 20) < size, "but not before it has acknowledged")
+        if size > 1:
+            with stopped(nodes.follower(cluster)):
+                client.ask("SET a 3")
+                stream.send("REPLCONF", "ACK", info(client)["master_repl_offset"])
+                check(client.ask("WAIT 2 50") == 1 or info(client)["connected_slaves"] == "2",
+                      "and not in place of a member that INFO still lists")
 
 
+@pytest.mark.full
+@pytest.mark.heavy
 def test_output_limit():
-    with nodes.Cluster(SERVER, 1, ["--client-output-buffer-limit", "replica 1mb 0 0"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--client-output-buffer-limit", "replica 1mb 0 0"]) as (node,):
         client, stuck = Connection(node), Stream(node)
         stuck.full_sync()
         for _ in range(40):
@@ -264,16 +260,20 @@ def check_new_feature_during_transfer(node, client):
     expect(stream.file.read(1), b"", "the replica is disconnected before a command that it would skip")
 
 
+@pytest.mark.full
+@pytest.mark.heavy
 def test_slow_transfers():
-    with nodes.Cluster(SERVER, 1, ["--rdbcompression", "no"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--rdbcompression", "no"]) as (node,):
         client = Connection(node)
         client.do("SETRANGE", "larger-than-socket-buffers", 16 * MEGABYTE, "x")
         check_transfer_limit(node, client)
         check_new_feature_during_transfer(node, client)
 
 
+@pytest.mark.full
+@pytest.mark.heavy
 def test_unsynced_restart():
-    with nodes.Cluster(SERVER, 1, ["--appendonly", "yes", "--appendfsync", "everysec"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--appendonly", "yes", "--appendfsync", "everysec"]) as (node,):
         replid, offset = Stream(node).full_sync()
         for stop, reply in ((signal.SIGTERM, "+CONTINUE"), (signal.SIGKILL, "+FULLRESYNC")):
             node.process.send_signal(stop)
@@ -285,13 +285,16 @@ def test_unsynced_restart():
 
 # --- real replicas ----------------------------------------------------------------------------
 
-def test_partial_sync():
-    with nodes.Cluster(SERVER, 3) as cluster:
+@pytest.mark.full
+@pytest.mark.heavy
+@with_each_reference
+def test_partial_sync(reference):
+    with nodes.Cluster(build.SERVER, 3, CALM) as cluster:
         first, leader = nodes.follower(cluster), nodes.leader(cluster)
         (other,) = (node for node in cluster if node not in (first, leader))
         client = Connection(first)
         fill(client)
-        with replica_of(first) as replica:
+        with Replica(first, program=reference) as replica:
             await_online(first, replica)
             for line in ("SELECT 3", "SPOP set", "SET brief value PX 1"):
                 client.ask(line)
@@ -327,14 +330,17 @@ def check_tool_gets_everything(node, client):
     expect(client.ask("FAILOVER TO 127.0.0.1 9"), "-ERR FAILOVER requires connected replicas.", "a tool is no target")
 
 
-def test_field_expiry():
-    with nodes.Cluster(SERVER, 1) as (node,), replica_of(node) as replica:
+@pytest.mark.full
+@pytest.mark.heavy
+@with_each_reference
+def test_field_expiry(reference):
+    with nodes.Cluster(build.SERVER, 1) as (node,), Replica(node, program=reference) as replica:
         client = Connection(node)
         await_online(node, replica)
         fill(client)
         check_same_data(node, replica, "before a field has an expiry")
         client.ask(f"HPEXPIREAT hash {YEAR_2100_MS} FIELDS 1 f")
-        if OPTIONS.replica is None:
+        if programs.redis_version(reference) < (7, 4):
             await_log(node, f"Disconnected replica 127.0.0.1:{replica.address[1]}: the data has hash fields with")
             check("hash fields with" in client.do("FAILOVER", "TO", *replica.address), "FAILOVER names the reason")
             check("hash fields with" in refusal_of_old_server(node), "a full sync is refused")
@@ -345,16 +351,18 @@ def test_field_expiry():
         await_fact(lambda: field_expiry(replica.connection) == [YEAR_2100_MS], "the stream has the expiry")
         client.ask("SELECT 3")
         client.ask("SADD set before")
-        with replica_of(node) as second:
+        with Replica(node, program=reference) as second:
             await_online(node, second)
             client.ask("SADD set after")
             check_same_data(node, second, "a full sync with field expiry")
             expect(field_expiry(second.connection), [YEAR_2100_MS], "the RDB file has the expiry")
 
 
-def test_lowered_stream_id():
+@pytest.mark.long
+@with_each_reference
+def test_lowered_stream_id(reference):
     """Redis 8 and Valkey refuse an XSETID below a deleted entry, and would then refuse the XADD too."""
-    with nodes.Cluster(SERVER, 1) as (node,), replica_of(node) as replica:
+    with nodes.Cluster(build.SERVER, 1) as (node,), Replica(node, program=reference) as replica:
         client = Connection(node)
         await_online(node, replica)
         for line in ("XADD stream 1-0 f v", "XADD stream 9-0 f v", "XDEL stream 9-0", "XGROUP CREATE stream group 0",
@@ -367,29 +375,32 @@ def test_lowered_stream_id():
         expect(replica.errors(), {}, "the replica's errors")
 
 
-def test_valkey_library():
+@pytest.mark.full
+@pytest.mark.heavy
+@with_each_reference
+@pytest.mark.parametrize("command", ["LOAD", "RESTORE"])
+def test_valkey_library(reference, command):
     reason = "a function library that uses the name server"
     library = "#!lua name=valkey\nserver.register_function{function_name='two', callback=function() return 2 end, " \
               "flags={'no-writes'}}"
-    for command in ("LOAD", "RESTORE"):
-        with nodes.Cluster(SERVER, 1) as (node,):
-            client = Connection(node)
-            client.do("FUNCTION", "LOAD", library)
-            check(reason in refusal_of_old_server(node), "a full sync is refused")
-            dump = redis_cli(node, "FUNCTION", "DUMP").stdout.removesuffix(b"\n")
-            client.ask("FUNCTION FLUSH")
-            with replica_of(node) as replica:
-                await_online(node, replica)
-                fill(client)
-                check_same_data(node, replica, "with a library that uses the name redis")
-                redis_cli(node, "-x", "FUNCTION", command, stdin=library.encode() if command == "LOAD" else dump)
-                if "valkey_version" in info(replica.connection, "server"):
-                    await_fact(lambda: replica.connection.ask("FCALL_RO two 0") == 2, "Valkey loads the library")
-                    continue
-                await_log(node, f"Disconnected replica 127.0.0.1:{replica.address[1]}: the data has {reason}")
-                client.ask("FUNCTION DELETE valkey")
-                await_online(node, replica)
-                check_same_data(node, replica, "after the library was deleted")
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        client = Connection(node)
+        client.do("FUNCTION", "LOAD", library)
+        check(reason in refusal_of_old_server(node), "a full sync is refused")
+        dump = redis_cli(node, "FUNCTION", "DUMP").stdout.removesuffix(b"\n")
+        client.ask("FUNCTION FLUSH")
+        with Replica(node, program=reference) as replica:
+            await_online(node, replica)
+            fill(client)
+            check_same_data(node, replica, "with a library that uses the name redis")
+            redis_cli(node, "-x", "FUNCTION", command, stdin=library.encode() if command == "LOAD" else dump)
+            if "valkey_version" in info(replica.connection, "server"):
+                await_fact(lambda: replica.connection.ask("FCALL_RO two 0") == 2, "Valkey loads the library")
+                return
+            await_log(node, f"Disconnected replica 127.0.0.1:{replica.address[1]}: the data has {reason}")
+            client.ask("FUNCTION DELETE valkey")
+            await_online(node, replica)
+            check_same_data(node, replica, "after the library was deleted")
 
 
 def refusal_of_old_server(node):
@@ -408,11 +419,13 @@ class Writer(threading.Thread):
         super().__init__(daemon=True)
         self.client, self.acknowledged, self.refusal = Connection(node), 0, None
         self.start()
+        scope.on_exit(self.join, PATIENCE_SECONDS)
 
     def run(self):
-        while isinstance(reply := self.client.do("RPUSH", "numbers", self.acknowledged), int):
-            self.acknowledged += 1
-        self.refusal = reply
+        with contextlib.suppress(ConnectionError):  # A failed case kills the node.
+            while isinstance(reply := self.client.do("RPUSH", "numbers", self.acknowledged), int):
+                self.acknowledged += 1
+            self.refusal = reply
 
 
 def await_no_failover(client):
@@ -452,10 +465,13 @@ def check_aborted_failovers(node, replica):
     await_online(node, replica)
 
 
-def test_failover():
-    with nodes.Cluster(SERVER, 3) as cluster:
+@pytest.mark.full
+@pytest.mark.heavy
+@with_each_reference
+def test_failover(reference):
+    with nodes.Cluster(build.SERVER, 3, CALM) as cluster:
         node = nodes.follower(cluster)
-        with replica_of(node) as replica:
+        with Replica(node, program=reference) as replica:
             await_online(node, replica)
             check_aborted_failovers(node, replica)
             client, writer = Connection(node), Writer(nodes.leader(cluster))
@@ -483,8 +499,10 @@ def test_failover():
             expect(syncs(leader), (0, 1), "with a partial sync")
 
 
-def test_forced_failover():
-    with nodes.Cluster(SERVER, 1) as (node,), replica_of(node) as replica:
+@pytest.mark.long
+@with_each_reference
+def test_forced_failover(reference):
+    with nodes.Cluster(build.SERVER, 1) as (node,), Replica(node, program=reference) as replica:
         client = Connection(node)
         await_online(node, replica)
         with stopped(replica):
@@ -498,9 +516,10 @@ def test_forced_failover():
 
 # --- tests that take longer -------------------------------------------------------------------
 
+@pytest.mark.long
 def test_timers():
     options = ["--repl-ping-replica-period", "1", "--repl-backlog-ttl", "2", "--repl-timeout", "4"]
-    with nodes.Cluster(SERVER, 1, options) as (node,):
+    with nodes.Cluster(build.SERVER, 1, options) as (node,):
         client, stream = Connection(node), Stream(node)
         stream.full_sync()
         for _ in range(5):  # longer than the TTL and the timeout
@@ -511,8 +530,9 @@ def test_timers():
         await_fact(lambda: info(client)["repl_backlog_active"] == "0", "the stream ends without replicas")
 
 
+@pytest.mark.long
 def test_partition():
-    with nodes.Cluster(SERVER, 3, ["--raft-unsealed-timeout", "1000"]) as cluster:
+    with nodes.Cluster(build.SERVER, 3, ["--raft-unsealed-timeout", "1000"]) as cluster:
         for choose in (nodes.follower, nodes.leader):
             node = choose(cluster)
             stream = Stream(node)
@@ -528,11 +548,13 @@ def test_partition():
             expect(Stream(node).psync(replid, offset + 1), "+CONTINUE", "after the partition")
 
 
-def test_installed_snapshot():
+@pytest.mark.long
+@with_each_reference
+def test_installed_snapshot(reference):
     options = ["--raft-log-retain", "0", "--raft-snapshot-log-min", "1mb", "--raft-log-memory", "1mb"]
-    with nodes.Cluster(SERVER, 3, options) as cluster:
+    with nodes.Cluster(build.SERVER, 3, options) as cluster:
         node, client = nodes.follower(cluster), Connection(nodes.leader(cluster))
-        with replica_of(node) as replica:
+        with Replica(node, program=reference) as replica:
             await_online(node, replica)
             with stopped(node):
                 for number in range(160):
@@ -543,14 +565,16 @@ def test_installed_snapshot():
             check_same_data(node, replica, "after a snapshot was installed")
 
 
-def test_writes_during_full_sync():
+@pytest.mark.long
+@with_each_reference
+def test_writes_during_full_sync(reference):
     # Compressing random values gains nothing, and takes minutes under TSan.
-    with nodes.Cluster(SERVER, 1, ["--rdbcompression", "no"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--rdbcompression", "no"]) as (node,):
         client = Connection(node)
         for number in range(40):
             client.do("SET", f"key{number}", os.urandom(MEGABYTE // 2).hex())
         writer = Writer(node)
-        with replica_of(node) as first, replica_of(node) as second:
+        with Replica(node, program=reference) as first, Replica(node, program=reference) as second:
             for replica in (first, second):
                 await_online(node, replica)
             client.ask("SET numbers stop")
@@ -560,37 +584,22 @@ def test_writes_during_full_sync():
             expect(syncs(node), (2, 0), "one full sync each")
 
 
-def test_tls_and_users():
+@pytest.mark.long
+@with_each_reference
+def test_tls_and_users(reference):
     with tempfile.TemporaryDirectory(prefix="hamok-test-") as folder:
-        subprocess.run([ROOT / "scripts/certificates", folder, "localhost"], check=True)
+        subprocess.run([build.ROOT / "scripts/certificates", folder, "localhost"], check=True)
         files = {"tls-cert-file": "localhost.crt", "tls-key-file": "localhost.key", "tls-ca-cert-file": "ca.crt"}
         lines, port = [f"{name} {folder}/{file}" for name, file in files.items()], nodes.free_port([])
         options = [word for line in (*lines, f"tls-port {port}") for word in f"--{line}".split()]
-        with nodes.Cluster(SERVER, 1, options) as (node,):
+        with nodes.Cluster(build.SERVER, 1, options) as (node,):
             client = Connection(node)
             client.ask("ACL SETUSER replica on >secret +psync +replconf +ping")
             client.do("SET", "large", os.urandom(4 * MEGABYTE).hex())
-            with replica_of(node, *lines, "tls-replication yes", f"replicaof 127.0.0.1 {port}", "masteruser replica",
-                            "masterauth secret") as replica:
+            with Replica(node, *lines, "tls-replication yes", f"replicaof 127.0.0.1 {port}", "masteruser replica",
+                         "masterauth secret", program=reference) as replica:
                 await_fact(replica.is_linked, "the replica connects over TLS")
                 client.do("SET", "larger", os.urandom(5 * MEGABYTE).hex())
                 check_same_data(node, replica, "over TLS")
                 client.ask("ACL DELUSER replica")
                 await_fact(lambda: not replica.is_linked(), "the replica of a deleted user is disconnected")
-
-
-TESTS = {test.__name__.removeprefix("test_"): test for test in (
-    test_backups, test_protocol, test_wait, test_output_limit, test_slow_transfers, test_unsynced_restart,
-    test_partial_sync, test_field_expiry, test_lowered_stream_id, test_valkey_library, test_failover,
-    test_forced_failover, test_timers, test_partition, test_installed_snapshot, test_writes_during_full_sync,
-    test_tls_and_users)}
-
-
-def main():
-    for name in OPTIONS.tests or TESTS:
-        TESTS[name]()
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

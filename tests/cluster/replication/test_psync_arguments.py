@@ -1,21 +1,17 @@
 """A real replica holds the same data after writes whose numbers, ranges, IDs and options have unusual forms.
 
-Each argument that begins with "?" is replaced by each spelling in turn.
-
-usage: tests/cluster/replication/test_psync_arguments.py SERVER [--replica VARIABLE]
-  VARIABLE   an environment variable with the path of a newer Redis or Valkey; default: Debian's redis-server
-Ends with "N passed, N failed"."""
-import argparse
-import os
+Each argument that begins with "?" is replaced by each spelling in turn."""
 import re
-import sys
 
-from harness import nodes, references
+import pytest
+
+from harness import build, nodes, programs, references
 from harness.checks import check
 from harness.connection import Connection
-from harness.replicas import Comparer, Replica, server_program
+from harness.replicas import Comparer, Replica
 from harness.waits import await_fact
 
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers]
 
 SPELLINGS = [
     "", " ", " 1", "1 ", "\t1", "\n1", "1\0", "+1", "01", "-0", "+0", "00", "0", "-1", "2", "--1", "1_0",
@@ -102,25 +98,16 @@ def run(node, replica, commands):
                 continue
             found, errors = comparer.differences(), replica.errors()
             check(not found and not errors, f"{[word[:40] for word in words]}: {errors or found[:1]}")
-            replica.connection.ask("CONFIG RESETSTAT")
             sender.reset()
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("server")
-    parser.add_argument("--replica")
-    options = parser.parse_args()
-    program = server_program(options.replica)
-    server = os.path.abspath(os.environ.get("HAMOK_SERVER") or options.server)
-    with nodes.Cluster(server, 1) as (node,), Replica(node, program=program) as replica:
+@pytest.mark.starts_first
+@programs.with_reference("debian", "redis_8", "valkey")
+def test_spellings(reference):
+    with nodes.Cluster(build.SERVER, 1) as (node,), Replica(node, program=reference) as replica:
         await_fact(replica.is_linked, "the replica connects")
         is_redis_8 = references.identify(replica.address)[0] is references.REDIS_8
         if is_redis_8:  # It stores ENTRIESREAD differently.
             nodes.await_ok(node, "CONFIG SET redis-compatibility 8")
-        run(node, replica, COMMANDS + (REDIS_8_COMMANDS if is_redis_8 else ""))
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        is_redis_8_8 = is_redis_8 and programs.redis_version(reference) >= (8, 8)
+        run(node, replica, COMMANDS + (REDIS_8_COMMANDS if is_redis_8_8 else ""))

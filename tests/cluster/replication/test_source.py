@@ -1,36 +1,28 @@
-"""A cluster follows a real Redis with REPLICAOF, and takes over from it.
-
-usage: tests/cluster/replication/test_source.py SERVER [--source VARIABLE] [--slow] [CASE...]
-  VARIABLE   an environment variable with the path of another Redis or Valkey; default: Debian's redis-server
-  --slow     also the cases that take long: a real Sentinel, TLS, maxmemory and a rejoining node
-Ends with "N passed, N failed"."""
-import argparse
+"""A cluster follows a real Redis with REPLICAOF, and takes over from it."""
 import contextlib
 import os
 import pathlib
 import socket
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, programs, scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.replicas import await_log, info, server_program
+from harness.replicas import CALM, await_log, info
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+with_each_reference = programs.with_reference("debian", "redis_6", "redis_8", "valkey")
+
 READ_ONLY = "-READONLY You can't write against a read only replica."
-# A loaded machine must not cause an election that the test did not ask for.
-CALM = ["--raft-election-timeout", "2000", "--raft-heartbeat-interval", "50"]
 
 
-def start_source(options, *lines):
-    return RedisServer("repl-diskless-sync-delay 0", "repl-backlog-size 16mb", "hz 100", *lines,
-                       program=options.program)
+def start_source(program, *lines):
+    return RedisServer("repl-diskless-sync-delay 0", "repl-backlog-size 16mb", "hz 100", *lines, program=program)
 
 
 def await_info(connection, text=None, **wanted):
@@ -71,11 +63,13 @@ class Pusher(threading.Thread):
         self.connection, self.count = Connection(server), 0
         self.connection.ask("SELECT 3")
         self.start()
+        scope.on_exit(self.join, PATIENCE_SECONDS)
 
     def run(self):
         try:
             while isinstance(self.connection.do("RPUSH", "pushed", self.count), int):
                 self.count += 1
+                time.sleep(0.002)  # limits the load
         except ConnectionError:
             pass
 
@@ -84,8 +78,9 @@ class Pusher(threading.Thread):
         await_fact(lambda: self.count >= wanted, "the source takes writes")
 
 
-def failover_after_a_leader_change(options):
-    with start_source(options, "repl-diskless-sync yes") as redis, nodes.Cluster(options.server, 3) as cluster:
+@with_each_reference
+def test_failover_after_a_leader_change(reference):
+    with start_source(reference, "repl-diskless-sync yes") as redis, nodes.Cluster(build.SERVER, 3, CALM) as cluster:
         source = Connection(redis)
         source.do("EVAL", "for i = 1, 20000 do redis.call('set', 'key' .. i, i, 'ex', 1000) end", 0)
         pusher = Pusher(redis)
@@ -128,8 +123,9 @@ def failover_after_a_leader_change(options):
         check(nodes.equal_states(cluster), "the nodes agree")
 
 
-def no_one_on_a_follower(options):
-    with start_source(options, "repl-diskless-sync no") as redis, nodes.Cluster(options.server, 3, CALM) as cluster:
+@with_each_reference
+def test_no_one_on_a_follower(reference):
+    with start_source(reference, "repl-diskless-sync no") as redis, nodes.Cluster(build.SERVER, 3, CALM) as cluster:
         source, leader = Connection(redis), leader_of(cluster)
         follower = next(node for node in cluster if node is not leader)
         client = Connection(follower)
@@ -152,9 +148,10 @@ def no_one_on_a_follower(options):
         check(nodes.equal_states(cluster), "the nodes agree")
 
 
-def redis_follows_after_no_one(options):
+@with_each_reference
+def test_redis_follows_after_no_one(reference):
     """The source's PING would take it beyond the offset at which the cluster has ended."""
-    with start_source(options, "repl-ping-replica-period 3600") as redis, nodes.Cluster(options.server, 1) as (node,):
+    with start_source(reference, "repl-ping-replica-period 3600") as redis, nodes.Cluster(build.SERVER, 1) as (node,):
         source, client = Connection(redis), Connection(node)
         client.do("REPLICAOF", *redis.address)
         await_link(client)
@@ -165,15 +162,16 @@ def redis_follows_after_no_one(options):
         expect(info(client, "stats")["sync_full"], "0", "by partial resync")
 
 
-def bad_sources(options):
-    with nodes.Cluster(options.server, 1) as (node,):
+@with_each_reference
+def test_bad_sources(reference):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         client, port = Connection(node), nodes.free_port([])
         client.do("REPLICAOF", "127.0.0.1", port)
         await_info(client, "Connection refused", source_state="connecting", master_link_status="down",
                    slave_priority="0")
         await_log(node, "the link is down: cannot connect to the source")
         check("FORCE" in client.ask("REPLICAOF NO ONE"), "an incomplete copy is not promoted")
-        with start_source(options, "requirepass right", "user copier on >other +psync +replconf") as redis:
+        with start_source(reference, "requirepass right", "user copier on >other +psync +replconf") as redis:
             source = Connection(redis)
             source.ask("AUTH right")
             source.ask("SET key 1")
@@ -186,7 +184,7 @@ def bad_sources(options):
             check("hidden-wrong" not in node.log(), "the log has no password")
         await_info(client, "source", master_link_status="down", source_state="streaming")
         client.do("CONFIG", "SET", "masterauth", "")
-        restarted = start_source(options, f"port {redis.address[1]}")
+        restarted = start_source(reference, f"port {redis.address[1]}")
         restarted.address = redis.address
         with restarted:
             await_info(client, "restarted", source_state="stopped", slave_priority="0")
@@ -195,6 +193,7 @@ def bad_sources(options):
 
 
 def accept_psync(listener):
+    listener.settimeout(PATIENCE_SECONDS)
     connection = listener.accept()[0]
     connection.sendall(b"+OK\r\n" * 5)
     received = b""
@@ -203,8 +202,8 @@ def accept_psync(listener):
     return connection
 
 
-def truncated_file(options):
-    with nodes.Cluster(options.server, 1) as (node,), socket.create_server(("127.0.0.1", 0)) as listener:
+def test_truncated_file():
+    with nodes.Cluster(build.SERVER, 1) as (node,), socket.create_server(("127.0.0.1", 0)) as listener:
         client = Connection(node)
         client.do("REPLICAOF", *listener.getsockname())
         with accept_psync(listener) as connection:
@@ -216,7 +215,7 @@ def truncated_file(options):
                 check(client.ask(command).startswith("-LOADING"), f"{command} while loading")
             node.process.terminate()
             expect(node.process.wait(PATIENCE_SECONDS), 0, "a shutdown while loading")
-        done = subprocess.run([options.server, "--export", f"{node.directory}.rdb", "--dir", node.directory],
+        done = subprocess.run([build.SERVER, "--export", f"{node.directory}.rdb", "--dir", node.directory],
                               capture_output=True, text=True, check=False)
         check(done.returncode == 1 and "full sync" in done.stderr, f"half a data set is not exported: {done}")
         node.start()
@@ -237,66 +236,59 @@ def first_write(node):
     return None
 
 
-def directive(options):
-    try_directive(options, [])
-    try_directive(options, ["--raft-secret", "a-secret-that-opens-the-peer-port"])
-
-
-def try_directive(options, arguments):
-    with start_source(options) as redis, tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
+@with_each_reference
+@pytest.mark.parametrize("arguments", [[], ["--raft-secret", "a-secret-that-opens-the-peer-port"]],
+                         ids=["plain", "secret"])
+def test_directive(reference, directory, arguments):
+    with start_source(reference) as redis:
         Connection(redis).ask("SET key 1")
-        node = nodes.Node(options.server, nodes.free_port([]), f"{root}/node",
+        node = nodes.Node(build.SERVER, nodes.free_port([]), f"{directory}/node",
                           ["--replicaof", *map(str, redis.address), *arguments])
-        try:
-            node.start()
-            expect(first_write(node), READ_ONLY, "no write gets ahead of the directive")
-            await_fact(lambda: node.ask("GET key") == b"$1\r\n1\r\n", "a new cluster follows")
-            expect([node.ask("REPLICAOF NO ONE"), node.ask("FLUSHALL")], [b"+OK\r\n"] * 2, "the cut-over")
-            node.kill()
-            node.start()
-            await_log(node, "applies only at bootstrap")
-            nodes.await_ok(node, "SET key 2")
-        finally:
-            node.kill()
+        node.start()
+        expect(first_write(node), READ_ONLY, "no write gets ahead of the directive")
+        await_fact(lambda: node.ask("GET key") == b"$1\r\n1\r\n", "a new cluster follows")
+        expect([node.ask("REPLICAOF NO ONE"), node.ask("FLUSHALL")], [b"+OK\r\n"] * 2, "the cut-over")
+        node.kill()
+        node.start()
+        await_log(node, "applies only at bootstrap")
+        nodes.await_ok(node, "SET key 2")
 
 
-def leftover_bootstrap_file(options):
+@with_each_reference
+def test_leftover_bootstrap_file(reference, directory):
     """The file `bootstrap` is removed in the background, so a crash after the cut-over can leave it behind."""
-    with start_source(options) as redis, tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
+    with start_source(reference) as redis:
         Connection(redis).ask("SET key 1")
         # At feature level 9 the directive cannot be applied, so the file stays.
-        node = nodes.Node(options.server, nodes.free_port([]), f"{root}/node",
+        node = nodes.Node(build.SERVER, nodes.free_port([]), f"{directory}/node",
                           ["--replicaof", *map(str, redis.address), "--raft-peer-protocol", "9"])
         file = pathlib.Path(node.directory, "bootstrap")
-        try:
-            node.start()
-            await_log(node, "Ready to accept connections")
+        node.start()
+        await_log(node, "Ready to accept connections")
+        node.kill()
+        plan = file.read_bytes()
+        del node.command[-2:]
+        node.start()
+        await_fact(lambda: node.ask("GET key") == b"$1\r\n1\r\n", "an interrupted bootstrap still follows")
+        check("is ignored" not in node.log(), "a directive that takes effect is not logged as ignored")
+        # Without keys, only the cluster's memory of its source prevents another full sync.
+        client = Connection(node)
+        expect([client.ask("REPLICAOF NO ONE"), client.ask("FLUSHALL")], ["+OK"] * 2, "the cut-over")
+        for restarts, state in enumerate(("log", "snapshot"), 1):
+            if state == "snapshot":
+                check(isinstance(Connection(node).ask("RAFT SNAPSHOT"), int), "RAFT SNAPSHOT")
             node.kill()
-            plan = file.read_bytes()
-            del node.command[-2:]
+            file.write_bytes(plan)
             node.start()
-            await_fact(lambda: node.ask("GET key") == b"$1\r\n1\r\n", "an interrupted bootstrap still follows")
-            check("is ignored" not in node.log(), "a directive that takes effect is not logged as ignored")
-            # Without keys, only the cluster's memory of its source prevents another full sync.
-            client = Connection(node)
-            expect([client.ask("REPLICAOF NO ONE"), client.ask("FLUSHALL")], ["+OK"] * 2, "the cut-over")
-            for restarts, state in enumerate(("log", "snapshot"), 1):
-                if state == "snapshot":
-                    check(isinstance(Connection(node).ask("RAFT SNAPSHOT"), int), "RAFT SNAPSHOT")
-                node.kill()
-                file.write_bytes(plan)
-                node.start()
-                expect(first_write(node), "+OK", f"a write after a restart from the {state}")
-                expect(Connection(node).ask("DEL early key"), 1, "the source's key has not come back")
-                await_fact(lambda count=restarts: node.log().count("applies only at bootstrap") == count,
-                           "the directive is logged as ignored")
-                await_fact(lambda: not file.exists(), "the file is removed")
-        finally:
-            node.kill()
+            expect(first_write(node), "+OK", f"a write after a restart from the {state}")
+            expect(Connection(node).ask("DEL early key"), 1, "the source's key has not come back")
+            await_fact(lambda count=restarts: node.log().count("applies only at bootstrap") == count,
+                       "the directive is logged as ignored")
+            await_fact(lambda: not file.exists(), "the file is removed")
 
 
-def permissions(options):
-    with nodes.Cluster(options.server, 1) as (node,):
+def test_permissions():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
         admin, client = Connection(node), Connection(node)
         admin.ask("ACL SETUSER sentinel on nopass +slaveof +multi +exec")
         client.ask("AUTH sentinel any")
@@ -308,8 +300,8 @@ def permissions(options):
         expect(admin.ask("SET key 1"), "+OK", "the cluster accepts writes")
 
 
-def another_cluster(options):
-    with nodes.Cluster(options.server, 1) as (old,), nodes.Cluster(options.server, 1) as (new,):
+def test_another_cluster():
+    with nodes.Cluster(build.SERVER, 1) as (old,), nodes.Cluster(build.SERVER, 1) as (new,):
         source, client = Connection(old), Connection(new)
         source.ask("HSETEX hash EX 1000 FIELDS 1 field 1")
         client.do("REPLICAOF", *old.address)
@@ -322,59 +314,64 @@ def another_cluster(options):
         check(0 < source.ask("HTTL hash FIELDS 1 field")[0] <= 1000, "the field keeps its expiry")
 
 
-def real_sentinel(options):
-    with nodes.Cluster(options.server, 3, CALM) as cluster, tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
-        sentinel = nodes.Node(options.program, nodes.free_port([]), f"{root}/sentinel", [])
-        try:
-            with start_source(options) as redis:
-                source, leader = Connection(redis), leader_of(cluster)
-                client = Connection(leader)
-                client.do("REPLICAOF", *redis.address)
-                await_link(client)
-                pathlib.Path(root, "sentinel.conf").write_text(
-                    f"bind 127.0.0.1\nport {sentinel.address[1]}\ndir {root}\n"
-                    f"sentinel monitor old 127.0.0.1 {redis.address[1]} 1\nsentinel down-after-milliseconds old 3000\n")
-                sentinel.command = [options.program, f"{root}/sentinel.conf", "--sentinel"]
-                sentinel.start()
-                await_fact(lambda: b"master-link-status\r\n$2\r\nok" in sentinel.ask("SENTINEL REPLICAS old"),
-                           "the Sentinel finds the leader")
-                other = next(node for node in cluster if node is not leader)
-                source.ask("SET key 1")
-                expect(source.ask("WAIT 1 60000"), 1, "WAIT")
-                other_id = info(Connection(other), "raft")["raft_node_id"]
-                expect(client.do("RAFT", "TRANSFER", other_id), "+OK", "TRANSFER")
-            await_log(sentinel, "+switch-master")
-            host, port = Connection(sentinel).ask("SENTINEL GET-MASTER-ADDR-BY-NAME old")
-            promoted = Connection((host, int(port)))
-            expect([promoted.ask("ROLE")[0], promoted.ask("INCR key")], ["master", 2], "the promoted node")
-        finally:
-            sentinel.kill()
-
-
-def tls(options):
-    with tempfile.TemporaryDirectory(prefix="hamok-test-") as root:
-        subprocess.run([ROOT / "scripts/certificates", root], check=True, capture_output=True)
-        files = [f"tls-cert-file {root}/server.crt", f"tls-key-file {root}/server.key",
-                 f"tls-ca-cert-file {root}/ca.crt"]
-        port = nodes.free_port([])
-        arguments = [f"--{line}" for line in (*files, "tls-replication yes")]
-        with (start_source(options, *files, f"tls-port {port}") as redis,
-              nodes.Cluster(options.server, 1, arguments) as (node,)):
-            source, client = Connection(redis), Connection(node)
-            source.do("SET", "large", os.urandom(1 << 20).hex())
-            client.do("REPLICAOF", "localhost", port)
-            await_link(client)
-            source.do("APPEND", "large", "x" * (3 << 20))
-            await_copy(source, client)
-            expect(client.ask("STRLEN large"), 5 << 20, "the file and the stream arrive over TLS")
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@with_each_reference
+def test_real_sentinel(reference, directory):
+    with nodes.Cluster(build.SERVER, 3, CALM) as cluster:
+        sentinel = nodes.Node(reference, nodes.free_port([]), f"{directory}/sentinel", [])
+        with start_source(reference) as redis:
+            source, leader = Connection(redis), leader_of(cluster)
+            client = Connection(leader)
             client.do("REPLICAOF", *redis.address)
-            await_info(client, "source", master_link_status="down")
+            await_link(client)
+            (directory / "sentinel.conf").write_text(
+                f"bind 127.0.0.1\nport {sentinel.address[1]}\ndir {directory}\n"
+                f"sentinel monitor old 127.0.0.1 {redis.address[1]} 1\nsentinel down-after-milliseconds old 3000\n")
+            sentinel.command = [reference, f"{directory}/sentinel.conf", "--sentinel"]
+            sentinel.start()
+            await_fact(lambda: b"master-link-status\r\n$2\r\nok" in sentinel.ask("SENTINEL REPLICAS old"),
+                       "the Sentinel finds the leader")
+            other = next(node for node in cluster if node is not leader)
+            source.ask("SET key 1")
+            expect(source.ask("WAIT 1 60000"), 1, "WAIT")
+            other_id = info(Connection(other), "raft")["raft_node_id"]
+            expect(client.do("RAFT", "TRANSFER", other_id), "+OK", "TRANSFER")
+        await_log(sentinel, "+switch-master")
+        host, port = Connection(sentinel).ask("SENTINEL GET-MASTER-ADDR-BY-NAME old")
+        promoted = Connection((host, int(port)))
+        expect([promoted.ask("ROLE")[0], promoted.ask("INCR key")], ["master", 2], "the promoted node")
 
 
-def maxmemory(options):
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@with_each_reference
+def test_tls(reference, directory):
+    subprocess.run([build.ROOT / "scripts/certificates", directory], check=True, capture_output=True)
+    files = [f"tls-cert-file {directory}/server.crt", f"tls-key-file {directory}/server.key",
+             f"tls-ca-cert-file {directory}/ca.crt"]
+    port = nodes.free_port([])
+    arguments = [f"--{line}" for line in (*files, "tls-replication yes")]
+    with (start_source(reference, *files, f"tls-port {port}") as redis,
+          nodes.Cluster(build.SERVER, 1, arguments) as (node,)):
+        source, client = Connection(redis), Connection(node)
+        source.do("SET", "large", os.urandom(1 << 20).hex())
+        client.do("REPLICAOF", "localhost", port)
+        await_link(client)
+        source.do("APPEND", "large", "x" * (3 << 20))
+        await_copy(source, client)
+        expect(client.ask("STRLEN large"), 5 << 20, "the file and the stream arrive over TLS")
+        client.do("REPLICAOF", *redis.address)
+        await_info(client, "source", master_link_status="down")
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@with_each_reference
+def test_maxmemory(reference):
     arguments = ["--maxmemory", "30mb", "--maxmemory-policy", "allkeys-lru"]
-    with (start_source(options, "repl-backlog-size 100mb") as redis,
-          nodes.Cluster(options.server, 1, arguments) as (node,)):
+    with (start_source(reference, "repl-backlog-size 100mb") as redis,
+          nodes.Cluster(build.SERVER, 1, arguments) as (node,)):
         source, client = Connection(redis), Connection(node)
         client.do("REPLICAOF", *redis.address)
         await_link(client)
@@ -390,9 +387,12 @@ def maxmemory(options):
         await_info(client, source_lag_bytes="0")
 
 
-def node_returns_after_compaction(options):
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@with_each_reference
+def test_node_returns_after_compaction(reference):
     arguments = [*CALM, "--raft-log-retain", "0", "--raft-snapshot-log-min", "1mb"]
-    with start_source(options) as redis, nodes.Cluster(options.server, 3, arguments) as cluster:
+    with start_source(reference) as redis, nodes.Cluster(build.SERVER, 3, arguments) as cluster:
         source, leader = Connection(redis), leader_of(cluster)
         absent = next(node for node in cluster if node is not leader)
         absent.kill()
@@ -413,28 +413,3 @@ def node_returns_after_compaction(options):
         await_info(returned, source_state="streaming", master_link_status="up")
         check(info(returned, "raft")["raft_snapshots_installed"] != "0", "by a snapshot")
         check(nodes.equal_states(cluster), "the nodes agree")
-
-
-CASES = [failover_after_a_leader_change, no_one_on_a_follower, redis_follows_after_no_one, bad_sources, truncated_file,
-         directive, leftover_bootstrap_file, permissions, another_cluster]
-SLOW_CASES = [real_sentinel, tls, maxmemory, node_returns_after_compaction]
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("server")
-    parser.add_argument("cases", nargs="*")
-    parser.add_argument("--source")
-    parser.add_argument("--slow", action="store_true")
-    options = parser.parse_intermixed_args()
-    options.program = server_program(options.source)
-    options.server = os.path.abspath(os.environ.get("HAMOK_SERVER") or options.server)
-    for case in CASES + SLOW_CASES:
-        if case.__name__ in options.cases if options.cases else options.slow or case in CASES:
-            print(case.__name__, flush=True)
-            case(options)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

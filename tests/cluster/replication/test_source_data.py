@@ -1,33 +1,32 @@
 """Hamok behind a real Redis holds the same data as a real replica, after random commands and after each write of the
 corpus. The source itself is no reference, because Redis does not replicate everything, such as a group's entries-read.
-
-usage: tests/cluster/replication/test_source_data.py SERVER [--source VARIABLE] [--corpus] [--seed N] [--sequences N]
-  VARIABLE   an environment variable with the path of another Redis or Valkey; default: Debian's redis-server
-Ends with "N passed, N failed"."""
-import argparse
+"""
 import glob
 import os
 import re
-import sys
 import time
+
+import pytest
 
 from compare import sides
 from compare.grammar import read_commands
 from compare.sequences import Sequences
 from compare.values import take_dumps
-from harness import corpus, dataset, nodes
+from harness import build, corpus, dataset, nodes, programs, references, seeds
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.replicas import info, normalize, server_program
+from harness.replicas import info, normalize
 from harness.waits import PATIENCE_SECONDS, await_fact
 
+pytestmark = [pytest.mark.no_sanitizers]
 
 # These families change users, connections or the server, and no data of their own.
 LEFT_OUT = {"client-side-caching", "command-docs", "commands", "connection", "server", "users", "wire"}
 NOT_FOR_VALKEY = {"functions"}  # One of its scripts crashes Valkey 9.1.
 # Arguments with which Redis 6.2.6 crashes, or stores a result that later versions reject.
-NOT_FOR_REDIS_6 = {"setrange": rb"\d{19}", "hincrbyfloat": rb"(?i)[+-]?inf(inity)?", "decrby": rb"-9223372036854775808"}
+NOT_FOR_REDIS_6 = {"setrange": rb"\d{19}", "hincrbyfloat": rb"(?i)[+-]?inf(inity)?",
+                   "decrby": rb"-9223372036854775808"}
 
 
 def read_digests(client):
@@ -63,7 +62,7 @@ def first_difference(here, there):
 
 class Pair:
     def __init__(self, redis, replica, node):
-        self.replica = Connection(replica)
+        self.node, self.replica = node, Connection(replica)
         self.redis, self.source, self.follower = redis, Connection(redis), Connection(node)
         self.clients = [corpus.Client(server.address, 2, PATIENCE_SECONDS) for server in (node, replica)]
         self.server = info(self.source, "server")
@@ -115,7 +114,7 @@ class Pair:
             if not (found := first_difference(*map(self.read, self.clients))):
                 break
         check(not found, f"{title}: {found}")
-        return not found
+        return True
 
     def has_new_writes(self):
         before, self.offset = self.offset, info(self.source)["master_repl_offset"]
@@ -148,7 +147,7 @@ def run_corpus(pair):
     """A newer server gets the families of its own folder too, and no section with several clients."""
     folder = "valkey-9" if "valkey_version" in pair.server else "redis-8" if pair.is_new else None
     left_out = LEFT_OUT | (NOT_FOR_VALKEY if folder == "valkey-9" else set())
-    root = os.path.dirname(corpus.__file__)
+    root = references.DIRECTORY
     for path in sorted(glob.glob(f"{root}/*.corpus")) + sorted(glob.glob(f"{root}/{folder}/*.corpus")):
         name = os.path.basename(path).removesuffix(".corpus")
         for section in corpus.read(path) if name not in left_out else ():
@@ -161,16 +160,16 @@ def breaks_redis_6(asked):
     return pattern is not None and any(re.fullmatch(pattern, word) for word in asked.words)
 
 
-def run_random_commands(pair, node, seed, count):
-    """Every tenth sequence also goes through a full sync."""
+def run_random_commands(pair, numbered):
+    """Every tenth sequence also goes through a full sync. `numbered` yields the seed and the number of each."""
     side = sides.Side("source", pair.redis.address)
-    known = read_commands(sides.Side("hamok", node.address).value)
+    known = read_commands(sides.Side("hamok", pair.node.address).value)
     theirs = known if pair.is_old else read_commands(side.value)
     take_dumps(side)
-    sequences = Sequences({name: row for name, row in theirs.items() if name in known}, seed)
-    for number in range(count):
+    commands = {name: row for name, row in theirs.items() if name in known}
+    for seed, number in numbered:
         pair.reset()
-        for step in sequences.make(number):
+        for step in Sequences(commands, seed).make(number):
             if pair.is_old and any(map(breaks_redis_6, step)):
                 continue
             dataset.ask_all(side.client(2), [asked.words for asked in step])
@@ -183,25 +182,27 @@ def run_random_commands(pair, node, seed, count):
             pair.compare(f"seed {seed}, sequence {number}, after a full sync")
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("server")
-    parser.add_argument("--source")
-    parser.add_argument("--corpus", action="store_true")
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--sequences", type=int, default=10)
-    options = parser.parse_args()
-    program = server_program(options.source)
-    server = os.path.abspath(os.environ.get("HAMOK_SERVER") or options.server)
-    with (nodes.Cluster(server, 1, ["--enable-debug-command", "yes"]) as (node,),
-          RedisServer("repl-diskless-sync no", "hz 500", program=program) as redis,
-          RedisServer(program=program) as replica):
-        pair = Pair(redis, replica, node)
-        if options.corpus and not pair.is_old:  # The corpus crashes Redis 6.2.
-            run_corpus(pair)
-        run_random_commands(pair, node, options.seed, options.sequences)
-    return finish()
+@pytest.fixture
+def pair(reference):
+    with (nodes.Cluster(build.SERVER, 1, ["--enable-debug-command", "yes"]) as (node,),
+          RedisServer("repl-diskless-sync no", "hz 500", program=reference) as redis,
+          RedisServer(program=reference) as replica):
+        yield Pair(redis, replica, node)
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.full
+def test_random_commands(pair):
+    run_random_commands(pair, ((1, number) for number in range(10)))
+
+
+@pytest.mark.long
+@programs.with_reference("debian", "redis_6", "redis_8", "valkey")
+def test_fresh_random_commands(pair):
+    run_random_commands(pair, ((seed, number) for seed in seeds.for_seconds(10) for number in range(10)))
+
+
+@pytest.mark.long
+@pytest.mark.starts_first
+@programs.with_reference("debian", "redis_8", "valkey")  # The corpus crashes Redis 6.2.
+def test_corpus(pair):
+    run_corpus(pair)

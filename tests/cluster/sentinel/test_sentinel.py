@@ -1,8 +1,4 @@
-"""The Sentinel ports of real nodes: discovery and events through failures, authentication, limits, older members.
-
-usage: tests/cluster/sentinel/test_sentinel.py SERVER [--slow]
-  --slow  instead runs the cases that wait for long timeouts or need a network namespace
-Ends with "N passed, N failed"."""
+"""The Sentinel ports of real nodes: discovery and events through failures, authentication, limits, older members."""
 import contextlib
 import os
 import select
@@ -12,8 +8,12 @@ import subprocess
 import sys
 import time
 
+import pytest
+
+from harness import build
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.replicas import CALM
 from harness.sentinels import NAME, Cluster, ask, fields
 from harness.waits import PATIENCE_SECONDS, wait_until
 
@@ -43,7 +43,13 @@ def others(cluster, node):
     return [other for other in cluster.nodes if other is not node]
 
 
-def discovery(cluster):
+@pytest.fixture
+def cluster():
+    with Cluster(build.SERVER, arguments=[*CALM, "--raft-unsealed-timeout", "2000"], tls=True, network=True) as started:
+        yield started
+
+
+def test_discovery(cluster):
     leader = cluster.settled_leader()
     context = ssl.create_default_context(cafile=f"{cluster.tls}/ca.crt")
     context.load_cert_chain(f"{cluster.tls}/client.crt", f"{cluster.tls}/client.key")
@@ -69,7 +75,7 @@ def discovery(cluster):
                == {"127.0.0.1"}, "the own address is announced again")
 
 
-def transfer(cluster):
+def test_transfer(cluster):
     old = cluster.settled_leader()
     client, subscribers = Connection(old), [subscribe(node) for node in cluster.nodes]
     expect(ask(others(cluster, old)[0].sentinel, FAILOVER), "+OK", "SENTINEL FAILOVER on a follower")
@@ -79,7 +85,7 @@ def transfer(cluster):
     expect(client.ask("SET stays 1"), "+OK", "the former leader keeps its clients")
 
 
-def partition(cluster):
+def test_partition(cluster):
     leader = cluster.settled_leader()
     isolated, witness = others(cluster, leader)
     inside, outside = subscribe(isolated), subscribe(witness)
@@ -94,7 +100,7 @@ def partition(cluster):
     await_event(outside, "-sdown", f"127.0.0.1 {isolated.address[1]}")
 
 
-def shutdown(cluster):
+def test_shutdown(cluster):
     old = cluster.settled_leader()
     client, transaction, subscriber = Connection(old), Connection(old), subscribe(old)
     transaction.ask("MULTI")
@@ -109,10 +115,10 @@ def shutdown(cluster):
     check(client.ends(), "the client is released")
     expect(old.process.wait(PATIENCE_SECONDS), 0, "exit status")
     old.start()
-    check(writes - 1 <= int(ask(cluster.settled_leader(), "GET counted")) <= writes, "its writes are kept")
+    check(writes - 1 <= int(ask(cluster.settled_leader(), "GET counted") or 0) <= writes, "its writes are kept")
 
 
-def connections(cluster):
+def test_connections(cluster):
     leader = cluster.settled_leader()
     client, operator = Connection(leader.sentinel), Connection(leader.sentinel)
     # rueidis and valkey-go pipeline this handshake, and give up after an error in its first two replies.
@@ -132,7 +138,7 @@ def connections(cluster):
     check(client.ends(), "it closes the connection")
 
 
-def access(cluster):
+def test_access(cluster):
     leader = cluster.settled_leader()
     admin = Connection(leader)
     admin.ask("ACL SETUSER reader on >r +get")
@@ -157,8 +163,8 @@ def access(cluster):
     expect(ask(leader.sentinel, "PING"), "+PONG", "requirepass does not apply to discovery")
 
 
-def limits(server):
-    with Cluster(server, 1, ["--maxclients", "20", "--sentinel-master-name", NAME, "second"]) as cluster:
+def test_limits():
+    with Cluster(build.SERVER, 1, ["--maxclients", "20", "--sentinel-master-name", NAME, "second"]) as cluster:
         (node,) = cluster.nodes
         first = Connection(node.sentinel)
         expect(first.ask("SENTINEL GET-MASTER-ADDR-BY-NAME second"), address_of(node), "a single node is its master")
@@ -179,18 +185,18 @@ def limits(server):
         expect(ask(node, "SET a 1"), "+OK", "the data port still has room")
 
 
-def only_tls(server):
+def test_only_tls():
     """Client certificates are all that protects the data port."""
-    with Cluster(server, 1, tls=True) as cluster:
+    with Cluster(build.SERVER, 1, tls=True) as cluster:
         (node,) = cluster.nodes
         ask(node, "CONFIG SET port 0")
         check(ask(node.sentinel, FAILOVER).startswith("-NOPERM"), "a plain client cannot start a failover")
         check(ask(node.sentinel, "CLIENT LIST").startswith("-NOPERM"), "nor list the connections")
 
 
-def older_members(server):
+def test_older_members():
     """Two members use the previous peer protocol, in which there are no profiles."""
-    cluster = Cluster(server)
+    cluster = Cluster(build.SERVER)
     new, *older = cluster.nodes
     new.command += ["--raft-priority", "0"]
     for node in older:
@@ -206,8 +212,10 @@ def older_members(server):
         wait_until(lambda: len(ask(new.sentinel, f"SENTINEL SENTINELS {NAME}")) == 1, "it is known after the upgrade")
 
 
-def slow_clients(server):
-    with Cluster(server, 1, ["--unauthenticated-timeout", "1"]) as cluster:
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_slow_clients():
+    with Cluster(build.SERVER, 1, ["--unauthenticated-timeout", "1"]) as cluster:
         (node,) = cluster.nodes
         subscriber, incomplete, deaf = subscribe(node), Connection(node.sentinel), Connection(node.sentinel)
         incomplete.socket.sendall(b"*1\r\n$4\r\nPI")
@@ -222,36 +230,23 @@ def slow_clients(server):
         expect(subscriber.ask("PING"), ["pong", ""], "an idle subscriber stays")
 
 
-def protected_mode(server):
+def protected_mode():
     """Runs in a network namespace, in which this machine has an address besides loopback."""
     host = "192.0.2.1"
     subprocess.run(f"ip link set lo up && ip address add {host}/32 dev lo", shell=True, check=True)
-    with Cluster(server, 1) as cluster:
+    with Cluster(build.SERVER, 1) as cluster:
         (node,) = cluster.nodes
         check(Connection((host, node.sentinel[1])).read().startswith("-DENIED"), "protected mode applies")
         ask(node, "CONFIG SET requirepass d")
         expect(ask((host, node.sentinel[1]), WHERE), [host, str(node.address[1])], "no loopback address is named")
 
 
-def main(server, mode=None):
-    if mode == "--in-namespace":
-        protected_mode(server)
-    elif mode == "--slow":
-        slow_clients(server)
-        if subprocess.run(["unshare", "-rn", "true"], check=False).returncode == 0:
-            done = subprocess.run(["unshare", "-rn", __file__, server, "--in-namespace"], check=False)
-            expect(done.returncode, 0, "protected mode")
-        else:
-            print("*** SKIPPED, NOT TESTED: protected mode needs a network namespace ***")
-    else:
-        with Cluster(server, arguments=["--raft-unsealed-timeout", "2000"], tls=True, network=True) as cluster:
-            for case in (discovery, connections, transfer, partition, shutdown, access):
-                case(cluster)
-        limits(server)
-        only_tls(server)
-        older_members(server)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or sys.argv[1]), *sys.argv[2:]))
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_protected_mode():
+    if subprocess.run(["unshare", "-rn", "true"], check=False).returncode != 0:
+        pytest.skip("protected mode needs a network namespace")
+    program = "import runpy, sys; runpy.run_path(sys.argv[1])['protected_mode']()"
+    done = subprocess.run(["unshare", "-rn", sys.executable, "-c", program, __file__], cwd=build.TESTS, check=False,
+                          env=os.environ | {"HAMOK_SERVER": build.SERVER})
+    expect(done.returncode, 0, "protected mode")

@@ -1,17 +1,17 @@
 """Unchanged Sentinel clients write while leadership is transferred, all nodes restart and the leader is killed.
 
-usage: tests/cluster/sentinel/test_sentinel_clients.py SERVER PACKAGES_DIRECTORY [--tls] [--thorough]
-  --thorough  adds the newer versions of the Node.js libraries, a password, and two kinds of partition
-
 Planned changes must cause no error, and nothing may lose an acknowledged write. The pauses are only
-printed; `scripts/bench --parts sentinel` judges them. Ends with "N passed, N failed"."""
-import os
+printed; `scripts/bench --parts sentinel` judges them."""
 import shutil
-import sys
 
-from harness import packages, sentinels
+import pytest
+
+from harness import build, packages, sentinels
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.replicas import CALM
+
+pytestmark = [pytest.mark.libraries, pytest.mark.no_sanitizers]
 
 PATIENT_SECONDS = 30  # a timeout that a loaded machine does not reach
 IMPATIENT_SECONDS = 2
@@ -51,25 +51,36 @@ def planned_changes(cluster, writers):
         check(repeats <= (1 if writer.library in ("redis", "redis-6") else 0), f"{writer.library} repeats {repeats}")
 
 
-def main(server, directory, *options):
+@pytest.fixture(autouse=True)
+def installed():
     if shutil.which("sidekiq") is None:
         packages.skip("there is no ruby-sidekiq")
-    packages.install(directory)
-    is_thorough = "--thorough" in options
+    packages.install(build.NPM)
+
+
+@pytest.mark.parametrize("is_thorough, tls", [pytest.param(False, False, id="plain", marks=pytest.mark.full),
+                                              pytest.param(True, False, id="thorough", marks=pytest.mark.long),
+                                              pytest.param(True, True, id="thorough_tls", marks=pytest.mark.long)])
+def test_planned_changes_and_kill(is_thorough, tls):
+    """A thorough run adds the newer versions of the Node.js libraries, and a password."""
     libraries = sentinels.LIBRARIES + (sentinels.NEWER_LIBRARIES if is_thorough else ())
-    with sentinels.Cluster(os.environ.get("HAMOK_SERVER") or server, tls="--tls" in options,
-                           network=is_thorough, sentinel_password="secret" if is_thorough else None) as cluster:
+    with sentinels.Cluster(build.SERVER, arguments=CALM, tls=tls, network=is_thorough,
+                           sentinel_password="secret" if is_thorough else None) as cluster:
         cluster.settled_leader()
-        with sentinels.Writers(cluster, libraries, directory, PATIENT_SECONDS) as writers:
+        interval = 0.01 if is_thorough else 0.04
+        with sentinels.Writers(cluster, libraries, build.NPM, PATIENT_SECONDS, interval=interval) as writers:
             planned_changes(cluster, writers)
             run_fault(cluster, writers, cluster.kill, cluster.settled_leader())
             check_data(cluster, writers)
-        for fault in (cluster.partition, cluster.freeze) if is_thorough else ():
-            with sentinels.Writers(cluster, libraries, directory, IMPATIENT_SECONDS) as writers:
-                run_fault(cluster, writers, fault, cluster.settled_leader())
-                check_data(cluster, writers)
-    return finish()
 
 
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) >= 3 else __doc__)
+@pytest.mark.long
+@pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
+@pytest.mark.parametrize("fault", ["partition", "freeze"])
+def test_unreachable_leader(fault, tls):
+    libraries = sentinels.LIBRARIES + sentinels.NEWER_LIBRARIES
+    with sentinels.Cluster(build.SERVER, tls=tls, network=True, sentinel_password="secret") as cluster:
+        cluster.settled_leader()
+        with sentinels.Writers(cluster, libraries, build.NPM, IMPATIENT_SECONDS) as writers:
+            run_fault(cluster, writers, getattr(cluster, fault), cluster.settled_leader())
+            check_data(cluster, writers)

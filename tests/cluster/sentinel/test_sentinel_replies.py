@@ -1,24 +1,22 @@
 """Compares the replies of a Sentinel port with those of a real Sentinel, in RESP2 and RESP3.
 
-usage: tests/cluster/sentinel/test_sentinel_replies.py SERVER [VARIABLE]
-  VARIABLE  an environment variable with the path of a newer Redis or Valkey server; default: Debian's redis-server
-
-Addresses, ids and times differ, so numbers in strings are masked. Types, field names and order must be equal.
-Ends with "N passed, N failed", or exits with 77 (skipped) if the variable is not set."""
+Addresses, ids and times differ, so numbers in strings are masked. Types, field names and order must be equal."""
 import contextlib
-import os
 import re
 import subprocess
-import sys
-import tempfile
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes, programs, scope
 from harness.checks import expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.process import die_with_parent
+from harness.process import Process
+from harness.replicas import CALM
 from harness.sentinels import NAME, Cluster, ask
 from harness.waits import wait_until
+
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers]
 
 LINES = [line.replace("$", NAME) for line in (
     "PING", "PING text", "PING a b", "ROLE", "ROLE a", "HELLO 4", "HELLO x", "HELLO 2 other", "HELLO 2 AUTH a b",
@@ -70,15 +68,14 @@ def real_sentinels(program):
         master = stack.enter_context(RedisServer("repl-diskless-sync-delay 0", program=program))
         replica = stack.enter_context(RedisServer(f"replicaof 127.0.0.1 {master.address[1]}", program=program))
         wait_until(lambda: "master_link_status:up" in ask(replica, "INFO"), "the replica is in sync")
-        directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="hamok-test-"))
+        directory = scope.directory()
         for _ in range(2):
             address = ("127.0.0.1", nodes.free_port([]))
             path = f"{directory}/{address[1]}.conf"
             with open(path, "w", encoding="ascii") as file:
-                file.write(f"bind 127.0.0.1\nport {address[1]}\nsentinel monitor {NAME} 127.0.0.1 {master.address[1]} 2\n")
-            process = stack.enter_context(subprocess.Popen([program, path, "--sentinel"], stdout=subprocess.DEVNULL,
-                                                           preexec_fn=die_with_parent))
-            stack.callback(process.kill)
+                file.write(f"bind 127.0.0.1\nport {address[1]}\n"
+                           f"sentinel monitor {NAME} 127.0.0.1 {master.address[1]} 2\n")
+            Process([program, path, "--sentinel"], f"{path}.log").start()
 
         def is_complete():
             with contextlib.suppress(ConnectionError):
@@ -102,17 +99,10 @@ def compare(ours, theirs, lines):
         expect(*infos, f"RESP{protocol} INFO")
 
 
-def main(server, variable=None):
-    program = "redis-server" if variable is None else os.environ.get(variable)
-    if not program:
-        print(f"*** SKIPPED, NOT TESTED: {variable} is not set ***")
-        return 77
-    is_valkey = "Valkey" in subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout
-    with Cluster(os.environ.get("HAMOK_SERVER") or server, 2) as cluster, real_sentinels(program) as theirs:
+@programs.with_reference("debian", "redis_8", "valkey")
+def test_replies(reference):
+    is_valkey = "Valkey" in subprocess.run([reference, "--version"], capture_output=True, text=True, check=True).stdout
+    is_newer = programs.redis_version(reference) > (7, 0)
+    with Cluster(build.SERVER, 2, CALM) as cluster, real_sentinels(reference) as theirs:
         compare(cluster.settled_leader().sentinel, theirs,
-                LINES + (NEWER_LINES if variable else []) + (VALKEY_LINES if is_valkey else []))
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+                LINES + (NEWER_LINES if is_newer else []) + (VALKEY_LINES if is_valkey else []))

@@ -1,10 +1,7 @@
 """A client library on three nodes: what it caches, watches and waits for; then at work while the
 leader is killed and comes back.
 
-usage: tests/cluster/libraries/test_clients.py SERVER python|redis|ioredis PACKAGES_DIRECTORY
-
-The work is in clients/. PACKAGES_DIRECTORY is where npm's packages are installed to. Ends with
-"N passed, N failed", or exits with 77 (skipped) if there is no Node or npm can't be reached."""
+The work is in harness/clients/."""
 import json
 import os
 import queue
@@ -13,31 +10,23 @@ import sys
 import threading
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+import pytest
 
-from harness import nodes, packages as npm
+from harness import build, nodes, packages, scope
+from harness.checks import check
 from harness.process import die_with_parent
+from harness.waits import PATIENCE_SECONDS
 
-PATIENCE_SECONDS = 60
-ROUNDS = 2
+pytestmark = [pytest.mark.libraries]
 
-
-class Checks:
-    def __init__(self):
-        self.passed = self.failed = 0
-
-    def check(self, fact, text):
-        if fact:
-            self.passed += 1
-        else:
-            self.failed += 1
-            print(f"FAILED {text}")
+NODE_LIBRARIES = [pytest.param(library, marks=pytest.mark.full) for library in ("redis", "ioredis")]
 
 
-def program_of(name, library, packages):
+def program_of(name, library):
     if library == "python":
-        return [sys.executable, os.path.join(HERE, "clients", f"{name}.py")]
-    return ["node", os.path.join(packages, f"{name}.mjs"), library]
+        return [sys.executable, "-P", os.path.join(packages.CLIENTS, f"{name}.py")]
+    packages.install(build.NPM)
+    return ["node", os.path.join(build.NPM, f"{name}.mjs"), library]
 
 
 class Client:
@@ -48,7 +37,14 @@ class Client:
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         preexec_fn=die_with_parent)
         self.lines = queue.Queue()
-        threading.Thread(target=self.read, daemon=True).start()
+        self.reader = threading.Thread(target=self.read, daemon=True)
+        self.reader.start()
+        scope.on_exit(self.kill)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+        self.reader.join()
 
     def read(self):
         for line in self.process.stdout:
@@ -93,7 +89,7 @@ def number(node, key):
     return 0 if reply == b"$-1\r\n" else int(reply.split(b"\r\n")[1])
 
 
-def run_round(cluster, program, library, checks):
+def run_round(cluster, program, library):
     nodes.await_ok(cluster[0], "FLUSHALL")
     doomed = nodes.leader(cluster)
     living = next(node for node in cluster if node is not doomed)
@@ -105,54 +101,43 @@ def run_round(cluster, program, library, checks):
     nodes.await_ok(doomed, "SET served yes")
     client.await_progress(20)
     report = client.finish()
-    checks.check(not report["errors"], f"no errors: {report['errors'][:3]}")
-    checks.check(report["received"] == report["published"], "each message was heard once")
-    checks.check(nodes.equal_states(cluster), "equal digests on all nodes")
+    print(f"{library}: {report}")
+    check(not report["errors"], f"no errors: {report['errors'][:3]}")
+    check(report["received"] == report["published"], "each message was heard once")
+    check(nodes.equal_states(cluster), "equal digests on all nodes")
     for node in cluster:
-        checks.check(number(node, f"counter:{library}") == report["counter"], "counts are exact")
-        checks.check(number(node, f"transactions:{library}") == report["transactions"],
-                     "each transaction was done once")
+        check(number(node, f"counter:{library}") == report["counter"], "counts are exact")
+        check(number(node, f"transactions:{library}") == report["transactions"], "each transaction was done once")
         count = number(node, f"dying:{library}")
         most = report["dying"] + report["unanswered"]
-        checks.check(report["dying"] <= count <= most,
-                     f"{report['dying']} <= {count} <= {most} on the node that was killed")
-    print(f"{library}: {report}")
+        check(report["dying"] <= count <= most, f"{report['dying']} <= {count} <= {most} on the node that was killed")
 
 
-def try_sessions(cluster, program, checks):
+def try_sessions(cluster, program):
     """Between the two followers."""
-    ports = [str(node.address[1]) for node in cluster if node is not nodes.leader(cluster)]
+    leader = nodes.leader(cluster)
+    ports = [str(node.address[1]) for node in cluster if node is not leader]
     done = subprocess.run([*program, *ports], stdout=subprocess.PIPE, text=True, check=False,
                           timeout=PATIENCE_SECONDS, preexec_fn=die_with_parent)
     lines = done.stdout.splitlines()
-    checks.check(len(lines) == 3, f"three things were tried: {lines}")
+    check(len(lines) == 3, f"three things were tried: {lines}")
     for line in lines:
-        checks.check(line.startswith("ok "), line)
+        check(line.startswith("ok "), line)
 
 
-def main(arguments):
-    if len(arguments) != 3:
-        sys.exit(__doc__)
-    server, library, packages = arguments
-    if library != "python":
-        npm.install(packages)
-    program = program_of("client", library, packages)
-    checks = Checks()
-    with nodes.Cluster(os.environ.get("HAMOK_SERVER") or server, 3) as cluster:
-        try:
-            try_sessions(cluster, program_of("sessions", library, packages), checks)
-            if library != "python":
-                try_sessions(cluster, program_of("expiry", library, packages), checks)
-            for _ in range(ROUNDS):
-                run_round(cluster, program, library, checks)
-        except (RuntimeError, TimeoutError, queue.Empty, ValueError,
-                subprocess.TimeoutExpired) as error:
-            checks.check(False, f"{type(error).__name__}: {error}")
-            for node in cluster:
-                print(f"--- {node.address}\n{node.log()[-2000:]}")
-    print(f"{checks.passed} passed, {checks.failed} failed")
-    return 1 if checks.failed else 0
+@pytest.mark.parametrize("library", ["python", *NODE_LIBRARIES])
+def test_sessions(cluster, library):
+    try_sessions(cluster, program_of("sessions", library))
 
 
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+@pytest.mark.parametrize("library", NODE_LIBRARIES)
+def test_expiry(cluster, library):
+    try_sessions(cluster, program_of("expiry", library))
+
+
+@pytest.mark.parametrize("rounds", [pytest.param(1, id="once"), pytest.param(2, id="twice", marks=pytest.mark.long)])
+@pytest.mark.parametrize("library", ["python", *NODE_LIBRARIES])
+def test_failover(cluster, library, rounds):
+    program = program_of("client", library)
+    for _ in range(rounds):
+        run_round(cluster, program, library)

@@ -1,18 +1,18 @@
 """What Redisson 3.52 and Lettuce 6.8 and 7 need from the server. Debian packages neither, so each class below sends
-the library's commands and makes its decisions.
-
-usage: tests/cluster/libraries/test_java_clients.py SERVER
-Ends with "N passed, N failed"."""
+the library's commands and makes its decisions."""
 import contextlib
 import os
-import sys
 
-from harness import nodes
+import pytest
+
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import Replica, info
 from harness.sentinels import NAME, Cluster, ask, fields
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
+
+pytestmark = [pytest.mark.no_sanitizers]
 
 
 class Redisson:
@@ -75,10 +75,11 @@ def await_listed(leader, replicas, text):
     await_fact(lambda: listed() == (sorted(ports_of(replicas)),) * 2, f"INFO and ROLE: {text}")
 
 
-@contextlib.contextmanager
-def start_cluster(server, *arguments):
+@pytest.fixture
+def cluster(request):
     """Only the first node may lead, so that a loaded machine causes no failover."""
-    cluster = Cluster(server, arguments=arguments)
+    marker = request.node.get_closest_marker("cluster")
+    cluster = Cluster(build.SERVER, **(marker.kwargs if marker else {}))
     for node in cluster.nodes[1:]:
         node.command += ["--raft-priority", "0"]
     with cluster:
@@ -86,7 +87,8 @@ def start_cluster(server, *arguments):
         yield cluster
 
 
-def silent_members(cluster):
+@pytest.mark.cluster(arguments=["--enable-debug-command", "yes"])
+def test_silent_members(cluster):
     leader, first, second = cluster.nodes
     redisson = Redisson(leader)
     for fault in (cluster.kill, cluster.freeze):
@@ -101,7 +103,7 @@ def silent_members(cluster):
     expect(len(client.ask("EXEC")[1][2]), 2, "a slow command on the leader makes no member silent")
 
 
-def replica_discovery(cluster):
+def test_replica_discovery(cluster):
     leader, first, second = cluster.nodes
     lettuce = Lettuce(leader)
     with cluster.restart(first):
@@ -119,7 +121,8 @@ def replica_discovery(cluster):
     check(lettuce.comes_to_read_from([first, second]), "a removed member is dropped")
 
 
-def without_fsync(cluster):
+@pytest.mark.cluster(arguments=["--raft-fsync", "no"])
+def test_without_fsync(cluster):
     """Redisson then uses WAIT, which also counts Redis replicas."""
     leader, first, second = cluster.nodes
     await_listed(leader, [first, second], "all members")
@@ -132,16 +135,3 @@ def without_fsync(cluster):
         first.kill()
         await_listed(leader, [second, replica], "a Redis replica stays")
         expect(Redisson(leader).lock(), ("WAIT", 2, True), "a lock with a Redis replica and a dead member")
-
-
-def main(server):
-    with start_cluster(server, "--enable-debug-command", "yes") as cluster:
-        silent_members(cluster)
-        replica_discovery(cluster)
-    with start_cluster(server, "--raft-fsync", "no") as cluster:
-        without_fsync(cluster)
-    return finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main(os.path.abspath(os.environ.get("HAMOK_SERVER") or sys.argv[1])))

@@ -1,31 +1,27 @@
 """RQ, Sidekiq and Celery as Debian has them, unchanged, on three nodes while the leader is killed every 5 s.
 
-usage: tests/cluster/libraries/test_workers.py SERVER
-
 Workers are the systems' own processes; each talks to one node, and is started again on the next one when it
 ends, as a supervisor would. No job is lost, and none is done twice, beyond what the systems say of themselves:
 An RQ worker drops a job if its connection ends just after BLPOP; the job must still be stored, and is queued again.
 Sidekiq loses a job whose node dies before it has heard of it.
-Celery's worker may wait for ever after a lost connection, beside Redis as well: it is started anew each time.
-Ends with "N passed, N failed", or exits with 77 (skipped) if one of them isn't there."""
+Celery's worker may wait for ever after a lost connection, beside Redis as well: it is started anew each time."""
 import collections
 import importlib.util
 import os
 import shutil
 import subprocess
 import sys
-import tempfile
 import time
 
+import pytest
 import redis
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-
 from harness import nodes, packages
+from harness.checks import check
 from harness.process import die_with_parent
 
-JOBS = 150  # of each system
-KILLS = 3
+pytestmark = [pytest.mark.libraries]
+
 KILL_SECONDS = 5
 DEAD_SECONDS = 1
 QUIET_SECONDS = 30  # then nothing more will be done: Celery gives out again after 5
@@ -73,8 +69,8 @@ Integer(ARGV[1]).times { |number| Work.perform_async(ARGV[0], number) }
 class System:
     """Jobs and workers of one kind."""
 
-    def __init__(self, name, workers, command, most_lost, most_twice, may_freeze=False):
-        self.name, self.command, self.may_freeze = name, command, may_freeze
+    def __init__(self, name, jobs, workers, command, most_lost, most_twice, may_freeze=False):
+        self.name, self.jobs, self.command, self.may_freeze = name, jobs, command, may_freeze
         self.most_lost, self.most_twice = most_lost, most_twice  # for each node that is killed
         self.processes = [None] * workers
         self.path = os.path.abspath(name)
@@ -102,7 +98,7 @@ class System:
 
     def facts(self, killed):
         done = self.done()
-        lost, twice = JOBS - len(done), sum(count > 1 for count in done.values())
+        lost, twice = self.jobs - len(done), sum(count > 1 for count in done.values())
         print(f"{self.name}: {self.restarts} workers started again, {twice} jobs done twice, "
               f"{len(self.dropped)} queued again, {lost} missing")
         return {f"{self.name} loses no job without need": lost <= killed * self.most_lost,
@@ -141,21 +137,19 @@ def requeue_dropped(port, system):
         queue = rq.Queue("jobs", connection=connection)
         if queue.count > 0:
             return
-        for number in set(range(JOBS)) - set(system.done()) - system.dropped:
+        for number in set(range(system.jobs)) - set(system.done()) - system.dropped:
             system.dropped.add(number)
             queue.enqueue_job(rq.job.Job.fetch(f"job-{number}", connection=connection))
 
 
 def enqueue_for_others(port, sidekiq, celery):
     """At once, while all nodes are well."""
-    if start(["ruby", "put.rb", sidekiq.path, str(JOBS)], port).wait() != 0:
-        sys.exit("FAILED Sidekiq takes jobs")
-    put = f"import tasks\nfor n in range({JOBS}): tasks.work.delay({celery.path!r}, n)"
-    if start([sys.executable, "-c", put], port).wait() != 0:
-        sys.exit("FAILED Celery takes jobs")
+    check(start(["ruby", "put.rb", sidekiq.path, str(sidekiq.jobs)], port).wait() == 0, "Sidekiq takes jobs")
+    put = f"import tasks\nfor n in range({celery.jobs}): tasks.work.delay({celery.path!r}, n)"
+    check(start([sys.executable, "-c", put], port).wait() == 0, "Celery takes jobs")
 
 
-def run(cluster, systems):
+def run(cluster, systems, jobs, kills):
     ports = collections.deque(node.address[1] for node in cluster)
     enqueue_for_others(ports[0], *systems[1:])
     killed, dead, number, seen = 0, None, 0, 0
@@ -164,7 +158,7 @@ def run(cluster, systems):
         for system in systems:
             system.tend(ports)
         passed = time.monotonic() - moment
-        if dead is None and passed >= KILL_SECONDS and killed < KILLS:
+        if dead is None and passed >= KILL_SECONDS and killed < kills and all(system.done() for system in systems):
             dead, moment = nodes.leader(cluster), time.monotonic()
             dead.kill()
             killed += 1
@@ -175,58 +169,47 @@ def run(cluster, systems):
             for system in systems:
                 if system.may_freeze:
                     system.stop()
-        if number < JOBS:
+        if number < jobs:
             enqueue_for_rq(ports, systems[0].path, number)
             number += 1
         count = sum(len(system.done()) for system in systems)
         if count != seen:
             seen, seen_at = count, time.monotonic()
-        if dead is None and killed == KILLS and number == JOBS and time.monotonic() > seen_at + DROPPED_SECONDS:
+        if dead is None and killed == kills and number == jobs and time.monotonic() > seen_at + DROPPED_SECONDS:
             requeue_dropped(ports[0], systems[0])
-        at_rest = count == JOBS * len(systems) or time.monotonic() > seen_at + QUIET_SECONDS
-        if dead is None and killed == KILLS and at_rest:
+        at_rest = count == jobs * len(systems) or time.monotonic() > seen_at + QUIET_SECONDS
+        if dead is None and killed == kills and at_rest:
             break
         time.sleep(0.1)
     return killed
 
 
-def main(arguments):
-    if len(arguments) != 1:
-        sys.exit(__doc__)
-    program = os.path.abspath(os.environ.get("HAMOK_SERVER") or arguments[0])
+@pytest.mark.parametrize("jobs, kills", [pytest.param(60, 1, id="one_kill", marks=pytest.mark.full),
+                                         pytest.param(150, 3, id="three_kills", marks=pytest.mark.long)])
+def test_leaders_are_killed(cluster, directory, monkeypatch, jobs, kills):
+    """`jobs`: of each system."""
     for module in ("rq", "celery"):
         if importlib.util.find_spec(module) is None:
             packages.skip(f"there is no python3-{module}")
     if shutil.which("sidekiq") is None:
         packages.skip("there is no ruby-sidekiq")
-    with nodes.Cluster(program, 3) as cluster, tempfile.TemporaryDirectory() as directory:
-        os.chdir(directory)
-        for name, text in FILES.items():
-            with open(name, "w", encoding="ascii") as file:
-                file.write(text)
-        systems = [
-            System("RQ", 2, [sys.executable, "rq_worker.py", "{port}"], most_lost=0, most_twice=2),
-            System("Sidekiq", 1, ["sidekiq", "-r", "./work.rb", "-c", "1"], most_lost=1, most_twice=0),
-            System("Celery", 1, [sys.executable, "-m", "celery", "-A", "tasks", "worker", "--pool", "solo"],
-                   most_lost=1, most_twice=2, may_freeze=True),
-        ]
-        try:
-            killed = run(cluster, systems)
-        finally:
-            for system in systems:
-                system.stop()
-        print(f"{killed} leaders killed")
-        facts = {"leaders were killed": killed == KILLS, "equal digests on all nodes": nodes.equal_states(cluster)}
+    monkeypatch.chdir(directory)
+    for name, text in FILES.items():
+        with open(name, "w", encoding="ascii") as file:
+            file.write(text)
+    systems = [
+        System("RQ", jobs, 2, [sys.executable, "rq_worker.py", "{port}"], most_lost=0, most_twice=2),
+        System("Sidekiq", jobs, 1, ["sidekiq", "-r", "./work.rb", "-c", "1"], most_lost=1, most_twice=0),
+        System("Celery", jobs, 1, [sys.executable, "-m", "celery", "-A", "tasks", "worker", "--pool", "solo"],
+               most_lost=1, most_twice=2, may_freeze=True),
+    ]
+    try:
+        killed = run(cluster, systems, jobs, kills)
+    finally:
         for system in systems:
-            facts.update(system.facts(killed))
-        os.chdir("/")
+            system.stop()
+    facts = {"leaders were killed": killed == kills, "equal digests on all nodes": nodes.equal_states(cluster)}
+    for system in systems:
+        facts.update(system.facts(killed))
     for text, holds in facts.items():
-        if not holds:
-            print(f"FAILED {text}")
-    failed = list(facts.values()).count(False)
-    print(f"{len(facts) - failed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+        check(holds, text)

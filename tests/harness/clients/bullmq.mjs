@@ -1,10 +1,11 @@
 // BullMQ's everyday jobs, taken by workers on three nodes.
 //
-// usage: node bullmq.mjs PORT PORT PORT; ends with one line of JSON when all jobs are done.
+// usage: node bullmq.mjs SECONDS PORT PORT PORT; prints "started", adds jobs for that long, and ends with
+// one line of JSON when all jobs are done.
 import { FlowProducer, Queue, Worker } from 'bullmq';
 
-const JOBS = 400;
-const ports = process.argv.slice(2).map(Number);
+const [SECONDS, ...ports] = process.argv.slice(2).map(Number);
+const JOBS = 40 * SECONDS;
 const connection = at => ({
   host: '127.0.0.1', port: ports[at % ports.length], maxRetriesPerRequest: null,
   retryStrategy: () => 50,
@@ -29,6 +30,7 @@ await flows.add({ name: 'parent', data: { n: 0 }, queueName: 'jobs', children: [
 await queue.add('later', { n: 0 }, { delay: 1000 });
 await queue.add('fails once', { n: 0 }, { attempts: 3, backoff: 100 });
 await queue.upsertJobScheduler('again', { every: 300, limit: 3 }, { name: 'repeated', data: { n: 0 } });
+console.log('started');
 for (let n = 0; n < JOBS; n++) {
   await queue.add('usual', { n }, { jobId: `usual-${n}`, priority: n % 3 });
   await pause(25);

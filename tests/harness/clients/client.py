@@ -8,6 +8,8 @@ import threading
 import time
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 PIPELINE = 20
 
@@ -36,7 +38,8 @@ def listen(client, report, stop):
 
 
 def count_on_dying(port, report, stop):
-    client = redis.Redis(host="127.0.0.1", port=port, socket_timeout=20)
+    # By default, redis-py 6 resends an unanswered command, so an INCR might count twice.
+    client = redis.Redis(host="127.0.0.1", port=port, socket_timeout=20, retry=Retry(NoBackoff(), 0))
     while not stop["work"].is_set():
         try:
             client.incr("dying:python")

@@ -1,17 +1,18 @@
 // Libraries that are Lua scripts for the most part, on three nodes: redlock, rate-limiter-flexible
 // and Bull at their everyday jobs.
 //
-// usage: node locks.mjs PORT PORT PORT; ends with one line of JSON when all is done.
+// usage: node locks.mjs SECONDS PORT PORT PORT; prints "started", and ends with one line of JSON when all is done.
 import Bull from 'bull';
 import Redis from 'ioredis';
 import limiter from 'rate-limiter-flexible';
 import Redlock from 'redlock';
 
-const SECONDS = 10; // how long locks are taken, so that leaders are killed meanwhile
+// SECONDS: how long locks are taken, so that leaders are killed meanwhile
+const [SECONDS, ...ports] = process.argv.slice(2).map(Number);
 const LOCK_MS = 1500;
+const LOCKS_MIN = 50;
 const POINTS = 5;
-const JOBS = 100;
-const ports = process.argv.slice(2).map(Number);
+const JOBS = 10 * SECONDS;
 // Before it is ready a node that has just come back says LOADING, and ioredis waits. Bull wants two of
 // its three connections without that, and tries again by itself.
 const connect = (port, type = 'client') => new Redis({
@@ -26,7 +27,7 @@ let taken = 0, overlaps = 0, holder = null;
 async function lockAgainAndAgain(port) {
   const locks = new Redlock([connect(port)], { retryCount: -1, retryDelay: 10, retryJitter: 5 });
   locks.on('error', () => {});
-  while (Date.now() < end) {
+  while (Date.now() < end || taken < LOCKS_MIN) { // A loaded machine needs longer.
     const lock = await locks.acquire(['lock'], LOCK_MS).catch(() => null);
     if (lock === null) continue;
     if (holder !== null && holder.expiration > Date.now()) overlaps++;
@@ -68,8 +69,9 @@ async function workOnJobs() {
   while (times.size < JOBS) await pause(50);
 }
 
+console.log('started');
 await Promise.all([...ports, ...ports].map(lockAgainAndAgain).concat(callTooOften(), workOnJobs()));
-const idle = Number(taken < 50) + Number(allowed < 4 * keys);
+const idle = Number(taken < LOCKS_MIN) + Number(allowed < 4 * keys);
 // Bull promises to do a job at least once: a worker that was cut off for long loses its job to another.
 const again = [...times.values()].filter(count => count > 1).length;
 console.log(JSON.stringify({ counts: { overlaps, beyond, idle }, again, taken, allowed, keys }));

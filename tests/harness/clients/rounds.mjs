@@ -1,4 +1,4 @@
-// The command line of the programs that test-search-clients runs. See README.md.
+// The command line of the programs that test_search_clients.py runs. See README.md.
 //
 // usage: node PROGRAM URL          runs rounds and prints "ok N" after each, until standard input closes
 //        node PROGRAM URL ROUNDS   checks that the queries find what so many rounds have written

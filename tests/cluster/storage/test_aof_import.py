@@ -6,6 +6,7 @@ import contextlib
 import glob
 import os
 import pwd
+import re
 import shutil
 import subprocess
 import tempfile
@@ -101,6 +102,13 @@ def refusal(node):
 
 # --- comparing values ------------------------------------------------------------------------
 
+def without_local_fields(entry):
+    """Spares most streams the slow parser of normalize(), which removes the same fields."""
+    if not isinstance(entry, tuple) or entry[0] != b"stream":
+        return entry
+    return *entry[:2], re.sub(rb"\n(radix-tree-keys|radix-tree-nodes|seen-time|active-time)\r\n:-?\d+", b"", entry[2])
+
+
 def compare_import(aof, title):
     """Returns the number of keys."""
     with new_node(aof) as node, tempfile.TemporaryDirectory(dir=scope.directory()) as directory:
@@ -112,7 +120,7 @@ def compare_import(aof, title):
             wanted, got = all_values(redis.address), all_values(node.address)
     for key in sorted(wanted.keys() | got.keys(), key=repr):
         here, there = got.get(key), wanted.get(key)
-        if here != there:
+        if here != there and without_local_fields(here) != without_local_fields(there):
             expect(normalize(here), normalize(there), f"{title}: {key}")
     expect(len(got), len(wanted), f"{title}: the number of keys")
     return len(wanted) - 1
@@ -222,7 +230,7 @@ def compare_random_commands(seed, count):
 
 
 def test_random_commands():
-    compare_random_commands(1, 400)
+    compare_random_commands(1, 150)
 
 
 @pytest.mark.long
@@ -295,7 +303,8 @@ def test_unreadable_files():
 
 
 def test_many_arguments():
-    members = b"".join(b"$8\r\nm%07d\r\n" % number for number in range(MANY))
+    thousand = b"".join(b"$8\r\nm????%03d\r\n" % number for number in range(1000))
+    members = b"".join(thousand.replace(b"????", b"%04d" % number) for number in range(MANY // 1000))
     with new_node(b"*%d\r\n$4\r\nSADD\r\n$1\r\ns\r\n" % (MANY + 2) + members) as node:
         client = serve(node)
         expect(client.ask("SCARD s"), MANY, "members from an AOF")

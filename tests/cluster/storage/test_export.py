@@ -1,5 +1,4 @@
 """hamok-server --export: an RDB file from a stopped node's directory, which stays as it is."""
-import hashlib
 import os
 import pathlib
 import re
@@ -26,7 +25,7 @@ def working_directory(directory, monkeypatch):
 
 
 def fingerprint(directory):
-    return {path.name: (path.stat().st_mtime_ns, hashlib.sha256(path.read_bytes()).digest())
+    return {path.name: (path.stat().st_mtime_ns, path.read_bytes())
             for path in pathlib.Path(directory).iterdir()}
 
 

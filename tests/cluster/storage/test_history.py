@@ -438,7 +438,9 @@ def fill_small_volume():
                 other.write(bytes(MB))
         write(150)
         check("Snapshot not saved" not in node.log(), "no snapshot fails")
-        expect(exported_keys(directory, "--until", figure(client, "raft_history_since")), 20, "the rest works")
+        # A snapshot that is still being written moves the earliest moment.
+        await_fact(lambda: exported_keys(directory, "--until", figure(client, "raft_history_since")) == 20,
+                   "the rest works")
         node.kill()
         subprocess.run(["umount", directory], check=True)
 

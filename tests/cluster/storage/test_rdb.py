@@ -22,6 +22,7 @@ from harness.waits import PATIENCE_SECONDS, wait_until
 NOW_MS = 1700000000000
 FAR_MS = 33177117420000  # the year 3021
 DATABASES = (0, 3)
+SHAPES = list(itertools.product([1, 2, 7, 100, 127, 128, 129, 511, 512, 513], range(7)))  # a key's size and kind
 
 
 # --- a Redis ------------------------------------------------------------------------------------
@@ -176,15 +177,15 @@ def random_commands(chance, count):
                 ("HSET", "long fields", b"f" * 70000, b"v" * 70000, "a", chance.randbytes(70000)),
                 ("ZADD", "long members", 1, b"m" * 70000, "2.5", chance.randbytes(70000)),
                 ("SADD", "long members of a set", b"m" * 70000, chance.randbytes(70000))]
+    shapes = itertools.cycle(SHAPES)
     for db in DATABASES:
         yield ("SELECT", db)
         for number_of_key in range(count):
             key = chance.choice([b"", b"key:"]) + str(number_of_key).encode()
-            size = chance.choice([1, 2, 7, 100, 127, 128, 129, 511, 512, 513])
+            size, kind = next(shapes)
             longest = chance.choice([10, 64, 65, 20000]) if size < 50 else 64
             if size < 8:
                 longest = 20000
-            kind = chance.randrange(7)
             if kind == 0:
                 yield ("SET", key, text(chance, 20000))
             elif kind == 1:
@@ -259,15 +260,16 @@ def check_rdb(path):
 
 
 @pytest.fixture(params=["fixed_seed", pytest.param("fresh_seed", marks=pytest.mark.long)])
-def chance(request):
-    """The fixed seed is the case's name, so that each case has other data."""
-    return random.Random(request.node.name if request.param == "fixed_seed" else seeds.fresh())
+def commands(request):
+    """The fixed seed is the case's name, so that each case has other data. It gives one key of each shape."""
+    if request.param == "fixed_seed":
+        return list(random_commands(random.Random(request.node.name), len(SHAPES) // len(DATABASES)))
+    return list(random_commands(random.Random(seeds.fresh()), 150))
 
 
 @pytest.mark.parametrize("compress", [True, False], ids=["compressed", "plain"])
-def test_saved_by_us(directory, chance, compress):
+def test_saved_by_us(directory, commands, compress):
     """Redis loads what we save, as if it had run the commands itself."""
-    commands = list(random_commands(chance, 150))
     wanted = Redis()
     for at in range(0, len(commands), 50):
         wanted.ask_all(commands[at:at + 50])
@@ -282,10 +284,12 @@ def test_saved_by_us(directory, chance, compress):
     check(path.read_bytes() == again.read_bytes(), "a literal copy is another file")
 
 
-@pytest.mark.parametrize("arguments, extra", REDIS_KINDS, ids=["lfu", "uncompressed", "unpacked", "packed"])
-def test_saved_by_redis(directory, chance, arguments, extra):
+@pytest.mark.parametrize("arguments, extra", [
+    pytest.param(*kind, id=name, marks=[pytest.mark.redis_7_0] if name == "unpacked" else [])
+    for name, kind in zip(["lfu", "uncompressed", "unpacked", "packed"], REDIS_KINDS, strict=True)])
+def test_saved_by_redis(directory, commands, arguments, extra):
     """We load what a Redis saves, as another Redis does."""
-    commands = list(random_commands(chance, 60)) + list(extra)
+    commands += extra
     redis = Redis(arguments=arguments)
     for at in range(0, len(commands), 50):
         redis.ask_all(commands[at:at + 50])

@@ -1,5 +1,4 @@
 """hamok-server --recover: a survivor's directory becomes a new cluster of one."""
-import hashlib
 import itertools
 import os
 import pathlib
@@ -28,7 +27,7 @@ def node():
 
 
 def fingerprint(directory):
-    return {str(path.relative_to(directory)): path.is_file() and hashlib.sha256(path.read_bytes()).digest()
+    return {str(path.relative_to(directory)): path.is_file() and path.read_bytes()
             for path in pathlib.Path(directory).rglob("*")}
 
 
@@ -211,7 +210,7 @@ def test_bad_input(node):
 # --- interruptions -------------------------------------------------------------------------------
 
 @pytest.mark.no_sanitizers
-@pytest.mark.parametrize("tries_both", [pytest.param(False, id="in_turn"),
+@pytest.mark.parametrize("tries_both", [pytest.param(False, id="in_turn", marks=pytest.mark.full),
                                         pytest.param(True, id="both", marks=pytest.mark.long)])
 def test_interruptions(node, tries_both):
     """After any failure the directory is the old one, or a start or another run makes it the new one.

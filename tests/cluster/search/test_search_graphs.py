@@ -97,6 +97,7 @@ def test_through_failover():
         check(nodes.equal_states(cluster), "the states are equal")
 
 
+@pytest.mark.full
 def test_after_a_snapshot():
     with web.cluster(build.SERVER, 3, ["--loglevel", "verbose", "--raft-log-retain", "0"]) as cluster:
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
@@ -194,6 +195,7 @@ def test_crash_while_linking():
 
 
 @pytest.mark.no_sanitizers
+@pytest.mark.full
 def test_as_a_full_cache():
     with nodes.Cluster(build.SERVER, 1, ["--maxmemory-policy", "allkeys-random"]) as (node,), \
             Connection(node) as client:

@@ -201,6 +201,7 @@ def test_restart_at_maxmemory():
 
 
 @pytest.mark.no_sanitizers
+@pytest.mark.full
 def test_outgrows_the_process():
     cluster = nodes.Cluster(build.SERVER, 1)
     cluster.nodes[0].command[:0] = ["prlimit", f"--data={160 << 20}"]

@@ -158,8 +158,14 @@ static void make_room(struct evictor *evictor) {
     if (!is_full || !server->room_is_made || evictor->asks != NULL) return;
     if (server->edit_status.is_pending) return; /* The policy may be about to change. */
     /* What is deleted and takes long to free comes first: that may be enough. */
-    if (!storages_free_some(replica_storages(server->replica), FREE_FIRST) && leads(server))
-        choose(evictor, keys_part(server, used - max, used), now_us);
+    struct storages *storages = replica_storages(server->replica);
+    bool had_garbage = storages_free_some(storages, 0);
+    if (storages_free_some(storages, FREE_FIRST) || !leads(server)) return;
+    if (had_garbage) {
+        process_memory_measure(server);
+        used = server_counted_memory(server);
+    }
+    if (used > max) choose(evictor, keys_part(server, used - max, used), now_us);
 }
 
 void evictor_look(struct evictor *evictor) {

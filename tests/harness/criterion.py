@@ -35,12 +35,12 @@ def program_of(source):
     return next((path for path in candidates if path.is_file()), candidates[1])
 
 
-def run(program, names, on_disk=True, **environment):
-    """Runs the tests "suite/name". Their servers' logs are shown if the current case fails."""
+def run(program, patterns, on_disk=True, **environment):
+    """Runs the tests that match "suite/name" or "suite/*". Their servers' logs are shown if the current case fails."""
     directory = pathlib.Path(scope.directory(on_disk))
     directory.chmod(0o755)  # Some servers run as another user.
     path = directory / "report.json"
-    done = subprocess.run([program, f"--json={path}", "--jobs", "2", "--filter", f"@({'|'.join(names)})"],
+    done = subprocess.run([program, f"--json={path}", "--jobs", "2", "--filter", f"@({'|'.join(patterns)})"],
                           env={**os.environ, **ENVIRONMENT, "TMPDIR": directory, **environment}, cwd=directory,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                           errors="replace", preexec_fn=process.die_with_parent, check=False)
@@ -81,11 +81,17 @@ def tests_in(source):
     return [(f"{suite}/{name}", re.findall(r"\w+", f"{common} {marks}")) for marks, suite, name in TEST.findall(text)]
 
 
+def patterns_for(names, source):
+    """Criterion takes seconds to match a long pattern, so a suite whose tests are all wanted is named as a whole."""
+    in_part = {name.partition("/")[0] for name, _ in tests_in(source) if name not in names}
+    return sorted({name if name.partition("/")[0] in in_part else name.partition("/")[0] + "/*" for name in names})
+
+
 def run_file(source, prefix="", **environment):
     """For a Python case that repeats a file's tests, or those that start with `prefix`, with other settings."""
     names = [name for name, _ in tests_in(build.TESTS / source) if name.startswith(prefix)]
     assert names, f"{source} has no test {prefix}"
-    result = run(program_of(build.TESTS / source), names, **environment)
+    result = run(program_of(build.TESTS / source), patterns_for(names, build.TESTS / source), **environment)
     for name in names:
         judge(result, name)
 
@@ -111,7 +117,8 @@ class File(pytest.File):
         if self.has_processes:
             return run(program_of(self.path), [item.name], on_disk=item.get_closest_marker("on_disk") is not None)
         if self.result is None:
-            self.result = run(program_of(self.path), [each.name for each in self.session.items if each.parent is self])
+            names = [each.name for each in self.session.items if each.parent is self]
+            self.result = run(program_of(self.path), patterns_for(names, self.path))
         return self.result
 
 

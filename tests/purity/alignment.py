@@ -1,14 +1,12 @@
-#!/usr/bin/python3
 """Checks that no declaration requests more alignment than malloc guarantees.
 
 The compiler may access such a type with aligned AVX instructions, which crash on a block from
 memory_allocate. UBSan misses this, because ASan's allocator aligns large blocks further.
 A request must be a number, a constant that the same file defines as a number, or a type."""
-import pathlib
 import re
-import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from harness.build import ROOT
+
 FOLDERS = ("base", "raft", "resp", "src", "storages", "tests")
 MALLOC_ALIGNMENT = 16
 ATTRIBUTES = re.compile(r"__attribute__\s*\(\((.*?\)\))", re.DOTALL)
@@ -20,6 +18,8 @@ TYPE = re.compile(r"[a-z][a-z0-9_ ]*")
 
 
 def requests_in(source):
+    if not any(word in source for word in ("aligned", "vector_size", "lignas", "__m256", "__m512")):
+        return []
     in_attributes = ATTRIBUTE_REQUEST.findall(" ".join(ATTRIBUTES.findall(source)))
     return in_attributes + SPECIFIER_REQUEST.findall(source) + AVX_TYPE.findall(source)
 
@@ -33,17 +33,10 @@ def is_allowed(request, source):
     return number is not None and int(number[1], 0) <= MALLOC_ALIGNMENT
 
 
-def main():
+def complaints():
     sources = {path: path.read_text(encoding="utf-8")
                for folder in FOLDERS for path in sorted((ROOT / folder).rglob("*.[ch]"))}
     requests = [(path, request) for path, source in sources.items() for request in requests_in(source)]
     assert requests, "the patterns match no declaration"
-    failures = [(path, request) for path, request in requests if not is_allowed(request, sources[path])]
-    for path, request in failures:
-        print(f"{path.relative_to(ROOT)}: {request} may need more alignment than malloc's {MALLOC_ALIGNMENT} bytes")
-    print(f"{len(requests) - len(failures)} passed, {len(failures)} failed")
-    return 1 if failures else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    return [f"{path.relative_to(ROOT)}: {request} may need more alignment than malloc's {MALLOC_ALIGNMENT} bytes"
+            for path, request in requests if not is_allowed(request, sources[path])]

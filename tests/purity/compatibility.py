@@ -1,14 +1,8 @@
-#!/usr/bin/python3
-"""docs/reference/compatibility.md lists no command as unsupported that the server has.
-
-usage: compatibility.py
-"""
-import glob
-import os
+"""docs/reference/compatibility.md lists no command as unsupported that the server has."""
 import re
-import sys
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+from harness.build import ROOT
+
 PAGE = "docs/reference/compatibility.md"
 MISSING = "## Unsupported commands"
 
@@ -21,7 +15,7 @@ def read(path):
 def commands_there():
     """Names of rows, with | between container and subcommand."""
     code = "".join(read(path) for folder in ("storages", "src/lua", "src/replica", "src/server")
-                   for path in sorted(glob.glob(os.path.join(ROOT, folder, "**", "*.c"), recursive=True)))
+                   for path in sorted((ROOT / folder).rglob("*.c")))
     return set(re.findall(r'\.name = "([a-z_|-]+)"', code))
 
 
@@ -40,13 +34,7 @@ def wrongly_missing(page, there):
     return wrong
 
 
-def main():
+def complaints():
     there = commands_there()
-    wrong = wrongly_missing(read(os.path.join(ROOT, PAGE)), there)
-    for name in wrong:
-        print(f"{PAGE} lists {name} as unsupported")
-    return 1 if wrong or len(there) < 100 else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    assert len(there) >= 100, "the pattern matches too few commands"
+    return [f"{PAGE} lists {name} as unsupported" for name in wrongly_missing(read(ROOT / PAGE), there)]

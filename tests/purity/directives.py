@@ -2,7 +2,7 @@
 """The generated parts of docs/reference/directives.md and docs/reference/directive-list.md match the server's
 table of directives and their descriptions in src/manual.
 
-usage: directives.py WRITE_MANUAL [--write]
+usage: directives.py WRITE_MANUAL --write
   WRITE_MANUAL  the program built from src/manual, which prints both
   --write       updates the pages
 """
@@ -70,24 +70,31 @@ def with_blocks(page, blocks):
     return page
 
 
-def main():
-    write_manual = sys.argv[1]
+def outdated_pages(write_manual):
+    """Yields the name and the correct text of each."""
     lists = read_lists(write_manual)
     blocks_by_page = {
         "directives.md": {title: render_list(lists[title]) for title in ("CLUSTER", "WITHOUT EFFECT", "REJECTED")},
         "directive-list.md": {"DIRECTIVES": render_descriptions(read_table(write_manual, "descriptions"))},
     }
-    status = 0
     for name, blocks in blocks_by_page.items():
         page = (REFERENCE / name).read_text(encoding="utf-8")
         expected = with_blocks(page, blocks)
-        if "--write" in sys.argv:
-            (REFERENCE / name).write_text(expected, encoding="utf-8")
-        elif page != expected:
-            print(f"docs/reference/{name} is out of date. Run: {__file__} {write_manual} --write")
-            status = 1
-    return status
+        if page != expected:
+            yield name, expected
+
+
+def complaints(write_manual):
+    return [f"docs/reference/{name} is out of date. Run: {__file__} {write_manual} --write"
+            for name, _ in outdated_pages(write_manual)]
+
+
+def main():
+    if sys.argv[2:] != ["--write"]:
+        sys.exit(__doc__)
+    for name, expected in outdated_pages(sys.argv[1]):
+        (REFERENCE / name).write_text(expected, encoding="utf-8")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

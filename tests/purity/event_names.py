@@ -1,17 +1,15 @@
-#!/usr/bin/python3
 """Every keyspace event that a command tells has a row in storages/keyspace/events.c: a node that came upon
 one without would stop, as soon as somebody listens.
 
 An event's name is a literal: an argument of a function that takes a `const char *event`, the member
 `.event` of a struct key_change, or what a function whose name ends with _event returns. A few commands
 tell their own name: those are found by the unit tests, whose fixture always listens."""
-import glob
 import os
 import re
-import sys
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-FORWARDS = r"(\w+)\((?:[^;{}()])*const char \*event\b"
+from harness.build import ROOT
+
+FORWARDS = r"\b(\w+)\((?:[^;{}()])*const char \*event\b"
 LITERAL = r'(?<![\w.])"([a-z_-]+)"'
 FEED_ONLY_CAUSES = ("CHANGE_FLUSH", "CHANGE_SWAP")  # They send no keyspace event.
 
@@ -39,7 +37,7 @@ def names_told(sources):
         for match in re.finditer(rf"\b(?:{functions})\(", text):
             for name in re.findall(LITERAL, balanced(text, match.end() - 1, "()")):
                 yield name, path
-        for match in re.finditer(r"\w+_event\([^;{}]*\) \{", text):
+        for match in re.finditer(r"\B_event\([^;{}]*\) \{", text):
             for name in re.findall(LITERAL, balanced(text, match.end() - 1, "{}")):
                 yield name, path
         for cause, name in re.findall(r'\.cause = (\w+),[^;]*?\.event = "([a-z_-]+)"', text):
@@ -47,22 +45,15 @@ def names_told(sources):
                 yield name, path
 
 
-def main():
-    sources = {os.path.relpath(path, ROOT): read(path)
-               for path in glob.glob(os.path.join(ROOT, "storages", "**", "*.[ch]"), recursive=True)}
+def complaints():
+    sources = {os.path.relpath(path, ROOT): read(path) for path in (ROOT / "storages").rglob("*.[ch]")}
     rows = re.findall(r'^    \{"([a-z_-]+)", EVENT_\w+\},$', sources["storages/keyspace/events.c"], re.M)
     told = set(names_told(sources))
     missing = sorted((name, path) for name, path in told if name not in rows)
     for name, path in missing:
-        print(f'{path}: the event "{name}" has no row in storages/keyspace/events.c')
+        yield f'{path}: the event "{name}" has no row in storages/keyspace/events.c'
     if rows != sorted(rows):
-        print("storages/keyspace/events.c: the rows are not sorted by name")
+        yield "storages/keyspace/events.c: the rows are not sorted by name"
     known = len({name for name, _ in told}) > 40  # else this test has lost sight of them
     if not known:
-        print("hardly any events were found: do functions still call them `event`?")
-    print(f"{len(told) - len(missing)} passed, {len(missing) + (rows != sorted(rows)) + (not known)} failed")
-    return 1 if missing or rows != sorted(rows) or not known else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        yield "hardly any events were found: do functions still call them `event`?"

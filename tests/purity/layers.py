@@ -1,17 +1,13 @@
-#!/usr/bin/python3
 """Checks the order of the sub-folders, on includes and on the symbols of compiled objects.
 
 A file may use only its own sub-folder and those listed before it in the table of its top-level
 folder's README. Files directly in the top-level folder come last. purity.py checks the order of the
 top-level folders.
-
-usage: layers.py ROOT [BUILD]      without BUILD, only includes are checked
 """
 import collections
 import json
 import os
 import re
-import sys
 
 from purity import purity
 
@@ -71,13 +67,15 @@ def objects_of(root, build, paths):
 
 def check_symbols(ranks, objects):
     definers, users = {}, []
-    for source, path in sorted(objects.items()):
-        for line in purity.run("nm", "--extern-only", "--portability", path).splitlines():
-            name, kind = line.split()[:2]
-            if kind == "U":
-                users.append((source, name))
-            else:
-                definers[name] = source
+    sources = {path: source for source, path in sorted(objects.items())}
+    # One process for all, because nm loads the compilers' plugins at each start.
+    for line in purity.run("nm", "--extern-only", "--portability", "--print-file-name", *sources).splitlines():
+        path, _, symbol = line.rpartition(": ")
+        name, kind = symbol.split()[:2]
+        if kind == "U":
+            users.append((sources[path], name))
+        else:
+            definers[name] = sources[path]
     upward = collections.defaultdict(list)
     for source, name in users:
         if points_upward(ranks, source, definers.get(name, "")):
@@ -86,21 +84,9 @@ def check_symbols(ranks, objects):
         yield f"{source} refers to {target}, which is in a later folder: {', '.join(names)}"
 
 
-def complaints(root, build=None):
+def complaints(root, build):
     ranks = read_ranks(root)
     paths = [path for path in purity.source_paths(root) if path.startswith(tuple(top + "/" for top in TOPS))]
-    found = [*check_folders(ranks, paths), *check_includes(root, ranks, paths)]
-    if build is not None:
-        found += check_symbols(ranks, objects_of(root, build, set(paths)))
-    return found
-
-
-def main(arguments):
-    found = complaints(*arguments)
-    for complaint in found:
-        print(complaint)
-    return 1 if found else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    objects = objects_of(root, build, set(paths))
+    assert objects, f"{build} is not a build of {root}"
+    return [*check_folders(ranks, paths), *check_includes(root, ranks, paths), *check_symbols(ranks, objects)]

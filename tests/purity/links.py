@@ -1,13 +1,8 @@
-#!/usr/bin/python3
-"""Every relative link and anchor in the Markdown files resolves, and so does every docs/ path in any file.
-
-usage: links.py
-"""
+"""Every relative link and anchor in the Markdown files resolves, and so does every docs/ path in any file."""
 import functools
 import os
 import pathlib
 import re
-import sys
 
 SOURCE_FOLDERS = (".ci", "base", "docs", "raft", "resp", "scripts", "src", "storages", "tests")
 FENCED_CODE = re.compile(r"^ *```.*?^ *```", re.M | re.S)
@@ -71,14 +66,3 @@ def source_files(root):
 def problems_in(root):
     files = (path for path in source_files(root) if path.is_file())
     return sorted({problem for path in files for problem in broken_references(root, path)})
-
-
-def main():
-    problems = problems_in(pathlib.Path(__file__).resolve().parents[2])
-    for problem in problems:
-        print(problem)
-    return 1 if problems else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,21 +1,16 @@
-#!/usr/bin/python3
 """Checks that the compiler has kept the prefetches in the server.
 
 Without them every reply stays the same and pipelined commands cost up to 70% more, so no other
 test would fail. Each function below must be in the program and reach, through direct calls, an
 instruction for each stage of a table prefetch.
-
-usage: prefetches.py SERVER
 """
 import functools
 import re
 import subprocess
-import sys
 
 FUNCTIONS = ["ahead_advance", "prefetch_pipeline", "prefetch_queued_reads", "prefetch_sessions",
              "prefetch_key_group", "prefetch_element_group"]
 STAGES = 3
-SKIPPED = 77
 PREFETCH = re.compile(r"\t(?:prefetch\w*|prfu?m)\s")
 BRANCH = re.compile(r"\t(?:call|j\w+|bl?)\s+([0-9a-f]+) <[^>+@]+>")
 
@@ -56,20 +51,11 @@ def count_prefetches(program, functions, name):
     return count
 
 
-def main():
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    program = sys.argv[1]
-    if not re.search("x86-64|aarch64", output_of("objdump", "--file-headers", program)):
-        print("skipped: the prefetch instructions of this architecture are not known")
-        sys.exit(SKIPPED)
+def knows_architecture(program):
+    return bool(re.search("x86-64|aarch64", output_of("objdump", "--file-headers", program)))
+
+
+def complaints(program):
     functions = read_functions(program)
-    failed = [name for name in FUNCTIONS if count_prefetches(program, functions, name) < STAGES]
-    for name in failed:
-        print(f"FAILED {name} is missing or has lost prefetches: see base/prefetch.h")
-    print(f"{len(FUNCTIONS) - len(failed)} passed, {len(failed)} failed")
-    sys.exit(bool(failed))
-
-
-if __name__ == "__main__":
-    main()
+    return [f"{name} is missing or has lost prefetches: see base/prefetch.h"
+            for name in FUNCTIONS if count_prefetches(program, functions, name) < STAGES]

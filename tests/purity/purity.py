@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The design's direction and purity, checked on sources and on compiled objects.
 
     base <- resp <- storages <- src/lua <- src        base <- raft <- src
@@ -8,13 +7,10 @@ each other in a circle; the pure folders include only headers from a short list 
 Objects: what a pure folder's compiled code refers to must be defined in a folder it may include, or
 stand in the list of C functions below, whose result depends on their arguments alone; and it has
 no writable variable. The objects see what macros and inline functions hide from a text search.
-
-usage: purity.py ROOT [FOLDER=ARCHIVE ...]      e.g. purity.py . base=build/base/libbase.a
 """
 import os
 import re
 import subprocess
-import sys
 
 # Folder: what it may include besides itself. Longer names first: src/replica is pure, src is not.
 DIRECTIONS = {
@@ -251,16 +247,3 @@ def check_objects(archives):
             elif is_writable(section):
                 complaints.append(f"{path} has a variable that outlives its calls: {name}")
     return sorted(set(complaints))
-
-
-def main(arguments):
-    root = arguments[0]
-    archives = dict(argument.split("=", 1) for argument in arguments[1:])
-    complaints = check_sources(root) + check_objects(archives)
-    for complaint in complaints:
-        print(complaint)
-    return 1 if complaints else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

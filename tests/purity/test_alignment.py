@@ -1,7 +1,10 @@
 """Runs the alignment check on declarations that it must reject, accept or ignore."""
-import sys
+import pytest
 
+from harness.checks import expect
 from purity.alignment import is_allowed, requests_in
+
+pytestmark = pytest.mark.no_sanitizers
 
 REJECTED, ACCEPTED, IGNORED = [False], [True], []
 CASES = (
@@ -30,16 +33,6 @@ CASES = (
 )
 
 
-def main():
-    failed = 0
-    for source, expected in CASES:
-        verdicts = [is_allowed(request, source) for request in requests_in(source)]
-        if verdicts != expected:
-            print(f"{source!r}: expected {expected}, got {verdicts}")
-            failed += 1
-    print(f"{len(CASES) - failed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.parametrize("source, expected", CASES, ids=[source.replace("\n", " ") for source, _ in CASES])
+def test_declaration(source, expected):
+    expect([is_allowed(request, source) for request in requests_in(source)], expected, "the verdicts")

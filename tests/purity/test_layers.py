@@ -1,13 +1,14 @@
-"""Tests of layers.py: each kind of violation, added to a small tree, is found. Ends with a line
-"N passed, N failed"."""
+"""Tests of layers.py: each kind of violation, added to a small tree, is found."""
 import json
 import os
 import subprocess
-import sys
-import tempfile
-import unittest
 
+import pytest
+
+from harness.checks import check
 from purity import layers
+
+pytestmark = pytest.mark.no_sanitizers
 
 CLEAN = {
     "raft/README.md": "| `low/` | values |\n| `high/` | logic |\n",
@@ -45,20 +46,11 @@ def build_tree(root, files):
         json.dump(commands, file)
 
 
-class Layers(unittest.TestCase):
-    def test_each_violation_is_found_and_nothing_else(self):
-        for added, part in CASES:
-            with tempfile.TemporaryDirectory() as root:
-                build_tree(root, {**CLEAN, **added})
-                found = layers.complaints(root, root)
-            self.assertEqual(len(found), 0 if part is None else 1, found)
-            if part is not None:
-                self.assertIn(part, found[0])
-
-
-if __name__ == "__main__":
-    result = unittest.TextTestRunner(verbosity=2).run(
-        unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"]))
-    failed = len(result.failures) + len(result.errors)
-    print(f"{result.testsRun - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+@pytest.mark.parametrize("added, part", CASES, ids=[part or "clean" for _, part in CASES])
+def test_each_violation_is_found_and_nothing_else(directory, added, part):
+    root = str(directory)
+    build_tree(root, {**CLEAN, **added})
+    found = layers.complaints(root, root)
+    check(len(found) == (0 if part is None else 1), found)
+    if part is not None:
+        check(part in found[0], found)

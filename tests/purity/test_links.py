@@ -1,9 +1,10 @@
 """Tests of links.py: it reports each kind of broken reference, and nothing else."""
-import pathlib
-import tempfile
-import unittest
+import pytest
 
+from harness.checks import expect
 from purity import links
+
+pytestmark = pytest.mark.no_sanitizers
 
 DOCS = "docs"  # Paths are assembled, so that links.py does not check the cases in this file.
 PAGE = "# Title\n\n## The `-OOM` error (memory)\n\n## Title\n\n```\n# a comment\n```\n"
@@ -24,16 +25,9 @@ CASES = [
 ]
 
 
-class Links(unittest.TestCase):
-    def test_cases(self):
-        for name, text, is_broken in CASES:
-            with self.subTest(text), tempfile.TemporaryDirectory() as folder:
-                root = pathlib.Path(folder)
-                for path, content in ((root / DOCS / "page.md", PAGE), (root / name, text)):
-                    path.parent.mkdir(exist_ok=True)
-                    path.write_text(content, encoding="utf-8")
-                self.assertEqual(len(links.problems_in(root)), int(is_broken))
-
-
-if __name__ == "__main__":
-    unittest.main()
+@pytest.mark.parametrize("name, text, is_broken", CASES, ids=[" ".join(text.split()) for _, text, _ in CASES])
+def test_cases(directory, name, text, is_broken):
+    for path, content in ((directory / DOCS / "page.md", PAGE), (directory / name, text)):
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(content, encoding="utf-8")
+    expect(len(links.problems_in(directory)), int(is_broken), "the number of problems")

@@ -1,16 +1,19 @@
 """Tests of scripts/lint: in a small tree each planted fault of a new file is found, older files and
-what is not meant are left alone. Ends with a line "N passed, N failed"."""
-import importlib.machinery
+what is not meant are left alone."""
 import json
 import os
 import subprocess
-import sys
-import tempfile
-import unittest
 
-sys.dont_write_bytecode = True
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-lint = importlib.machinery.SourceFileLoader("lint", os.path.join(ROOT, "scripts/lint")).load_module()
+import pytest
+
+from harness import scope
+from harness.build import ROOT
+from harness.checks import check, expect
+from purity import definitions, tools
+
+pytestmark = pytest.mark.no_sanitizers
+
+lint = tools.load_script("lint")
 
 NULL = "int f(int *at) { int *null = 0; return at == 0 ? *null : 1; }\n"
 
@@ -49,49 +52,127 @@ OTHERS = {
     lint.RELEASED: "# a comment\nbase/old.c\nscripts/old\n",
 }
 
+SAFE = NULL.replace("*null : 1", "0 : *at")
+CLONE = "int g(int a) { if (a) { a++; } else { a++; } return a; }"
+CALLER = "static int size(void) {\n    return 1;\n}\n\nint g(int a) {\n    return a / size();\n}\n"
+CALLEE = "static int get(int *at) {\n    return *at;\n}\n\nint g(int a) {\n    return get(&a);\n}\n"
+DIVISION = "int g(int a) {\n    return a / SIZE;\n}\n"
+OTHER = "int other(void) {\n    return 1;\n}\n"
 
-class Lint(unittest.TestCase):
-    def test_what_is_planted_is_found_and_nothing_else(self):
-        with tempfile.TemporaryDirectory() as root:
-            root = os.path.realpath(root)
-            files = {**OTHERS, **{path: text for path, text, _ in PLANTED}}
-            for path, text in files.items():
-                os.makedirs(os.path.dirname(os.path.join(root, path)), exist_ok=True)
-                with open(os.path.join(root, path), "w", encoding="utf-8") as file:
-                    file.write(text)
-            build = os.path.join(root, "build")
-            with open(os.path.join(build, "compile_commands.json"), "w", encoding="utf-8") as file:
-                json.dump([{"directory": build, "file": "../base/" + name,
-                            "command": f"cc -I.. -Wformat-truncation -c ../base/{name}"}
-                           for name in ("null.c", "old.c", "null.c")], file)
-            said = dict(lint.complaints(root, build, list(lint.new_files(root))))
-        for path, _, part in PLANTED:
-            self.assertIn(path, said)
-            if part is None:
-                self.assertFalse(said[path], path)
-            else:
-                self.assertIn(part, said[path] or "", path)
-        self.assertEqual(len(said), len(PLANTED))
-
-    def test_only_changed_files_are_chosen_unless_git_cannot_tell(self):
-        paths = ["same", "committed", "edited", "untracked"]
-        with tempfile.TemporaryDirectory() as root:
-            subprocess.run(["sh", "-ec", """
-                git init -q; commit='git -c user.name=test -c user.email=test@localhost commit -qam.'
-                touch same committed edited; git add .; $commit; git tag release
-                echo >committed; $commit; echo >edited; touch untracked"""], cwd=root, check=True)
-            self.assertEqual(lint.changed_since(root, "release", paths), paths[1:])
-            self.assertEqual(lint.changed_since(root, "missing", paths), paths)
-
-    def test_the_list_of_released_files_is_closed(self):
-        with open(os.path.join(ROOT, lint.RELEASED), encoding="utf-8") as file:
-            rows = [line for line in file if not line.startswith("#")]
-        self.assertEqual(len(rows), 432)
+# A file's old and new text, and a part of the complaint. The old texts of UNCHANGED have a finding, which is reported
+# only if they are analyzed again.
+CHANGED = {
+    "changed.c": (OTHER + SAFE, OTHER + NULL, "changed.c:4: warning: Dereference"),
+    "changed.h": (OTHER + SAFE, OTHER + NULL, "changed.h:4: warning: Dereference"),
+    "changed_callee.c": (CALLER, CALLER.replace("return 1", "return 0"), "callee.c:6: warning: Division by zero"),
+    "changed_caller.c": (CALLEE, CALLEE.replace("&a", "0"), "caller.c:2: warning: Dereference"),
+    "changed_macro.c": ("#define SIZE 1\n" + DIVISION, "#define SIZE 0\n" + DIVISION, "Division by zero"),
+    "changed_constant.c": ("enum { SIZE = 1 };\n" + DIVISION, "enum { SIZE };\n" + DIVISION, "Division by zero"),
+    "changed_condition.c": (f"#if 0\n{NULL}#endif\n", f"#if 1\n{NULL}#endif\n", "condition.c:2: warning: Dereference"),
+    "removed_nolint.c": (CLONE + " // NOLINT\n", CLONE + "\n", "branch-clone"),
+    "whole_file_syntax.c": (CLONE.replace("g(", "h(") + "\n",
+                            OTHER.replace("1", "3") + CLONE.replace("g(", "h(") + "\n",
+                            "syntax.c:4: warning: if with identical then and else branches"),
+    "changed.py": ("", "import os\n", "'os' imported but unused"),
+}
+UNCHANGED = {
+    "comments.c": (NULL.replace("f(", "a("), "/* A comment. */\n" + NULL.replace("f(", "a(")),
+    "includes.c": ('#include "a.h"\n' + NULL.replace("f(", "b("), '#include "b/a.h"\n' + NULL.replace("f(", "b(")),
+    "neighbor.c": (NULL.replace("f(", "c("), NULL.replace("f(", "c(") + OTHER.replace("1", "2")),
+}
+# Files that move from base/ to raft/: their text, what is appended, and a part of the complaint.
+MOVED = {
+    "same.c": (NULL.replace("f(", "d("), "", None),
+    "extended.c": (OTHER, NULL.replace("f(", "e("), "extended.c:4: warning: Dereference"),
+    "old.c": (NULL.replace("f(", "exempt("), "", "old.c:1: warning: Dereference"),
+}
+COMMIT = "git -c user.name=test -c user.email=test@localhost commit -qam."
 
 
-if __name__ == "__main__":
-    result = unittest.TextTestRunner(verbosity=2).run(
-        unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"]))
-    failed = len(result.failures) + len(result.errors)
-    print(f"{result.testsRun - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+def new_tree(files):
+    """Its path has a space."""
+    root = os.path.join(os.path.realpath(scope.directory()), "a tree")
+    build = os.path.join(root, "build")
+    commands = [{"directory": build, "file": "../base/" + name,
+                 "command": f"cc -I.. -Wformat-truncation -c ../base/{name}"}
+                for name in ("null.c", "old.c", "null.c", "changed.c")]
+    write(root, {**files, "build/compile_commands.json": json.dumps(commands)})
+    return root, build
+
+
+def write(root, files):
+    for path, text in files.items():
+        os.makedirs(os.path.dirname(os.path.join(root, path)), exist_ok=True)
+        with open(os.path.join(root, path), "w", encoding="utf-8") as file:
+            file.write(text)
+
+
+def expect_complaint(said, path, part):
+    check(path in said, f"{path} is not linted")
+    if part is None:
+        check(not said[path], f"{path}: {said[path]}")
+    else:
+        check(part in (said[path] or ""), f"{path}: {said[path]}")
+
+
+@pytest.mark.parametrize("is_c", [True, False], ids=["C", "scripts"])
+def test_what_is_planted_is_found_and_nothing_else(is_c):
+    tools.need(*(tools.C_LINTERS if is_c else tools.SCRIPT_LINTERS))
+    planted = [row for row in PLANTED if row[0].endswith((".c", ".h")) == is_c]
+    said = dict(lint.lint(*new_tree({**OTHERS, **{path: text for path, text, _ in planted}})))
+    for path, _, part in planted:
+        expect_complaint(said, path, part)
+    expect(len(said), len(planted), "the number of linted files")
+
+
+@pytest.fixture(scope="module")
+def said_of_changes():
+    tools.need("git", "pyflakes3", *tools.C_LINTERS)
+    edited = {**CHANGED, **UNCHANGED}
+    root, build = new_tree({lint.RELEASED: "base/old.c\n",
+                            **{f"base/{name}": row[0] for name, row in {**edited, **MOVED}.items()}})
+    subprocess.run(["sh", "-ec", f"git init -q; git add .; {COMMIT}"], cwd=root, check=True)
+    for name in MOVED:
+        os.unlink(os.path.join(root, "base", name))
+    write(root, {**{f"base/{name}": row[1] for name, row in edited.items()},
+                 **{f"raft/{name}": text + appended for name, (text, appended, _) in MOVED.items()}})
+    return dict(lint.lint(root, build, since="HEAD"))
+
+
+@pytest.mark.parametrize("name", CHANGED)
+def test_a_finding_that_a_change_causes_is_reported(said_of_changes, name):
+    expect_complaint(said_of_changes, f"base/{name}", CHANGED[name][2])
+
+
+@pytest.mark.parametrize("name", UNCHANGED)
+def test_an_unchanged_function_is_not_analyzed(said_of_changes, name):
+    expect_complaint(said_of_changes, f"base/{name}", None)
+
+
+@pytest.mark.parametrize("name", MOVED)
+def test_moved_code_is_analyzed_only_if_it_is_new_or_was_exempt(said_of_changes, name):
+    expect_complaint(said_of_changes, f"raft/{name}", MOVED[name][2])
+
+
+def test_a_parameter_does_not_link_two_functions():
+    old = "int a(int *at) {\n    return 1;\n}\nint b(int *at) {\n    return *at;\n}\n"
+    known = definitions.known_from([old])
+    new = definitions.fingerprints(list(definitions.split(old.replace("1", "2"))))
+    expect([fingerprint in known for fingerprint in new][:2], [False, True], "which functions are unchanged")
+
+
+def test_only_changed_files_are_chosen_unless_git_cannot_tell(directory):
+    tools.need("git")
+    paths = ["same", "committed", "edited", "untracked"]
+    subprocess.run(["sh", "-ec", f"""
+        git init -q; touch same committed edited; git add .; {COMMIT}; git tag release
+        echo >committed; {COMMIT}; echo >edited; touch untracked"""], cwd=directory, check=True)
+    expect(lint.changed_since(directory, "release", paths), paths[1:], "the changed files")
+    expect(lint.changed_since(directory, "missing", paths), paths, "the files without a commit")
+    expect(lint.known_at(directory, "missing"), set(), "the definitions without a commit")
+
+
+def test_the_list_of_released_files_is_closed():
+    with open(os.path.join(ROOT, lint.RELEASED), encoding="utf-8") as file:
+        rows = [line for line in file if not line.startswith("#")]
+    expect(len(rows), 432, "the number of rows")

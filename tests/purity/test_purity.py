@@ -1,12 +1,14 @@
 """Tests of purity.py: every kind of violation, planted in a small tree, is found; a clean tree
-passes. Ends with a line "N passed, N failed"."""
+passes."""
 import os
 import subprocess
-import sys
-import tempfile
-import unittest
 
+import pytest
+
+from harness.checks import check, expect
 from purity import purity
+
+pytestmark = pytest.mark.no_sanitizers
 
 CLEAN = {
     "base/bytes.h": "#include <stdint.h>\n",
@@ -86,59 +88,54 @@ def compile_archive(directory, name, code):
     return archive
 
 
-class Sources(unittest.TestCase):
-    def complaints(self, extra):
-        with tempfile.TemporaryDirectory() as root:
-            write_tree(root, CLEAN)
-            write_tree(root, {"src/server/loop.h": "", "tests/help.h": ""})
-            write_tree(root, {"base/circle.h": '#include "base/bytes.h"\n'})
-            write_tree(root, extra)
-            return purity.check_sources(root)
-
-    def test_a_clean_tree_passes(self):
-        self.assertEqual(self.complaints({}), [])
-
-    def test_every_planted_include_is_found(self):
-        for path, text, part in PLANTED_SOURCES:
-            complaints = self.complaints({path: text})
-            self.assertTrue(any(part in c for c in complaints), f"{path}: {complaints}")
-            self.assertEqual(len(complaints), 1, f"{path}: {complaints}")
-
-    def test_a_circle_through_three_modules_and_a_c_file_is_found(self):
-        complaints = self.complaints({
-            "raft/a.h": '#include "raft/b.h"\n',
-            "raft/b.c": '#include "raft/b.h"\n#include "raft/c.h"\n',
-            "raft/b.h": "",
-            "raft/c.h": '#include "raft/a.h"\n',
-        })
-        expected = "modules include each other in a circle: raft/a, raft/b, raft/c"
-        self.assertEqual(complaints, [expected])
+def source_complaints(root, extra):
+    write_tree(root, CLEAN)
+    write_tree(root, {"src/server/loop.h": "", "tests/help.h": ""})
+    write_tree(root, {"base/circle.h": '#include "base/bytes.h"\n'})
+    write_tree(root, extra)
+    return purity.check_sources(root)
 
 
-class Objects(unittest.TestCase):
-    def test_every_planted_reference_and_variable_is_found(self):
-        for folder, name, code, part in PLANTED_CODE:
-            with tempfile.TemporaryDirectory() as directory:
-                below = os.path.join(directory, "below")
-                archives = {
-                    "base": compile_archive(below, "b.c", "void base_f(void) {}"),
-                    "raft": compile_archive(below, "r.c", "void raft_step(void) {}"),
-                }
-                archives[folder] = compile_archive(directory, name, code)
-                complaints = purity.check_objects(archives)
-                if part is None:
-                    self.assertEqual(complaints, [], name)
-                else:
-                    self.assertTrue(any(part in c for c in complaints), f"{name}: {complaints}")
-
-    def test_an_archive_that_cannot_be_read_is_an_error(self):
-        with self.assertRaises(subprocess.CalledProcessError):
-            purity.check_objects({"base": "/nonexistent/base.a"})
+def test_a_clean_tree_passes(directory):
+    expect(source_complaints(directory, {}), [], "the complaints")
 
 
-if __name__ == "__main__":
-    result = unittest.TextTestRunner(verbosity=2).run(
-        unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"]))
-    failed = len(result.failures) + len(result.errors)
-    print(f"{result.testsRun - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+@pytest.mark.parametrize("path, text, part", PLANTED_SOURCES, ids=[row[0] for row in PLANTED_SOURCES])
+def test_every_planted_include_is_found(directory, path, text, part):
+    complaints = source_complaints(directory, {path: text})
+    check(any(part in c for c in complaints), f"{path}: {complaints}")
+    check(len(complaints) == 1, f"{path}: {complaints}")
+
+
+def test_a_circle_through_three_modules_and_a_c_file_is_found(directory):
+    complaints = source_complaints(directory, {
+        "raft/a.h": '#include "raft/b.h"\n',
+        "raft/b.c": '#include "raft/b.h"\n#include "raft/c.h"\n',
+        "raft/b.h": "",
+        "raft/c.h": '#include "raft/a.h"\n',
+    })
+    expected = "modules include each other in a circle: raft/a, raft/b, raft/c"
+    expect(complaints, [expected], "the complaints")
+
+
+@pytest.fixture(scope="module")
+def lower_archives(tmp_path_factory):
+    below = tmp_path_factory.mktemp("below")
+    return {
+        "base": compile_archive(below, "b.c", "void base_f(void) {}"),
+        "raft": compile_archive(below, "r.c", "void raft_step(void) {}"),
+    }
+
+
+@pytest.mark.parametrize("folder, name, code, part", PLANTED_CODE, ids=["/".join(row[:2]) for row in PLANTED_CODE])
+def test_every_planted_reference_and_variable_is_found(directory, lower_archives, folder, name, code, part):
+    complaints = purity.check_objects({**lower_archives, folder: compile_archive(directory, name, code)})
+    if part is None:
+        expect(complaints, [], name)
+    else:
+        check(any(part in c for c in complaints), f"{name}: {complaints}")
+
+
+def test_an_archive_that_cannot_be_read_is_an_error():
+    with pytest.raises(subprocess.CalledProcessError):
+        purity.check_objects({"base": "/nonexistent/base.a"})

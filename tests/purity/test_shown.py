@@ -3,15 +3,20 @@ test; a field whose value never changes says why in its row (src/server/monitor/
 which the compiler sees to. This looks for names only; whether the test moves the field is for its
 reader to judge.
 What Redis's INFO shows and ours does not is named in docs/reference/info.md.
-
-usage: test_shown.py
 """
-import glob
 import os
 import re
-import sys
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+import pytest
+
+from harness.build import ROOT, TESTS
+from harness.checks import check
+from purity.tools import expect_none
+
+pytestmark = pytest.mark.no_sanitizers
+
+SEARCHED = ("*/*.c", "unit/*/*.c", "cluster/*/*.c", "cluster/*/test_*.py")
+MATCH_REACH = 40  # The most characters by which a match extends beyond its word.
 
 
 def read(*path):
@@ -70,28 +75,31 @@ def client_flags(code):
     return re.findall(r"'([A-Za-z])'", body[:body.index("\n}\n")])
 
 
-def main():
-    tests = "".join(join_literals(read(path)) for path in sorted(
-        glob.glob(os.path.join(ROOT, "tests", "*", "*.c")) +
-        glob.glob(os.path.join(ROOT, "tests", "cluster", "test-*"))))
+def is_named(tests, word, pattern):
+    """Tries the pattern only around each occurrence of the word, because a search of the whole text is slow."""
+    search, at = re.compile(pattern).search, tests.find(word)
+    while at >= 0:
+        match = search(tests, max(at - MATCH_REACH, 0), at + len(word) + 2 * MATCH_REACH)
+        if match and match.start() <= at:
+            return True
+        at = tests.find(word, at + 1)
+    return False
+
+
+def test_each_field_is_named_in_a_test():
+    tests = "".join(join_literals(read(path)) for pattern in SEARCHED for path in sorted(TESTS.glob(pattern)))
     info, client = read("src/server/monitor/info_fields.c"), read("src/server/client/client.c")
-    wanted = [(f"INFO's {name}", rf'"{name}[":%0-9A-Z]|{name}:') for name in info_fields(info)]
-    wanted += [(f"INFO's raft_{name}", rf"\b(raft_)?{name}\b")
+    wanted = [(f"INFO's {name}", name, rf'"{name}[":%0-9A-Z]|{name}:') for name in info_fields(info)]
+    wanted += [(f"INFO's raft_{name}", name, rf"\b(raft_)?{name}\b")
                for name in statistics(read("src/replica/state/replica.h"))]
-    wanted += [(f"CLIENT LIST's {name}=", rf"[\" ]{name}=") for name in client_fields(client)]
-    wanted += [(f"CLIENT LIST's flag {flag}", rf"flags=[A-Za-z]*{flag}")
+    wanted += [(f"CLIENT LIST's {name}=", f"{name}=", rf"[\" ]{name}=") for name in client_fields(client)]
+    wanted += [(f"CLIENT LIST's flag {flag}", "flags=", rf"flags=[A-Za-z]*{flag}")
                for flag in client_flags(client)]
-    missing = [what for what, pattern in wanted if not re.search(pattern, tests)]
-    for what in missing:
-        print(f"no test names {what}")
-    unexplained = unexplained_fields(info)
-    for name in unexplained:
-        print(f"Redis's INFO has {name}; it is neither shown nor named in docs/reference/info.md")
-    wanted += redis_fields(read("tests", "corpus", "server.corpus"))
-    missing += unexplained
-    print(f"{len(wanted) - len(missing)} passed, {len(missing)} failed")
-    return 1 if missing or len(wanted) < 100 else 0
+    check(len(wanted) >= 100, "the patterns match too few fields")
+    expect_none(f"no test names {what}" for what, word, pattern in wanted if not is_named(tests, word, pattern))
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def test_each_field_of_redis_is_shown_or_documented():
+    check(redis_fields(read("tests", "corpus", "server.corpus")), "the pattern matches no field")
+    expect_none(f"Redis's INFO has {name}; it is neither shown nor named in docs/reference/info.md"
+                for name in unexplained_fields(read("src/server/monitor/info_fields.c")))

@@ -1,0 +1,117 @@
+"""Runs the checks of this folder, the formatter and the linters on the source tree and its build."""
+import subprocess
+
+import pytest
+
+from harness import build
+from harness.checks import check
+from purity import (alignment, compatibility, directives, event_names, layers, links, prefetches, purity, raft_commands,
+                    tools)
+from purity.tools import expect_none
+
+pytestmark = pytest.mark.no_sanitizers
+
+PURE_LIBRARIES = {"base": "base", "raft": "raft", "resp": "resp", "src/lua": "engine", "src/replica": "replica",
+                  "src/sentinel": "sentinel", "storages": "storages"}
+WRITE_MANUAL = build.DIRECTORY / "src/manual/write_manual"
+FORMAT_SETTINGS = ".clang-format"
+
+lint = tools.load_script("lint")
+
+
+def expect_success(*command):
+    __tracebackhide__ = True
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    check(done.returncode == 0, f"{command[0]} exits with {done.returncode}:\n{done.stdout}")
+
+
+def test_purity_of_sources():
+    expect_none(purity.check_sources(build.ROOT))
+
+
+def test_purity_of_objects():
+    if build.option("b_coverage") or build.option("b_lto"):
+        pytest.skip("needs plain objects, without coverage or link-time optimization")
+    archives = {target["name"]: target["filename"][0] for target in build.introspect("targets")
+                if target["type"] == "static library"}
+    expect_none(purity.check_objects({folder: archives[name] for folder, name in PURE_LIBRARIES.items()}))
+
+
+def test_prefetches():
+    if not prefetches.knows_architecture(build.SERVER):
+        pytest.skip("the prefetch instructions of this architecture are not known")
+    expect_none(prefetches.complaints(build.SERVER))
+
+
+def test_layers():
+    expect_none(layers.complaints(build.ROOT, build.DIRECTORY))
+
+
+def test_event_names():
+    expect_none(event_names.complaints())
+
+
+def test_alignment():
+    expect_none(alignment.complaints())
+
+
+def test_compatibility():
+    expect_none(compatibility.complaints())
+
+
+def test_raft_commands():
+    expect_none(raft_commands.complaints())
+
+
+def test_links():
+    expect_none(links.problems_in(build.ROOT))
+
+
+def test_directives():
+    expect_none(directives.complaints(WRITE_MANUAL))
+
+
+def test_manual():
+    expect_success(WRITE_MANUAL, "check")
+
+
+def test_format():
+    """Of the files that have changed since the newest release. Without that commit, of all."""
+    tools.need("clang-format-14")
+    paths = [str(path.relative_to(build.ROOT))
+             for folder in alignment.FOLDERS for path in (build.ROOT / folder).rglob("*.[ch]")]
+    if tools.has_history():
+        changed = lint.changed_since(build.ROOT, lint.SINCE["--unreleased"], [FORMAT_SETTINGS, *paths])
+        paths = paths if FORMAT_SETTINGS in changed else changed
+    if paths:
+        expect_success(build.ROOT / "scripts/format", "--check", *paths)
+
+
+@pytest.mark.long
+def test_format_all():
+    tools.need("clang-format-14")
+    expect_success(build.ROOT / "scripts/format", "--check")
+
+
+def expect_no_lint(since):
+    __tracebackhide__ = True
+    tools.need(*tools.C_LINTERS, *tools.SCRIPT_LINTERS)
+    found = lint.lint(str(build.ROOT), str(build.DIRECTORY), since=since)
+    expect_none(said.strip() for _, said in found if said)
+
+
+def test_lint_uncommitted():
+    tools.need_history()
+    expect_no_lint("HEAD")
+
+
+@pytest.mark.full
+@pytest.mark.starts_first
+def test_lint_unreleased():
+    expect_no_lint(tools.need_release())
+
+
+@pytest.mark.long
+@pytest.mark.starts_first
+def test_lint_all():
+    expect_no_lint(None)

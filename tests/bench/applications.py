@@ -13,6 +13,8 @@ import contenders
 import servers
 from contenders import CLIENTS, VALUE_SIZE, Run
 from figures import Void, expect, fields
+from harness import build
+from harness.process import die_with_parent
 
 KEYS = 10_000
 PIPELINE = 8
@@ -131,13 +133,13 @@ def bullmq(directory):
         raise Void("BullMQ needs node and npm")
     os.makedirs(directory, exist_ok=True)
     for source in ("harness/clients/package.json", "bench/jobs.mjs"):
-        shutil.copy(os.path.join(servers.TESTS, source), directory)
+        shutil.copy(build.TESTS / source, directory)
     done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--no-package-lock", "--prefer-offline"],
                           cwd=directory, capture_output=True, text=True, timeout=TIMEOUT_S)
     if done.returncode != 0:
         raise Void(f"npm could not install BullMQ: {done.stderr.strip()[-200:]}")
     with subprocess.Popen(["node", "jobs.mjs"], cwd=directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          text=True, preexec_fn=servers.nodes.die_with_parent) as process:
+                          text=True, preexec_fn=die_with_parent) as process:
         try:
             yield Jobs(process)
         finally:

@@ -16,6 +16,8 @@ import subprocess
 import sys
 import time
 
+sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
 import cluster_mode
 import consensus
 import discovery
@@ -46,6 +48,7 @@ import witness
 import workloads
 from chart import Chart
 from figures import FAILURES, Summary, Void, expect, expect_distinct, fields
+from harness import scope
 
 CLIENTS = 50
 VALUE_SIZE = 256
@@ -454,7 +457,8 @@ def measure_part(options, report, part):
     """Updates the manual after each part, so that a void run costs only its own part."""
     report.last_rows, voids = [], len(report.voids)  # last_rows stays empty if the part is skipped
     try:
-        PARTS[part](options, report)
+        with scope.opened():
+            PARTS[part](options, report)
     except FAILURES as error:
         report.void(f"{part}: {error!r}")
     if options.update_manual and len(report.voids) > voids:

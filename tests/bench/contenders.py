@@ -12,6 +12,8 @@ from typing import Callable, NamedTuple
 import etcd
 import servers
 from figures import Summary, Void, expect
+from harness.nodes import PEER_PORT_DISTANCE
+from harness.process import die_with_parent
 
 CLIENTS = 50
 VALUE_SIZE = 256
@@ -89,7 +91,7 @@ def start_announced(options, ports, host):
 
 def start_relay(options, ports):
     relay = subprocess.Popen([options.delay, str(options.delay_us), *map(str, ports)], stdout=subprocess.PIPE,
-                             preexec_fn=servers.nodes.die_with_parent)
+                             preexec_fn=die_with_parent)
     with relay.stdout:
         if not relay.stdout.readline():
             raise Void(f"the relay ended with {relay.wait()}")
@@ -104,7 +106,7 @@ def stop_relay(relay):
 def start_delayed(options, start):
     ports = servers.free_ports(3)
     with contextlib.ExitStack() as stack:
-        stack.callback(stop_relay, start_relay(options, [port + servers.nodes.PEER_PORT_DISTANCE for port in ports]))
+        stack.callback(stop_relay, start_relay(options, [port + PEER_PORT_DISTANCE for port in ports]))
         cluster = start(ports, DELAYED_HOST)
         stack.callback(cluster.stop)
         cluster.stop = stack.pop_all().close

@@ -1,12 +1,9 @@
 """Sentinel clients: the longest pause between two acknowledged writes while the leader changes."""
 import os
-import sys
 
-import servers
-from figures import FAILURES, Summary, expect
+import pytest
 
-sys.path.insert(0, os.path.join(servers.TESTS, "cluster"))
-
+from figures import FAILURES, Summary, Void, expect
 from harness import packages, sentinels
 from harness.connection import Connection
 
@@ -35,7 +32,10 @@ def run_rounds(options, directory, method):
 
 def measure_sentinel(options, report):
     directory = os.path.join(os.path.dirname(options.server), "..", "..", "npm")
-    packages.install(directory)
+    try:
+        packages.install(directory)
+    except pytest.skip.Exception as reason:
+        raise Void(str(reason)) from None
     rows = []
     for title, method, timeouts in FAULTS:
         try:

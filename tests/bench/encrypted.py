@@ -1,18 +1,18 @@
 """TLS: both servers with the same certificates, clients with one of their own."""
-import os
 import shutil
 import subprocess
 import tempfile
 
 import servers
 from figures import FAILURES, Summary, Void, fields
+from harness import build
 
 CLIENTS = 50
 PIPELINE = 16
 KEYS = 200_000
 REQUESTS = 300_000
 GOAL_RATE = 1.0  # by Redis
-CERTIFICATES = os.path.join(servers.TESTS, "..", "scripts", "certificates")
+CERTIFICATES = build.ROOT / "scripts/certificates"
 
 
 def run_once(cluster, command, port, folder):

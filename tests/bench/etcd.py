@@ -6,6 +6,7 @@ import os
 import tempfile
 
 import servers
+from harness.nodes import PEER_PORT_DISTANCE
 
 
 class Node(servers.Node):
@@ -61,7 +62,7 @@ class Cluster(servers.Cluster):
 def start(program, ports, peer_host):
     """The nodes listen on 127.0.0.1 and reach each other at `peer_host`."""
     def peer_url(host, port):
-        return f"http://{host}:{port + servers.nodes.PEER_PORT_DISTANCE}"
+        return f"http://{host}:{port + PEER_PORT_DISTANCE}"
 
     directory = tempfile.mkdtemp(prefix="bench-etcd-", dir=servers.DISK)
     members = []

@@ -7,9 +7,12 @@ nodes all is asked of followers. Each server has so many megabytes besides what 
 half of the time fills the caches and does not count."""
 import argparse
 import bisect
+import os
 import random
 import sys
 import time
+
+sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import servers
 

@@ -6,8 +6,8 @@ import threading
 import time
 
 import servers
-from harness import web
 from figures import FAILURES, Summary, Void, expect
+from harness import web
 
 REQUESTS = 1_000_000
 IDLE_SECONDS = 10

@@ -5,15 +5,11 @@ import os
 import shutil
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(TESTS, "cluster"))
-
 from harness import nodes
-from harness.process import die_with_parent
+from harness.process import Process
 
 # Where Hamok's log is synced to during a measurement: must be a real disk.
 DISK = os.environ.get("BENCH_DIRECTORY") or tempfile.gettempdir()
@@ -96,19 +92,14 @@ def encode(command):
     return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(p), p) for p in parts)
 
 
-class Node:
+class Node(Process):
     """One server process."""
 
     def __init__(self, command, port, directory):
-        self.command, self.port, self.directory = command, port, directory
-        self.process = None
+        super().__init__(command, os.path.join(os.path.dirname(directory), f"{port}.log"))
+        self.port, self.directory = port, directory
+        os.makedirs(directory, exist_ok=True)
         self.start()
-
-    def start(self):
-        os.makedirs(self.directory, exist_ok=True)
-        with open(os.path.join(self.directory, "..", f"{self.port}.log"), "ab") as log:
-            self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, preexec_fn=die_with_parent)
 
     def connect(self, timeout_s=60):
         return Connection(self.port, timeout_s)
@@ -140,12 +131,8 @@ class Node:
                     return int(line.split()[1]) * 1024
         raise RuntimeError(f"no {field}")
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
     def stop(self):
-        if self.process.poll() is None:
+        if self.process is not None and self.process.poll() is None:
             self.process.terminate()
             try:
                 self.process.wait(20)

@@ -11,7 +11,6 @@ import time
 import contenders
 import servers
 from figures import Summary, Void, expect
-
 from harness import shards
 
 MODE = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET]

@@ -14,8 +14,8 @@ import contenders
 import servers
 import sharding
 from figures import Void, expect
-
 from harness import shards
+from harness.nodes import PEER_PORT_DISTANCE
 
 GOAL_CPU = 1.6
 CLIENTS, MANY_CLIENTS = 54, 540  # They are divided evenly among 1, 3 or 9 ports.
@@ -154,7 +154,7 @@ def distant_shards(options):
     slow.delay_us, slow.directive = DELAY_US, options.directive + sharding.MODE
     with contextlib.ExitStack() as stack:
         stack.callback(contenders.stop_relay,
-                       contenders.start_relay(slow, [port + servers.nodes.PEER_PORT_DISTANCE for port in ports]))
+                       contenders.start_relay(slow, [port + PEER_PORT_DISTANCE for port in ports]))
         clusters = []
         for port in ports:
             clusters.append(contenders.start_announced(slow, [port], contenders.DELAYED_HOST))

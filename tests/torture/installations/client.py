@@ -1,6 +1,7 @@
 """Connections, the meaning of their errors, and clients that reach an installation through one kind of port."""
 import asyncio
 import contextlib
+import itertools
 import time
 
 # No fault lasts that long, so a request without a reply is stuck by then.
@@ -10,6 +11,7 @@ TLS_OFFSET = 1  # Each TLS port follows its plain one.
 PASSWORD = "the-password"
 # By docs/reference/errors.md, a command with one of these errors has not run.
 REFUSALS = ("CLUSTERDOWN", "LOADING", "MISCONF", "OOM", "TRYAGAIN", "MOVED", "EXECABORT", "UNBLOCKED", "Timeout limit")
+LEVEL_UNKNOWN = "may not be known to all nodes"  # from a new member that has not applied the feature level yet
 OPEN_OUTCOMES = ("UNKNOWN", "UNBLOCKED the shard")
 CLOSED = (OSError, asyncio.IncompleteReadError)
 
@@ -41,19 +43,24 @@ def is_open(reply):
 
 def is_refused(reply):
     return isinstance(reply, Error) and not is_open(reply) and (
-        reply.startswith(REFUSALS) or "is still being built" in reply)
+        reply.startswith(REFUSALS) or "is still being built" in reply or LEVEL_UNKNOWN in reply)
 
 
 def has_failed(reply):
     return is_open(reply) or is_refused(reply)
 
 
+async def back_off(failure_count):
+    """The pauses grow, because most attempts open a connection, and many need a TLS handshake."""
+    await asyncio.sleep(min(0.05 + 0.02 * failure_count, 0.25))
+
+
 async def until(attempt, what, accept=bool):
     """Returns the first result of the coroutine function that is accepted."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline, failure_counts = time.monotonic() + PATIENCE_SECONDS, itertools.count()
     while not accept(result := await attempt()):
         require(time.monotonic() < deadline, f"not within {PATIENCE_SECONDS} s: {what}; last result: {result}")
-        await asyncio.sleep(0.05)
+        await back_off(next(failure_counts))
     return result
 
 
@@ -152,6 +159,7 @@ class Client:
         self.installation, self.port = installation, port
         self.login = [("AUTH", user, PASSWORD), *setup]
         self.connection = self.redirection = None
+        self.failure_count = 0  # of consecutive pipelines
         self.uses_tls = "tls" in installation.features and installation.random.random() < 0.7
 
     async def open(self, host, port):
@@ -200,7 +208,8 @@ class Client:
             host, _, port = moved.split()[2].rpartition(":")
             self.redirection = host, int(port)
         if failures and self.redirection is None:
-            await asyncio.sleep(0.05)
+            await back_off(self.failure_count)
+        self.failure_count = self.failure_count + 1 if failures else 0
         if failures:
             self.close()
         return replies

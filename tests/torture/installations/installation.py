@@ -1,7 +1,6 @@
 """The servers of one seed: their configuration, their start, and their administration."""
 import asyncio
 import collections
-import os
 import random
 import ssl
 import subprocess
@@ -10,10 +9,12 @@ import time
 import plan
 from client import (CLOSED, HTTP, MAIN, PASSWORD, SENTINEL, STANDALONE, TLS_OFFSET, Connection, Error, await_none,
                     has_failed, require, until)
-from node import Node, start_process
+from harness import build
+from harness.process import Process
+from node import Node
 
 SLOTS = 16384
-CERTIFICATES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "scripts", "certificates")
+CERTIFICATES = build.ROOT / "scripts/certificates"
 MAXMEMORY = 16 << 20
 # The keys of generated commands begin with k. A Redis 7.0 replica cannot take field expiry or new stream features.
 USERS = {
@@ -142,7 +143,7 @@ class Installation:
     # --- administration -------------------------------------------------------------------------------------------
 
     def start(self, node):
-        node.start(self.run.old_server() if node.is_old else self.run.server, self.arguments(node))
+        node.launch(self.run.old_server() if node.is_old else self.run.server, self.arguments(node))
 
     async def set_links(self, links, change):
         """Cuts (1) or restores (-1) both directions between these pairs of places."""
@@ -179,9 +180,11 @@ class Installation:
     async def start_redis(self, name, *arguments):
         """Returns a connection to a new Redis server."""
         path = f"{self.run.root}/{name}"
-        self.redis_servers.append(start_process(
-            ["redis-server", "--port", 0, "--unixsocket", f"{path}.sock", "--dir", self.run.root, "--save", "",
-             "--dbfilename", f"{name}.rdb", "--enable-debug-command", "yes", *arguments], f"{path}.log"))
+        server = Process(
+            ["redis-server", "--port", "0", "--unixsocket", f"{path}.sock", "--dir", self.run.root, "--save", "",
+             "--dbfilename", f"{name}.rdb", "--enable-debug-command", "yes", *map(str, arguments)], f"{path}.log")
+        self.redis_servers.append(server)
+        server.start()
 
         async def connect():
             try:
@@ -272,7 +275,5 @@ class Installation:
         self.close_connections()
         for node in self.nodes:
             await self.lab.ask("thaw", node.place)
-        for process in (*(node.process for node in self.nodes), *self.redis_servers):
-            if process is not None:
-                process.kill()
-                process.wait()
+        for server in (*self.nodes, *self.redis_servers):
+            server.kill()

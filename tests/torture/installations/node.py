@@ -8,15 +8,9 @@ import signal
 import subprocess
 
 from client import CLOSED, HTTP, MAIN, PASSWORD, Connection, Error, has_failed, require, until
+from harness.process import Process
 
 SANITIZER_REPORT = re.compile(r"^.*(Sanitizer|runtime error:).*$", re.M)
-
-
-def start_process(command, log_path):
-    """It dies with this program."""
-    with open(log_path, "ab") as log:
-        return subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, command)], stdin=subprocess.DEVNULL,
-                                stdout=log, stderr=log)
 
 
 async def run_tool(*command):
@@ -25,12 +19,11 @@ async def run_tool(*command):
     return done.returncode, done.stdout + done.stderr
 
 
-class Node:
+class Node(Process):
     def __init__(self, place, description, root, is_witness):
+        super().__init__(None, f"{root}/node{place + 1}.log")
         self.place, self.is_witness = place, is_witness
         self.host, self.namespace, self.directory = description.decode().split("\n")
-        self.log_path = f"{root}/node{place + 1}.log"
-        self.process = None
         self.is_old = False  # It runs the release that the upgrade starts from.
         self.may_exit = False
         with contextlib.suppress(FileNotFoundError):
@@ -39,13 +32,11 @@ class Node:
     def __repr__(self):
         return f"node{self.place + 1}"
 
-    def start(self, program, arguments):
+    def launch(self, program, arguments):
+        """Starts the program in the place's network namespace."""
+        self.command = ["nsenter", f"--net={self.namespace}", program, *map(str, arguments)]
         self.may_exit = False
-        self.process = start_process(["nsenter", f"--net={self.namespace}", program, *arguments], self.log_path)
-
-    def log(self):
-        with open(self.log_path, encoding="utf-8", errors="replace") as file:
-            return file.read()
+        self.start()
 
     def check_running(self):
         require(self.may_exit or self.process.poll() is None, f"{self} has exited with {self.process.returncode}")

@@ -1,6 +1,6 @@
 # Compiler, interpreter and collector are Debian's, linked statically; libraries are ours.
 lua51 = dependency('lua5.1', static: true)
-# What needs no engine, and is tested without it (tests/unit/lua_box.h).
+# What needs no engine, and is tested without it (tests/unit/lua_libraries/lua_box.h).
 lua_sources = files(
   'lib/library_bit.c',
   'lib/library_cjson.c',

@@ -1,5 +1,5 @@
 """More of what scripts/record-corpus asks: client-side caching. questions.py says how, and takes it
-up. REDIRECT to somebody who is there wants his id: that is asked in tests/unit/test_tracking.c."""
+up. REDIRECT to somebody who is there wants his id: that is asked in tests/unit/replica/test_tracking.c."""
 
 SECTIONS = []  # each as questions.section() takes it
 READ = "@read ## settles; replies 0"

@@ -5,7 +5,7 @@
  * An input is a list of commands: a byte that chooses a row (so the rows are the dictionary), a
  * byte with the number of further arguments if the row has no fixed number, a byte for each
  * argument that chooses where it comes from. Or it is the byte 255 and requests as a client sends
- * them: run-fuzz makes such seeds of tests/corpus. */
+ * them: test_fuzz.py makes such seeds of tests/corpus. */
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/request.h"

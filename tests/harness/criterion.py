@@ -35,6 +35,16 @@ def program_of(source):
     return next((path for path in candidates if path.is_file()), candidates[1])
 
 
+def read_report(report):
+    """The match of ROW for each "suite/name"."""
+    rows, suite = {}, None
+    for row in ROW.finditer(report):
+        suite = row["suite"] or suite
+        if row["name"]:
+            rows[f"{suite}/{row['name']}"] = row
+    return rows
+
+
 def run(program, patterns, on_disk=True, **environment):
     """Runs the tests that match "suite/name" or "suite/*". Their servers' logs are shown if the current case fails."""
     directory = pathlib.Path(scope.directory(on_disk))
@@ -46,12 +56,8 @@ def run(program, patterns, on_disk=True, **environment):
                           errors="replace", preexec_fn=process.die_with_parent, check=False)
     for log in sorted(directory.glob("*/*.log")):
         process.show_on_failure(log)
-    rows, suite = {}, None
-    for row in ROW.finditer(path.read_text(errors="replace") if path.exists() else ""):
-        suite = row["suite"] or suite
-        if row["name"]:
-            rows[f"{suite}/{row['name']}"] = row
-    return Run(rows, done.returncode, done.stdout[-OUTPUT_SHOWN:])
+    report = path.read_text(errors="replace") if path.exists() else ""
+    return Run(read_report(report), done.returncode, done.stdout[-OUTPUT_SHOWN:])
 
 
 def judge(result, name):

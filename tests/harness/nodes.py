@@ -16,6 +16,8 @@ PEER_PORT_DISTANCE = 10000
 # Below the ports that the system gives to outgoing connections (32768 and up), the peer ports too;
 # and apart from those of harness.c.
 PORTS = range(16000, 20000)
+# Arguments for a case that causes its own elections, and must see no other on a loaded machine.
+CALM = ["--raft-election-timeout", "2000", "--raft-heartbeat-interval", "50"]
 
 
 def is_free(port):
@@ -229,3 +231,16 @@ def compact_log(node, index):
         return int(client.info("raft_first_index")) > index
     with Connection(node) as client:
         wait_until(is_compacted, "the log is compacted", [node])
+
+
+def set_election_timeout(members, milliseconds):
+    await_ok(members[0], f"CONFIG SET raft-election-timeout {milliseconds}")
+    for node in members:
+        wait_until(lambda node=node: node.do("CONFIG", "GET", "raft-election-timeout")[1] == str(milliseconds),
+                   "the election timeout applies", members)
+
+
+def avoid_elections(members):
+    """For a case that relies on the roles of a group's nodes. The timeout outlasts the stalls of a busy machine. A much
+    longer one would delay the case, because nodes exchange their addresses twice per timeout."""
+    set_election_timeout(members, 4000)

@@ -7,9 +7,6 @@ from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-# A loaded machine must not cause an election that the test did not ask for.
-CALM = ["--raft-election-timeout", "2000", "--raft-heartbeat-interval", "50"]
-
 
 def info(connection, section="replication"):
     return dict(line.split(":", 1) for line in connection.do("INFO", section).split("\r\n") if ":" in line)

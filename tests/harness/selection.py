@@ -42,5 +42,7 @@ def pytest_collection_modifyitems(config, items):
 def pytest_runtest_setup(item):
     if item.get_closest_marker("redis_7_0") and programs.redis_version() != (7, 0):
         pytest.skip("needs redis-server 7.0, and this one is %d.%d" % programs.redis_version())
+    if item.get_closest_marker("http") and not build.has_http():
+        pytest.skip("the server is built without its HTTP port")
     if item.get_closest_marker("no_sanitizers") and build.is_sanitized():
         pytest.skip("does not run under a sanitizer")

@@ -51,19 +51,6 @@ def is_error(reply, prefixes="-"):
     return isinstance(reply, str) and reply.startswith(prefixes)
 
 
-def set_election_timeout(members, milliseconds):
-    nodes.await_ok(members[0], f"CONFIG SET raft-election-timeout {milliseconds}")
-    for node in members:
-        wait_until(lambda node=node: do(node, "CONFIG", "GET", "raft-election-timeout")[1] == str(milliseconds),
-                   "the election timeout applies", members)
-
-
-def avoid_elections(members):
-    """For a case that relies on the roles of a group's nodes. The timeout outlasts the stalls of a busy machine. A much
-    longer one would delay the case, because nodes exchange their addresses twice per timeout."""
-    set_election_timeout(members, 4000)
-
-
 class Group(nodes.Members):
     """The data nodes of one Raft group."""
 

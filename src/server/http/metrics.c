@@ -1,6 +1,6 @@
 /* metrics.c: see metrics.h. One row per metric. Names that start with redis_ are redis_exporter's,
  * so that its dashboards and alerts work. After a change, update docs/reference/metrics.md with
- * `tests/cluster/monitoring/test_metrics.py SERVER --write`. */
+ * `HAMOK_WRITE=yes pytest tests/cluster/monitoring/test_metrics.py`. */
 #include "src/server/http/metrics.h"
 
 #include <stdio.h>

@@ -12,7 +12,7 @@ NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as
 @pytest.fixture(scope="module")
 def roles():
     with nodes.Cluster(build.SERVER, 3) as cluster:
-        nodes.await_ok(cluster[0], "CONFIG SET raft-election-timeout 20000")  # Load must not change the roles.
+        nodes.avoid_elections(cluster)
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
         nodes.await_ok(leader, "ACL SETUSER app on >pw ~app:* +@all")
         nodes.await_ok(leader, "SET secret value")

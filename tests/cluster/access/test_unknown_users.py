@@ -15,8 +15,7 @@ from harness.connection import Connection, request
 from harness.replicas import await_log
 from harness.waits import await_fact, wait_until
 
-pytestmark = [pytest.mark.no_sanitizers,
-              pytest.mark.skipif(not build.has_http(), reason="the server is built without HTTP")]
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
 SECRET, PASSWORD = "secret-of-the-nodes", "password-of-the-cluster"
 ARGUMENTS = ["--raft-secret", SECRET, "--admin-socket", "yes", "--enable-debug-command", "yes",

@@ -14,7 +14,7 @@ NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as
 def members():
     """The leader, and then the followers."""
     with nodes.Cluster(build.SERVER, 3) as cluster:
-        nodes.await_ok(cluster[0], "CONFIG SET raft-election-timeout 20000")  # Load must not change the roles.
+        nodes.avoid_elections(cluster)
         leader = nodes.leader(cluster)
         yield [leader, *(node for node in cluster if node is not leader)]
 

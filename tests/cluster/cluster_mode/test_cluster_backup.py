@@ -1,5 +1,5 @@
 """CLUSTER BACKUP and scripts/backup with real processes: the reply, the files and their lifetime, restore points, and
-backups under writes, migrations and failures. tests/unit/test_cuts.c covers the races of the protocol."""
+backups under writes, migrations and failures. tests/unit/shards/test_cuts.c covers the races of the protocol."""
 import contextlib
 import glob
 import itertools

@@ -65,14 +65,14 @@ def test_cluster_clients(is_thorough):
     libraries = {**LIBRARIES, **(MORE_LIBRARIES if is_thorough else {})}
     kills = 3 if is_thorough else 1
     with nodes.Cluster(build.SERVER, 3, ["--cluster-enabled", "yes"]) as cluster:
-        shards.avoid_elections(cluster)
+        nodes.avoid_elections(cluster)
         clients = [Client(library, activities, cluster, build.NPM) for library, activities in libraries.items()]
         try:
             await_progress(clients, "at the start")
             transfer_leadership(cluster, clients)
             if is_thorough:
                 stop(nodes.leader(cluster), clients)
-            shards.set_election_timeout(cluster, 400)
+            nodes.set_election_timeout(cluster, 400)
             for _ in range(kills):
                 kill(nodes.leader(cluster), cluster, clients)
             with shards.Client(cluster) as reader:

@@ -1,5 +1,5 @@
 """Cluster mode on real processes: the topology through failures, turning the mode on and off, bootstrap, restarts,
-backups, and what is refused. test-cluster-replies compares the replies with Redis's."""
+backups, and what is refused. test_cluster_replies.py compares the replies with Redis's."""
 import os
 import shutil
 import signal
@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from harness import build, nodes, shards
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -49,7 +49,7 @@ appendonly yes
 @pytest.fixture
 def members():
     with nodes.Cluster(build.SERVER, 3, ARGUMENTS) as started:
-        shards.avoid_elections(started)
+        nodes.avoid_elections(started)
         yield started
 
 
@@ -198,7 +198,7 @@ def try_failures(members, ids):
 
 def test_topology_and_failures(members):
     ids = try_topology(members)
-    shards.set_election_timeout(members, 400)
+    nodes.set_election_timeout(members, 400)
     try_failures(members, ids)
 
 

@@ -7,7 +7,7 @@ from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.shards import avoid_elections, do, key_slot
+from harness.shards import do, key_slot
 from harness.waits import await_fact
 
 ON = ["--cluster-enabled", "yes"]
@@ -21,7 +21,7 @@ STORE = "local reply = redis.call(unpack(ARGV)) redis.call('SET', KEYS[1], cjson
 @pytest.fixture
 def members():
     with nodes.Cluster(build.SERVER, 3, ON) as started:
-        avoid_elections(started)
+        nodes.avoid_elections(started)
         yield started
         check(nodes.equal_states(started), "all nodes have the same state")
 

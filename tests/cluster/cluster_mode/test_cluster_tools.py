@@ -23,7 +23,7 @@ def cli(reference):
 @pytest.fixture
 def cluster():
     with nodes.Cluster(build.SERVER, 3, ["--cluster-enabled", "yes"]) as members:
-        shards.avoid_elections(members)
+        nodes.avoid_elections(members)
         await_fact(lambda: all([len(slots) for slots in ask(node, "CLUSTER SLOTS")] == [5] for node in members),
                    "every node lists a master and two replicas")
         yield members
@@ -69,10 +69,10 @@ def test_benchmark(reference, cluster):
 
 
 def test_after_failover(cli, cluster):
-    shards.set_election_timeout(cluster, 400)
+    nodes.set_election_timeout(cluster, 400)
     dead = nodes.leader(cluster)
     dead.kill()
-    shards.avoid_elections(cluster.running())
+    nodes.avoid_elections(cluster.running())
     leader = nodes.leader(cluster)
     nodes.await_ok(leader, "SET key:0 again")
     expect_output([cli, "--cluster", "check", address(leader)],

@@ -42,7 +42,7 @@ def remaining_replies(connection):
 
 def transfer(cluster):
     """Returns the former leader and the new one."""
-    shards.avoid_elections(cluster)
+    nodes.avoid_elections(cluster)
     former = nodes.leader(cluster)
     nodes.await_ok(former, "RAFT TRANSFER")
     return former, nodes.leader([node for node in cluster if node is not former])
@@ -91,7 +91,7 @@ def test_abort():
     """SHUTDOWN of the current leader. Like go-redis, the client asks for CLUSTER SLOTS after MOVED."""
     arguments = [*ON, "--cluster-announce-hostname", "node.example", "--cluster-preferred-endpoint-type", "hostname"]
     with nodes.Cluster(build.SERVER, 3, arguments) as cluster:
-        shards.avoid_elections(cluster)
+        nodes.avoid_elections(cluster)
         former = nodes.leader(cluster)
         client = pipeline(former, "BLPOP queue 0", "INCR key", "SHUTDOWN ABORT", "INCR key", "CLUSTER SLOTS")
         operator = Connection(former)

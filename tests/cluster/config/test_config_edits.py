@@ -15,7 +15,6 @@ from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 APPLIED, REPEATED, OUTDATED, REFUSED = (f"Configuration edit {outcome}"
                                         for outcome in ("applied", "was already applied", "skipped", "refused"))
 ALL = "~* allchannels +@all"
-NEEDS_HTTP = pytest.mark.skipif(not build.has_http(), reason="the server is built without HTTP")
 
 
 def path(node, name):
@@ -131,7 +130,7 @@ def test_lines_are_added_changed_and_removed():
         check("Without effect" not in node.log(), "no difference remains")
 
 
-@NEEDS_HTTP
+@pytest.mark.http
 def test_unchanged_line_undoes_nothing():
     with cluster(1, "maxmemory-samples 6", "user a on >1") as (node,):
         do(node, "CONFIG SET maxmemory-samples 7 lfu-log-factor 3")
@@ -335,7 +334,7 @@ def test_rolling_restart_applies_once():
         check(nodes.equal_states([first, second]), "the nodes agree")
 
 
-@NEEDS_HTTP
+@pytest.mark.http
 def test_outdated_edit_is_skipped():
     with cluster(3) as (first, second, late):
         late.kill()

@@ -317,7 +317,7 @@ def test_edited_replicaof():
         check(ask(node, "SET key own").startswith("-READONLY"), "removing the line does not undo the command")
 
 
-@pytest.mark.skipif(not build.has_http(), reason="the server is built without HTTP")
+@pytest.mark.http
 def test_min_replicas_on_one_node():
     with web.cluster(build.SERVER, 1, ["--min-replicas-to-write", "1"]) as (node,):
         await_log(node, NO_REPLICAS)

@@ -26,11 +26,6 @@ def node(directory):
         yield single
 
 
-def keep_leader(cluster):
-    """Load must not cause an election."""
-    nodes.await_ok(cluster[0], "CONFIG SET raft-election-timeout 20000")
-
-
 def test_filters(node):
     me, one, two = Connection(node), Connection(node), Connection(node)
     for client, lines in ((me, ["CLIENT SETNAME me"]),
@@ -147,7 +142,7 @@ def test_no_touch(cluster):
 
 
 def test_waitaof(cluster):
-    keep_leader(cluster)
+    nodes.avoid_elections(cluster)
     leader, follower = nodes.leader(cluster), nodes.follower(cluster)
     client, other = Connection(leader), Connection(follower)
     expect([client.ask("SET a 1"), client.ask("WAITAOF 1 2 0")], ["+OK", [1, 2]], "all nodes sync")
@@ -168,7 +163,7 @@ def test_waitaof(cluster):
 
 
 def test_failover(cluster):
-    keep_leader(cluster)
+    nodes.avoid_elections(cluster)
     leader = nodes.leader(cluster)
     Connection(leader).send("SHUTDOWN", "SAFE", "FAILOVER", "NOW")
     expect(leader.process.wait(PATIENCE_SECONDS), 0, "the leader stops")

@@ -1,5 +1,5 @@
 """A new node catches up over a slow link while saves replace the snapshot in transfer, with raft-history on.
-tests/unit/test_catch_up.c has the other cases, in virtual time."""
+tests/unit/replica/test_catch_up.c has the other cases, in virtual time."""
 import glob
 import re
 
@@ -10,7 +10,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
 
-pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
 MEGABYTES = 8
 PROGRESS = r"phase=transfer,done_bytes=[1-9]\d*,total_bytes=\d+,eta_seconds=[1-9]\d*,slows_writes=no"

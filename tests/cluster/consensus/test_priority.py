@@ -6,7 +6,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact, wait_until
 
-pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
 TROUBLE = "No leader is being elected, and this node has raft-priority 0"
 REMEDY = "CONFIG SET raft-priority 1"

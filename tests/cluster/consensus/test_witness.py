@@ -471,7 +471,7 @@ def test_joining_and_replacing():
             expect(ask(witness, "DBSIZE"), 11, "the keys")
 
 
-@pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")
+@pytest.mark.http
 def test_replacing_the_last_data_node():
     """The witness stays a learner, the verdict says so, and its advice works."""
     secret = ["--raft-secret", "between-the-nodes"]

@@ -14,7 +14,7 @@ from harness.nodes import RedisServer
 from harness.sentinels import NAME, ask, fields
 from harness.waits import await_fact, wait_until
 
-pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
 FAULTY_DISK = build.preload("faulty_disk")
 OTHER_STRTOD = build.preload("other_strtod")

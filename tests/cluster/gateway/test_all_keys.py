@@ -1,5 +1,5 @@
 """SCAN, KEYS, FLUSHALL and scripts on the standalone port of three shards, while slots move and a leader dies.
-tests/unit/test_all_keys.c covers the replies, and each moment of a step."""
+tests/unit/shards/test_all_keys.c covers the replies, and each moment of a step."""
 import contextlib
 import itertools
 import threading

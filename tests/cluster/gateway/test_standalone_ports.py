@@ -339,7 +339,7 @@ def test_figures_of_outages():
 def test_graceful_stop():
     """A former leader redirects its cluster clients, and goes on serving the standalone ones."""
     with nodes.Cluster(build.SERVER, 3, ON, standalone=True) as cluster:
-        shards.avoid_elections(cluster)
+        nodes.avoid_elections(cluster)
         former = nodes.leader(cluster)
         blocked, redirected, writer = Connection(former.standalone), Connection(former), Connection(former.standalone)
         for client in (blocked, redirected):

@@ -16,7 +16,6 @@ from harness.connection import Connection
 from harness.process import suspend
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-needs_http = pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")
 
 CONNECTIONS_MAX = 64
 HEALTHY = "Healthy: the cluster is serving and can tolerate 1 node failure."
@@ -102,7 +101,7 @@ def probes_after_failures(members):
     expect([figures[name] for name in ("hamok_has_leader", "hamok_voters_up", "hamok_ready")], [0, 1, 0], "metrics")
 
 
-@needs_http
+@pytest.mark.http
 @pytest.mark.threaded
 def test_three_nodes():
     cluster = web.cluster(build.SERVER, 3)
@@ -156,7 +155,7 @@ BAD_REQUESTS = [
 ]
 
 
-@needs_http
+@pytest.mark.http
 @pytest.mark.threaded
 def test_bad_requests(node):
     for request, statuses in BAD_REQUESTS:
@@ -171,7 +170,7 @@ def test_bad_requests(node):
           and "unsafe" not in head.headers["Content-Security-Policy"], "the page has a strict policy")
 
 
-@needs_http
+@pytest.mark.http
 @pytest.mark.threaded
 def test_idle_connections(node):
     def descriptors():
@@ -189,7 +188,7 @@ def test_idle_connections(node):
     await_fact(lambda: descriptors() <= before + 8, "descriptors are released")
 
 
-@needs_http
+@pytest.mark.http
 @pytest.mark.threaded
 def test_burst_of_connections(node):
     """Many wait in the backlog while the server is almost full. libmicrohttpd 1.0 reports them only after a delay."""
@@ -204,7 +203,7 @@ def test_burst_of_connections(node):
         expect(web.get(node, "/livez").status, 200, "after a burst of connections")
 
 
-@needs_http
+@pytest.mark.http
 @pytest.mark.threaded
 def test_addresses():
     for directives, expected in (([], [200, 0]), (["--http-bind", "127.0.0.2"], [0, 200])):
@@ -216,7 +215,7 @@ def test_addresses():
                 expect(node.process.wait(), 0, "a clean exit, also with an open connection")
 
 
-@needs_http
+@pytest.mark.http
 @pytest.mark.threaded
 def test_busy_port(node):
     directory = node.directory + "-second"
@@ -227,7 +226,7 @@ def test_busy_port(node):
     check(not os.path.exists(os.path.join(directory, "node")), "and does not create a cluster")
 
 
-@needs_http
+@pytest.mark.http
 @pytest.mark.full
 @pytest.mark.no_sanitizers
 def test_timeouts():

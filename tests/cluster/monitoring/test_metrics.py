@@ -16,7 +16,7 @@ from harness.nodes import RedisServer
 from harness.replicas import Stream
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
 MONITORING = build.ROOT / "scripts/monitoring"
 PAGE = build.ROOT / "docs/reference/metrics.md"
@@ -26,13 +26,13 @@ REPLICA_SERIES_MAX = 32
 # Metrics that have no sample on a leader without TLS, history or a source.
 CONDITIONAL = {"redis_master_link_up", "redis_master_sync_in_progress", "redis_master_last_io_seconds_ago",
                "hamok_restorable_since_seconds", "hamok_certificate_expiry_timestamp_seconds"}
-# These need several shards. test-shard-commands checks their samples.
+# These need several shards. test_shard_commands.py checks their samples.
 OF_SHARDS = ("hamok_shard", "hamok_slot")
-# test-shard-overview checks these.
+# test_shard_overview.py checks these.
 OF_SHARDS += ("hamok_cluster_",)
-# test-catch-up checks these.
+# test_catch_up.py checks these.
 CONDITIONAL |= {f"hamok_catch_up_{name}" for name in ("done_bytes", "size_bytes", "remaining_seconds")}
-# test-witness-discovery checks these.
+# test_witness_discovery.py checks these.
 CONDITIONAL |= {f"hamok_witness_{name}" for name in ("scanned_index", "wanted_index", "replaces_files",
                                                      "disagreement_index", "scrubs_total", "scrub_errors_total")}
 # Fields of CLUSTER INFO, which have samples in cluster mode.

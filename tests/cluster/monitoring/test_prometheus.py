@@ -19,8 +19,7 @@ from harness.process import Process
 from harness.programs import find_or_skip
 from harness.waits import await_fact
 
-pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers,
-              pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.http]
 
 MONITORING = build.ROOT / "scripts/monitoring"
 FIRING_SECONDS = 180

@@ -16,8 +16,7 @@ from harness.connection import Connection
 from harness.programs import find_or_skip
 from harness.waits import await_fact
 
-pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers,
-              pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.http]
 
 FAULTY_DISK = build.preload("faulty_disk")
 VIEWS = [(1200, "light"), (1200, "dark"), (360, "light"), (360, "dark")]

@@ -10,7 +10,6 @@ from harness import build, nodes, packages, programs, sentinels
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.replicas import CALM
 from harness.sentinels import NAME, ask
 from harness.waits import wait_until
 
@@ -89,7 +88,7 @@ def test_move_in_and_out(reference):
         packages.skip("there is no ruby-sidekiq")
     packages.install(build.NPM)
     with (RedisServer(*REDIS_SETTINGS, program=reference) as redis,
-          sentinels.Cluster(build.SERVER, arguments=CALM) as cluster):
+          sentinels.Cluster(build.SERVER, arguments=nodes.CALM) as cluster):
         expect(ask(redis, "SET earlier value"), "+OK", "data from before the move")
         wait_until(lambda: ask(cluster.nodes[0], f"REPLICAOF 127.0.0.1 {redis.address[1]}") == "+OK", "REPLICAOF")
         await_master(cluster, redis)

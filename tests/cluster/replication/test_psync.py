@@ -14,7 +14,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.process import suspend
-from harness.replicas import CALM, Replica, Stream, await_log, check_same_data, info
+from harness.replicas import Replica, Stream, await_log, check_same_data, info
 from harness.waits import PATIENCE_SECONDS, await_fact
 
 with_each_reference = programs.with_reference("debian", "redis_8", "valkey")
@@ -82,7 +82,7 @@ def await_online(node, replica):
 
 @pytest.mark.threaded
 def test_backups():
-    with nodes.Cluster(build.SERVER, 3, CALM) as cluster:
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster:
         writer, follower = Connection(nodes.leader(cluster)), nodes.follower(cluster)
         fill(writer)
         writer.ask("ACL SETUSER backup on >secret +sync +replconf")
@@ -289,7 +289,7 @@ def test_unsynced_restart():
 @pytest.mark.heavy
 @with_each_reference
 def test_partial_sync(reference):
-    with nodes.Cluster(build.SERVER, 3, CALM) as cluster:
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster:
         first, leader = nodes.follower(cluster), nodes.leader(cluster)
         (other,) = (node for node in cluster if node not in (first, leader))
         client = Connection(first)
@@ -469,7 +469,7 @@ def check_aborted_failovers(node, replica):
 @pytest.mark.heavy
 @with_each_reference
 def test_failover(reference):
-    with nodes.Cluster(build.SERVER, 3, CALM) as cluster:
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster:
         node = nodes.follower(cluster)
         with Replica(node, program=reference) as replica:
             await_online(node, replica)

@@ -13,7 +13,7 @@ from harness import build, nodes, programs, scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.replicas import CALM, await_log, info
+from harness.replicas import await_log, info
 from harness.waits import PATIENCE_SECONDS, await_fact
 
 with_each_reference = programs.with_reference("debian", "redis_6", "redis_8", "valkey")
@@ -80,7 +80,8 @@ class Pusher(threading.Thread):
 
 @with_each_reference
 def test_failover_after_a_leader_change(reference):
-    with start_source(reference, "repl-diskless-sync yes") as redis, nodes.Cluster(build.SERVER, 3, CALM) as cluster:
+    with (start_source(reference, "repl-diskless-sync yes") as redis,
+          nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster):
         source = Connection(redis)
         source.do("EVAL", "for i = 1, 20000 do redis.call('set', 'key' .. i, i, 'ex', 1000) end", 0)
         pusher = Pusher(redis)
@@ -125,7 +126,8 @@ def test_failover_after_a_leader_change(reference):
 
 @with_each_reference
 def test_no_one_on_a_follower(reference):
-    with start_source(reference, "repl-diskless-sync no") as redis, nodes.Cluster(build.SERVER, 3, CALM) as cluster:
+    with (start_source(reference, "repl-diskless-sync no") as redis,
+          nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster):
         source, leader = Connection(redis), leader_of(cluster)
         follower = next(node for node in cluster if node is not leader)
         client = Connection(follower)
@@ -318,7 +320,7 @@ def test_another_cluster():
 @pytest.mark.no_sanitizers
 @with_each_reference
 def test_real_sentinel(reference, directory):
-    with nodes.Cluster(build.SERVER, 3, CALM) as cluster:
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster:
         sentinel = nodes.Node(reference, nodes.free_port([]), f"{directory}/sentinel", [])
         with start_source(reference) as redis:
             source, leader = Connection(redis), leader_of(cluster)
@@ -391,7 +393,7 @@ def test_maxmemory(reference):
 @pytest.mark.no_sanitizers
 @with_each_reference
 def test_node_returns_after_compaction(reference):
-    arguments = [*CALM, "--raft-log-retain", "0", "--raft-snapshot-log-min", "1mb"]
+    arguments = [*nodes.CALM, "--raft-log-retain", "0", "--raft-snapshot-log-min", "1mb"]
     with start_source(reference) as redis, nodes.Cluster(build.SERVER, 3, arguments) as cluster:
         source, leader = Connection(redis), leader_of(cluster)
         absent = next(node for node in cluster if node is not leader)

@@ -14,7 +14,7 @@ from harness.connection import Connection, request
 from harness.nodes import compact_log
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-pytestmark = pytest.mark.skipif(not build.has_http(), reason="this build has no HTTP port")
+pytestmark = pytest.mark.http
 
 COUNT, DIMENSION = 2000, 512
 FIELD = f"v VECTOR HNSW 12 TYPE FLOAT32 DIM {DIMENSION} DISTANCE_METRIC COSINE M 6 EF_CONSTRUCTION 20 EF_RUNTIME 30"

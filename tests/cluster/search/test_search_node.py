@@ -9,7 +9,7 @@ from harness.connection import Connection
 from harness.nodes import compact_log
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-pytestmark = pytest.mark.skipif(not build.has_http(), reason="this build has no HTTP port")
+pytestmark = pytest.mark.http
 
 COUNT = "FT.SEARCH i * LIMIT 0 0"
 COUNT_IN_LUA = "return redis.call('FT.SEARCH', 'i', '*', 'LIMIT', 0, 0)[1]"

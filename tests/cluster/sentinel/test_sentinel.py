@@ -10,10 +10,9 @@ import time
 
 import pytest
 
-from harness import build
+from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.replicas import CALM
 from harness.sentinels import NAME, Cluster, ask, fields
 from harness.waits import PATIENCE_SECONDS, wait_until
 
@@ -45,7 +44,8 @@ def others(cluster, node):
 
 @pytest.fixture
 def cluster():
-    with Cluster(build.SERVER, arguments=[*CALM, "--raft-unsealed-timeout", "2000"], tls=True, network=True) as started:
+    arguments = [*nodes.CALM, "--raft-unsealed-timeout", "2000"]
+    with Cluster(build.SERVER, arguments=arguments, tls=True, network=True) as started:
         yield started
 
 

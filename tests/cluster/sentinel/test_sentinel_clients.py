@@ -6,10 +6,9 @@ import shutil
 
 import pytest
 
-from harness import build, packages, sentinels
+from harness import build, nodes, packages, sentinels
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.replicas import CALM
 
 pytestmark = [pytest.mark.libraries, pytest.mark.no_sanitizers]
 
@@ -64,7 +63,7 @@ def installed():
 def test_planned_changes_and_kill(is_thorough, tls):
     """A thorough run adds the newer versions of the Node.js libraries, and a password."""
     libraries = sentinels.LIBRARIES + (sentinels.NEWER_LIBRARIES if is_thorough else ())
-    with sentinels.Cluster(build.SERVER, arguments=CALM, tls=tls, network=is_thorough,
+    with sentinels.Cluster(build.SERVER, arguments=nodes.CALM, tls=tls, network=is_thorough,
                            sentinel_password="secret" if is_thorough else None) as cluster:
         cluster.settled_leader()
         interval = 0.01 if is_thorough else 0.04

@@ -12,7 +12,6 @@ from harness.checks import expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.process import Process
-from harness.replicas import CALM
 from harness.sentinels import NAME, Cluster, ask
 from harness.waits import wait_until
 
@@ -103,6 +102,6 @@ def compare(ours, theirs, lines):
 def test_replies(reference):
     is_valkey = "Valkey" in subprocess.run([reference, "--version"], capture_output=True, text=True, check=True).stdout
     is_newer = programs.redis_version(reference) > (7, 0)
-    with Cluster(build.SERVER, 2, CALM) as cluster, real_sentinels(reference) as theirs:
+    with Cluster(build.SERVER, 2, nodes.CALM) as cluster, real_sentinels(reference) as theirs:
         compare(cluster.settled_leader().sentinel, theirs,
                 LINES + (NEWER_LINES if is_newer else []) + (VALKEY_LINES if is_valkey else []))

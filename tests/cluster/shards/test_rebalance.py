@@ -186,8 +186,8 @@ def rebalance(groups, wanted, command, victims, pace):
 
 
 def check_tools(tools, groups):
-    """--cluster-search-multiple-owners takes minutes under load. read_data() checks the same, and test-shard-commands
-    runs that option."""
+    """--cluster-search-multiple-owners takes minutes under load. read_data() checks the same, and
+    test_shard_commands.py runs that option."""
     status, output = run(f"{tools}-cli", "--cluster", "check", address(groups[1]))
     check(status == 0 and output.count("2 additional replica(s)") == 3 and "All 16384 slots covered" in output
           and "All nodes agree" in output, f"--cluster check:\n{output}")

@@ -1,5 +1,5 @@
 """CLUSTER REBALANCE, CLUSTER DRAIN and cluster-rebalance on-join, with real processes.
-tests/unit/test_balance_plan.c covers the plan, and the simulator the races."""
+tests/unit/shards/test_balance_plan.c covers the plan, and the simulator the races."""
 import contextlib
 import threading
 import time

@@ -40,7 +40,7 @@ def cluster_info(node, field):
 def test_changes_hold_everywhere():
     with shards.Shards(build.SERVER, [1, 3, 1], spread=True) as groups:
         home, other, third = groups
-        shards.avoid_elections(other)
+        nodes.avoid_elections(other)
         everyone = all_nodes(groups)
         expect({cluster_info(node, "cluster_catalog") for node in everyone}, {"shared"}, "CLUSTER INFO")
         with Connection(follower(other)) as admin:

@@ -288,7 +288,7 @@ def test_older_level():
             expect_error(do(node, "CLUSTER", *line.split()), "needs feature level 12")
 
 
-@pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")
+@pytest.mark.http
 def test_migrations_and_removal(groups):
     a, b, c = groups
     permissions(a, b)

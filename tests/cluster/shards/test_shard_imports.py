@@ -1,10 +1,10 @@
 """Migrations to a target that is short of memory, is flushed, or has a Redis replica while a slot arrives in portions.
-tests/unit/test_shard_imports.c covers the races."""
+tests/unit/shards/test_shard_imports.c covers the races."""
 import resource
 
 import pytest
 
-from harness import build, shards
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import Replica, await_log, check_same_data, info
@@ -43,7 +43,7 @@ def limit_memory(node, size):
 def test_process_limit():
     """Only a follower is short of memory, and no node has a maxmemory."""
     with shards.Shards(build.SERVER, [1, 3], ["--raft-log-memory", "4mb"]) as (source, target):
-        shards.avoid_elections(target)
+        nodes.avoid_elections(target)
         small = next(node for node in target if node is not target.leader())
         limit_memory(small, 256 * MB)
         shards.migrate(source, target, OWN)

@@ -1,8 +1,8 @@
 """What a migration of slots means for the users of their keys: WATCH, client-side caches and Redis replicas.
-tests/unit/test_slot_transfer.c covers the values and their times."""
+tests/unit/shards/test_slot_transfer.c covers the values and their times."""
 import pytest
 
-from harness import build, shards
+from harness import build, nodes, shards
 from harness.checks import expect
 from harness.connection import Connection
 from harness.replicas import Replica, check_same_data, info
@@ -17,7 +17,7 @@ HERE, THERE = shards.tag_in(8192, 16383), shards.tag_in(*MOVING)
 @pytest.fixture
 def groups():
     with shards.Shards(build.SERVER, [3, 1]) as started:
-        shards.avoid_elections(started[0])
+        nodes.avoid_elections(started[0])
         yield started
 
 

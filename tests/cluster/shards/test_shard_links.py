@@ -17,7 +17,7 @@ from harness.process import die_with_parent, suspend
 from harness.shard_peer import Peer, frame
 from harness.shards import SECRET, Group, Shards, await_agreement, do
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
-from versions import released
+from versions import old_releases
 
 CERTIFICATES = build.ROOT / "scripts/certificates"
 ON = ["--cluster-enabled", "yes"]
@@ -235,7 +235,7 @@ def test_tls():
 
 def test_bad_input():
     with Shards(build.SERVER, [3], meet=False) as (group,):
-        shards.avoid_elections(group)
+        nodes.avoid_elections(group)
         node, member = group.leader(), nodes.follower(group)
         own = "127.0.0.1", nodes.free_port([])
 
@@ -347,10 +347,7 @@ def test_idle():
 @pytest.mark.long
 @pytest.mark.no_sanitizers
 def test_release():
-    try:
-        release = released.server("5f36367", build.RELEASED)
-    except released.Unavailable as error:
-        pytest.skip(str(error))
+    release = old_releases.server("5f36367")
     with single_nodes(build.SERVER, ON + WITH_SECRET) as (node,), single_nodes(release, ON + WITH_SECRET) as (old,):
         expect_error(meet(node, old), "0.11 or older")
         expect(do(old, "SET", "key", "value"), "+OK", "the old node serves")

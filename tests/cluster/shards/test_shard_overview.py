@@ -7,7 +7,7 @@ from harness import build, nodes, shards, web
 from harness.checks import check, expect
 from harness.waits import await_fact
 
-pytestmark = [pytest.mark.no_sanitizers, pytest.mark.skipif(not build.has_http(), reason="the build has no HTTP port")]
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
 ARGUMENTS = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
 

@@ -8,7 +8,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.shards import Shards
 from harness.waits import await_fact
-from versions import released
+from versions import old_releases
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -90,22 +90,15 @@ def test_own_password():
         await_fact(lambda: OPEN in new.do("CLUSTER", "MEET", *known.address), "MEET is refused")
 
 
-def release_0_12():
-    try:
-        return released.server("6e87958", build.RELEASED)
-    except released.Unavailable as error:
-        return pytest.skip(str(error))
-
-
 def test_meet():
     run_cases(build.SERVER, build.SERVER, CASES)
 
 
 @pytest.mark.long
 def test_old_group():
-    run_cases(build.SERVER, release_0_12(), OLD_GROUP_CASES)
+    run_cases(build.SERVER, old_releases.server("6e87958"), OLD_GROUP_CASES)
 
 
 @pytest.mark.long
 def test_old_cluster():
-    run_cases(release_0_12(), build.SERVER, OLD_CLUSTER_CASES)
+    run_cases(old_releases.server("6e87958"), build.SERVER, OLD_CLUSTER_CASES)

@@ -1,5 +1,5 @@
 """Pub/sub with several shards, on real processes: the relay of PUBLISH through leader failures, and sharded channels
-whose slot moves. tests/unit/test_shard_pubsub.c covers lost messages and the limits."""
+whose slot moves. tests/unit/shards/test_shard_pubsub.c covers lost messages and the limits."""
 import pytest
 
 from harness import build, nodes, shards
@@ -30,7 +30,7 @@ def numbers(first, count):
 
 def try_relay(a, b, c):
     for group in a, b:
-        shards.avoid_elections(group)
+        nodes.avoid_elections(group)
     writer = Connection(nodes.follower(a))
     readers = [subscribe(nodes.follower(b), "SUBSCRIBE", "news"), subscribe(c[0], "PSUBSCRIBE", "n*")]
 
@@ -39,7 +39,7 @@ def try_relay(a, b, c):
     for reader in readers:
         check(receive(reader, len(texts)) == texts, "all messages arrive in order")
 
-    shards.set_election_timeout(b, 1000)
+    nodes.set_election_timeout(b, 1000)
     publish(writer, numbers(0, 500))
     b.kill_leader()
     publish(writer, numbers(500, 500))
@@ -47,7 +47,7 @@ def try_relay(a, b, c):
         expect(receive(reader, 1000), numbers(0, 1000), "the receiving leader dies")
     b.restart()
 
-    shards.set_election_timeout(a, 1000)
+    nodes.set_election_timeout(a, 1000)
     a.kill_leader()
     expect(writer.do("SET", "written", "by the new leader"), "+OK", "a write after the election")
     publish(writer, ["new leader"])

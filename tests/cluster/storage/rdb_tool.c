@@ -1,4 +1,4 @@
-/* rdb_tool.c: our storages' RDB files from the command line, for test-rdb and for benchmarks.
+/* rdb_tool.c: our storages' RDB files from the command line, for test_rdb.py and for benchmarks.
  *
  * usage: rdb_tool run NOW_MS OUT          runs the RESP commands on standard input, saves
  *        rdb_tool copy import|literal NOW_MS IN OUT     loads a file, saves it again

@@ -21,6 +21,7 @@ from harness.connection import Connection
 from harness.examples import Section, check_step, run_in_terminal
 from harness.nodes import RedisServer
 from harness.waits import PATIENCE_SECONDS, await_fact
+from versions import old_releases
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -446,8 +447,9 @@ def fill_small_volume():
 
 
 @pytest.mark.long
+@old_releases.MAY_COMPILE
 def test_rollback():
-    old_program = os.environ.get("HAMOK_SERVER_0_9") or pytest.skip("set HAMOK_SERVER_0_9 to the path of that release")
+    old_program = old_releases.server("e04cd96")
     with nodes.Cluster(build.SERVER, 1, [*WITH_HISTORY, "--raft-peer-protocol", "9"]) as (node,):
         before = add_key(Connection(node), 0)
         compact(node)

@@ -11,8 +11,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-pytestmark = [pytest.mark.no_sanitizers,
-              pytest.mark.skipif(not build.has_http(), reason="this build has no HTTP port")]
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
 LIBRARY = build.preload("faulty_disk")
 SOON = ["--raft-disk-timeout", "1000"]

@@ -1,6 +1,6 @@
 /* tracer.c: a library that is loaded in front of libc (LD_PRELOAD) and notes, with its moment, what
  * the unchanged server binary writes to its log, syncs and answers. test_trace.c and
- * test-durable-files read it.
+ * test_durable_files.py read it.
  *
  * Lines of the file that HAMOK_TRACE_FILE names; moments are nanoseconds of CLOCK_MONOTONIC, one
  * clock for all processes:

@@ -289,7 +289,7 @@ static void write_program(struct buffer *out, struct random *random) {
     buffer_append_byte(out, 0);
 }
 
-/* For longer runs: PROGRAMS=1000000 PROGRAMS_SEED=5 tests/unit/test_engine, by hand. */
+/* For longer runs: PROGRAMS=1000000 PROGRAMS_SEED=5 pytest tests/unit/lua/test_engine.c. */
 static uint64_t number_of(const char *name, uint64_t otherwise) {
     const char *text = getenv(name);
     return text == NULL ? otherwise : strtoull(text, NULL, 10);

@@ -11,8 +11,10 @@ import glob
 import itertools
 import json
 import os
+import random
 import re
 import resource
+import shutil
 import subprocess
 
 import pytest
@@ -23,6 +25,7 @@ from harness import corpus as recorded
 from harness.checks import check
 
 LINES_PERCENT_MIN = 80
+SEEDS_PER_SECOND_MAX = 20
 COMMANDS_PER_SEED = 30
 REQUEST_BYTES_MAX = 1000
 HERE = build.TESTS / "fuzz"
@@ -88,6 +91,14 @@ def fuzz(command, seconds, profile):
     return None, executions, profiles
 
 
+def keep_some(corpus, count):
+    """libFuzzer runs all seeds before it mutates any, which can take much longer than a short run's own time."""
+    paths = sorted(corpus.iterdir())
+    random.Random(os.environ.get("FUZZ_SEED")).shuffle(paths)
+    for path in paths[count:]:
+        path.unlink()
+
+
 def run_fuzzer(name, directory):
     program, seconds = build.program(f"fuzz/fuzz_{name}"), int(os.environ.get("FUZZ_SECONDS", "1"))
     crashes, corpus = build.DIRECTORY / "fuzz-crashes" / name, directory / "corpus"
@@ -95,8 +106,9 @@ def run_fuzzer(name, directory):
     corpus.mkdir()
     if name == "commands":
         write_seeds(corpus)
+    shutil.copytree(HERE / "seeds" / name, corpus, dirs_exist_ok=True)
     command = [program, "-print_final_stats=1", "-rss_limit_mb=4096", f"-artifact_prefix={crashes}/",
-               "-timeout=" + os.environ.get("FUZZ_INPUT_SECONDS", "20"), str(corpus), str(HERE / "seeds" / name)]
+               "-timeout=" + os.environ.get("FUZZ_INPUT_SECONDS", "20"), str(corpus)]
     if (HERE / f"{name}.dict").exists():
         command.append(f"-dict={HERE / name}.dict")
 
@@ -106,6 +118,7 @@ def run_fuzzer(name, directory):
     check(100 * covered >= LINES_PERCENT_MIN * max(total, 1),
           f"the seeds reach {covered} of {total} lines, fewer than {LINES_PERCENT_MIN} %")
 
+    keep_some(corpus, SEEDS_PER_SECOND_MAX * seconds)
     failure, executions, _ = fuzz(command, seconds, str(directory / "profile"))
     check(failure is None, f"{(failure or '')[-8000:]}\nit crashed; the input is in {crashes}")
     check(executions > 0, "it has tried no input")

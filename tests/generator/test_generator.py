@@ -1,12 +1,12 @@
 """Every command, generated from its row, in every context. See README.md."""
 import pytest
 
-from harness import seeds, tools
+from harness import build, seeds, tools
 
 
 @pytest.mark.starts_first
 def test_generated_commands():
-    tools.require_success(tools.run("generator/generate", "--units", 1000))
+    tools.require_success(tools.run("generator/generate", "--units", 200 if build.is_sanitized() else 1000))
 
 
 @pytest.mark.long

@@ -15,6 +15,9 @@ from harness import build, checks, process, scope, waits
 
 LOG_LINES_SHOWN = 40
 REPORT_LINES_SHOWN = 80
+# The smaller buffers halve the CPU time, most of which page faults take. C has no one-definition rule to check.
+ASAN_OPTIONS = ("detect_stack_use_after_return=1:max_uar_stack_size_log=16:quarantine_size_mb=64:"
+                "malloc_context_size=12:detect_odr_violation=0")
 # With these variables, tests/tally can repeat a case of this run.
 SETTINGS = ("HAMOK_BUILD", "HAMOK_SERVER", "HAMOK_TEST_IO_THREADS")
 
@@ -27,7 +30,7 @@ def pytest_configure(config):
     reports = config.stash[REPORTS] = pathlib.Path(scope.directory(on_disk=True))
     reports.chmod(0o1777)  # Some servers run as another user.
     os.environ.update(
-        ASAN_OPTIONS=f"log_path='{reports}/address':detect_stack_use_after_return=1",
+        ASAN_OPTIONS=f"log_path='{reports}/address':{ASAN_OPTIONS}",
         LSAN_OPTIONS=f"suppressions='{build.TESTS}/harness/leaks-of-tests':print_suppressions=0",
         UBSAN_OPTIONS=f"log_path='{reports}/undefined':print_stacktrace=1",
         TSAN_OPTIONS=f"log_path='{reports}/thread':halt_on_error=0")

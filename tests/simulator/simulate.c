@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -17,7 +17,8 @@ enum {
     JOBS_MAX = 16,
     STARTS = 5,
     START_STEP = 100000,
-    SECONDS_PER_SEED = 30,
+    CPU_SECONDS = 30,          /* for a seed, and again for each STEPS_PER_PERIOD of it */
+    STEPS_PER_PERIOD = 500000, /* five times as many as most seeds have */
     REGRESSIONS_MAX = 1000,
     FAILURES_SHOWN = 50,
     PROGRESS_SECONDS = 60,
@@ -60,11 +61,27 @@ static void usage(void) {
 
 static struct world_result *shared; /* JOBS_MAX of them, the children's to fill */
 
+static const volatile uint64_t *child_steps;
+
+/* world.c limits the steps. This ends a seed whose steps take too long, or do not return. */
+static void end_period(int signal_number) {
+    (void)signal_number;
+    static uint64_t steps_due;
+    steps_due += STEPS_PER_PERIOD;
+    if (*child_steps < steps_due) (void)raise(SIGXCPU);
+}
+
+static void limit_cpu_time(const struct world_result *result) {
+    child_steps = &result->figures.steps;
+    struct sigaction action = {.sa_handler = end_period, .sa_flags = SA_RESTART};
+    struct itimerval period = {{.tv_sec = CPU_SECONDS}, {.tv_sec = CPU_SECONDS}};
+    CHECK(sigaction(SIGPROF, &action, NULL) == 0 && setitimer(ITIMER_PROF, &period, NULL) == 0);
+}
+
 static void run_child(const struct world_options *options, struct world_result *result,
                       bool quiet) {
     if (quiet && freopen("/dev/null", "w", stderr) == NULL) _exit(3);
-    struct rlimit limit = {SECONDS_PER_SEED, SECONDS_PER_SEED + 1}; /* of its own work */
-    (void)setrlimit(RLIMIT_CPU, &limit);
+    limit_cpu_time(result);
     world_run(options, result);
     exit(0); /* Not _exit: a sanitizer looks for leaks here. */
 }

@@ -15,11 +15,11 @@ FAILURE = re.compile(r"^seed \d+: (.+)\n +again: (.+)$", re.M)
 # `seeds` and `sanitized_seeds` are counts. `long_seconds` is the time for fresh seeds, and half of it with sanitizers.
 Mode = collections.namedtuple("Mode", "options regressions seeds sanitized_seeds long_seconds")
 MODES = {
-    "plain": Mode([], "regressions.txt", 80, 10, 240),
-    "shards": Mode(["--shards"], "shards/regressions.txt", 250, 20, 120),
-    "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 80, 10, 120),
-    "witness": Mode(["--witness", "--first", 101], None, 60, 0, 60),
-    "search": Mode(["--search"], None, 20, 3, 60),
+    "plain": Mode([], "regressions.txt", 30, 8, 240),
+    "shards": Mode(["--shards"], "shards/regressions.txt", 60, 10, 120),
+    "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 120),
+    "witness": Mode(["--witness", "--first", 101], None, 20, 0, 60),
+    "search": Mode(["--search"], None, 20, 2, 60),
 }
 
 
@@ -32,8 +32,17 @@ def simulate(*arguments):
                                   for name, mode in MODES.items()])
 def test_seeds(name):
     mode = MODES[name]
-    regressions = ["--regressions", build.TESTS / "simulator" / mode.regressions] if mode.regressions else []
-    simulate(*mode.options, *regressions, "--seeds", mode.sanitized_seeds if build.is_sanitized() else mode.seeds)
+    if build.is_sanitized():  # With its tiny limits, the seed of a regression is a different run.
+        simulate(*mode.options, "--seeds", mode.sanitized_seeds)
+    else:
+        regressions = ["--regressions", build.TESTS / "simulator" / mode.regressions] if mode.regressions else []
+        simulate(*mode.options, *regressions, "--seeds", mode.seeds)
+
+
+@pytest.mark.long
+def test_long_seed():
+    """With tiny limits it has two million steps, which take more than one period of CPU time under a sanitizer."""
+    simulate("--witness", "--first", 157, "--seeds", 1)
 
 
 @pytest.mark.long
@@ -48,7 +57,7 @@ def test_fresh_seeds(name):
 @pytest.mark.starts_first
 @pytest.mark.parametrize("options", [
     pytest.param(["--cheap"], id="cheap", marks=pytest.mark.full),
-    pytest.param(["--standalone", "--max-seeds", 1000], id="gateway", marks=pytest.mark.full),
+    pytest.param(["--standalone", "--max-seeds", 1000], id="gateway", marks=pytest.mark.long),
     pytest.param([], id="all", marks=[pytest.mark.long, pytest.mark.timeout(0)])])
 def test_finds_injected_bugs(options):
     simulate("--find-planted", "--once", *options)

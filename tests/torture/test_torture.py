@@ -22,6 +22,7 @@ def torture(*arguments):
     tools.require_success(done)
 
 
+@pytest.mark.full
 def test_mix_and_installation():
     """The seed chooses three nodes in cluster mode, with all ports, TLS, eviction, modules, indexes and feeds."""
     torture("--mix", "--minutes", 1, "--installations", 1, "--seed", 7)

@@ -198,6 +198,7 @@ static bool somebody_was_busy(int times) {
  * leader longer than an election time-out; but on a busy machine two followers that have it at the
  * same time need several times what the leader needed, and 5 s are the bound: their third time is
  * enough. The set does not grow while the followers take that long already. */
+/* pytest marks: heavy */
 Test(busy, a_long_replicated_command_elects_nobody, .init = begin, .fini = end) {
     int leader = cluster_leader(cluster);
     redisContext *client = node_connect(cluster, leader);

@@ -76,6 +76,7 @@ def saved_most(node):
     return max(counts, default=0) > COUNT * 0.96
 
 
+@pytest.mark.heavy
 def test_through_failover():
     with web.cluster(build.SERVER, 3, ["--loglevel", "verbose"]) as cluster:
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
@@ -98,6 +99,7 @@ def test_through_failover():
 
 
 @pytest.mark.full
+@pytest.mark.heavy
 def test_after_a_snapshot():
     with web.cluster(build.SERVER, 3, ["--loglevel", "verbose", "--raft-log-retain", "0"]) as cluster:
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)

@@ -87,6 +87,7 @@ def start_scan(node, admin, command):
     return client
 
 
+@pytest.mark.heavy
 def test_long_scan():
     with web.cluster(build.SERVER, 1) as (node,), Connection(node) as admin:
         fill(admin, SLOW_KEYS)

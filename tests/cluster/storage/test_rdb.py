@@ -238,7 +238,7 @@ REDIS_KINDS = (
 
 def run_tool(*words, given=b"", compress=True):
     environment = dict(os.environ, COMPRESS="yes" if compress else "no")
-    result = subprocess.run([build.program("cluster/storage/rdb_tool"), *map(str, words)], input=given,
+    result = subprocess.run([build.program("cluster/rdb_tool"), *map(str, words)], input=given,
                             env=environment, capture_output=True, timeout=120, check=False)
     check(result.returncode == 0, f"rdb_tool {' '.join(map(str, words))}: " + result.stderr.decode("latin-1"))
 

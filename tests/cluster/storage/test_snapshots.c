@@ -317,6 +317,7 @@ Test(snapshots, one_that_cant_be_written_is_told_of_and_leaves_nothing, .fini = 
 
 /* Whatever the node was doing when it was killed: the next start has all that was acknowledged, and
  * removes what was half made. */
+/* pytest marks: heavy */
 Test(snapshots, a_node_may_be_killed_at_any_moment_of_one, .fini = end) {
     begin(OPTIONS("--rdbcompression", "no"));
     fill(500);

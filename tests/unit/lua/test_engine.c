@@ -128,6 +128,7 @@ Test(engine, what_does_not_end_is_stopped) {
 
 /* Numbers whose halves have this sum share a list in a table whose size the sum is a multiple of,
  * but for 1: here when it grows from 2048 to 4096. */
+/* pytest marks: heavy */
 Test(engine, keys_that_share_a_list_have_their_price) {
     static const char text[] =
         "local function key(sum) local high = 2^30 + 2^20 "
@@ -146,6 +147,7 @@ Test(engine, keys_that_share_a_list_have_their_price) {
     }
 }
 
+/* pytest marks: heavy */
 Test(engine, constants_that_share_a_list_are_not_compiled) {
     struct buffer text = {0};
     buffer_append_format(&text, "return {");

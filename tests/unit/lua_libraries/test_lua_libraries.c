@@ -113,6 +113,7 @@ static const char *const endless[] = {
     "local function f(...) while true do bit.band(...) end end f((' '):rep(7000):byte(1, -1))",
 };
 
+/* pytest marks: heavy */
 Test(lua_libraries, work_has_a_price) {
     for (size_t i = 0; i < COUNT_OF(endless); i++) {
         struct lua_box_run run = lua_box_run(bytes_of_text(endless[i]), BYTES(""),

@@ -48,6 +48,7 @@ static void check_row(const char *name, const char *seed, const char *digest) {
     buffer_clear(&program);
 }
 
+/* pytest marks: heavy */
 Test(lua_random, as_redis) {
     struct buffer rows = {0};
     char name[NAME_MAX_SIZE + 1], seed[12], digest[SHA1_TEXT_SIZE + 1];

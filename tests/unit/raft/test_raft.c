@@ -419,6 +419,7 @@ Test(raft_chance, safety_holds_and_the_cluster_heals) {
 
 /* Disks lose entries and votes, on one node or on many: nobody who has forgotten something speaks
  * for it, and where a majority has not, all come back. */
+/* pytest marks: heavy */
 Test(raft_chance, what_disks_lose_costs_no_safety) {
     struct chance_result total = {0};
     uint64_t healed = 0;
@@ -443,6 +444,7 @@ Test(raft_chance, what_disks_lose_costs_no_safety) {
 /* Each planted mistake is found within so many seeds; the test above passes the same without it.
  * Those that are not here are found by their scenarios only: chance meets them in thousands of
  * seeds, or never. */
+/* pytest marks: heavy */
 Test(raft_chance, finds_planted_mistakes) {
     static const struct {
         enum raft_planted mistake;

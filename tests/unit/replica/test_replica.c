@@ -1181,6 +1181,7 @@ Test(replica, a_read_waits_for_no_time_that_only_an_earlier_leader_knew) {
 
 /* A node that was cut off catches up by entries that are an hour old: they say nothing about the
  * present. */
+/* pytest marks: heavy */
 Test(replica, old_entries_do_not_set_a_clock_back) {
     struct replica_box box;
     uint32_t late = replica_box_begin(&box, 3) % 3 + 1;

@@ -415,6 +415,7 @@ Test(source_simulation, follows_and_takes_over_under_faults) {
         cr_expect(seen.kills[phases[i]] > 0, "no crash while %s", source_phase_name(phases[i]));
 }
 
+/* pytest marks: heavy */
 Test(source_simulation, finds_the_injected_bugs) {
     enum { SEEDS_MAX = 200 };
     static const struct {

@@ -523,6 +523,7 @@ static uint64_t write_fast(struct box_client *client, uint64_t us) {
     return box.replicas[leader]->snapshots.log_bytes - before;
 }
 
+/* pytest marks: heavy */
 Test(witness, the_leader_waits_for_its_successor_for_a_limited_time, .fini = end) {
     init();
     box.segment_size = 4 << 20;

@@ -167,6 +167,7 @@ static void step(struct box *box, bool with_wipes) {
     }
 }
 
+/* pytest marks: heavy */
 Test(founding, no_two_clusters_whatever_crashes_and_is_wiped) {
     uint32_t founded = 0, refused = 0;
     for (uint64_t seed = 0; seed < 20000; seed++) {

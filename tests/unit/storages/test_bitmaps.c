@@ -37,6 +37,7 @@ Test(bitmaps, single_bits) {
 }
 
 /* A string that grows from each kind of form: an integer, inline, a block of its own. */
+/* pytest marks: heavy */
 Test(bitmaps, bits_far_behind_the_end) {
     static const struct fixture_case cases[] = {
         {"SET n 12", "+OK"},

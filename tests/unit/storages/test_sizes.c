@@ -38,6 +38,7 @@ static const char *run_with_huge(const char *const *words) {
     return fixture_run_args(fixture, args, count);
 }
 
+/* pytest marks: heavy */
 Test(sizes, lists_refuse_a_huge_element_and_stay_unchanged) {
     static const char *const commands[][5] = {
         {"RPUSH", "list", "b"},  {"LPUSH", "new", "b"}, {"RPUSHX", "list", "b"},

@@ -70,7 +70,7 @@ static double calculate(struct json_budget *budget, enum expression_operator ope
     case OPERATOR_DIVIDE:
         return a / b;
     case OPERATOR_REMAINDER:
-        return json_spend(budget, cost_of_remainder(a, b)) ? fmod(a, b) : 0;
+        return json_spend(budget, cost_of_remainder(a, b)) ? power_remainder(a, b) : 0;
     default:
         return json_spend(budget, COST_OF_POWER) ? power(a, b) : 0;
     }

@@ -214,3 +214,8 @@ double power_log10(double x) {
     static const struct sum factor = {0x1.34413509f79ffp-2, -0x1.9dc1da994fd21p-59}; /* log10(2) */
     return scaled_logarithm(x, factor);
 }
+
+double power_remainder(double x, double y) {
+    if (isnan(x) || isnan(y)) return isnan(x) ? x : y;
+    return isinf(x) || y == 0 ? -NAN : fmod(x, y);
+}

@@ -77,7 +77,7 @@ static int math_fmod(lua_State *lua) {
     /* It goes bit by bit. */
     if (exponent_of_x > exponent_of_y)
         library_charge(lua, (uint64_t)(exponent_of_x - exponent_of_y));
-    return push_number(lua, fmod(x, y));
+    return push_number(lua, power_remainder(x, y));
 }
 
 static int math_modf(lua_State *lua) {

@@ -85,3 +85,19 @@ Test(lua_power, logarithms) {
     cr_expect(power_exp(0) == 1 && power_exp(-1e300) == 0 && power_exp(INFINITY) == INFINITY);
     cr_expect(power_exp(-INFINITY) == 0 && power_exp(-745) == 0x1p-1074);
 }
+
+/* A script can print the sign, and every node must print the same. */
+Test(lua_power, a_remainder_that_is_nan_has_a_fixed_sign) {
+    static const struct {
+        double x, y;
+        bool is_negative;
+    } rows[] = {
+        {NAN, -NAN, false},  {-NAN, NAN, true},    {1, NAN, false},        {1, -NAN, true},
+        {INFINITY, 1, true}, {-INFINITY, 1, true}, {INFINITY, NAN, false}, {1, 0, true},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        double result = power_remainder(rows[i].x, rows[i].y);
+        cr_expect(isnan(result) && (signbit(result) != 0) == rows[i].is_negative, "case %zu", i);
+    }
+    cr_expect_eq(power_remainder(-7, 4), -3);
+}

@@ -62,7 +62,7 @@ def ask(client, *words):
 
 def migrate(client, port, *rest):
     """With the answer as text, whatever it is."""
-    connection = client.connection_pool.get_connection("MIGRATE")
+    connection = client.connection_pool.get_connection(*([] if redis.VERSION >= (5, 3) else ["MIGRATE"]))
     try:
         connection.send_command("MIGRATE", "127.0.0.1", port, *rest)
         answer = connection.read_response()

@@ -104,6 +104,8 @@ def test_full_disk():
         client.ask(f"SET {OTHER}kept 1")
         full = pathlib.Path(owner.directory + ".full")
         full.touch()
+        # The write that meets the end of the space may wait. The owner gives it up after 5 s, a gateway only after 60.
+        wait_until(lambda: shards.is_error(owner.do("SET", OTHER, "x" * 500000)), "the owner refuses writes")
         wait_until(lambda: shards.is_error(client.do("SET", OTHER, "x" * 500000), "-MISCONF"), "a full log")
         commands = [("GET", f"{OTHER}kept"), ("DEL", f"{OTHER}kept"), ("GET", f"{OTHER}kept")]
         client.socket.sendall(b"".join(request(*command) for command in commands))

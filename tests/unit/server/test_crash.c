@@ -76,7 +76,8 @@ Test(crash, one_line_and_the_way_to_there, .init = begin, .fini = end) {
         cr_expect_not_null(strstr(text, deaths[i].line), "%s", text);
         cr_expect_not_null(strstr(text, ", applied up to index 18446744073709551615\n"), "%s",
                            text);
-        cr_expect_not_null(strstr(text, ")[0x"), "%s", text);
+        /* Newer versions of glibc write the space. */
+        cr_expect(strstr(text, ")[0x") != NULL || strstr(text, ") [0x") != NULL, "%s", text);
         cr_expect_eq(strstr(text, ":signal-handler ("), strchr(text, ':'), "%s", text);
     }
 }

@@ -28,7 +28,7 @@ static void make_certificates(void) {
     snprintf(directory, sizeof(directory), "/tmp/test_tls.XXXXXX");
     cr_assert_neq(mkdtemp(directory), NULL);
     const char *scripts = getenv("SCRIPTS"); /* NOLINT(concurrency-mt-unsafe): one thread */
-    snprintf(command, sizeof(command), "%s/certificates %s", scripts, directory);
+    snprintf(command, sizeof(command), "'%s/certificates' %s", scripts, directory);
     cr_assert_eq(system(command), 0); /* NOLINT(concurrency-mt-unsafe) */
     FILE *broken = fopen(file("broken"), "w");
     fputs("not a certificate\n", broken);

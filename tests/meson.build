@@ -34,7 +34,7 @@ subdir('torture')
 subdir('versions')
 subdir('bench')
 
-# For those who expect `meson test`: the tests of scripts/test --quick, on this build.
+# For those who expect `meson test`: the test programs that need no real processes, on this build.
 test('pytest', find_program('/usr/bin/python3'), verbose: true, timeout: 0, workdir: meson.current_source_dir(),
   args: ['-m', 'pytest', '-q', '-m', 'not full and not long', 'unit', 'simulator', 'generator', 'fuzz'],
   env: {'HAMOK_BUILD': meson.project_build_root()})

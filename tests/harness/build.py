@@ -13,6 +13,9 @@ TESTS = pathlib.Path(__file__).resolve().parent.parent
 ROOT = TESTS.parent
 DIRECTORY = pathlib.Path(os.environ.get("HAMOK_BUILD") or ROOT / "build").resolve()
 SERVER = os.path.abspath(os.environ.get("HAMOK_SERVER") or DIRECTORY / "src/server/hamok-server")
+# Programs that run in another directory, and retries, need the absolute paths.
+os.environ.update({name: str(path) for name, path in (("HAMOK_BUILD", DIRECTORY), ("HAMOK_SERVER", SERVER))
+                   if os.environ.get(name)})
 # All builds share these two caches.
 NPM = str(ROOT / "build/npm")
 RELEASED = str(ROOT / "build/released")

@@ -8,6 +8,7 @@ class Record:
     """What the running case has done."""
     checks: int = 0
     replies: int = 0
+    seed: int | None = None
     failures: list = dataclasses.field(default_factory=list)
 
 

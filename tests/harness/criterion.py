@@ -19,7 +19,8 @@ ROW = re.compile(r'^ {6}"name": "(?P<suite>.*)",$'
                  r'|^ {10}"name": "(?P<name>.*)",\n'
                  r' {10}"assertions": (?P<assertions>\d+),\n'
                  r' {10}"status": "(?P<status>\w+)"'
-                 r'(?:,\n {10}"messages": \[\n {12}"(?P<message>.*)"(?P<is_only>\n {10}\])?)?', re.M)
+                 r'(?:,\n {10}"messages": \[\s*"(?P<message>.*)"(?P<is_only>\s*\])?)?', re.M)
+NOT_CHOSEN = "The test was skipped."  # Criterion's message for a test that the filter does not match
 TIMED_OUT = re.compile(r"[^:]+:\d+: TIMED OUT: ")
 ENVIRONMENT = {"TEST_DATA": build.TESTS / "data", "TEST_SCENARIOS": build.TESTS / "scenarios",
                "SCRIPTS": build.ROOT / "scripts"}
@@ -64,12 +65,12 @@ def judge(result, name):
     """Raises the outcome of one test, unless it has passed."""
     __tracebackhide__ = True
     row = result.rows.get(name)
-    if row is None:
+    if row is None or row["message"] == NOT_CHOSEN:
         pytest.fail(f"{name} was not run (exit status {result.status}). Is its file in meson.build?\n{result.output}",
                     pytrace=False)
     checks.count(checks=int(row["assertions"]))
     if row["status"] == "SKIPPED":
-        pytest.skip(row["message"] or "skipped by the test")
+        pytest.skip(row["message"])
     if row["status"] == "FAILED" and row["is_only"] and TIMED_OUT.match(row["message"]):
         raise waits.HarnessTimeout(row["message"])
     if row["status"] != "PASSED":

@@ -30,6 +30,7 @@ def pytest_configure(config):
     reports = config.stash[REPORTS] = pathlib.Path(scope.directory(on_disk=True))
     reports.chmod(0o1777)  # Some servers run as another user.
     os.environ.update(
+        MALLOC_PERTURB_="165",  # glibc fills new and freed blocks.
         ASAN_OPTIONS=f"log_path='{reports}/address':{ASAN_OPTIONS}",
         LSAN_OPTIONS=f"suppressions='{build.TESTS}/harness/leaks-of-tests':print_suppressions=0",
         UBSAN_OPTIONS=f"log_path='{reports}/undefined':print_stacktrace=1",
@@ -45,6 +46,7 @@ def cpu_seconds():
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_logstart():
     checks.record.checks = checks.record.replies = 0
+    checks.record.seed = None
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -98,3 +100,5 @@ def pytest_runtest_makereport(item, call):
             ("cpu", round(cpu_seconds() - item.stash[CPU_SECONDS], 3)),
             ("timed_out", int(bool(verdicts) and all(verdicts))),
             *((name, os.environ[name]) for name in SETTINGS if name in os.environ)]
+        if checks.record.seed is not None:
+            report.user_properties.append(("HAMOK_SEED", checks.record.seed))

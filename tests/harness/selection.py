@@ -8,7 +8,9 @@ from harness import build, programs
 SHARED_BY_ALL = {"file_scope", "reference"}
 
 
-def pytest_sessionstart():
+def pytest_sessionstart(session):
+    if session.config.inipath is None:
+        raise pytest.UsageError("name the folder tests, or a part of it: pytest tests/cluster -k NAME")
     if not (build.DIRECTORY / "build.ninja").exists():
         raise pytest.UsageError(f"there is no build in {build.DIRECTORY}: run scripts/build, or set HAMOK_BUILD")
 

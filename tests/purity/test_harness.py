@@ -77,9 +77,9 @@ def run_pytest(root, source):
         shutil.copy(build.TESTS / name, root)
     (root / "harness").symlink_to(build.TESTS / "harness")
     (root / "test_planned.py").write_text(PRELUDE + source)
-    return subprocess.run([sys.executable, "-m", "pytest", "--junitxml=step.1.xml", "test_planned.py"], cwd=root,
-                          env={**os.environ, "HAMOK_BUILD": str(build.DIRECTORY)}, capture_output=True, text=True,
-                          check=False).stdout
+    command = [sys.executable, "-m", "pytest", f"--junitxml={root}/step.1.xml", root / "test_planned.py"]
+    return subprocess.run(command, cwd=build.DIRECTORY, env={**os.environ, "HAMOK_BUILD": "."}, capture_output=True,
+                          text=True, check=False).stdout
 
 
 @pytest.fixture(scope="module")
@@ -125,8 +125,19 @@ def criterion_result(status, assertions=1, messages=(), exit_status=0):
     return criterion.Run(criterion.read_report(report), exit_status, "")
 
 
+def criterion_skip(reason):
+    report = ('      "name": "s",\n          "name": "t",\n          "assertions": 0,\n'
+              f'          "status": "SKIPPED",\n          "messages": ["{reason}"]')
+    return criterion.Run(criterion.read_report(report), 0, "")
+
+
+def test_a_skipped_criterion_test_gives_its_reason():
+    with pytest.raises(pytest.skip.Exception, match="^needs root$"):
+        criterion.judge(criterion_skip("needs root"), "s/t")
+
+
 @pytest.mark.parametrize("result, outcome", [
-    pytest.param(criterion_result("SKIPPED"), pytest.skip.Exception, id="skipped"),
+    pytest.param(criterion_skip("The test was skipped."), pytest.fail.Exception, id="not_matched"),
     pytest.param(criterion_result("PASSED", assertions=0), pytest.fail.Exception, id="no_assertion"),
     pytest.param(criterion_result("PASSED", exit_status=1), pytest.fail.Exception, id="exit_status"),
     pytest.param(criterion_result("ERRORED"), pytest.fail.Exception, id="crashed"),
@@ -183,7 +194,7 @@ def test_a_retry_runs_only_its_case_with_its_settings(tmp_path, monkeypatch):
     monkeypatch.setenv("HAMOK_TEST_IO_THREADS", "3")
     run_pytest(tmp_path, """
 def runs(name):
-    with open("runs", "a+") as file:
+    with open(pathlib.Path(__file__).with_name("runs"), "a+") as file:
         print(name, os.environ["HAMOK_TEST_IO_THREADS"], file=file)
         return file.tell()
 

@@ -93,6 +93,12 @@ def test_format_all():
     expect_success(build.ROOT / "scripts/format", "--check")
 
 
+@pytest.mark.long
+@pytest.mark.starts_first
+def test_unreached_code_is_explained():
+    expect_success(build.ROOT / "scripts/coverage")
+
+
 def expect_no_lint(since):
     __tracebackhide__ = True
     tools.need(*tools.C_LINTERS, *tools.SCRIPT_LINTERS)

@@ -85,7 +85,7 @@ static struct file *file_of(const struct simulated_disk *disk, const char *name)
 }
 
 /* Most of a new segment is never written, and then takes neither memory nor time. calloc() would
- * touch all of it under MALLOC_PERTURB_, which meson sets. */
+ * touch all of it under MALLOC_PERTURB_, which the tests set. */
 static struct buffer map_zeros(size_t size) {
     char *data = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     CHECK(data != MAP_FAILED);

@@ -18,7 +18,7 @@ MODES = {
     "plain": Mode([], "regressions.txt", 30, 8, 240),
     "shards": Mode(["--shards"], "shards/regressions.txt", 60, 10, 120),
     "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 120),
-    "witness": Mode(["--witness", "--first", 101], None, 20, 0, 60),
+    "witness": Mode(["--witness", "--first", 101], None, 60, 0, 60),
     "search": Mode(["--search"], None, 20, 2, 60),
 }
 
@@ -32,8 +32,11 @@ def simulate(*arguments):
                                   for name, mode in MODES.items()])
 def test_seeds(name):
     mode = MODES[name]
-    if build.is_sanitized():  # With its tiny limits, the seed of a regression is a different run.
-        simulate(*mode.options, "--seeds", mode.sanitized_seeds)
+    if build.is_sanitized():
+        # With tiny limits, a regression's seed is a different run. So few seeds do not meet every kind of event, which
+        # --seeds would require.
+        for seed in range(1, mode.sanitized_seeds + 1):
+            simulate(*mode.options, "--seed", seed)
     else:
         regressions = ["--regressions", build.TESTS / "simulator" / mode.regressions] if mode.regressions else []
         simulate(*mode.options, *regressions, "--seeds", mode.seeds)
@@ -42,7 +45,8 @@ def test_seeds(name):
 @pytest.mark.long
 def test_long_seed():
     """With tiny limits it has two million steps, which take more than one period of CPU time under a sanitizer."""
-    simulate("--witness", "--first", 157, "--seeds", 1)
+    done = tools.run(PROGRAM, "--witness", "--first", 157, "--seeds", 1)
+    check(re.search(r"^1 passed, ", done.stdout, re.M), done.stdout)  # One seed does not meet every kind of event.
 
 
 @pytest.mark.long
@@ -57,7 +61,7 @@ def test_fresh_seeds(name):
 @pytest.mark.starts_first
 @pytest.mark.parametrize("options", [
     pytest.param(["--cheap"], id="cheap", marks=pytest.mark.full),
-    pytest.param(["--standalone", "--max-seeds", 1000], id="gateway", marks=pytest.mark.long),
+    pytest.param(["--standalone", "--max-seeds", 1000], id="gateway", marks=pytest.mark.full),
     pytest.param([], id="all", marks=[pytest.mark.long, pytest.mark.timeout(0)])])
 def test_finds_injected_bugs(options):
     simulate("--find-planted", "--once", *options)

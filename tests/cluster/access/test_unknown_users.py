@@ -211,7 +211,7 @@ def test_importing():
             replies.add(reply := node.ask("CONFIG SET loglevel notice"))
             return reply.startswith(b"-NOAUTH")
 
-        wait_until(has_password, "the backup's users apply", [node])
+        wait_until(has_password, "the backup's users apply")
         check(b"+OK\r\n" not in replies, f"CONFIG SET is always refused: {replies}")
 
 

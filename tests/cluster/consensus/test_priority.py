@@ -27,7 +27,7 @@ def test_no_candidate(leader_returns):
         survivors = cluster[1:]
         for node in survivors:
             nodes.await_ok(node, "CONFIG SET raft-priority 0")
-        wait_until(lambda: b"master" in cluster[0].ask("ROLE"), "the only node with priority 1 leads", cluster)
+        wait_until(lambda: b"master" in cluster[0].ask("ROLE"), "the only node with priority 1 leads")
         nodes.await_ok(cluster[0], "CONFIG SET requirepass secret")
         cluster[0].kill()
         if leader_returns:

@@ -82,7 +82,7 @@ def cluster_info(node):
 
 def await_info(groups, field, text):
     for node in (node for group in groups for node in group.running()):
-        wait_until(lambda node=node: text in cluster_info(node).get(field, ""), f"{field} has {text!r}", [node])
+        wait_until(lambda node=node: text in cluster_info(node).get(field, ""), f"{field} has {text!r}")
 
 
 def await_ok(groups):

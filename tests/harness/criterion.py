@@ -47,7 +47,7 @@ def read_report(report):
 
 
 def run(program, patterns, on_disk=True, **environment):
-    """Runs the tests that match "suite/name" or "suite/*". Their servers' logs are shown if the current case fails."""
+    """Runs the tests that match one of the patterns. Their servers' logs are shown if the current case fails."""
     directory = pathlib.Path(scope.directory(on_disk))
     directory.chmod(0o755)  # Some servers run as another user.
     path = directory / "report.json"
@@ -89,9 +89,18 @@ def tests_in(source):
 
 
 def patterns_for(names, source):
-    """Criterion takes seconds to match a long pattern, so a suite whose tests are all wanted is named as a whole."""
-    in_part = {name.partition("/")[0] for name, _ in tests_in(source) if name not in names}
-    return sorted({name if name.partition("/")[0] in in_part else name.partition("/")[0] + "/*" for name in names})
+    """Criterion takes minutes to match a long pattern, so each suite lists its wanted tests or its others."""
+    wanted, others = collections.defaultdict(list), collections.defaultdict(list)
+    for name, _ in tests_in(source):
+        suite, _, test = name.partition("/")
+        (wanted if name in names else others)[suite].append(test)
+
+    def pattern(suite):
+        if len(wanted[suite]) <= len(others[suite]):
+            return f"@({'|'.join(wanted[suite])})"
+        return f"!({'|'.join(others[suite])})" if others[suite] else "*"
+
+    return [f"{suite}/{pattern(suite)}" for suite in wanted]
 
 
 def run_file(source, prefix="", **environment):

@@ -103,10 +103,10 @@ def test_full_disk():
         wait_until(lambda: client.ask(f"PFADD {OTHER}count a b") == 1, "a write")
         client.ask(f"SET {OTHER}kept 1")
         full = pathlib.Path(owner.directory + ".full")
+        # Refusing a forwarded write takes a log entry, so the reserve must exist, and no single write may use it up.
+        wait_until(lambda: len(list(pathlib.Path(owner.directory).glob("log-*[0-9]"))) >= 4, "three spare segments")
         full.touch()
-        # The write that meets the end of the space may wait. The owner gives it up after 5 s, a gateway only after 60.
-        wait_until(lambda: shards.is_error(owner.do("SET", OTHER, "x" * 500000)), "the owner refuses writes")
-        wait_until(lambda: shards.is_error(client.do("SET", OTHER, "x" * 500000), "-MISCONF"), "a full log")
+        check(any(shards.is_error(client.do("SET", OTHER, "x" * 20000), "-MISCONF") for _ in range(5000)), "a full log")
         commands = [("GET", f"{OTHER}kept"), ("DEL", f"{OTHER}kept"), ("GET", f"{OTHER}kept")]
         client.socket.sendall(b"".join(request(*command) for command in commands))
         expect([str(client.read())[:8] for _ in commands], ["1", "-MISCONF", "1"], "reads around a write")

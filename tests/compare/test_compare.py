@@ -1,17 +1,33 @@
 """Random commands get the same replies from Debian's redis-server and from Hamok. scripts/compare runs more."""
+import itertools
+import time
+
 import pytest
 
 from compare.compare import started
-from harness import build
+from harness import build, seeds
 from harness.checks import check
+
+pytestmark = pytest.mark.redis_7_0
 
 SEED = 1
 SEQUENCES = 400
+LONG_SECONDS = 120
 
 
-@pytest.mark.redis_7_0
-def test_compare():
-    with started(build.SERVER, SEED) as comparison:
-        for number in range(SEQUENCES):
+def compare(seed, numbers):
+    with started(build.SERVER, seed) as comparison:
+        for number in numbers:
             difference = comparison.run(number)
-            check(difference is None, f"scripts/compare --seed {SEED} --only {number}:\n{difference}")
+            check(difference is None, f"scripts/compare --seed {seed} --only {number}:\n{difference}")
+
+
+def test_compare():
+    compare(SEED, range(SEQUENCES))
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_fresh_seed():
+    deadline = time.monotonic() + LONG_SECONDS
+    compare(seeds.fresh(), itertools.takewhile(lambda _: time.monotonic() < deadline, itertools.count()))

@@ -17,8 +17,7 @@ from package import machines
 
 ROOT = build.ROOT
 CACHE = build.DIRECTORY / "containers"
-MARKS = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.isolated, pytest.mark.starts_first,
-         pytest.mark.timeout(1800)]
+MARKS = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.isolated, pytest.mark.starts_first]
 # Each call of Podman takes much CPU time, so a loop must not repeat one at once.
 RETRY_SECONDS = 0.3
 # Podman's default limits exceed what a sandbox may allow. The relative cgroup parent keeps each container within the

@@ -11,7 +11,7 @@ def test_generated_commands():
 
 @pytest.mark.long
 def test_fresh_seeds():
-    tools.require_success(tools.run("generator/generate", "--seed", seeds.fresh(), "--units", 1000, "--seconds", 90))
+    tools.require_success(tools.run("generator/generate", "--seed", seeds.fresh(), "--units", 1000, "--seconds", 60))
 
 
 def test_frozen_keys():

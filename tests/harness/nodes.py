@@ -2,6 +2,7 @@
 private directory."""
 import os
 import random
+import re
 import shutil
 import socket
 import time
@@ -12,6 +13,7 @@ from harness.process import Process
 from harness.waits import PATIENCE_SECONDS, timeout_error, wait_until
 
 READY_SECONDS = 20
+LOADING = re.compile(r": \d+ of (?:about )?\d+ MiB$", re.M)
 PEER_PORT_DISTANCE = 10000
 # Below the ports that the system gives to outgoing connections (32768 and up), the peer ports too;
 # and apart from those of harness.c.
@@ -139,13 +141,7 @@ class Cluster:
         return self.nodes
 
     def wait_until_served(self):
-        """A write succeeds through every data node, and every witness participates."""
-        deadline = time.monotonic() + READY_SECONDS
-        for node in self.nodes:
-            while not (node.has_logged_ready() if node.is_witness else node.ask("DEL served") == b":0\r\n"):
-                if time.monotonic() > deadline or node.process.poll() is not None:
-                    raise timeout_error(f"{node.command} does not serve:\n{node.log()}", self.nodes)
-                time.sleep(0.02)
+        wait_until_served(self.nodes)
 
     def __exit__(self, *_):
         """The logs stay until the scope ends."""
@@ -191,6 +187,23 @@ def state(node):
     fields = dict(line.split(b":", 1) for line in node.ask("INFO raft").split(b"\r\n")
                   if b":" in line)
     return fields.get(b"raft_last_applied_index"), fields.get(b"raft_state_digest")
+
+
+def loading_progress(members):
+    """Grows while a node loads its files."""
+    return len({(node, line) for node in members for line in LOADING.findall(node.log())})
+
+
+def wait_until_served(members):
+    """A write succeeds through every data node, and every witness participates."""
+    deadline, loaded = time.monotonic() + READY_SECONDS, 0
+    for node in members:
+        while not (node.has_logged_ready() if node.is_witness else node.ask("DEL served") == b":0\r\n"):
+            if time.monotonic() > deadline and loading_progress(members) > loaded:
+                deadline, loaded = time.monotonic() + READY_SECONDS, loading_progress(members)
+            if time.monotonic() > deadline or node.process.poll() is not None:
+                raise timeout_error(f"{node.command} does not serve", members)
+            time.sleep(0.02)
 
 
 def equal_states(cluster):

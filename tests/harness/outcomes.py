@@ -5,7 +5,6 @@ report of any process. A failure gets the server logs. The JUnit report gets wha
 import contextlib
 import os
 import pathlib
-import resource
 import threading
 import traceback
 
@@ -38,11 +37,6 @@ def pytest_configure(config):
     threading.excepthook = lambda uncaught: checks.record.failures.append(uncaught.exc_value)
 
 
-def cpu_seconds():
-    """Of this process, and of its children that have ended."""
-    return sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
-
-
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_logstart():
     checks.record.checks = checks.record.replies = 0
@@ -51,7 +45,7 @@ def pytest_runtest_logstart():
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_protocol(item):
-    item.stash[CPU_SECONDS], item.stash[VERDICTS] = cpu_seconds(), []
+    item.stash[CPU_SECONDS], item.stash[VERDICTS] = process.cpu_seconds(), []
     yield
 
 
@@ -97,7 +91,7 @@ def pytest_runtest_makereport(item, call):
         verdicts = item.stash[VERDICTS]
         report.user_properties += [
             ("checks", checks.record.checks), ("replies", checks.record.replies),
-            ("cpu", round(cpu_seconds() - item.stash[CPU_SECONDS], 3)),
+            ("cpu", round(process.cpu_seconds() - item.stash[CPU_SECONDS], 3)),
             ("timed_out", int(bool(verdicts) and all(verdicts))),
             *((name, os.environ[name]) for name in SETTINGS if name in os.environ)]
         if checks.record.seed is not None:

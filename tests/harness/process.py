@@ -2,6 +2,7 @@
 import ctypes
 import os
 import re
+import resource
 import signal
 import subprocess
 
@@ -17,6 +18,11 @@ log_paths = []  # of the open scopes
 def die_with_parent():
     """For `preexec_fn`. The parent is the thread that starts the process."""
     prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+
+
+def cpu_seconds():
+    """Of this process, and of its children that have ended."""
+    return sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
 
 
 def show_on_failure(log_path):

@@ -4,7 +4,7 @@ import os
 import random
 import time
 
-from harness import checks
+from harness import checks, process
 
 
 def fresh():
@@ -21,4 +21,13 @@ def for_seconds(seconds, step=1):
     for seed in itertools.count(fresh(), step):
         yield seed
         if time.monotonic() > deadline:
+            return
+
+
+def sample(items, cpu_seconds):
+    """The items in a fresh order, until this process and its children have used that much CPU time."""
+    end = process.cpu_seconds() + cpu_seconds
+    for item in random.Random(fresh()).sample(items, len(items)):
+        yield item
+        if process.cpu_seconds() > end:
             return

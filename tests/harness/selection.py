@@ -6,6 +6,7 @@ import pytest
 from harness import build, programs
 
 SHARED_BY_ALL = {"file_scope", "reference"}
+LONG_TIMEOUT_SECONDS = 1800
 
 
 def pytest_sessionstart(session):
@@ -34,6 +35,8 @@ def deselect_long(config, items):
 def pytest_collection_modifyitems(config, items):
     for item in items:
         item.user_properties.append(("case", item.nodeid))  # xdist appends the group to the ID.
+        if item.get_closest_marker("long") and not item.get_closest_marker("timeout") and not config.option.timeout:
+            item.add_marker(pytest.mark.timeout(LONG_TIMEOUT_SECONDS))
         if shares_a_fixture(item):
             item.add_marker(pytest.mark.xdist_group(os.path.relpath(item.path, build.TESTS)))
     yield

@@ -11,7 +11,7 @@ from harness import build, nodes, scope
 from harness.checks import check
 from harness.waits import PATIENCE_SECONDS
 
-pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.starts_first, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.starts_first]
 
 
 def run(*command, **options):

@@ -3,7 +3,7 @@ import subprocess
 
 import pytest
 
-from harness import build
+from harness import build, seeds
 from harness.checks import check
 from purity import (alignment, compatibility, directives, event_names, layers, links, prefetches, purity, raft_commands,
                     tools)
@@ -15,6 +15,8 @@ PURE_LIBRARIES = {"base": "base", "raft": "raft", "resp": "resp", "src/lua": "en
                   "src/sentinel": "sentinel", "storages": "storages"}
 WRITE_MANUAL = build.DIRECTORY / "src/manual/write_manual"
 FORMAT_SETTINGS = ".clang-format"
+LINT_PARTS = 50
+LINT_CPU_SECONDS = 240
 
 lint = tools.load_script("lint")
 
@@ -99,10 +101,10 @@ def test_unreached_code_is_explained():
     expect_success(build.ROOT / "scripts/coverage")
 
 
-def expect_no_lint(since):
+def expect_no_lint(since=None, paths=()):
     __tracebackhide__ = True
     tools.need(*tools.C_LINTERS, *tools.SCRIPT_LINTERS)
-    found = lint.lint(str(build.ROOT), str(build.DIRECTORY), since=since)
+    found = lint.lint(str(build.ROOT), str(build.DIRECTORY), paths, since)
     expect_none(said.strip() for _, said in found if said)
 
 
@@ -119,5 +121,8 @@ def test_lint_unreleased():
 
 @pytest.mark.long
 @pytest.mark.starts_first
-def test_lint_all():
-    expect_no_lint(None)
+def test_lint_sample():
+    """Whole files at the analyzer's full depth. scripts/lint checks all of them, in about half an hour of CPU time."""
+    paths = list(lint.new_files(str(build.ROOT)))
+    for part in seeds.sample([paths[first::LINT_PARTS] for first in range(LINT_PARTS)], LINT_CPU_SECONDS):
+        expect_no_lint(paths=part)

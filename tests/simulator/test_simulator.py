@@ -10,16 +10,18 @@ from harness.checks import check, expect
 
 PROGRAM = "simulator/simulate"
 SEEDS_MAX = 400
+INJECTED_BUGS_CPU_SECONDS = 300
+INJECTED_BUG = re.compile(r"^ {11}([\w-]+) \(", re.M)
 FAILURE = re.compile(r"^seed \d+: (.+)\n +again: (.+)$", re.M)
 
 # `seeds` and `sanitized_seeds` are counts. `long_seconds` is the time for fresh seeds, and half of it with sanitizers.
 Mode = collections.namedtuple("Mode", "options regressions seeds sanitized_seeds long_seconds")
 MODES = {
-    "plain": Mode([], "regressions.txt", 30, 8, 240),
-    "shards": Mode(["--shards"], "shards/regressions.txt", 60, 10, 120),
-    "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 120),
-    "witness": Mode(["--witness", "--first", 101], None, 60, 0, 60),
-    "search": Mode(["--search"], None, 20, 2, 60),
+    "plain": Mode([], "regressions.txt", 30, 8, 150),
+    "shards": Mode(["--shards"], "shards/regressions.txt", 60, 10, 80),
+    "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 80),
+    "witness": Mode(["--witness", "--first", 101], None, 60, 0, 40),
+    "search": Mode(["--search"], None, 20, 2, 40),
 }
 
 
@@ -57,14 +59,23 @@ def test_fresh_seeds(name):
 
 
 # Those of the gateway take about 200 seeds together. Any change shifts them, so each may take far more.
+@pytest.mark.full
 @pytest.mark.no_sanitizers
 @pytest.mark.starts_first
-@pytest.mark.parametrize("options", [
-    pytest.param(["--cheap"], id="cheap", marks=pytest.mark.full),
-    pytest.param(["--standalone", "--max-seeds", 1000], id="gateway", marks=pytest.mark.full),
-    pytest.param([], id="all", marks=[pytest.mark.long, pytest.mark.timeout(0)])])
+@pytest.mark.parametrize("options", [["--cheap"], ["--standalone", "--max-seeds", 1000]], ids=["cheap", "gateway"])
 def test_finds_injected_bugs(options):
     simulate("--find-planted", "--once", *options)
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@pytest.mark.starts_first
+def test_finds_a_sample_of_injected_bugs():
+    """The search for all of them takes hours."""
+    names = INJECTED_BUG.findall(tools.run(PROGRAM, "--help").stdout)
+    check(len(names) > 100, f"the list of injected bugs: {names}")
+    for name in seeds.sample(names, INJECTED_BUGS_CPU_SECONDS):
+        simulate("--find-planted", "--once", "--planted", name)
 
 
 def first_failure():

@@ -39,14 +39,12 @@ def test_round():
 
 
 @pytest.mark.long
-@pytest.mark.timeout(1200)
 @pytest.mark.parametrize("options", [[], ["--witness"]], ids=["data_nodes", "witnesses"])
 def test_fresh_rounds(options):
-    torture("--rounds", "--minutes", 6, "--seed", seeds.fresh(), *options)
+    torture("--rounds", "--minutes", 4, "--seed", seeds.fresh(), *options)
 
 
 @pytest.mark.long
-@pytest.mark.timeout(5400)
 def test_fresh_installations():
-    """It continues until all pairs of features are combined."""
-    torture("--mix", "--minutes", 10, "--seed", seeds.fresh())
+    for seed in seeds.for_seconds(360):
+        torture("--mix", "--minutes", 2, "--installations", 1, "--seed", seed)

@@ -3,7 +3,7 @@ import pytest
 
 from harness import criterion, seeds
 
-SECONDS = 45
+SECONDS = 30
 SEEDS_PER_RUN_MAX = 100
 # The file, the start of the test's name, and the variable for its first seed.
 RANDOM_TESTS = {

@@ -305,6 +305,7 @@ def send_crowds(node, stop):
 
 def take_snapshots(node, stop):
     client = Connection(node)
+    client.socket.settimeout(None)  # The reply comes when the snapshot is written.
     while not stop():
         client.ask("RAFT SNAPSHOT")
 
@@ -362,6 +363,7 @@ def test_together(count):
                 thread.join()
         for node in others[1:]:
             node.start()
+        nodes.wait_until_served(members)
         peaks = [peak_mb(node) for node in [leader, *others[:1]]]
         print(f"together on {count}: peaks {peaks} MB", flush=True)
         check(max(peaks) < 512, "a control group would not kill a node")

@@ -1,17 +1,23 @@
 """Every command, generated from its row, in every context. See README.md."""
 import pytest
 
-from harness import build, seeds, tools
+from harness import build, process, seeds, tools
+
+
+def generate(seed):
+    units = 200 if build.is_sanitized() else 1000
+    tools.require_success(tools.run("generator/generate", "--seed", seed, "--units", units))
 
 
 @pytest.mark.starts_first
 def test_generated_commands():
-    tools.require_success(tools.run("generator/generate", "--units", 200 if build.is_sanitized() else 1000))
+    generate(1)
 
 
 @pytest.mark.long
 def test_fresh_seeds():
-    tools.require_success(tools.run("generator/generate", "--seed", seeds.fresh(), "--units", 1000, "--seconds", 60))
+    for seed in seeds.for_seconds(60, clock=process.cpu_seconds):
+        generate(seed)
 
 
 def test_frozen_keys():

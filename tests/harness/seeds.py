@@ -15,12 +15,12 @@ def fresh():
     return seed
 
 
-def for_seconds(seconds, step=1):
-    """Seeds from a fresh one on, until the time is up."""
-    deadline = time.monotonic() + seconds
+def for_seconds(seconds, step=1, clock=time.monotonic):
+    """Seeds from a fresh one on, until the time is up. A case that runs at idle priority uses process.cpu_seconds."""
+    deadline = clock() + seconds
     for seed in itertools.count(fresh(), step):
         yield seed
-        if time.monotonic() > deadline:
+        if clock() > deadline:
             return
 
 

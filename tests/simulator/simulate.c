@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -41,7 +42,7 @@ static void usage(void) {
     fprintf(
         stderr,
         "usage: simulate --seeds N [--first S] [--jobs J] [--regressions FILE]\n"
-        "       simulate --seconds N ...   the same, with as many seeds as start in that time\n"
+        "       simulate --seconds N ...   the same, until each job has used that much CPU time\n"
         "       simulate --seed N [--trace]\n"
         "       simulate --find-planted [--planted NAME | --cheap] [--once] [--max-seeds M]\n"
         "options: --nodes 1|3|5   instead of what the seed says\n"
@@ -236,7 +237,8 @@ static uint64_t report(const struct options *options, const struct totals *total
                          strcmp(rows[i].name, "forgets_refuted") == 0 ||
                          strcmp(rows[i].name, "homes_inherited") == 0 ||
                          strcmp(rows[i].name, "votes_lost_together") == 0;
-        bool is_rare = lacks_witness_seeds(totals, rows[i].name) ||
+        /* A run with a time limit may end after any number of seeds. */
+        bool is_rare = options->seconds != 0 || lacks_witness_seeds(totals, rows[i].name) ||
                        (is_seldom && totals->seeds < FEW_SEEDS) ||
                        (options->world.has_shards && totals->seeds < FEW_SHARD_SEEDS) ||
                        (options->world.has_standalone && totals->seeds < FEW_STANDALONE_SEEDS) ||
@@ -298,6 +300,14 @@ static void tell_progress(struct totals *totals, uint64_t next, uint64_t end) {
     fflush(stdout);
 }
 
+/* It counts CPU time, so that a run at idle priority does the same amount of work. */
+static bool is_time_up(const struct options *options) {
+    struct rusage used;
+    CHECK(getrusage(RUSAGE_CHILDREN, &used) == 0);
+    uint64_t seconds = (uint64_t)(used.ru_utime.tv_sec + used.ru_stime.tv_sec);
+    return options->seconds != 0 && seconds >= options->seconds * options->jobs;
+}
+
 /* A seed after the other on each of the slots; the first one that was not begun. */
 static uint64_t run_range(const struct options *options, uint64_t first, uint64_t count,
                           struct totals *totals) {
@@ -305,8 +315,7 @@ static uint64_t run_range(const struct options *options, uint64_t first, uint64_
     uint64_t seeds[JOBS_MAX], next = first, end = first + count;
     uint32_t running = 0;
     for (;;) {
-        if (options->seconds != 0 && (uint64_t)(time(NULL) - totals->began) >= options->seconds)
-            end = next;
+        if (is_time_up(options)) end = next;
         for (uint32_t i = 0; i < options->jobs && next < end && !is_interrupted; i++) {
             if (children[i] != 0) continue;
             seeds[i] = next;

@@ -1,7 +1,7 @@
 """Unit tests that run again with other settings, or with other seeds."""
 import pytest
 
-from harness import criterion, seeds
+from harness import criterion, process, seeds
 
 SECONDS = 30
 SEEDS_PER_RUN_MAX = 100
@@ -22,6 +22,6 @@ def test_journal_of_cells():
 @pytest.mark.parametrize("name", RANDOM_TESTS)
 def test_fresh_seeds(name):
     source, prefix, variable = RANDOM_TESTS[name]
-    for first in seeds.for_seconds(SECONDS, step=SEEDS_PER_RUN_MAX):
+    for first in seeds.for_seconds(SECONDS, step=SEEDS_PER_RUN_MAX, clock=process.cpu_seconds):
         print(f"{variable}={first}")
         criterion.run_file(f"unit/{source}", prefix, **{variable: str(first)})

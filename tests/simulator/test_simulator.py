@@ -73,7 +73,7 @@ def test_finds_injected_bugs(options):
 def test_finds_a_sample_of_injected_bugs():
     """The search for all of them takes hours."""
     names = INJECTED_BUG.findall(tools.run(PROGRAM, "--help").stdout)
-    check(len(names) > 100, f"the list of injected bugs: {names}")
+    expect(len(names), (build.TESTS / "simulator/planted.c").read_text().count(".seeds_max = "), "the listed bugs")
     for name in seeds.sample(names, INJECTED_BUGS_CPU_SECONDS):
         simulate("--find-planted", "--once", "--planted", name)
 

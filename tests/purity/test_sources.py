@@ -122,7 +122,7 @@ def test_lint_unreleased():
 @pytest.mark.long
 @pytest.mark.starts_first
 def test_lint_sample():
-    """Whole files at the analyzer's full depth. scripts/lint checks all of them, in about half an hour of CPU time."""
+    """Whole files at the analyzer's full depth. scripts/lint checks all of them."""
     paths = list(lint.new_files(str(build.ROOT)))
     for part in seeds.sample([paths[first::LINT_PARTS] for first in range(LINT_PARTS)], LINT_CPU_SECONDS):
         expect_no_lint(paths=part)

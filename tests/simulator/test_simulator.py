@@ -71,7 +71,7 @@ def test_finds_injected_bugs(options):
 @pytest.mark.no_sanitizers
 @pytest.mark.starts_first
 def test_finds_a_sample_of_injected_bugs():
-    """The search for all of them takes hours."""
+    """The search for all of them does not fit into the time of --long."""
     names = INJECTED_BUG.findall(tools.run(PROGRAM, "--help").stdout)
     expect(len(names), (build.TESTS / "simulator/planted.c").read_text().count(".seeds_max = "), "the listed bugs")
     for name in seeds.sample(names, INJECTED_BUGS_CPU_SECONDS):

@@ -385,9 +385,9 @@ def test_shards_of_old_chart(site, old_release):
     expect(site.shard_names(), ["hamok", "hamok-s1", "hamok-s2"], "a rollback to the old chart keeps the third shard")
     await_fact(lambda: sum("exits with status" in problem for problem in site.kubelet.problems) >= 2,
                "the old version refuses the volumes")
-    site.run(f"{HELM_UPGRADE} --no-hooks --set shards=3,image.tag=next")
     old = [site.kubelet.pods[name] for name in ("hamok-0", "hamok-s1-0")]
-    site.run("kubectl delete pod hamok-0 hamok-s1-0")
+    site.run(f"{HELM_UPGRADE} --no-hooks --set shards=3,image.tag=next")
+    site.run("kubectl delete pod hamok-0 hamok-s1-0 --ignore-not-found")  # The controller may be replacing them.
     site.await_new_pods(old)
     site.kubelet.problems.clear()
     site.expect_spread(3, "after the rollback has been undone")

@@ -55,8 +55,8 @@ size_t memory_usable_size(const void *memory) {
 }
 
 void *memory_allocate_aligned(size_t size) {
-    void *memory = aligned_alloc(size, size);
-    if (UNLIKELY(memory == NULL) && memory_reclaim()) memory = aligned_alloc(size, size);
+    void *memory = aligned_alloc(size & -size, size);
+    if (UNLIKELY(memory == NULL) && memory_reclaim()) memory = aligned_alloc(size & -size, size);
     if (UNLIKELY(memory == NULL)) memory_exhausted(size);
     return memory;
 }

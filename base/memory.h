@@ -26,7 +26,7 @@ bool memory_reclaim(void);
  * does nothing, but its symbol is weak: the server replaces it to count them as used. */
 void memory_note_reserved(ptrdiff_t bytes);
 
-/* A block whose address is a multiple of its size, which is a power of two. */
+/* A block whose address is a multiple of the largest power of two that divides its size. */
 __attribute__((malloc, returns_nonnull)) void *memory_allocate_aligned(size_t size);
 
 /* Whether memory_resize() makes large blocks smaller without copying them: all but sanitizers do.

@@ -25,11 +25,16 @@ __attribute__((weak)) void *memory_resize_sized(void *memory, size_t old_size, s
     return memory_resize(memory, size);
 }
 
-/* Always moves the block, so that tests find a pointer that was not updated. */
 __attribute__((weak)) void *memory_defragment_sized(void *memory, size_t size) {
     check_size(memory, size);
+    return memory_defragment(memory, size);
+}
+
+/* Always moves the block and overwrites the old one, so that tests find a pointer that was not
+ * updated. */
+__attribute__((weak)) void *memory_defragment(void *memory, size_t size) {
     void *moved = memcpy(memory_allocate(size), memory, size);
-    memory_release(memory);
+    memory_release(memset(memory, 0xa5, size));
     return moved;
 }
 

@@ -15,5 +15,7 @@ __attribute__((returns_nonnull)) void *memory_resize_sized(void *memory, size_t 
                                                            size_t size);
 /* Moves the block if that reduces fragmentation, and returns its address. */
 __attribute__((returns_nonnull)) void *memory_defragment_sized(void *memory, size_t size);
+/* The same for an ordinary block (memory.h), of which `size` bytes are in use. */
+__attribute__((returns_nonnull)) void *memory_defragment(void *memory, size_t size);
 void memory_release_sized(void *memory, size_t size);
 size_t memory_usable_sized(const void *memory, size_t size); /* as memory_usable_size() */

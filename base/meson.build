@@ -5,6 +5,7 @@ base_sources = files(
   'check.c',
   'chunk.c',
   'crc64.c',
+  'defragment_step.c',
   'duration_buckets.c',
   'error.c',
   'glob.c',

@@ -534,3 +534,7 @@ void packed_check(const struct packed *packed) {
     CHECK(at == packed->size);
     CHECK(count == packed->count);
 }
+
+struct packed *packed_defragment(struct packed *packed, struct defragment_step *step) {
+    return defragment_sized(step, packed, capacity_for(packed->size));
+}

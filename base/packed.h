@@ -16,6 +16,7 @@
 
 #include "base/buffer.h"
 #include "base/bytes.h"
+#include "base/defragment_step.h"
 #include "base/number.h"
 
 struct packed; /* Opaque: its layout stands in packed.c. */
@@ -57,6 +58,7 @@ size_t packed_value_size(const struct packed_value *value);
 struct packed *packed_create(void);
 void packed_destroy(struct packed *packed); /* NULL is allowed. */
 struct packed *packed_copy(const struct packed *packed);
+struct packed *packed_defragment(struct packed *packed, struct defragment_step *step) MUST_USE;
 
 uint32_t packed_count(const struct packed *packed); /* entries */
 uint32_t packed_size(const struct packed *packed);  /* bytes, header included */

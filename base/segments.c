@@ -66,3 +66,9 @@ size_t segments_memory(const struct segments *segments, struct segments_layout l
     return segments_capacity(segments, layout) * layout.element_size +
            segments->count * sizeof(char *);
 }
+
+void segments_defragment(struct segments *segments, struct defragment_step *step) {
+    if (segments->count == 0) return;
+    segments->directory = defragment_block(step, segments->directory);
+    segments->directory[0] = defragment_block(step, segments->directory[0]);
+}

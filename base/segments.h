@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/defragment_step.h"
 
 struct segments_layout {
     uint32_t element_size; /* bytes */
@@ -30,6 +31,8 @@ void segments_clear(struct segments *segments);
 /* Releases up to *budget segments from the end and takes their number off it; true when all are
  * gone. The array is good for nothing else any more. */
 bool segments_clear_some(struct segments *segments, uint64_t *budget);
+/* May move the directory and segment 0. Full segments have pages of their own. */
+void segments_defragment(struct segments *segments, struct defragment_step *step);
 size_t segments_memory(const struct segments *segments, struct segments_layout layout);
 
 static inline uint64_t segments_capacity(const struct segments *segments,

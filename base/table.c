@@ -621,6 +621,26 @@ size_t table_entries_memory(const struct table *table) {
     return sampled == 0 ? 0 : bytes * table_size(table) / sampled;
 }
 
+/* --- defragmentation ------------------------------------------------------------------------ */
+
+struct table *table_defragment(struct table *table, struct defragment_step *step) {
+    struct segments *parts[] = {&table->array, &table->buckets, &table->overflows, &table->holes};
+    for (size_t i = 0; i < COUNT_OF(parts); i++)
+        segments_defragment(parts[i], step);
+    return table->view == NULL ? defragment_block(step, table) : table;
+}
+
+void table_defragment_entries(struct table *table, struct defragment_step *step) {
+    enum { PREFETCH_DISTANCE = 8 };
+    for (defragment_resume(step, table->span); defragment_next(step);) {
+        uint32_t position = (uint32_t)step->left;
+        if (position >= PREFETCH_DISTANCE)
+            prefetch_line(table_at(table, position - PREFETCH_DISTANCE));
+        void *entry = table_at(table, position);
+        if (entry != NULL) table_relocate(table, position, defragment_block(step, entry));
+    }
+}
+
 /* --- invariants ----------------------------------------------------------------------------- */
 
 /* Checks one chain; returns its slots and adds its overflow buckets to *overflow_count. */

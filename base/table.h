@@ -18,6 +18,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/defragment_step.h"
 
 struct table; /* Opaque; about 64 bytes plus segments that grow with the number of entries. */
 
@@ -102,6 +103,9 @@ uint32_t table_take_new_holes(struct table *table);
 
 /* Bytes of the table itself, for MEMORY USAGE. */
 size_t table_memory(const struct table *table);
+/* Moves the table's own blocks, and returns its address. That stays the same while it has a view.
+ */
+struct table *table_defragment(struct table *table, struct defragment_step *step) MUST_USE;
 
 /* For tables whose entries are allocations of their own (memory.h): */
 /* Takes out and releases up to *budget entries, from the last one on; their number is taken off it.
@@ -109,6 +113,8 @@ size_t table_memory(const struct table *table);
 bool table_release_some(struct table *table, uint64_t *budget);
 /* Bytes of the entries, reckoned from a few of them. */
 size_t table_entries_memory(const struct table *table);
+/* Moves entries, and uses the step's cursor for their positions. */
+void table_defragment_entries(struct table *table, struct defragment_step *step);
 
 /* --- a view: the entries as they are now, to be read in their order while the table changes -----
  *

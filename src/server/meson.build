@@ -208,6 +208,7 @@ server_sources = files(
   'os/exit_record.c',
   'os/file_access.c',
   'os/file_job.c',
+  'os/fragmentation.c',
   'os/init_process.c',
   'os/memory_usage.c',
   'os/stopwatch.c',

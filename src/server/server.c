@@ -404,7 +404,7 @@ static void manage_memory(struct server *server, uint64_t now_us) {
     evictor_look(server->evictor);
     if (replica_serves(server->replica))
         defragmenter_step(&server->defragmenter, replica_storages(server->replica),
-                          server->used_memory, now_us);
+                          (struct defragmenter_input){now_us, server->used_memory, 0});
 }
 
 /* Between poll and the first event: the turn's wall clock. */

@@ -198,3 +198,35 @@ void cells_write(const struct cells *cells, uint64_t offset, struct bytes bytes)
         at += piece.size;
     }
 }
+
+/* --- defragmentation -------------------------------------------------------------------------- */
+
+/* Every layer points to the header, so that of a filter with very many layers stays. */
+static struct filter *defragment_header(struct filter *filter, struct defragment_step *step) {
+    enum { LAYERS_MAX = 256 };
+    struct filter_layers *layers = filter->layers;
+    if (layers != NULL && (layers->view != NULL || layers->count > LAYERS_MAX)) return filter;
+    filter = defragment_block(step, filter);
+    if (filter->is_indirect) {
+        uint8_t *bytes = defragment_block(step, filter_small_bytes(filter));
+        memcpy(filter->small, &bytes, sizeof(bytes));
+    }
+    if (layers == NULL) return filter;
+    for (uint32_t i = 0; i < layers->count; i++)
+        layers->at[i]->owner = filter;
+    if (filter->small_size > 0) layers->at[0]->blocks[0].bytes = filter_small_bytes(filter);
+    return filter;
+}
+
+/* Only the last block of a layer can be small. A view points into the layers. */
+void *filter_defragment(void *value, struct defragment_step *step) {
+    struct filter *filter = defragment_header(value, step);
+    struct filter_layers *layers = filter->layers = defragment_block(step, filter->layers);
+    for (defragment_resume(step, layers == NULL ? 0 : layers->count); defragment_next(step);) {
+        struct filter_layer *layer = layers->at[step->left];
+        struct filter_block *last = &layer->blocks[filter_blocks_of(layer->size) - 1];
+        if (owns_blocks(layer)) last->bytes = defragment_block(step, last->bytes);
+        if (layers->view == NULL) layers->at[step->left] = defragment_block(step, layer);
+    }
+    return filter;
+}

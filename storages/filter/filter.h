@@ -101,6 +101,7 @@ static inline uint64_t filter_logical_size(const struct filter *filter) {
 size_t filter_memory(const struct filter *filter);
 /* See item_class.view_blocks. Requires a value with more than one block. */
 void filter_view(struct filter *filter, struct block_view *view);
+void *filter_defragment(void *value, struct defragment_step *step); /* item_class.defragment */
 void filter_check(const struct filter *filter);
 
 /* --- the bytes of one layer ------------------------------------------------------------------- */

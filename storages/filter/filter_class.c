@@ -106,11 +106,11 @@ static void prefetch(const void *value, unsigned stage) {
 #define FILTER_CLASS(item_type, type_name)                                                         \
     {                                                                                              \
         .type = (item_type), .name = (type_name), .destroy = destroy,                              \
-        .destroy_some = destroy_some, .copy = copy, .digest = digest,                              \
-        .content_type = CONTENT_MODULE, .digest_contents = digest_contents, .encoding = encoding,  \
-        .memory = memory, .logical_size = logical_size, .effort = effort, .extent = extent,        \
-        .view_blocks = view_blocks, .viewed_blocks = viewed_blocks, .check = check,                \
-        .module = MODULE_BLOOM, .prefetch = prefetch,                                              \
+        .destroy_some = destroy_some, .copy = copy, .defragment = filter_defragment,               \
+        .digest = digest, .content_type = CONTENT_MODULE, .digest_contents = digest_contents,      \
+        .encoding = encoding, .memory = memory, .logical_size = logical_size, .effort = effort,    \
+        .extent = extent, .view_blocks = view_blocks, .viewed_blocks = viewed_blocks,              \
+        .check = check, .module = MODULE_BLOOM, .prefetch = prefetch,                              \
     }
 
 const struct item_class bloom_class = FILTER_CLASS(ITEM_BLOOM, BLOOM_TYPE_NAME);

@@ -1,15 +1,20 @@
-/* defragment.h: moves keys in memory, so that the allocator can free sparsely used slabs.
+/* defragment.h: moves keys and values in memory, so that the allocator can free sparse slabs.
  *
  * Only addresses change. Each node therefore does this on its own, also while a view is open. */
 #pragma once
 
+#include "base/defragment_step.h"
 #include "storages/keyspace/storages.h"
 
-/* A zeroed cursor begins a pass. Keys that change their position during a pass may be missed. */
-struct defragment_cursor {
-    uint32_t db, position;
+/* A zeroed one begins a pass. Like SCAN, it reaches every key that stays in its database. */
+struct defragment_pass {
+    uint32_t db, keys_left;
+    bool key_has_moved;          /* a block of the current key has */
+    struct defragment_step step; /* the caller may read and reset its counts, and `keys` */
+    struct defragment_counts keys;
 };
 
-/* Visits up to `count` keys. At the end of a pass it resets the cursor and returns false. Call it
- * between commands: it invalidates pointers to items. */
-bool defragment_keys(struct storages *storages, struct defragment_cursor *cursor, uint32_t count);
+/* Visits about `budget` keys and elements. Returns false at the end of the pass, and the next call
+ * begins another. It invalidates all pointers into the keyspace, so call it between commands. They
+ * may be those of one transaction or script. */
+bool defragment_keys(struct storages *storages, struct defragment_pass *pass, uint32_t budget);

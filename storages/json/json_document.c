@@ -217,6 +217,16 @@ static void prefetch(const void *value, unsigned stage) {
     prefetch_line(document->text + size);
 }
 
+static void *defragment(void *document, struct defragment_step *step) {
+    struct json_tree *tree = tree_of(document);
+    if (tree == NULL) {
+        step->left = 0;
+        return defragment_sized(step, document, block_size(text_size(document)));
+    }
+    json_tree_defragment(tree, step);
+    return tree->view == NULL ? defragment_block(step, document) : document;
+}
+
 const struct item_class json_class = {
     .type = ITEM_JSON,
     .name = "ReJSON-RL",
@@ -224,6 +234,7 @@ const struct item_class json_class = {
     .destroy = destroy,
     .destroy_some = destroy_some,
     .copy = copy,
+    .defragment = defragment,
     .digest = digest,
     .content_type = CONTENT_MODULE,
     .digest_contents = digest_contents,

@@ -122,3 +122,9 @@ const struct json_page *json_names_next(const struct json_names *names, uint32_t
         if (name.hash == hash) return names->pages[name.page_id - 1].page;
     }
 }
+
+struct json_names *json_names_defragment(struct json_names *names, struct defragment_step *step) {
+    names->slots = defragment_block(step, names->slots);
+    names->pages = defragment_block(step, names->pages);
+    return defragment_block(step, names);
+}

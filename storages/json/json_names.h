@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/defragment_step.h"
 
 struct json_names;
 struct json_page;
@@ -13,6 +14,8 @@ struct json_page;
 struct json_names *json_names_create(uint32_t count);
 void json_names_destroy(struct json_names *names); /* NULL is allowed. */
 size_t json_names_memory(const struct json_names *names);
+struct json_names *json_names_defragment(struct json_names *names,
+                                         struct defragment_step *step) MUST_USE;
 
 /* Returns the id under which the page's names are added. */
 uint32_t json_names_add_page(struct json_names *names, struct json_page *page);

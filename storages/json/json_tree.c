@@ -495,3 +495,45 @@ static size_t check_node(struct json_node *node) {
 void json_tree_check(const struct json_tree *tree) {
     CHECK(check_node(tree->root) == tree->memory);
 }
+
+/* --- defragmentation -------------------------------------------------------------------------- */
+
+static struct json_page *defragment_page(const struct json_tree *tree, struct json_node *node,
+                                         struct json_spot spot, struct defragment_step *step) {
+    struct json_group *group = &node->groups[spot.group];
+    if (spot.slot == 0) group->slots = defragment_block(step, group->slots);
+    struct json_page *page = defragment_block(step, group->slots[spot.slot].page);
+    group->slots[spot.slot].page = page;
+    if (node->names != NULL) json_names_move_page(node->names, page->id, page);
+    block_moved(tree->view, page, page->place);
+    return page;
+}
+
+/* `start` is the offset of the node in the document. Visits at least one page if one begins before
+ * the cursor, and returns the node. */
+static struct json_node *defragment_node(const struct json_tree *tree, struct json_node *node,
+                                         uint64_t start, struct defragment_step *step) {
+    node = defragment_block(step, node);
+    node->groups = defragment_block(step, node->groups);
+    if (node->names != NULL) node->names = json_names_defragment(node->names, step);
+    if (step->left > start + node->size) step->left = start + node->size;
+    while (step->left > start + json_first_spot.offset) {
+        struct json_spot spot = json_node_seek_offset(node, (uint32_t)(step->left - start - 1));
+        struct json_page *page = defragment_page(tree, node, spot, step);
+        uint64_t child_start = start + spot.offset + page->size;
+        if (page->child != NULL) {
+            page->child = defragment_node(tree, page->child, child_start, step);
+            if (step->left > child_start + json_first_spot.offset) break;
+        }
+        step->left = start + spot.offset;
+        defragment_spend(step, 1);
+        if (step->budget == 0) break;
+    }
+    return node;
+}
+
+void json_tree_defragment(struct json_tree *tree, struct defragment_step *step) {
+    defragment_resume(step, tree->root->size);
+    tree->root = defragment_node(tree, tree->root, 0, step);
+    if (step->left <= json_first_spot.offset) step->left = 0;
+}

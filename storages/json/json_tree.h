@@ -24,6 +24,8 @@ void json_tree_init(struct json_tree *tree, struct bytes text, uint64_t hash_see
 void json_tree_init_copy(struct json_tree *tree, const struct json_tree *original);
 /* Frees at most *budget pages, and subtracts their number. True when nothing is left. */
 bool json_tree_clear_some(struct json_tree *tree, uint64_t *budget);
+/* Moves nodes and pages, and uses the step's cursor for offsets in the text. */
+void json_tree_defragment(struct json_tree *tree, struct defragment_step *step);
 void json_tree_check(const struct json_tree *tree);
 
 enum { JSON_NO_CONTAINER = UINT32_MAX };

@@ -84,9 +84,13 @@ void field_schedule_update(struct storages *storages, uint8_t db, struct item *i
     database_set_add(&storages->with_field_deadlines, db);
 }
 
-void field_schedule_relocate(struct storages *storages, struct item *item) {
+void field_schedule_relocate(struct storages *storages, uint8_t db, struct item *item) {
     struct schedule_link *link = link_of(storages, item);
-    if (link != NULL && link->item != NULL) link->item = item;
+    if (link == NULL || link->item == NULL) return;
+    link->item = item;
+    for (size_t kind = 0; kind < COUNT_OF(link->places); kind++)
+        if (link->places[kind] != SCHEDULE_NO_PLACE)
+            deadline_heap_moved(&storages->databases[db].fields.heaps[kind], &link->places[kind]);
 }
 
 void field_schedule_remove(struct storages *storages, uint8_t db, struct item *item) {

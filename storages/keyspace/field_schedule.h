@@ -44,8 +44,8 @@ struct field_expiry_class {
 /* Call after a hash was stored under a key, after its item has moved in memory, and after any
  * change that may have affected its deadlines. */
 void field_schedule_update(struct storages *storages, uint8_t db, struct item *item);
-/* Enough for an item of any type that has only moved in memory. */
-void field_schedule_relocate(struct storages *storages, struct item *item);
+/* Enough for an item of any type if it or its value has only moved in memory. */
+void field_schedule_relocate(struct storages *storages, uint8_t db, struct item *item);
 /* Call before a hash leaves its key. */
 void field_schedule_remove(struct storages *storages, uint8_t db, struct item *item);
 

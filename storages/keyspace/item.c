@@ -323,8 +323,10 @@ struct item *item_resize_text(struct item *item, size_t size, char **text) {
     return item;
 }
 
-struct item *item_defragment(struct item *item) {
-    return memory_defragment_sized(item, item_block_size(item));
+struct item *item_defragment(struct item *item, struct defragment_step *step) {
+    if (record_is_external(item))
+        item_set_word(item, (uintptr_t)defragment_block(step, external_text(item)));
+    return defragment_sized(step, item, item_block_size(item));
 }
 
 size_t item_memory(const struct item *item) {

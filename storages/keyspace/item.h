@@ -144,7 +144,7 @@ struct item *item_set_integer(struct item *item, int64_t value) MUST_USE;
  * stand; new ones at the end are zero. */
 struct item *item_resize_text(struct item *item, size_t size, char **text) MUST_USE;
 
-/* See memory_defragment_sized(). */
-struct item *item_defragment(struct item *item) MUST_USE;
+/* Moves the item and a record's external bytes, but not an aggregate's value. */
+struct item *item_defragment(struct item *item, struct defragment_step *step) MUST_USE;
 
 size_t item_memory(const struct item *item); /* without an aggregate's value; node-local; bytes */

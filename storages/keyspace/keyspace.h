@@ -12,6 +12,7 @@
  * rolling digest (SAFETY 23). */
 #pragma once
 
+#include "base/defragment_step.h"
 #include "storages/command/command.h"
 #include "storages/command/levels.h"
 #include "storages/structures/content_digest.h"
@@ -62,6 +63,9 @@ struct item_class {
      * atomic unit for items that were named to keyspace_note_holes(). NULL: never has holes. */
     void (*fill_holes)(void *value);
     void *(*copy)(const void *value); /* an equal value in the same encoding and order: COPY */
+    /* Moves some of the value's blocks, and returns its address. Unless the value is finished,
+     * it uses up the step's budget. A value that has a view keeps its own address. May be NULL. */
+    void *(*defragment)(void *value, struct defragment_step *step);
     /* Digest of all contents in array order, with the encoding. Pure and seed-free. */
     uint64_t (*digest)(const void *value);
     /* DEBUG DIGEST-VALUE: Redis's number for the type, and a function that adds the contents.

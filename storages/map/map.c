@@ -533,6 +533,21 @@ static uint64_t class_rebuild_commands(const void *map) {
     return map_has_deadlines(map) ? map_size(map) : 0;
 }
 
+static void *class_defragment(void *value, struct defragment_step *step) {
+    struct map *map = value, *pairs = map_pairs(map);
+    defragment_resume(step, pairs->packed != NULL ? 0 : table_span(pairs->table));
+    uint64_t end = step->left;
+    if (pairs->packed != NULL) {
+        pairs->packed = packed_defragment(pairs->packed, step);
+    } else {
+        pairs->table = table_defragment(pairs->table, step);
+        table_defragment_entries(pairs->table, step);
+    }
+    bool has_view = pairs->packed == NULL && table_view_of(pairs->table) != NULL;
+    if (map_is_extended(map)) extended_map_defragment(map, end, step);
+    return has_view ? map : defragment_sized(step, map, sizeof(*map));
+}
+
 const struct item_class map_class = {
     .type = ITEM_MAP,
     .name = "hash",
@@ -540,6 +555,7 @@ const struct item_class map_class = {
     .destroy_some = class_destroy_some,
     .fill_holes = class_fill_holes,
     .copy = class_copy,
+    .defragment = class_defragment,
     .digest = class_digest,
     .content_type = CONTENT_HASH,
     .digest_contents = class_digest_contents,

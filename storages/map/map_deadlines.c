@@ -219,6 +219,17 @@ void extended_map_check(const struct map *map) {
     deadline_tree_check(map->tree);
 }
 
+void extended_map_defragment(struct map *map, uint64_t end, struct defragment_step *step) {
+    void *extension = defragment_sized(step, map_extension(map), sizeof(struct map_extension));
+    map->extension = (uintptr_t)extension | MAP_EXTENDED;
+    if (!map_is_packed(map)) {
+        map->tree = defragment_block(step, map->tree);
+        deadline_tree_defragment(map->tree, step->left, end, step);
+    } else if (codes_size(map_size(map)) > 0) {
+        map->deadline_codes = defragment_block(step, map->deadline_codes);
+    }
+}
+
 /* --- for the keyspace ------------------------------------------------------------------------- */
 
 /* Efforts in units of the expiry budget, chosen so that a tick takes about 1 ms of CPU time. A

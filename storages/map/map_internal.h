@@ -2,7 +2,7 @@
  *
  * A map without deadlines holds its pairs directly. The first deadline moves the pairs into a
  * struct map_extension, and the map's own two words point to that and to the deadlines. The map
- * itself never moves, so its item and an open snapshot keep valid pointers. */
+ * itself stays put, so its item and an open snapshot keep valid pointers. */
 #pragma once
 
 #include "base/memory.h"
@@ -76,6 +76,9 @@ bool extended_map_release_some(struct map *map, uint64_t *budget);
 uint64_t extended_map_logical_size(const struct map *map);
 size_t extended_map_memory(const struct map *map);
 void extended_map_check(const struct map *map);
+/* Moves the extension, and the deadlines of the positions from the step's cursor to before `end`.
+ */
+void extended_map_defragment(struct map *map, uint64_t end, struct defragment_step *step);
 
 /* item_class.convert_times. It deletes the fields that had expired. */
 bool map_convert_times(void *map, const struct slot_clocks *clocks);

@@ -55,7 +55,8 @@ struct chain {
     uint64_t size;
     uint64_t bytes; /* of all items, as blocks hold them */
     uint64_t blocks;
-    struct block_view *view; /* NULL: nobody reads what was */
+    struct block_view *view;      /* NULL: nobody reads what was */
+    struct queue_block *bookmark; /* where queue_defragment() continues, or NULL */
 };
 
 /* The only block, which nobody has a view of, or 0; or a chain's address and 1. */
@@ -235,6 +236,7 @@ static struct queue_block *block_reallocate(struct queue *queue, struct queue_bl
     if (is_chained(queue) && block->is_linked) {
         memcpy(other->links, block->links, LINKED_HEADER - BARE_HEADER);
         block_moved(view_of(queue), other, other->links->place);
+        if (chain_of(queue)->bookmark == block) chain_of(queue)->bookmark = other;
     }
     block_attach(queue, other);
     memory_release(block);
@@ -248,8 +250,8 @@ static struct chain *make_chain(struct queue *queue) {
     if (is_chained(queue)) return chain_of(queue);
     struct queue_block *block = head_of(queue);
     struct chain *chain = memory_allocate(sizeof(*chain));
-    *chain =
-        (struct chain){block, block, queue_size(queue), queue_bytes(queue), blocks_of(queue), NULL};
+    *chain = (struct chain){block, block, queue_size(queue), queue_bytes(queue), blocks_of(queue),
+                            NULL,  NULL};
     queue->word = (uintptr_t)chain | 1;
     if (block != NULL && !block->is_linked)
         block_reallocate(queue, block, exact_allocation(queue, block_used(block)), 0);
@@ -290,6 +292,7 @@ static void block_release(struct queue *queue, struct queue_block *block) {
         struct queue_block *previous = previous_of(block), *next = next_of(block);
         *(previous == NULL ? &chain->head : &previous->links->next) = next;
         *(next == NULL ? &chain->tail : &next->links->previous) = previous;
+        if (chain->bookmark == block) chain->bookmark = previous;
         chain->blocks -= 1;
         chain->bytes -= block_used(block);
         drop_chain(queue);
@@ -802,4 +805,26 @@ void queue_check(const struct queue *queue) {
     CHECK(queue_bytes(queue) == bytes);
     CHECK(queue_size(queue) == size && blocks_of(queue) == blocks);
     CHECK(!is_chained(queue) || blocks > 1 || view_of(queue) != NULL);
+}
+
+/* Finding a block by its number would take too long, so the cursor only limits their count. */
+void *queue_defragment(void *value, struct defragment_step *step) {
+    struct queue *queue = value;
+    if (!is_chained(queue)) {
+        queue->word = (uintptr_t)defragment_block(step, head_of(queue));
+        step->left = 0;
+        return defragment_block(step, queue);
+    }
+    struct chain *chain = defragment_block(step, chain_of(queue));
+    queue->word = (uintptr_t)chain | 1;
+    if (step->left == 0) chain->bookmark = chain->tail;
+    for (defragment_resume(step, chain->blocks);
+         chain->bookmark != NULL && defragment_next(step);) {
+        struct queue_block *block = defragment_block(step, chain->bookmark);
+        block_attach(queue, block);
+        block_moved(chain->view, block, block->links->place);
+        chain->bookmark = previous_of(block);
+    }
+    if (chain->bookmark == NULL) step->left = 0;
+    return chain->view == NULL ? defragment_block(step, queue) : queue;
 }

@@ -86,6 +86,7 @@ struct block_view *queue_viewed(const struct queue *queue);
 uint64_t queue_digest(const struct queue *queue);
 size_t queue_memory(const struct queue *queue); /* allocated bytes: differs between nodes */
 void queue_check(const struct queue *queue);    /* Walks everything: in tests. */
+void *queue_defragment(void *value, struct defragment_step *step); /* item_class.defragment */
 
 extern const struct item_class queue_class;
 extern const struct rdb_codec queue_codec; /* rdb_codec.h */

@@ -456,6 +456,7 @@ const struct item_class queue_class = {
     .destroy = class_destroy,
     .destroy_some = class_destroy_some,
     .copy = class_copy,
+    .defragment = queue_defragment,
     .digest = class_digest,
     .content_type = CONTENT_LIST,
     .digest_contents = class_digest_contents,

@@ -309,6 +309,19 @@ static bool class_fits_listpack(struct storages *storages, const void *set) {
     return !are_integers || set_size(set) <= settings->set_max_intset_entries;
 }
 
+static void *class_defragment(void *value, struct defragment_step *step) {
+    struct set *set = value;
+    if (set->table == NULL) {
+        set->integers = defragment_block(step, set->integers);
+        step->left = 0;
+    } else {
+        set->table = table_defragment(set->table, step);
+        table_defragment_entries(set->table, step);
+        if (table_view_of(set->table) != NULL) return set;
+    }
+    return defragment_block(step, set);
+}
+
 const struct item_class set_class = {
     .type = ITEM_SET,
     .name = "set",
@@ -316,6 +329,7 @@ const struct item_class set_class = {
     .destroy_some = class_destroy_some,
     .fill_holes = class_fill_holes,
     .copy = class_copy,
+    .defragment = class_defragment,
     .digest = class_digest,
     .content_type = CONTENT_SET,
     .digest_contents = class_digest_contents,

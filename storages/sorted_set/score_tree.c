@@ -511,3 +511,38 @@ void score_tree_check(const struct score_tree *tree) {
     CHECK(node_size(tree->root) == tree->size);
     CHECK(tree->root->is_leaf || tree->root->count >= 2);
 }
+
+/* --- defragmentation ----------------------------------------------------------------------- */
+
+/* Visits the leaf that has this rank below the node, and the path to it. Returns the node. */
+static struct score_node *defragment_below(struct score_node *node, uint32_t rank,
+                                           score_member_mover *move, void *context,
+                                           struct defragment_step *step) {
+    node = defragment_block(step, node);
+    if (node->is_leaf) {
+        struct score_leaf *leaf = leaf_of(node);
+        if (leaf->previous != NULL) leaf->previous->next = leaf;
+        if (leaf->next != NULL) leaf->next->previous = leaf;
+        for (uint32_t i = 0; i <= rank; i++)
+            prefetch_line(leaf->members[i]);
+        for (uint32_t i = rank + 1; i-- > 0;)
+            leaf->members[i] = move(context, leaf->members[i], step);
+        step->left -= rank + 1;
+        defragment_spend(step, rank + 1);
+        return node;
+    }
+    struct inner *inner = inner_of(node);
+    uint32_t at = 0;
+    while (rank >= inner->sizes[at])
+        rank -= inner->sizes[at++];
+    inner->children[at] = defragment_below(inner->children[at], rank, move, context, step);
+    inner_refresh(inner, at);
+    return node;
+}
+
+struct score_tree *score_tree_defragment(struct score_tree *tree, score_member_mover *move,
+                                         void *context, struct defragment_step *step) {
+    for (defragment_resume(step, tree->size); step->left > 0 && step->budget > 0;)
+        tree->root = defragment_below(tree->root, (uint32_t)step->left - 1, move, context, step);
+    return defragment_block(step, tree);
+}

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/defragment_step.h"
 
 /* One member of a sorted set: one allocation of its owner's. */
 struct score_member {
@@ -80,6 +81,13 @@ void score_cursor_next(struct score_cursor *cursor);                  /* stays b
 void score_cursor_previous(struct score_cursor *cursor);
 
 size_t score_tree_memory(const struct score_tree *tree); /* bytes of the nodes */
+
+/* Returns the member's address, which it may have changed. */
+typedef struct score_member *score_member_mover(void *context, struct score_member *member,
+                                                struct defragment_step *step);
+/* Moves nodes and members, and uses the step's cursor for ranks. Returns the tree's address. */
+struct score_tree *score_tree_defragment(struct score_tree *tree, score_member_mover *move,
+                                         void *context, struct defragment_step *step) MUST_USE;
 
 /* Costly walk of all invariants: in tests. */
 void score_tree_check(const struct score_tree *tree);

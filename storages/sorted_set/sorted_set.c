@@ -531,12 +531,35 @@ static void class_digest_contents(struct content_digest *digest, const void *set
     }
 }
 
+static struct score_member *move_member(void *table, struct score_member *old,
+                                        struct defragment_step *step) {
+    struct score_member *member = defragment_block(step, old);
+    if (member == old) return member;
+    uint64_t hash = table_hash(table, score_member_bytes(member));
+    table_relocate(table, table_position(table, old, hash), member);
+    return member;
+}
+
+static void *class_defragment(void *value, struct defragment_step *step) {
+    struct sorted_set *set = value;
+    if (set->packed != NULL) {
+        set->packed = packed_defragment(set->packed, step);
+        step->left = 0;
+    } else {
+        set->table = table_defragment(set->table, step);
+        set->tree = score_tree_defragment(set->tree, move_member, set->table, step);
+        if (table_view_of(set->table) != NULL) return set;
+    }
+    return defragment_block(step, set);
+}
+
 const struct item_class sorted_set_class = {
     .type = ITEM_SORTED_SET,
     .name = "zset",
     .destroy = class_destroy,
     .destroy_some = class_destroy_some,
     .copy = class_copy,
+    .defragment = class_defragment,
     .fill_holes = class_fill_holes,
     .digest = class_digest,
     .content_type = CONTENT_SORTED_SET,

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/defragment_step.h"
 #include "base/memory.h"
 
 enum { NODE_BYTES = 1024, FIRST_RECORDS = 1, HEIGHT_MAX = 16 };
@@ -357,4 +358,16 @@ void id_tree_check(const struct id_tree *tree) {
         id_cursor_next(&at);
     }
     CHECK(records == tree->size);
+}
+
+void id_tree_defragment_path(struct id_tree *tree, struct stream_id id,
+                             struct defragment_step *step) {
+    struct id_node **slot = &tree->root;
+    for (uint32_t level = tree->height; *slot != NULL; level--) {
+        struct id_node *node = *slot = defragment_block(step, *slot);
+        if (node->previous != NULL) node->previous->next = node;
+        if (node->next != NULL) node->next->previous = node;
+        if (level == 0) return;
+        slot = &child_at(node, child_for(node, id))->node;
+    }
 }

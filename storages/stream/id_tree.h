@@ -74,3 +74,8 @@ void id_cursor_previous(struct id_cursor *cursor);
 
 size_t id_tree_memory(const struct id_tree *tree); /* allocated bytes: node-local */
 void id_tree_check(const struct id_tree *tree);    /* Walks everything: in tests. */
+
+struct defragment_step;
+/* Moves the leaf in which this ID belongs, and the nodes above it. */
+void id_tree_defragment_path(struct id_tree *tree, struct stream_id id,
+                             struct defragment_step *step);

@@ -12,6 +12,7 @@ storages_sources += files(
   'stream_claims.c',
   'stream_commands.c',
   'stream_costs.c',
+  'stream_defragment.c',
   'stream_effects.c',
   'stream_group_commands.c',
   'stream_groups.c',

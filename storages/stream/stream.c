@@ -471,6 +471,7 @@ const struct item_class stream_class = {
     .destroy = class_destroy,
     .destroy_some = class_destroy_some,
     .copy = class_copy,
+    .defragment = stream_defragment,
     .digest = class_digest,
     .content_type = CONTENT_STREAM,
     .digest_contents = class_digest_contents,

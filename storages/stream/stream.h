@@ -108,6 +108,9 @@ void stream_check(const struct stream *stream);
 /* item_class.convert_times, in stream_times.c */
 bool stream_convert_times(void *value, const struct slot_clocks *clocks);
 
+/* item_class.defragment, in stream_defragment.c */
+void *stream_defragment(void *value, struct defragment_step *step);
+
 extern const struct item_class stream_class;
 extern const struct rdb_codec stream_codec;
 

@@ -178,3 +178,15 @@ void deadline_tree_check(const struct deadline_tree *tree) {
     CHECK(found.count == tree->count);
     CHECK(found.memory == tree->memory);
 }
+
+void deadline_tree_defragment(struct deadline_tree *tree, uint64_t from, uint64_t to,
+                              struct defragment_step *step) {
+    for (uint64_t at = from - from % LEAF_CODES; at < to; at += LEAF_CODES) {
+        struct deadline_subtree *subtree = &tree->root;
+        for (uint32_t height = tree->height; subtree->node != NULL; height--) {
+            subtree->node = defragment_block(step, subtree->node);
+            if (height == 0) break;
+            subtree = child_at(subtree, height, (uint32_t)at);
+        }
+    }
+}

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/defragment_step.h"
 
 struct deadline_subtree {
     void *node;           /* NULL if it has no deadlines */
@@ -36,4 +37,7 @@ uint32_t deadline_tree_earliest_position(const struct deadline_tree *tree, bool 
 /* Frees up to *budget nodes and subtracts their number from it. True when all are freed. After the
  * first call, no other function may be used. */
 bool deadline_tree_clear_some(struct deadline_tree *tree, uint64_t *budget);
+/* Moves the nodes that hold the positions from `from` to before `to`. */
+void deadline_tree_defragment(struct deadline_tree *tree, uint64_t from, uint64_t to,
+                              struct defragment_step *step);
 void deadline_tree_check(const struct deadline_tree *tree);

@@ -3,9 +3,11 @@
  *
  * The two clusters show that replies are deterministic. The two nodes of a cluster show that a
  * command has the same effect with and without a client that waits for its reply, and after a
- * restart from a snapshot. The second node also frees deleted values in the middle of commands. */
+ * restart from a snapshot. The second node also frees deleted values in the middle of commands.
+ * The first cluster defragments all the time. */
 #pragma once
 
+#include "storages/generic/defragment.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { TWINS = 2, TWIN_NODES = 2, TWIN_CLIENTS = 16 };
@@ -29,6 +31,7 @@ struct twins {
     struct replica_box boxes[TWINS];
     struct twin_client clients[TWIN_CLIENTS];
     struct twin_snapshot snapshot;
+    struct defragment_pass passes[TWIN_NODES];
     bool has_memory_limit;
     bool is_cache; /* at that limit, writes wait for eviction and must not be refused */
     int64_t growth_max, overshoot_bytes; /* of that limit: storages/keyspace/allowance.h */

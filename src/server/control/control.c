@@ -38,6 +38,7 @@ void server_reset_statistics(struct server *server) {
     disk_reset_sync_times(server->disk);
     memset(replica_error_counts(server->replica), 0, sizeof(struct reply_error_counts));
     memset(&server->statistics, 0, sizeof(server->statistics));
+    server->defragmenter.statistics = (struct defragmenter_statistics){0};
     memset(storages_statistics(replica_storages(server->replica)), 0,
            sizeof(struct storages_statistics));
 }

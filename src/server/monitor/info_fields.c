@@ -298,6 +298,8 @@ static uint64_t clients_memory(const struct info_facts *facts) {
     return bytes;
 }
 
+DEFINE_NUMBER(is_defragmenting, facts->server->defragmenter.is_in_pass)
+
 static const struct info_field memory_fields[] = {
     NUMBER("used_memory", used_memory),
     TEXT("used_memory_human", print_used_human),
@@ -347,7 +349,7 @@ static const struct info_field memory_fields[] = {
     CONSTANT("mem_cluster_links", "0", "peers are no Redis Cluster bus"),
     NUMBER("mem_raft_inflight", inflight_bytes),
     TEXT("mem_allocator", print_allocator),
-    CONSTANT("active_defrag_running", "0", "there is none"),
+    NUMBER("active_defrag_running", is_defragmenting),
     NUMBER("lazyfree_pending_objects", garbage),
     NUMBER("lazyfreed_objects", freed_later),
 };
@@ -529,6 +531,13 @@ DEFINE_NUMBER(expired_fields_active, facts->storages->expired_fields_active)
 DEFINE_NUMBER(expired_keys, facts->storages->expired_keys)
 DEFINE_NUMBER(expired_keys_active, facts->storages->expired_keys_active)
 DEFINE_NUMBER(evicted_keys, facts->storages->evicted_keys)
+DEFINE_NUMBER(defrag_hits, facts->server->defragmenter.statistics.blocks.hits)
+DEFINE_NUMBER(defrag_misses, facts->server->defragmenter.statistics.blocks.misses)
+DEFINE_NUMBER(defrag_key_hits, facts->server->defragmenter.statistics.keys.hits)
+DEFINE_NUMBER(defrag_key_misses, facts->server->defragmenter.statistics.keys.misses)
+DEFINE_NUMBER(current_defrag_ms, defragmenter_pass_us(&facts->server->defragmenter) / 1000)
+DEFINE_NUMBER(total_defrag_ms,
+              facts->server->defragmenter.statistics.passes_us / 1000 + current_defrag_ms(facts))
 DEFINE_NUMBER(keyspace_hits, facts->storages->keyspace_hits)
 DEFINE_NUMBER(keyspace_misses, facts->storages->keyspace_misses)
 
@@ -582,6 +591,12 @@ static const struct info_field stats_fields[] = {
     NUMBER("evicted_clients", evicted_clients),
     NUMBER("total_eviction_exceeded_time", total_excess_ms),
     NUMBER("current_eviction_exceeded_time", present_excess_ms),
+    NUMBER("active_defrag_hits", defrag_hits),
+    NUMBER("active_defrag_misses", defrag_misses),
+    NUMBER("active_defrag_key_hits", defrag_key_hits),
+    NUMBER("active_defrag_key_misses", defrag_key_misses),
+    NUMBER("total_active_defrag_time", total_defrag_ms),
+    NUMBER("current_active_defrag_time", current_defrag_ms),
     NUMBER("keyspace_hits", keyspace_hits),
     NUMBER("keyspace_misses", keyspace_misses),
     NUMBER("pubsub_channels", channels), /* of the whole cluster */

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/memory_sized.h"
 
-enum { STEP_MIN = 4, NO_BLOCK = UINT16_MAX };
+enum { STEP_MIN = 4, NO_BLOCK = UINT16_MAX, CAPACITY_MASK = 0x3fff, NUMBER_MASK = 3 };
 
 struct slab {
     struct slab *next, *previous; /* in the list of its size, while it has a free block */
@@ -16,7 +16,8 @@ struct slab {
     /* Offsets of blocks. Each freed block starts with the offset of the next one. Blocks from
      * `fresh` on were never used. */
     uint16_t freed, fresh;
-    uint16_t used, capacity; /* in blocks */
+    uint16_t used, capacity : 14; /* in blocks */
+    uint16_t number : 2;          /* in its run */
 };
 
 enum { BLOCKS_SIZE = SLAB_SIZE - sizeof(struct slab) };
@@ -53,17 +54,30 @@ static void list_remove(struct slab *slab) {
     *(slab->previous == NULL ? slab->list : &slab->previous->next) = slab->next;
 }
 
-static void destroy_slab(struct slab *slab, size_t size) {
-    list_remove(slab);
-    unused_bytes -= slab->capacity * size;
-    memory_release(blocks_of(slab));
+/* The slab with this number in the same run. */
+static struct slab *sibling(struct slab *slab, int number) {
+    return (void *)((char *)slab + (ptrdiff_t)(number - slab->number) * SLAB_SIZE);
 }
 
-/* Runs when a thread ends. It has released its blocks, so at most one slab of each size is left. */
+static int used_in_run(struct slab *slab) {
+    int used = 0;
+    for (int i = 0; i < SLAB_RUN_LENGTH; i++)
+        used += sibling(slab, i)->used;
+    return used;
+}
+
+static void destroy_run(struct slab *slab, size_t size) {
+    for (int i = 0; i < SLAB_RUN_LENGTH; i++)
+        list_remove(sibling(slab, i));
+    unused_bytes -= size * slab->capacity * SLAB_RUN_LENGTH;
+    memory_release(blocks_of(sibling(slab, 0)));
+}
+
+/* Runs when a thread ends. It has released its blocks, so at most one run of each size is left. */
 static void destroy_kept_slabs(void *unused) {
     (void)unused;
     for (size_t i = 0; i < COUNT_OF(lists); i++)
-        if (lists[i] != NULL && lists[i]->used == 0) destroy_slab(lists[i], i * STEP_MIN);
+        if (lists[i] != NULL && used_in_run(lists[i]) == 0) destroy_run(lists[i], i * STEP_MIN);
 }
 
 static pthread_key_t exit_key;
@@ -81,26 +95,35 @@ static void register_thread(void) {
     is_registered = true;
 }
 
-static __attribute__((noinline)) struct slab *create_slab(size_t size) {
+/* Returns its first slab. */
+static __attribute__((noinline)) struct slab *create_run(size_t size) {
     CHECK(size > 0);
     register_thread();
-    struct slab *slab = (void *)((char *)memory_allocate_aligned(SLAB_SIZE) + BLOCKS_SIZE);
-    *slab = (struct slab){.list = &lists[size / STEP_MIN],
-                          .freed = NO_BLOCK,
-                          .capacity = (uint16_t)(BLOCKS_SIZE / size)};
-    list_add(slab);
-    unused_bytes += slab->capacity * size;
-    return slab;
+    char *run = memory_allocate_aligned((size_t)SLAB_RUN_LENGTH * SLAB_SIZE);
+    for (size_t i = SLAB_RUN_LENGTH; i-- > 0;) {
+        struct slab *slab = (void *)(run + i * SLAB_SIZE + BLOCKS_SIZE);
+        *slab = (struct slab){.list = &lists[size / STEP_MIN],
+                              .freed = NO_BLOCK,
+                              .capacity = (BLOCKS_SIZE / size) & CAPACITY_MASK,
+                              .number = i & NUMBER_MASK};
+        list_add(slab);
+        unused_bytes += slab->capacity * size;
+    }
+    return lists[size / STEP_MIN];
 }
 
-/* The only slab with room stays, or a key that is set and deleted would allocate one each time. */
-static __attribute__((noinline)) void destroy_empty_slab(struct slab *slab, size_t size) {
-    if (slab->previous != NULL || slab->next != NULL) destroy_slab(slab, size);
+/* The only run with room stays, or a key that is set and deleted would allocate one each time. */
+static __attribute__((noinline)) void destroy_run_if_empty(struct slab *slab, size_t size) {
+    if (used_in_run(slab) > 0) return;
+    const struct slab *other = *slab->list;
+    for (int i = 0; i < SLAB_RUN_LENGTH; i++)
+        other = other->next;
+    if (other != NULL) destroy_run(slab, size);
 }
 
 static inline void *take_block(size_t size) {
     struct slab *slab = lists[size / STEP_MIN];
-    if (UNLIKELY(slab == NULL)) slab = create_slab(size);
+    if (UNLIKELY(slab == NULL)) slab = create_run(size);
     char *block;
     if (slab->freed != NO_BLOCK) {
         block = blocks_of(slab) + slab->freed;
@@ -126,7 +149,7 @@ static inline void return_block(void *block, size_t size) {
     slab->freed = (uint16_t)((uintptr_t)block % SLAB_SIZE);
     unused_bytes += size;
     if (slab->used-- == slab->capacity) list_add(slab);
-    if (UNLIKELY(slab->used == 0)) destroy_empty_slab(slab, size);
+    if (UNLIKELY(slab->used == 0)) destroy_run_if_empty(slab, size);
 }
 
 void *memory_allocate_sized(size_t size) {
@@ -149,20 +172,24 @@ void *memory_resize_sized(void *memory, size_t old_size, size_t size) {
     return resized;
 }
 
-/* A block only moves to a slab that is at least as full as its own, so the moves come to an end. */
+/* Every block leaves a run that is not full, for the run at the front of the list. That one stays
+ * there until it is full, so one pass over all blocks leaves only full runs. */
 void *memory_defragment_sized(void *memory, size_t size) {
-    if (!is_in_slab(size)) return memory;
+    if (!is_in_slab(size)) return memory_defragment(memory, size);
     size = block_size(size);
-    struct slab *slab = slab_of(memory, size), *first = *slab->list;
-    if (slab->used == slab->capacity || slab == first) return memory;
-    if (slab->used > first->used) {
-        list_remove(slab);
-        list_add(slab);
-        if (first->used == 0) destroy_slab(first, size);
+    struct slab *slab = slab_of(memory, size), *target = *slab->list;
+    if (slab->used == slab->capacity && used_in_run(slab) == SLAB_RUN_LENGTH * slab->capacity)
         return memory;
-    }
+    if (sibling(slab, 0) == sibling(target, 0)) return memory;
     void *moved = memcpy(take_block(size), memory, size);
     return_block(memory, size);
+    for (int i = 0; i < SLAB_RUN_LENGTH; i++) {
+        struct slab *next = sibling(target, i);
+        if (next->used == next->capacity) continue;
+        list_remove(next);
+        list_add(next);
+        break;
+    }
     return moved;
 }
 

@@ -2,17 +2,19 @@
  *
  * jemalloc rounds a block up to a multiple of 16 bytes, and above 128 bytes by up to a quarter.
  * That is much of the memory of a small key. Here, blocks of up to SLAB_BLOCK_MAX bytes are rounded
- * to 4, 8 or 16 bytes, and are carved from slabs that come from jemalloc. A slab holds blocks of
- * one size, and is freed with its last block.
+ * to 4, 8 or 16 bytes, and are carved from slabs. Slabs come from jemalloc in *runs* of adjacent
+ * ones. A run holds blocks of one size, and is freed with its last block.
  *
  * Each thread has its own slabs, so nothing is locked. */
 #pragma once
 
 #include <stdint.h>
 
-/* jemalloc would add a page of padding to a slab of 16 KiB or more, and to any that is aligned to
- * more than a page. Larger blocks would leave too much of a slab unused. */
-enum { SLAB_SIZE = 4096, SLAB_BLOCK_MAX = 400 };
+/* jemalloc would add a page of padding to a run of 16 KiB or more, and to any that is aligned to
+ * more than a page. It has 128 bytes of metadata for each run, and gives each its own pages, so a
+ * freed run is never kept resident by others. Larger blocks would leave too much of a slab unused.
+ */
+enum { SLAB_SIZE = 4096, SLAB_RUN_LENGTH = 3, SLAB_BLOCK_MAX = 400 };
 
 /* The bytes of the free blocks in the calling thread's slabs. jemalloc counts them as
  * allocated, but for maxmemory they are free. */

@@ -420,7 +420,7 @@ void model_disturb(struct model_world *world) {
     else if (choice < 10)
         evict(world);
     else if (choice < 15)
-        (void)defragment_keys(pair->nodes[0], &(struct defragment_cursor){0}, world->key_count);
+        (void)defragment_keys(pair->nodes[0], &(struct defragment_pass){0}, UINT32_MAX);
     else
         pass_time(pair);
 }

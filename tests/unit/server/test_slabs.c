@@ -8,6 +8,8 @@
 #include "base/random.h"
 #include "src/server/os/slabs.h"
 
+enum { RUN_SIZE = SLAB_RUN_LENGTH * SLAB_SIZE };
+
 struct block {
     uint8_t *data;
     size_t size;
@@ -43,7 +45,7 @@ Test(slabs, freed_blocks_are_counted_and_reused_and_empty_slabs_are_freed) {
     for (size_t i = 0; i < COUNT; i++)
         blocks[i] = memory_allocate_sized(SIZE);
     uint64_t when_full = slabs_unused_bytes();
-    cr_expect_lt(when_full, SLAB_SIZE);
+    cr_expect_lt(when_full, RUN_SIZE);
     for (size_t i = 0; i < COUNT; i += 2)
         memory_release_sized(blocks[i], SIZE);
     cr_expect_eq(slabs_unused_bytes(), when_full + (uint64_t)COUNT / 2 * SIZE);
@@ -52,10 +54,10 @@ Test(slabs, freed_blocks_are_counted_and_reused_and_empty_slabs_are_freed) {
     cr_expect_eq(slabs_unused_bytes(), when_full);
     for (size_t i = 0; i < COUNT; i++)
         memory_release_sized(blocks[i], SIZE);
-    cr_expect_leq(slabs_unused_bytes(), SLAB_SIZE);
+    cr_expect_leq(slabs_unused_bytes(), RUN_SIZE);
 }
 
-Test(slabs, one_pass_of_defragmentation_frees_most_sparse_slabs) {
+Test(slabs, one_pass_of_defragmentation_frees_all_sparse_slabs) {
     enum { SIZE = 50, COUNT = 40000 };
     static struct block blocks[COUNT];
     struct random random;
@@ -68,15 +70,14 @@ Test(slabs, one_pass_of_defragmentation_frees_most_sparse_slabs) {
     }
     for (size_t i = COUNT / 4; i < COUNT; i++)
         memory_release_sized(blocks[i].data, SIZE);
-    uint64_t before = slabs_unused_bytes();
     for (size_t i = 0; i < COUNT / 4; i++)
         blocks[i].data = memory_defragment_sized(blocks[i].data, SIZE);
-    cr_expect_lt(slabs_unused_bytes(), before / 10);
+    cr_expect_lt(slabs_unused_bytes(), RUN_SIZE);
     for (size_t i = 0; i < COUNT / 4; i++) {
         cr_assert(has_mark(&blocks[i], SIZE), "block %zu", i);
         memory_release_sized(blocks[i].data, SIZE);
     }
-    cr_expect_leq(slabs_unused_bytes(), SLAB_SIZE);
+    cr_expect_leq(slabs_unused_bytes(), RUN_SIZE);
 }
 
 static void *use_all_sizes(void *unused) {
@@ -94,7 +95,7 @@ static size_t allocated_after_a_thread(void) {
 
 Test(slabs, a_thread_frees_its_slabs_when_it_ends) {
     size_t before = allocated_after_a_thread();
-    cr_expect_lt(allocated_after_a_thread(), before + (size_t)8 * SLAB_SIZE);
+    cr_expect_lt(allocated_after_a_thread(), before + (size_t)3 * RUN_SIZE);
     cr_expect_eq(slabs_unused_bytes(), 0);
 }
 
@@ -134,5 +135,5 @@ Test(slabs, blocks_keep_their_contents_under_random_changes) {
         cr_assert(has_mark(&blocks[i], blocks[i].size), "block %zu", i);
         memory_release_sized(blocks[i].data, blocks[i].size);
     }
-    cr_expect_leq(slabs_unused_bytes(), (uint64_t)BLOCK_SIZES * SLAB_SIZE);
+    cr_expect_leq(slabs_unused_bytes(), (uint64_t)BLOCK_SIZES * RUN_SIZE);
 }

@@ -15,7 +15,7 @@ import textwrap
 
 REFERENCE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference"
 # Their flags or notes do not tell the whole story, so directives.md describes them in prose.
-DESCRIBED_IN_PROSE = {"activedefrag", "databases", "dbfilename", "requirepass"}
+DESCRIBED_IN_PROSE = {"databases", "dbfilename", "requirepass"}
 SCOPES = {"CLUSTER": "Cluster setting.", "NODE": "Node setting.", "START-UP": "Start-up setting."}
 SPECIAL_SCOPE = "See [special cases](directives.md#special-cases)."
 

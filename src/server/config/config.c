@@ -732,12 +732,10 @@ static bool parse_text(const struct config *config, enum config_id id, enum conf
 }
 
 /* The last word on rows whose value is not for the taking. True: keep the default. */
-static bool stays_standard(enum config_id id, enum config_source source, bool differs,
-                           struct buffer *error) {
+static bool stays_standard(enum config_id id, bool differs, struct buffer *error) {
     const struct config_row *row = &config_rows[id];
     if (!differs) return false;
-    bool refused = (row->flags & CONFIG_REFUSED) != 0 ||
-                   ((row->flags & CONFIG_PROMISE) != 0 && source == CONFIG_FROM_CLIENT);
+    bool refused = (row->flags & CONFIG_REFUSED) != 0;
     if (refused)
         buffer_append_bytes(error, bytes_of_text(row->note != NULL ? row->note : CONFIG_NOTE_LOG));
     return refused || (row->flags & CONFIG_FIXED) != 0;
@@ -753,8 +751,8 @@ static bool assign_share_of_memory(struct config *config, enum config_id id, int
     return true;
 }
 
-static bool assign_number(struct config *config, enum config_id id, enum config_source source,
-                          struct bytes argument, struct buffer *error) {
+static bool assign_number(struct config *config, enum config_id id, struct bytes argument,
+                          struct buffer *error) {
     const struct config_row *row = &config_rows[id];
     int64_t number, standard = row->setting_default;
     if (id == CONFIG_MAXMEMORY_ROW && parse_percent(argument, &number))
@@ -762,7 +760,7 @@ static bool assign_number(struct config *config, enum config_id id, enum config_
     if (!parse_number(row, argument, &number, error)) return false;
     if (row->standard != NULL)
         CHECK(parse_number(row, bytes_of_text(row->standard), &standard, error));
-    bool stays = stays_standard(id, source, number != standard, error);
+    bool stays = stays_standard(id, number != standard, error);
     if (error->size > 0) return false;
     int64_t asked;
     config->values[id].cut = number_parse_i64(argument, &asked) && is_cut(row, asked);
@@ -771,11 +769,11 @@ static bool assign_number(struct config *config, enum config_id id, enum config_
     return true;
 }
 
-static bool assign_modules(struct config *config, enum config_id id, enum config_source source,
-                           const struct bytes *arguments, uint32_t count, struct buffer *error) {
+static bool assign_modules(struct config *config, enum config_id id, const struct bytes *arguments,
+                           uint32_t count, struct buffer *error) {
     struct buffer names = {0};
     append_words(&names, arguments, count);
-    bool taken = assign_number(config, id, source, buffer_bytes(&names), error);
+    bool taken = assign_number(config, id, buffer_bytes(&names), error);
     buffer_clear(&names);
     return taken;
 }
@@ -806,7 +804,7 @@ static bool assign_text(struct config *config, enum config_id id, enum config_so
     } else if (taken) {
         struct bytes standard = bytes_of_text(config_rows[id].standard);
         bool differs = !bytes_equal(buffer_bytes(&text), standard);
-        bool stays = stays_standard(id, source, differs, error);
+        bool stays = stays_standard(id, differs, error);
         taken = error->size == 0;
         if (taken) replace_text(config, id, stays ? standard : buffer_bytes(&text));
     }
@@ -852,9 +850,9 @@ bool config_assign(struct config *config, enum config_id id, enum config_source 
     else if (row->kind == CONFIG_LIST || row->kind == CONFIG_TEXT)
         taken = assign_text(config, id, source, arguments, count, error);
     else if (row->kind == CONFIG_MODULES)
-        taken = assign_modules(config, id, source, arguments, count, error);
+        taken = assign_modules(config, id, arguments, count, error);
     else
-        taken = assign_number(config, id, source, arguments[0], error);
+        taken = assign_number(config, id, arguments[0], error);
     if (taken) settle_value(config, id);
     /* Of a secret and the name of its file, the later line wins. */
     enum config_id file_id = config_secret_file(config, id);

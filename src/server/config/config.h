@@ -32,8 +32,6 @@ enum config_flag {
     CONFIG_REFUSED = 1 << 3,   /* any other value than the default ends the start: see note */
     CONFIG_PROTECTED = 1 << 4, /* CONFIG SET only with enable-protected-configs */
     CONFIG_SECRET = 1 << 5,    /* never logged */
-    CONFIG_PROMISE = 1 << 6,   /* FIXED, and who sets another value relies on it: CONFIG SET refuses
-                                  where it otherwise accepts, logs and keeps what is in force */
     CONFIG_AT_START = 1 << 7,  /* CONFIG SET accepts, logs and keeps what was chosen at start */
     CONFIG_HIDDEN = 1 << 8,    /* CONFIG GET shows it by its whole name, not by a pattern */
     CONFIG_FILE_ONLY = 1 << 9, /* a file may have the line; CONFIG GET and SET know of none */

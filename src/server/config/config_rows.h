@@ -16,7 +16,7 @@
 #define CONFIG_NOTE_CLUSTER "the nodes of a shard use Raft, and there is no cluster bus"
 #define CONFIG_NOTE_EVICTION "selecting keys to evict is limited to half a millisecond"
 #define CONFIG_NOTE_MEMORY "large values are always freed incrementally on the event loop"
-#define CONFIG_NOTE_DEFRAGMENTATION "active defragmentation is not supported"
+#define CONFIG_NOTE_DEFRAGMENTATION "a node always defragments its memory, in steps of 2 ms"
 #define CONFIG_NOTE_THREADS "with io-threads, the threads always do all reads and writes of clients"
 #define CONFIG_NOTE_MODULES                                                                        \
     "modules cannot be loaded, and enabled-modules selects the built-in ones"
@@ -216,7 +216,7 @@
     X(LAZYFREE_LAZY_USER_FLUSH, "lazyfree-lazy-user-flush", NULL, "no",                            \
       CONFIG_MUTABLE, CONFIG_NOTE_MEMORY, CONFIG_YES_NO)                                           \
     X(ACTIVEDEFRAG, "activedefrag", NULL, "no",                                                    \
-      CONFIG_FIXED | CONFIG_PROMISE, "memory is left where it lies", CONFIG_YES_NO)                \
+      CONFIG_MUTABLE, CONFIG_NOTE_DEFRAGMENTATION, CONFIG_YES_NO)                                  \
     X(ACTIVE_DEFRAG_CYCLE_MIN, "active-defrag-cycle-min", NULL, "1",                               \
       CONFIG_MUTABLE, CONFIG_NOTE_DEFRAGMENTATION, CONFIG_INTEGER_OF(1, 99))                       \
     X(ACTIVE_DEFRAG_CYCLE_MAX, "active-defrag-cycle-max", NULL, "25",                              \

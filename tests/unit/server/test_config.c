@@ -137,7 +137,7 @@ Test(config, reads_the_values_of_a_file, .init = begin, .fini = end) {
         {"slave-read-only yes", "replica-read-only", "no"},
         {"hash-max-ziplist-entries 7", "hash-max-listpack-entries", "7"},
         {"maxmemory-policy allkeys-lru", "maxmemory-policy", "allkeys-lru"},
-        {"activedefrag yes", "activedefrag", "no"},
+        {"activedefrag yes", "activedefrag", "yes"},
         {"requirepass \"a b\"", "requirepass", "a b"},
         {"hz 9999", "hz", "500"},
         {"loglevel WARNING", "loglevel", "warning"},
@@ -332,15 +332,7 @@ Test(config, takes_passwords_of_any_bytes, .init = begin, .fini = end) {
 
 Test(config, refuses_by_client_what_a_file_may_say_without_effect, .init = begin, .fini = end) {
     struct buffer error = {0};
-    struct bytes value = BYTES("yes");
-    cr_expect_not(
-        config_assign(&config, CONFIG_ACTIVEDEFRAG_ROW, CONFIG_FROM_CLIENT, &value, 1, &error));
-    cr_expect(bytes_equal(buffer_bytes(&error), BYTES("memory is left where it lies")));
-    error.size = 0;
-    value = BYTES("no");
-    cr_expect(
-        config_assign(&config, CONFIG_ACTIVEDEFRAG_ROW, CONFIG_FROM_CLIENT, &value, 1, &error));
-    value = BYTES("/etc/cron.d/x");
+    struct bytes value = BYTES("/etc/cron.d/x");
     cr_expect_not(
         config_assign(&config, CONFIG_DBFILENAME_ROW, CONFIG_FROM_CLIENT, &value, 1, &error));
     cr_expect(

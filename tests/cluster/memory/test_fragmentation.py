@@ -1,0 +1,80 @@
+"""After deletions have left its slabs sparse, a node with default settings frees them."""
+import pytest
+
+from harness.checks import check, expect
+from harness.connection import Connection, request
+from harness.waits import await_fact
+
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.cluster(nodes=1)]
+
+MB = 1 << 20
+COUNT = 20000
+VALUE = "x" * 600
+STATISTICS = ("active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
+              "total_active_defrag_time", "current_active_defrag_time")
+# The commands that add and delete element n.
+LOADS = {
+    "strings": (lambda n: ["SET", n, VALUE], lambda n: ["DEL", n]),
+    "hash": (lambda n: ["HSET", "key", n, VALUE], lambda n: ["HDEL", "key", n]),
+    "set": (lambda n: ["SADD", "key", f"{n}{VALUE}"], lambda n: ["SREM", "key", f"{n}{VALUE}"]),
+    "sorted_set": (lambda n: ["ZADD", "key", n, f"{n}{VALUE}"], lambda n: ["ZREM", "key", f"{n}{VALUE}"]),
+    "lists": (lambda n: ["RPUSH", n, VALUE], lambda n: ["DEL", n]),
+    "streams": (lambda n: ["XADD", n, "1-1", "field", VALUE], lambda n: ["DEL", n]),
+    "json": (lambda n: ["JSON.SET", n, "$", f'"{VALUE}"'], lambda n: ["DEL", n]),
+}
+
+
+def run_all(client, commands):
+    for start in range(0, len(commands), 1000):
+        batch = commands[start:start + 1000]
+        client.socket.sendall(b"".join(request(*command) for command in batch))
+        expect([reply for reply in (client.read() for _ in batch) if str(reply).startswith("-")], [], "errors")
+
+
+def fragment(client, load):
+    add, delete = LOADS[load]
+    run_all(client, [add(n) for n in range(COUNT)])
+    run_all(client, [delete(n) for n in range(COUNT) if n % 5 != 0])
+
+
+def await_defragmented(client):
+    """The deletions leave 10 MB of free blocks, and a pass begins at 2 MB."""
+    def is_done():
+        waste, running = client.info_fields("allocator_frag_bytes", "active_defrag_running")
+        return int(waste) < 4 * MB and running == "0"
+
+    await_fact(is_done, "the free blocks are released")
+
+
+@pytest.mark.parametrize("load", LOADS)
+def test_sparse_slabs_are_freed(cluster, load):
+    with Connection(cluster[0]) as client:
+        await_fact(lambda: client.ask("JSON.GET none") is None, "the feature level is set")
+        fragment(client, load)
+        digest = client.ask("DEBUG DIGEST")
+        await_defragmented(client)
+        expect(client.ask("DEBUG DIGEST"), digest, "the data")
+
+
+def test_statistics(cluster):
+    with Connection(cluster[0]) as client:
+        expect(client.info_fields(*STATISTICS), ["0"] * len(STATISTICS), "the statistics of a new node")
+        run_all(client, [["SET", f"large:{n}", "x" * 5000] for n in range(100)])
+        fragment(client, "strings")
+        await_defragmented(client)
+        hits, misses, key_hits, key_misses, _, current = map(int, client.info_fields(*STATISTICS))
+        check(hits >= key_hits > COUNT // 10, "many keys have moved")
+        check(misses >= key_misses > 0, "keys in full slabs have stayed")
+        expect(current, 0, "the duration of the current pass")
+        client.ask("CONFIG RESETSTAT")
+        expect(client.info_fields(*STATISTICS), ["0"] * len(STATISTICS), "the statistics after a reset")
+
+
+@pytest.mark.cluster(nodes=1, arguments=["--activedefrag", "yes", "--active-defrag-cycle-max", "50"])
+def test_directives_are_accepted_and_logged(cluster):
+    (node,) = cluster
+    check("activedefrag" in node.log() and "a node always defragments" in node.log(), "the log explains them")
+    with Connection(node) as client:
+        expect(client.ask("CONFIG GET activedefrag"), ["activedefrag", "yes"], "the value from the file")
+        for value in ("no", "yes"):
+            expect(client.ask(f"CONFIG SET activedefrag {value}"), "+OK", "CONFIG SET")

@@ -210,6 +210,7 @@ static void on_ran(struct session *session, const struct replica_observed *obser
     run->report->commands += !observed->in_script;
     run->report->script_calls += observed->in_script;
     check_work(observed);
+    if (observed->in_script || observed->in_group) twins_defragment(&run->twins);
     for (uint32_t i = 0; i < run->sent_count; i++) {
         struct sent *sent = &run->sent[i];
         if (sent->session != session) continue;

@@ -12,8 +12,6 @@
 enum { SEGMENT_SIZE = 256 << 10, TAIL_SIZE = 1 << 20, ROUND_US = 1000, ROUNDS_MAX = 5000 };
 enum { EXCHANGES_MAX = 50, OUTPUT_MAX = 8 << 20, PAUSED_ROUNDS = 5, PRINTED_REPLY_MAX = 600 };
 
-enum { MOVED_PER_ROUND = 40 }; /* keys and elements, in the first cluster only */
-
 /* replica_box's hook has no context. */
 static struct {
     const struct command_registry *registry;
@@ -231,8 +229,15 @@ static void free_deleted_values(void *storages, uint64_t bytes) {
     storages_meter(storages)->watch.unreported_bytes = GROWTH_WATCH_STEP_BYTES;
 }
 
+void twins_defragment(struct twins *twins) {
+    enum { ELEMENTS = 40 };
+    for (uint32_t node = 1; node <= TWIN_NODES; node++)
+        (void)defragment_keys(twins_storages(twins, node), &twins->passes[node - 1], ELEMENTS);
+}
+
 void twins_run(struct twins *twins, uint64_t us) {
     report_memory(twins);
+    twins_defragment(twins);
     for (int side = 0; side < TWINS; side++) {
         struct replica_box *box = &twins->boxes[side];
         struct storages *last = replica_storages(box->replicas[TWIN_NODES]);
@@ -244,9 +249,6 @@ void twins_run(struct twins *twins, uint64_t us) {
             replica_client_sent(box->replicas[client->node], client->session,
                                 replica_box_moment(box, client->node));
         }
-        for (uint32_t node = 1; node <= TWIN_NODES && side == 0; node++)
-            (void)defragment_keys(replica_storages(box->replicas[node]), &twins->passes[node - 1],
-                                  MOVED_PER_ROUND);
         for (uint32_t node = 1; node <= TWIN_NODES; node++)
             replica_turn_end(box->replicas[node], replica_box_moment(box, node));
         replica_box_run(box, us);

@@ -60,6 +60,9 @@ bool twins_is_first(const struct twins *twins, const struct session *session);
 void twins_send(struct twins *twins, struct twin_client *client, struct twin_session session,
                 struct bytes requests);
 
+/* Moves a few keys and values of the first cluster. Call it between any two commands. */
+void twins_defragment(struct twins *twins);
+
 /* Gives all nodes a maxmemory, `room_bytes` above their present data. */
 void twins_limit_memory(struct twins *twins, int64_t room_bytes, int64_t overshoot_bytes);
 void twins_unlimit_memory(struct twins *twins);

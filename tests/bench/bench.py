@@ -24,6 +24,7 @@ import discovery
 import encrypted
 import families
 import following
+import fragmentation
 import growth
 import latency
 import limited
@@ -258,6 +259,7 @@ PARTS = {
     "memory": memory.measure_memory,
     "string-memory": string_memory.measure_string_memory,
     "field-memory": memory.measure_field_memory,
+    "fragmentation": fragmentation.measure_fragmentation,
     "growth": growth.measure_growth,
     "failover": operations.measure_failover,
     "transfer": operations.measure_transfer,
@@ -282,7 +284,7 @@ PARTS = {
 }
 # The options that a part cannot run without. By default, such a part runs only if they are given.
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
-         "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"]}
+         "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"]}
 
 
 class Report:
@@ -416,14 +418,15 @@ def parse_options(arguments):
     parser.add_argument("--rate", type=positive(int), default=1000,
                         help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
-                        help="newer, modules, search, workloads: only the cases whose names match, e.g. '^X'")
+                        help="newer, modules, search, workloads, fragmentation: only the cases whose names match, "
+                             "e.g. '^X'")
     parser.add_argument("--documents", type=positive(int), default=search.DOCUMENTS,
                         help="search, vectors: the most documents, a multiple of 10. The cases of search: "
                              + ", ".join(search.CASES))
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
                         help="how many leaders to kill")
     parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,
-                        help="witness: the size of the keys and values with which its memory is measured")
+                        help="witness, fragmentation (at most 200): the size of the data whose memory is measured")
     parser.add_argument("--elements", type=int, default=growth.SIZES[-1],
                         help="growth, slot-index: how far the data grows")
     parser.add_argument("--plot", metavar="FILE", help="draw what growth costs there, as an SVG")

@@ -229,8 +229,15 @@ static void free_deleted_values(void *storages, uint64_t bytes) {
     storages_meter(storages)->watch.unreported_bytes = GROWTH_WATCH_STEP_BYTES;
 }
 
+void twins_defragment(struct twins *twins) {
+    enum { ELEMENTS = 40 };
+    for (uint32_t node = 1; node <= TWIN_NODES; node++)
+        (void)defragment_keys(twins_storages(twins, node), &twins->passes[node - 1], ELEMENTS);
+}
+
 void twins_run(struct twins *twins, uint64_t us) {
     report_memory(twins);
+    twins_defragment(twins);
     for (int side = 0; side < TWINS; side++) {
         struct replica_box *box = &twins->boxes[side];
         struct storages *last = replica_storages(box->replicas[TWIN_NODES]);

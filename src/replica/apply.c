@@ -13,6 +13,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
 #include "src/replica/state/request_record.h"
+#include "storages/snapshot/view.h"
 
 /* Limits of the background work of one entry: keys expired, and elements freed. */
 enum { EXPIRED_BY_TICK = 4096, FREED_BY_ENTRY = 4096 };
@@ -46,6 +47,7 @@ void replica_apply_entry(struct replica *replica, const char *image) {
         witness_scan_entry(replica, image);
         return;
     }
+    view_finish_head(replica->storages);
     uint64_t changing_before = replica->statistics.commands_changing;
     uint64_t began_us = replica_work_clock_us(replica);
     apply_entry(replica, image);

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "storages/json/json_text.h"
+#include "storages/structures/value_view.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
@@ -173,7 +174,7 @@ static bool free_page_some(struct json_tree *tree, struct json_page *page, uint6
     if (*budget > 0) --*budget;
     block_touch(tree->view, page, &page->place);
     tree->memory -= page_memory(page);
-    memory_release(page);
+    block_release_viewed(tree->view, page);
     return true;
 }
 
@@ -354,6 +355,7 @@ static void splice_in_page(struct json_tree *tree, struct json_node *node, struc
     struct json_slot slot = *json_slot_at(node, spot);
     struct json_page *page = slot.page;
     block_touch(tree->view, page, &page->place);
+    block_finish_copy(tree->view, page);
     tree->memory -= page_memory(page);
     subtract_node(tree, node);
     uint32_t at = splice.offset - spot.offset, added = (uint32_t)splice.text.size;

@@ -324,6 +324,7 @@ struct item *item_resize_text(struct item *item, size_t size, char **text) {
 }
 
 struct item *item_defragment(struct item *item) {
+    if (item_key_span(item).size > UINT16_MAX) return item; /* A snapshot may be reading it. */
     return memory_defragment_sized(item, item_block_size(item));
 }
 

@@ -12,6 +12,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/map/map_internal.h"
 #include "storages/structures/field_names.h"
+#include "storages/structures/value_view.h"
 
 static struct bytes entry_value(const struct map_entry *entry) {
     return bytes_of(entry->bytes + entry->field_size, entry->value_size);
@@ -289,11 +290,12 @@ static bool set_table(struct map *map, struct bytes field, struct bytes value) {
     struct map_entry *entry = table_at(map->table, position);
     table_touch(map->table, position);
     table_add_logical_size(map->table, (int64_t)value.size - (int64_t)entry->value_size);
-    if (entry_block_size(field.size, entry->value_size) ==
-        entry_block_size(field.size, value.size)) {
+    if (table_view_of(map->table) == NULL && entry_block_size(field.size, entry->value_size) ==
+                                                 entry_block_size(field.size, value.size)) {
         entry_set_value(entry, value);
     } else {
-        memory_release(table_replace(map->table, position, entry_create(field, value)));
+        table_release_entry(map->table,
+                            table_replace(map->table, position, entry_create(field, value)));
     }
     return false;
 }
@@ -315,8 +317,8 @@ bool map_delete(struct map *map, struct bytes field, bool leave_hole) {
     uint32_t position = table_find(map->table, field);
     if (position == TABLE_NONE) return false;
     table_add_logical_size(map->table, -entry_logical_size(table_at(map->table, position)));
-    memory_release(leave_hole ? table_remove_leaving_hole(map->table, position)
-                              : table_remove(map->table, position));
+    table_release_entry(map->table, leave_hole ? table_remove_leaving_hole(map->table, position)
+                                               : table_remove(map->table, position));
     return true;
 }
 

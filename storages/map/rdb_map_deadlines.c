@@ -97,8 +97,7 @@ static bool next_live_field(struct map_walk *walk, int64_t now_ms, struct map_pa
 /* The output borrows a long string until it is drained. */
 static void put_whole_string(struct rdb_output *output, struct bytes string) {
     rdb_put_string(output, string);
-    while (rdb_output_rest(output))
-        continue;
+    rdb_output_drain(output);
 }
 
 bool rdb_downgrade_map(struct rdb_downgrade *downgrade, const void *map) {

@@ -16,7 +16,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/prefetch.h"
-#include "storages/structures/block_view.h"
+#include "storages/structures/value_view.h"
 
 enum {
     LONG_SIZE = 0xff,    /* the byte that announces a size of four bytes */
@@ -294,7 +294,7 @@ static void block_release(struct queue *queue, struct queue_block *block) {
         chain->bytes -= block_used(block);
         drop_chain(queue);
     }
-    memory_release(block);
+    block_release_viewed(view_of(queue), block);
 }
 
 /* Moves the items to where there is so much room in front of them. */
@@ -682,7 +682,7 @@ void queue_replace(struct queue *queue, struct queue_cursor at, struct bytes ite
     CHECK(at.block != NULL && item.size <= QUEUE_ITEM_MAX);
     struct queue_block *block = at.block;
     touch(queue, block);
-    if (item_at(block, at.offset).size == item.size) {
+    if (item_at(block, at.offset).size == item.size && view_of(queue) == NULL) {
         item_write((char *)block + at.offset, item);
         return;
     }

@@ -19,21 +19,13 @@ static enum rdb_type form_of(const void *queue) {
 
 static bool block_part(struct rdb_output *output, struct bytes items, uint64_t *at) {
     (void)at;
-    struct bytes rest = items, item = queue_take_item(&rest);
-    if (item.size >= PLAIN_MIN) {
-        CHECK(rest.size == 0);
-        rdb_mix(output, hash_bytes(item, 0));
-        rdb_put_length(output, RDB_NODE_PLAIN);
-        rdb_put_blob(output, item);
-        return true;
-    }
     struct buffer *scratch = &output->scratch;
     scratch->size = 0;
     buffer_reserve(scratch, LISTPACK_HEADER_SIZE);
     scratch->size = LISTPACK_HEADER_SIZE;
     uint32_t count = 0;
     for (; items.size > 0; count++) {
-        item = queue_take_item(&items);
+        struct bytes item = queue_take_item(&items);
         rdb_mix(output, hash_bytes(item, 0));
         struct packed_value value = packed_value_of(item);
         listpack_append(scratch, &value);
@@ -46,7 +38,14 @@ static bool block_part(struct rdb_output *output, struct bytes items, uint64_t *
 }
 
 static void write_block(struct rdb_output *output, const void *block) {
-    rdb_put_part(output, block_part, queue_block_items(block), &(uint64_t){0});
+    struct bytes items = queue_block_items(block), rest = items, first = queue_take_item(&rest);
+    if (first.size < PLAIN_MIN) {
+        rdb_put_part(output, block_part, items, &(uint64_t){0});
+        return;
+    }
+    CHECK(rest.size == 0);
+    rdb_put_length(output, RDB_NODE_PLAIN);
+    rdb_put_element(output, first);
 }
 
 static bool write(struct rdb_output *output, const void *queue, struct rdb_walk *walk) {

@@ -83,16 +83,38 @@ size_t listpack_value_size(const struct packed_value *value) {
     return size + listpack_back_size(size);
 }
 
+/* Seven bits a byte, the highest first; all but the first have the upper bit. */
+static inline void append_back(struct buffer *out, size_t size) {
+    unsigned back_size = listpack_back_size(size);
+    for (unsigned i = back_size; i-- > 0;)
+        buffer_append_byte(out, (char)((size >> 7 * i & 0x7f) | (i + 1 < back_size ? 0x80 : 0)));
+}
+
 void listpack_append(struct buffer *out, const struct packed_value *value) {
     struct form form;
     form_value(&form, value);
-    size_t size = form.head_size + form.body.size;
-    unsigned back_size = listpack_back_size(size);
     buffer_append(out, form.head, form.head_size);
     buffer_append_bytes(out, form.body);
-    /* Seven bits a byte, the highest first; all but the first have the upper bit. */
-    for (unsigned i = back_size; i-- > 0;)
-        buffer_append_byte(out, (char)((size >> 7 * i & 0x7f) | (i + 1 < back_size ? 0x80 : 0)));
+    append_back(out, form.head_size + form.body.size);
+}
+
+bool listpack_append_some(struct buffer *out, const struct packed_value *value, size_t *done,
+                          size_t size_max) {
+    struct form form;
+    form_value(&form, value);
+    if (*done == 0) buffer_append(out, form.head, form.head_size);
+    size_t size = form.body.size - *done < size_max ? form.body.size - *done : size_max;
+    if (form.body.data != NULL) {
+        buffer_append(out, form.body.data + *done, size);
+    } else if (size > 0) {
+        memset(buffer_reserve(out, size), 0, size);
+        out->size += size;
+    }
+    *done += size;
+    if (*done < form.body.size) return false;
+    *done = 0;
+    append_back(out, form.head_size + form.body.size);
+    return true;
 }
 
 void listpack_write_header(char at[static LISTPACK_HEADER_SIZE], uint64_t entries_size,

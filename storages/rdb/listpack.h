@@ -30,6 +30,10 @@ unsigned listpack_back_size(size_t entry_size);
 /* How many bytes an entry with this value takes. A PACKED_DOUBLE is its text. */
 size_t listpack_value_size(const struct packed_value *value);
 void listpack_append(struct buffer *out, const struct packed_value *value);
+/* The same with at most `size_max` bytes of a string at a time; true when the entry is complete.
+ * *done is 0 before the first call and after the last. A string without data consists of zeros. */
+bool listpack_append_some(struct buffer *out, const struct packed_value *value, size_t *done,
+                          size_t size_max);
 
 /* The head of a listpack whose entries take `entries_size` bytes: 6 bytes; requires
  * listpack_fits(). Its end is one byte LISTPACK_END. */

@@ -143,6 +143,7 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
     struct rdb_walk walk = {0};
     output->out = out;
     output->is_payload = true;
+    output->compress_max = RDB_PAYLOAD_COMPRESS_MAX;
     output->offset_ms = storages_offset_ms(storages);
     walk.payload_type =
         (uint8_t)(codec->payload_form_of == NULL ? codec->form_of(value)
@@ -150,8 +151,7 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
     rdb_put_byte(output, walk.payload_type);
     for (bool is_last = false; !is_last;) {
         is_last = codec->write(output, value, &walk);
-        while (rdb_output_rest(output))
-            continue;
+        rdb_output_drain(output);
     }
     rdb_output_destroy(output);
     if (own != NULL) storages_class(storages, codec->type)->destroy(own);

@@ -29,10 +29,27 @@ struct rdb_map_head {
  * elements have positions, `at` is 1 + that of the next one. */
 struct rdb_walk {
     uint64_t at;
-    const void *place;
-    uint32_t index, group, consumer; /* of streams */
+    const void *place, *owners[2];
+    uint32_t index, group;
     uint8_t payload_type; /* for DUMP: the enum rdb_type that is being written; 0 in files */
     struct rdb_map_head map;
+};
+
+/* What follows the blocks of a value in an open snapshot, as numbered sections that may be put out
+ * in any order. Numbers may be left out. */
+struct rdb_sections {
+    struct rdb_output *output;
+    /* Around each section. These may not change the value. */
+    void (*begin)(struct rdb_sections *sections, uint32_t number);
+    void (*end)(struct rdb_sections *sections);
+};
+
+/* A view of that part of a value. The value puts out each section before it changes. */
+struct rdb_section_view {
+    /* Puts out some more sections, and sets *done: those below it have all been put out. Returns
+     * false if none is left. */
+    bool (*next)(struct rdb_section_view *view, uint32_t *done);
+    void (*close)(struct rdb_section_view *view);
 };
 
 /* The conversion of a file for a server that lacks some of our formats: snapshot/rdb_convert.h. */
@@ -105,6 +122,8 @@ struct rdb_codec {
      * walk->at when all blocks, or all elements of a table, are done, if something else follows. */
     void (*write_block)(struct rdb_output *output, const void *block);
     uint64_t behind_blocks;
+    /* In place of `behind_blocks`, if what follows can be too large to be copied at once. */
+    struct rdb_section_view *(*view_sections)(void *value, struct rdb_sections *sections);
 
     /* For DUMP, whose answer has to be equal on all nodes: a value of its own with the same
      * contents, if how the value came about would show otherwise; the type's class destroys it.

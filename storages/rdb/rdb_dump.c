@@ -38,11 +38,11 @@ bool dump_open(struct bytes *dump, struct rdb_source *source) {
 void dump_write_libraries(const struct libraries *libraries, struct buffer *dump) {
     struct rdb_output *output = rdb_output_create(true);
     output->out = dump;
+    output->compress_max = RDB_PAYLOAD_COMPRESS_MAX;
     for (uint32_t i = 0; i < libraries_count(libraries); i++) {
         rdb_put_byte(output, RDB_FUNCTION_LIBRARY);
         rdb_put_blob(output, library_text(libraries_at(libraries, i)));
-        while (rdb_output_rest(output))
-            continue;
+        rdb_output_drain(output);
     }
     rdb_output_destroy(output);
 }

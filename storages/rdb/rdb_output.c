@@ -10,6 +10,7 @@
 #include "base/packed.h"
 #include "storages/rdb/listpack.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/rdb/rdb_text.h"
 
 enum {
     INTEGERS_PIECE = 8 << 10, /* integers */
@@ -30,6 +31,7 @@ struct rdb_output *rdb_output_create(bool compress) {
     memset(output, 0, offsetof(struct rdb_output, lzf));
     lzf_init(&output->lzf);
     output->compress = compress;
+    output->compress_max = RDB_LONG;
     output->credits = CREDITS_MAX;
     crc64_init(&output->crc);
     return output;
@@ -37,38 +39,79 @@ struct rdb_output *rdb_output_create(bool compress) {
 
 void rdb_output_destroy(struct rdb_output *output) {
     if (output == NULL) return;
-    buffer_clear(&output->behind);
+    rdb_loans_clear(&output->loans);
+    buffer_clear(&output->forms);
     buffer_clear(&output->joined);
     buffer_clear(&output->zipped);
     buffer_clear(&output->text);
     buffer_clear(&output->extra);
     if (output->text_hash != NULL) (void)hash_stream_end(output->text_hash);
-    buffer_clear(&output->compressed[0]);
-    buffer_clear(&output->compressed[1]);
+    buffer_clear(&output->compressed);
     buffer_clear(&output->scratch);
     memory_release(output);
 }
 
-/* --- the lent string -------------------------------------------------------------------------- */
+/* --- loans ------------------------------------------------------------------------------------ */
+
+struct rdb_loan {
+    struct rdb_loan *next;
+    rdb_loan_step *step;
+    struct bytes bytes;
+    struct buffer behind; /* what was put out between this loan and the next */
+    uint64_t cursor[];
+};
 
 static struct buffer *target(struct rdb_output *output) {
-    return UNLIKELY(output->rest.size > 0) ? &output->behind : output->out;
+    return UNLIKELY(output->loans.last != NULL) ? &output->loans.last->behind : output->out;
 }
 
+static void append_loans(struct rdb_loans *loans, struct rdb_loans more) {
+    if (more.first == NULL) return;
+    *(loans->last == NULL ? &loans->first : &loans->last->next) = more.first;
+    loans->last = more.last;
+}
+
+static void drop_first_loan(struct rdb_loans *loans) {
+    struct rdb_loan *loan = loans->first;
+    loans->first = loan->next;
+    if (loans->first == NULL) loans->last = NULL;
+    buffer_clear(&loan->behind);
+    memory_release(loan);
+}
+
+void rdb_lend(struct rdb_output *output, rdb_loan_step *step, struct bytes bytes,
+              size_t cursor_size) {
+    size_t copied = bytes.size <= RDB_LONG ? bytes.size : 0;
+    size_t words = (cursor_size + 7) / 8;
+    struct rdb_loan *loan = memory_allocate_zeroed(sizeof(*loan) + 8 * words + copied);
+    if (copied > 0) bytes.data = memcpy(loan->cursor + words, bytes.data, copied);
+    loan->step = step;
+    loan->bytes = bytes;
+    append_loans(&output->loans, (struct rdb_loans){loan, loan});
+}
+
+/* A step may lend something itself, which then comes first. */
 bool rdb_output_rest(struct rdb_output *output) {
-    if (output->rest.size == 0) return false;
-    struct bytes piece = bytes_slice(output->rest, 0, RDB_PIECE);
-    output->rest = bytes_slice(output->rest, piece.size, output->rest.size);
-    buffer_append_bytes(output->out, piece);
-    if (output->rest.size > 0) return true;
-    output->rest_is_behind = !output->rest_is_behind && output->behind.size > 0;
-    if (output->rest_is_behind) {
-        output->rest = buffer_bytes(&output->behind);
-    } else {
-        output->behind.size = 0;
-        buffer_trim(&output->behind);
+    struct rdb_loans waiting = output->loans;
+    struct rdb_loan *loan = waiting.first;
+    if (LIKELY(loan == NULL)) return false;
+    output->loans = (struct rdb_loans){0};
+    if (loan->step(output, loan->bytes, loan->cursor)) {
+        buffer_append_bytes(target(output), buffer_bytes(&loan->behind));
+        drop_first_loan(&waiting);
     }
+    append_loans(&output->loans, waiting);
     return true;
+}
+
+void rdb_output_drain(struct rdb_output *output) {
+    while (rdb_output_rest(output))
+        continue;
+}
+
+void rdb_loans_clear(struct rdb_loans *loans) {
+    while (loans->first != NULL)
+        drop_first_loan(loans);
 }
 
 /* --- parts ------------------------------------------------------------------------------------ */
@@ -85,11 +128,12 @@ static void record_two(struct rdb_output *output, rdb_part *part, struct bytes f
     struct recorded recorded = {part, first.size + second.size};
     size_t size = sizeof(recorded) + ((recorded.size + 7) & ~(size_t)7);
     /* With spare room, the small parts after a large one do not double the buffer. */
-    char *at = buffer_reserve(output->out, UNLIKELY(size > LARGE_PART) ? size + PART_SPARE : size);
+    struct buffer *out = target(output);
+    char *at = buffer_reserve(out, UNLIKELY(size > LARGE_PART) ? size + PART_SPARE : size);
     memcpy(at, &recorded, sizeof(recorded));
     if (first.size > 0) memcpy(at + sizeof(recorded), first.data, first.size);
     if (second.size > 0) memcpy(at + sizeof(recorded) + first.size, second.data, second.size);
-    output->out->size += size;
+    out->size += size;
 }
 
 static void record(struct rdb_output *output, rdb_part *part, struct bytes bytes) {
@@ -190,14 +234,6 @@ void rdb_put_raw(struct rdb_output *output, const void *data, size_t size) {
     buffer_append(target(output), data, size);
 }
 
-/* One string can be lent at a time: a second long one in the same element is copied. */
-static void put_bytes(struct rdb_output *output, struct bytes bytes) {
-    if (bytes.size > RDB_PIECE && output->rest.size == 0)
-        output->rest = bytes;
-    else
-        buffer_append_bytes(target(output), bytes);
-}
-
 static void put_big_endian(struct rdb_output *output, uint64_t value, unsigned bytes) {
     for (unsigned i = bytes; i-- > 0;)
         rdb_put_byte(output, (uint8_t)(value >> 8 * i));
@@ -240,7 +276,7 @@ static bool sample_shrinks(struct rdb_output *output, struct bytes bytes) {
 }
 
 static bool may_compress(struct rdb_output *output, struct bytes bytes) {
-    if (!output->compress || bytes.size < RDB_COMPRESS_MIN || bytes.size > RDB_COMPRESS_MAX)
+    if (!output->compress || bytes.size < RDB_COMPRESS_MIN || bytes.size > output->compress_max)
         return false;
     if (output->credits > 0 || (bytes.size >= LARGE && sample_shrinks(output, bytes))) return true;
     return ++output->not_tried % SAMPLE == 0;
@@ -255,33 +291,52 @@ static void note_compression(struct rdb_output *output, bool succeeded) {
     }
 }
 
-/* False if that saves nothing, or is not expected to. What is lent already may stand in the first
- * of the two buffers. */
+/* False if that saves nothing, or is not expected to. */
 static bool put_compressed(struct rdb_output *output, struct bytes bytes) {
     if (!may_compress(output, bytes)) return false;
     size_t max = bytes.size - 4; /* less is not worth it, says Redis */
-    struct buffer *compressed = &output->compressed[output->rest.size > 0];
-    compressed->size = 0;
-    char *at = buffer_reserve(compressed, max);
+    char *at = buffer_reserve(&output->compressed, max);
     size_t size = lzf_compress(&output->lzf, bytes, at, max);
     note_compression(output, size > 0);
     if (size == 0) return false;
     rdb_put_byte(output, RDB_LENGTH_SPECIAL << 6 | RDB_STRING_LZF);
     rdb_put_length(output, size);
     rdb_put_length(output, bytes.size);
-    put_bytes(output, bytes_of(at, size));
+    rdb_put_raw(output, at, size);
     return true;
 }
 
+static bool raw_step(struct rdb_output *output, struct bytes bytes, void *cursor) {
+    size_t *done = cursor;
+    struct bytes piece = bytes_slice(bytes, *done, RDB_PIECE);
+    rdb_put_raw(output, piece.data, piece.size);
+    *done += piece.size;
+    return *done == bytes.size;
+}
+
+static void put_long(struct rdb_output *output, struct bytes bytes) {
+    if (output->records) {
+        rdb_begin_blob(output, bytes.size);
+        rdb_put_text(output, bytes);
+    } else if (!put_compressed(output, bytes)) {
+        rdb_put_length(output, bytes.size);
+        rdb_lend(output, raw_step, bytes, sizeof(size_t));
+    }
+}
+
 void rdb_put_blob(struct rdb_output *output, struct bytes bytes) {
+    if (UNLIKELY(bytes.size > RDB_LONG)) {
+        put_long(output, bytes);
+        return;
+    }
     if (is_recorded(output, blob_part, bytes.data, bytes.size)) return;
     if (put_compressed(output, bytes)) return;
     rdb_put_length(output, bytes.size);
-    put_bytes(output, bytes);
+    buffer_append_bytes(target(output), bytes);
 }
 
 void rdb_put_string(struct rdb_output *output, struct bytes bytes) {
-    if (is_recorded(output, string_part, bytes.data, bytes.size)) return;
+    if (bytes.size <= RDB_LONG && is_recorded(output, string_part, bytes.data, bytes.size)) return;
     int64_t integer;
     if (bytes.size <= RDB_INTEGER_TEXT_MAX && number_parse_i64(bytes, &integer) &&
         put_integer(output, integer))
@@ -327,6 +382,11 @@ void rdb_mix(struct rdb_output *output, uint64_t value) {
 }
 
 void rdb_put_element(struct rdb_output *output, struct bytes bytes) {
+    if (UNLIKELY(bytes.size > RDB_LONG) && output->records) {
+        rdb_begin_element(output, bytes.size);
+        rdb_put_text(output, bytes);
+        return;
+    }
     if (is_recorded(output, element_part, bytes.data, bytes.size)) return;
     rdb_mix(output, hash_bytes(bytes, 0));
     rdb_put_string(output, bytes);

@@ -1,14 +1,14 @@
 /* rdb_output.h: the lengths, strings and numbers that an RDB file is made of, and the digest of
  * what they say.
  *
- * An output writes or records. One that writes appends to the buffer `out`, which is the caller's,
- * except for a long string: that one is lent, and copied piece by piece by rdb_output_rest() before
- * anything else is begun. Its bytes must stay where they are meanwhile. So a caller that writes the
- * buffer to a file between two pieces needs no memory for large values.
- *
- * One that records appends what it is told to do, with copies of all bytes, and does none of it: no
+ * An output writes or records. One that writes appends to the buffer `out`, which is the caller's.
+ * One that records appends what it is told to do, with copies of the bytes, and does none of it: no
  * compression, no sums, no digests. rdb_replay() does it later, perhaps in another thread, with an
- * output that writes. So whoever puts something out need not know which of the two it is. */
+ * output that writes. So whoever puts something out need not know which of the two it is.
+ *
+ * Neither copies a long string at once. It is a *loan*: its bytes must stay where they are until
+ * rdb_output_rest() has put them out piece by piece, and whatever follows waits behind it. So a
+ * caller that empties the buffer between two pieces needs no memory for large values. */
 #pragma once
 
 #include "base/buffer.h"
@@ -18,10 +18,17 @@
 struct integers;
 struct packed;
 
-/* Bytes: longer strings are lent. */
-enum { RDB_PIECE = 64 << 10 };
-/* Bytes: larger ones are written as they are. */
-enum { RDB_COMPRESS_MAX = 16 << 20 };
+enum {
+    RDB_PIECE = 64 << 10, /* bytes of a loan that are put out at a time */
+    RDB_LONG = 256 << 10, /* bytes: longer strings are lent, and loaded into their final blocks */
+    /* `compress_max` of DUMP. It decides the bytes of a reply, so it must never change. */
+    RDB_PAYLOAD_COMPRESS_MAX = 16 << 20,
+};
+
+struct rdb_loan;
+struct rdb_loans {
+    struct rdb_loan *first, *last;
+};
 
 struct rdb_output {
     struct buffer *out;
@@ -30,15 +37,16 @@ struct rdb_output {
     bool compress;     /* strings of more than 20 bytes, where it helps */
     int64_t offset_ms; /* wall time less log time */
 
-    uint64_t digest;      /* of the value being written: rdb_mix() */
-    struct bytes rest;    /* of the lent string */
-    struct buffer behind; /* what has been put behind that */
-    bool rest_is_behind;  /* the string is done, and `rest` is of that */
-    struct buffer compressed[2], joined, zipped;
+    /* Bytes; RDB_LONG at first. Compressing a string takes up to three times its size. */
+    size_t compress_max;
+
+    uint64_t digest; /* of the value being written: rdb_mix() */
+    struct rdb_loans loans;
+    struct buffer compressed, joined, zipped;
     struct buffer scratch; /* of the functions here that take collections */
     uint32_t credits, not_tried;
 
-    /* rdb_map_deadlines.h: the extra field of the hash being written. */
+    /* The next extra field of the hash or stream being written: rdb_put_extra(). */
     struct buffer extra;
     uint32_t extra_bits;
 
@@ -52,7 +60,8 @@ struct rdb_output {
     uint64_t file_digest, key_digest;
     bool in_value;
     uint64_t keys, bytes;
-    size_t summed; /* of `out`: what is behind is not in crc */
+    struct buffer forms; /* a letter or 0 for each of the next keys */
+    size_t summed;       /* of `out`: what is behind is not in crc */
     struct crc64 crc;
 
     struct lzf lzf; /* last: what is above is cleared */
@@ -62,8 +71,20 @@ struct rdb_output {
 struct rdb_output *rdb_output_create(bool compress);
 void rdb_output_destroy(struct rdb_output *output); /* NULL is allowed. */
 
-/* The next piece of the lent string; false if there is none. */
+/* --- loans ------------------------------------------------------------------------------------ */
+
+/* Puts out about RDB_PIECE bytes; true if they were the last. */
+typedef bool rdb_loan_step(struct rdb_output *output, struct bytes bytes, void *cursor);
+/* Leaves the steps to rdb_output_rest(). The cursor is zeroed before the first one. If there are no
+ * more than RDB_LONG bytes, the steps get a copy of them. */
+void rdb_lend(struct rdb_output *output, rdb_loan_step *step, struct bytes bytes,
+              size_t cursor_size);
+
+/* Puts out the next piece of the loans; false if there are none. */
 bool rdb_output_rest(struct rdb_output *output);
+/* Puts out all of them. */
+void rdb_output_drain(struct rdb_output *output);
+void rdb_loans_clear(struct rdb_loans *loans);
 
 /* --- parts ------------------------------------------------------------------------------------ */
 

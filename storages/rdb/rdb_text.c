@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "storages/keyspace/item.h"
 
-enum text_kind { TEXT_STRING, TEXT_RAW_STRING, TEXT_ELEMENT };
+enum text_kind { TEXT_STRING, TEXT_RAW_STRING, TEXT_ELEMENT, TEXT_BLOB };
 
 struct head {
     uint64_t size, kind;
@@ -17,6 +17,7 @@ static uint64_t hash_seed(const struct rdb_output *output) {
 
 /* A string is a whole value, so its hash is the digest. */
 static void add_to_digest(struct rdb_output *output, uint64_t hash) {
+    if (output->text_kind == TEXT_BLOB) return;
     output->digest = output->text_kind == TEXT_ELEMENT ? hash_chain(output->digest, hash) : hash;
 }
 
@@ -27,7 +28,7 @@ static bool begin_part(struct rdb_output *output, struct bytes bytes, uint64_t *
     output->text.size = 0;
     output->text_size = output->text_left = head.size;
     output->text_kind = (uint8_t)head.kind;
-    if (head.size <= RDB_COMPRESS_MAX) return true;
+    if (head.size <= output->compress_max) return true;
     rdb_put_length(output, head.size);
     output->text_hash = hash_stream_begin(hash_seed(output));
     return true;
@@ -45,11 +46,15 @@ void rdb_begin_element(struct rdb_output *output, uint64_t size) {
     begin(output, (struct head){size, TEXT_ELEMENT});
 }
 
+void rdb_begin_blob(struct rdb_output *output, uint64_t size) {
+    begin(output, (struct head){size, TEXT_BLOB});
+}
+
 static bool piece_part(struct rdb_output *output, struct bytes piece, uint64_t *at) {
     (void)at;
     CHECK(piece.size <= output->text_left);
     output->text_left -= piece.size;
-    if (output->text_size > RDB_COMPRESS_MAX) {
+    if (output->text_size > output->compress_max) {
         hash_stream_add(output->text_hash, piece);
         rdb_put_raw(output, piece.data, piece.size);
         if (output->text_left > 0) return true;
@@ -64,6 +69,17 @@ static bool piece_part(struct rdb_output *output, struct bytes piece, uint64_t *
     return true;
 }
 
+static bool text_step(struct rdb_output *output, struct bytes text, void *cursor) {
+    size_t *done = cursor;
+    struct bytes piece = bytes_slice(text, *done, RDB_PIECE);
+    rdb_put_text(output, piece);
+    *done += piece.size;
+    return *done == text.size;
+}
+
 void rdb_put_text(struct rdb_output *output, struct bytes piece) {
-    rdb_put_part(output, piece_part, piece, &(uint64_t){0});
+    if (UNLIKELY(piece.size > RDB_LONG) && output->records)
+        rdb_lend(output, text_step, piece, sizeof(size_t));
+    else
+        rdb_put_part(output, piece_part, piece, &(uint64_t){0});
 }

@@ -11,4 +11,6 @@ void rdb_begin_text(struct rdb_output *output, uint64_t size, bool is_raw);
 /* The same for a string within a value, which enters the digest as with rdb_put_element(). Do not
  * call it in the same call of a codec's write() as the last piece of another string. */
 void rdb_begin_element(struct rdb_output *output, uint64_t size);
+/* The same for one that does not enter the digest. */
+void rdb_begin_blob(struct rdb_output *output, uint64_t size);
 void rdb_put_text(struct rdb_output *output, struct bytes piece);

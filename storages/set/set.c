@@ -10,6 +10,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/structures/settings.h"
+#include "storages/structures/value_view.h"
 
 struct set {
     struct integers *integers; /* NULL once it is a table */
@@ -143,8 +144,8 @@ bool set_add(struct set *set, struct bytes member, int64_t integers_max) {
 static void remove_from_table(struct set *set, uint32_t position, bool leave_hole) {
     struct bytes member = entry_bytes(table_at(set->table, position));
     table_add_logical_size(set->table, -member_logical_size(member));
-    memory_release(leave_hole ? table_remove_leaving_hole(set->table, position)
-                              : table_remove(set->table, position));
+    table_release_entry(set->table, leave_hole ? table_remove_leaving_hole(set->table, position)
+                                               : table_remove(set->table, position));
 }
 
 bool set_remove(struct set *set, struct bytes member, bool leave_hole) {

@@ -12,7 +12,6 @@ enum {
 
 /* --- strings ---------------------------------------------------------------------------------- */
 
-/* Strings are copied, because the output can borrow only one at a time. */
 static void put_word(struct rdb_output *output, struct bytes word) {
     rdb_put_length(output, RDB_TAG_STRING);
     rdb_put_length(output, word.size);

@@ -21,12 +21,6 @@ struct rdb_converter {
     struct rdb_convert_statistics statistics;
 };
 
-/* The output borrows a long string until it is drained. */
-static void drain(struct rdb_output *output) {
-    while (rdb_output_rest(output))
-        continue;
-}
-
 /* Once, as soon as the reader has them. That is before the first key, if the input's are. */
 static void put_indexes(struct rdb_converter *converter) {
     const struct rdb_convert_options *options = &converter->options;
@@ -60,7 +54,7 @@ static void put_key(struct rdb_downgrade *downgrade, uint8_t type) {
     }
     rdb_put_byte(output, type);
     rdb_put_string(output, item_key_span(item));
-    drain(output);
+    rdb_output_drain(output);
     converter->statistics.keys++;
 }
 
@@ -87,7 +81,7 @@ static void convert_key(void *context, uint8_t db, const struct item *item) {
     CHECK(rdb_version_of_type(type) == RDB_VERSION);
     put_key(&key.downgrade, type);
     struct rdb_walk walk = {0};
-    for (bool is_last = false; !is_last; drain(converter->output))
+    for (bool is_last = false; !is_last; rdb_output_drain(converter->output))
         is_last = codec->write(converter->output, value, &walk);
 }
 

@@ -9,12 +9,15 @@ struct rdb_encoder {
     struct rdb_reorder *parked;
     struct bytes fragments;   /* those that have not been begun */
     struct rdb_replay replay; /* of the present one */
-    struct rdb_fragment due;  /* whose early ones are being taken, `count` are left */
+    struct rdb_order due;     /* the early ones before this are being taken */
+    bool is_taking;
 };
 
 struct rdb_encoder *rdb_encoder_create(bool compress, const struct rdb_spill *spill) {
     struct rdb_encoder *encoder = memory_allocate_zeroed(sizeof(*encoder));
     encoder->output = rdb_output_create(compress);
+    if (spill != NULL && spill->memory_max / 4 > RDB_LONG)
+        encoder->output->compress_max = spill->memory_max / 4;
     encoder->parked = rdb_reorder_create(spill);
     return encoder;
 }
@@ -31,16 +34,6 @@ void rdb_encoder_feed(struct rdb_encoder *encoder, struct bytes fragments) {
     encoder->fragments = fragments;
 }
 
-static void take_parked(struct rdb_encoder *encoder) {
-    struct rdb_fragment *due = &encoder->due;
-    encoder->replay = (struct rdb_replay){rdb_reorder_take(encoder->parked, due->order), 0};
-    if (due->kind == RDB_FRAGMENT_KEYS)
-        due->order.key++;
-    else
-        due->order.element++;
-    due->count--;
-}
-
 static void begin_fragment(struct rdb_encoder *encoder) {
     struct rdb_fragment fragment;
     memcpy(&fragment, encoder->fragments.data, sizeof(fragment));
@@ -51,15 +44,17 @@ static void begin_fragment(struct rdb_encoder *encoder) {
         encoder->replay = (struct rdb_replay){parts, 0};
     else if (fragment.kind == RDB_FRAGMENT_EARLY)
         rdb_reorder_put(encoder->parked, fragment.order, parts);
-    else
-        encoder->due = fragment;
+    encoder->due = fragment.order;
+    encoder->is_taking = fragment.kind == RDB_FRAGMENT_DUE;
 }
 
 /* False if nothing was left. */
 static bool go_on(struct rdb_encoder *encoder) {
     if (rdb_replay(encoder->output, &encoder->replay)) return true;
-    if (encoder->due.count > 0) {
-        take_parked(encoder);
+    if (encoder->is_taking) {
+        struct bytes parts;
+        encoder->is_taking = rdb_reorder_take(encoder->parked, encoder->due, &parts);
+        if (encoder->is_taking) encoder->replay = (struct rdb_replay){parts, 0};
     } else {
         if (encoder->fragments.size == 0) return false;
         begin_fragment(encoder);

@@ -10,14 +10,13 @@
 enum rdb_fragment_kind {
     RDB_FRAGMENT_NOW,
     RDB_FRAGMENT_EARLY,
-    RDB_FRAGMENT_KEYS,     /* here belong `count` early ones, whose keys ascend by 1 */
-    RDB_FRAGMENT_ELEMENTS, /* likewise, whose elements do */
+    RDB_FRAGMENT_DUE, /* here belong the early ones that come before its order */
 };
 
 /* Followed by recorded parts (rdb_output.h). */
 struct rdb_fragment {
     uint64_t size; /* bytes, with this */
-    uint32_t kind, count;
+    uint64_t kind;
     struct rdb_order order;
 };
 

@@ -59,12 +59,41 @@ char rdb_form_letter(const struct item *item) {
     return letter == 0 ? 'D' : (char)(letter | 0x20);
 }
 
-void rdb_add_form(struct buffer *forms, char letter, uint32_t distance) {
-    if (letter != 0) buffer_append_format(forms, "%c%u ", letter, distance);
+struct form {
+    uint32_t distance, letter;
+};
+
+/* A snapshot records the letters of changed keys early, so they come here in any order. */
+static bool form_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
+    (void)at;
+    struct form form;
+    memcpy(&form, bytes.data, sizeof(form));
+    struct buffer *forms = &output->forms;
+    if (forms->size == 0) memset(buffer_reserve(forms, RDB_FORMS_KEYS), 0, RDB_FORMS_KEYS);
+    forms->size = RDB_FORMS_KEYS;
+    forms->data[form.distance] = (char)form.letter;
+    return true;
 }
 
-void rdb_put_forms(struct rdb_output *output, const struct buffer *forms) {
-    if (forms->size > 0) rdb_put_aux(output, BYTES(RDB_AUX_FORMS), buffer_bytes(forms));
+void rdb_add_form(struct rdb_output *output, char letter, uint32_t distance) {
+    struct form form = {distance, (uint32_t)letter};
+    if (letter != 0) rdb_put_part(output, form_part, bytes_of(&form, sizeof(form)), &(uint64_t){0});
+}
+
+static bool forms_part(struct rdb_output *output, struct bytes nothing, uint64_t *at) {
+    (void)nothing;
+    (void)at;
+    struct buffer *forms = &output->forms, *text = &output->scratch;
+    text->size = 0;
+    for (size_t i = 0; i < forms->size; i++)
+        if (forms->data[i] != 0) buffer_append_format(text, "%c%zu ", forms->data[i], i);
+    if (text->size > 0) rdb_put_aux(output, BYTES(RDB_AUX_FORMS), buffer_bytes(text));
+    forms->size = 0;
+    return true;
+}
+
+void rdb_put_forms(struct rdb_output *output) {
+    rdb_put_part(output, forms_part, (struct bytes){0}, &(uint64_t){0});
 }
 
 /* Followed by the key's bytes. */
@@ -74,7 +103,7 @@ struct key_head {
     uint32_t has_deadline, type;
 };
 
-static bool key_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
+static bool key_head_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
     (void)at;
     struct key_head head;
     memcpy(&head, bytes.data, sizeof(head));
@@ -88,7 +117,12 @@ static bool key_part(struct rdb_output *output, struct bytes bytes, uint64_t *at
         rdb_put_raw(output, &head.deadline_ms, sizeof(head.deadline_ms));
     }
     rdb_put_byte(output, head.type);
-    rdb_put_string(output, bytes_slice(bytes, sizeof(head), bytes.size));
+    return true;
+}
+
+static bool key_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
+    (void)key_head_part(output, bytes, at);
+    rdb_put_string(output, bytes_slice(bytes, sizeof(struct key_head), bytes.size));
     return true;
 }
 
@@ -102,7 +136,13 @@ void rdb_put_key(const struct storages *storages, struct rdb_output *output,
         .has_deadline = (item->flags & ITEM_DEADLINE) != 0,
         .type = rdb_codec_of(storages, item_type_of(item))->form_of(rdb_value_of(item)),
     };
-    rdb_put_two(output, key_part, bytes_of(&head, sizeof(head)), item_key_span(item));
+    struct bytes name = item_key_span(item);
+    if (LIKELY(name.size <= RDB_LONG)) {
+        rdb_put_two(output, key_part, bytes_of(&head, sizeof(head)), name);
+        return;
+    }
+    rdb_put_part(output, key_head_part, bytes_of(&head, sizeof(head)), &(uint64_t){0});
+    rdb_put_string(output, name);
 }
 
 /* --- the end ---------------------------------------------------------------------------------- */

@@ -28,8 +28,8 @@ void rdb_put_database(struct rdb_output *output, uint8_t db, uint32_t keys, uint
 /* What the next RDB_FORMS_KEYS keys' bytes don't say (rdb_format.h): a letter, or 0, for each,
  * which goes into a text that stands before them. */
 char rdb_form_letter(const struct item *item);
-void rdb_add_form(struct buffer *forms, char letter, uint32_t distance);
-void rdb_put_forms(struct rdb_output *output, const struct buffer *forms);
+void rdb_add_form(struct rdb_output *output, char letter, uint32_t distance);
+void rdb_put_forms(struct rdb_output *output);
 
 /* All in front of the item's value, which is to follow. */
 void rdb_put_key(const struct storages *storages, struct rdb_output *output,

@@ -9,8 +9,9 @@
 #include "base/memory.h"
 
 enum {
-    RUN_READ = 32 << 10, /* bytes at a time */
-    RUN_WRITE = 256 << 10,
+    RUN_READ_MIN = 256, /* bytes at a time */
+    RUN_READ_MAX = 32 << 10,
+    RUN_WRITE = 64 << 10,
     BLOCK_SIZE = 256 << 10, /* a larger entry has a block of its own */
     OVERHEAD = 56,          /* bytes of an entry beside its own, about */
 };
@@ -32,6 +33,7 @@ struct run {
     uint64_t at, end;     /* in the file: what is still to be read */
     struct buffer buffer; /* what has been read; `used` bytes of it have been taken */
     size_t used;
+    uint64_t first_size; /* of its first entry, whose head has been taken */
 };
 
 struct place {
@@ -49,6 +51,8 @@ struct rdb_reorder {
     uint32_t count, capacity;
     size_t memory; /* of entries */
     uint64_t spilled;
+    uint32_t run_count;
+    struct rdb_order passed;    /* what comes before has been taken */
     struct block *block, *free; /* the one that is being filled; empty ones */
     size_t block_bytes;         /* of all that have entries */
     struct block *lent;         /* what the caller has stands there */
@@ -104,7 +108,8 @@ static void entry_end(struct rdb_reorder *parked, struct block *block) {
 /* --- the heap --------------------------------------------------------------------------------- */
 
 static bool comes_before(struct rdb_order a, struct rdb_order b) {
-    return a.key != b.key ? a.key < b.key : a.element < b.element;
+    if (a.key != b.key) return a.key < b.key;
+    return a.element != b.element ? a.element < b.element : a.piece < b.piece;
 }
 
 static void push(struct rdb_reorder *parked, struct place place) {
@@ -135,42 +140,54 @@ static struct place pop(struct rdb_reorder *parked) {
 
 /* --- runs ------------------------------------------------------------------------------------- */
 
-/* Has so many bytes of the run at hand; false if it has no more, or can't be read. */
-static bool fetch(struct rdb_reorder *parked, struct run *run, size_t size) {
-    if (run->buffer.size - run->used >= size) return true;
-    if (run->at == run->end) return false;
-    buffer_consume(&run->buffer, run->used);
-    run->used = 0;
-    size_t more = size > RUN_READ ? size : RUN_READ;
-    if (more > run->end - run->at) more = run->end - run->at;
-    char *into = buffer_reserve(&run->buffer, more);
-    if (!parked->spill.read(parked->spill.context, run->at, into, more)) {
-        parked->failed = true;
-        return false;
-    }
-    run->buffer.size += more;
-    run->at += more;
-    return true;
+static bool read_file(struct rdb_reorder *parked, struct run *run, char *into, size_t size) {
+    parked->failed =
+        parked->failed || !parked->spill.read(parked->spill.context, run->at, into, size);
+    run->at += size;
+    return !parked->failed;
 }
 
-static void end_run(struct run *run) {
+/* Takes the run's next bytes; false if they cannot be read. */
+static bool read_run(struct rdb_reorder *parked, struct run *run, char *into, size_t size) {
+    struct bytes ahead = bytes_slice(buffer_bytes(&run->buffer), run->used, size);
+    if (ahead.size > 0) memcpy(into, ahead.data, ahead.size);
+    run->used += ahead.size;
+    if (ahead.size == size) return true;
+    size_t more = parked->spill.memory_max / parked->run_count;
+    more = more < RUN_READ_MIN ? RUN_READ_MIN : more > RUN_READ_MAX ? RUN_READ_MAX : more;
+    if (size - ahead.size >= more)
+        return read_file(parked, run, into + ahead.size, size - ahead.size);
+    if (more > run->end - run->at) more = run->end - run->at;
+    CHECK(more >= size - ahead.size);
+    if (run->buffer.capacity < more) buffer_clear(&run->buffer);
+    run->buffer.size = run->used = 0;
+    if (!read_file(parked, run, buffer_reserve(&run->buffer, more), more)) return false;
+    run->buffer.size = more;
+    return read_run(parked, run, into + ahead.size, size - ahead.size);
+}
+
+static void drop_read_ahead(struct run *run) {
+    run->at -= run->buffer.size - run->used;
+    run->used = 0;
+    buffer_clear(&run->buffer);
+}
+
+static void end_run(struct rdb_reorder *parked, struct run *run) {
+    parked->run_count--;
     buffer_clear(&run->buffer);
     memory_release(run);
 }
 
-static struct entry first_of(const struct run *run) {
-    struct entry entry;
-    memcpy(&entry, run->buffer.data + run->used, sizeof(entry));
-    return entry;
-}
-
 /* The run's first takes its place in the heap; or the run is over. */
 static void push_run(struct rdb_reorder *parked, struct run *run) {
-    if (fetch(parked, run, sizeof(struct entry)) &&
-        fetch(parked, run, sizeof(struct entry) + first_of(run).size))
-        push(parked, (struct place){.order = first_of(run).order, .run = run});
-    else
-        end_run(run);
+    struct entry first;
+    bool is_over = run->at == run->end && run->used == run->buffer.size;
+    if (is_over || parked->failed || !read_run(parked, run, (char *)&first, sizeof(first))) {
+        end_run(parked, run);
+        return;
+    }
+    run->first_size = first.size;
+    push(parked, (struct place){.order = first.order, .run = run});
 }
 
 static void write_piece(struct rdb_reorder *parked, struct buffer *piece) {
@@ -185,11 +202,13 @@ static void write_piece(struct rdb_reorder *parked, struct buffer *piece) {
 static void spill(struct rdb_reorder *parked) {
     struct run *run = memory_allocate_zeroed(sizeof(*run));
     run->at = parked->spilled;
+    parked->run_count++;
     struct buffer piece = {0};
     struct buffer runs = {0}; /* of struct place: what is in a run already stays there */
     while (parked->count > 0) {
         struct place place = pop(parked);
         if (place.entry == NULL) {
+            drop_read_ahead(place.run); /* There is one more run to share the memory. */
             buffer_append(&runs, &place, sizeof(place));
             continue;
         }
@@ -213,6 +232,7 @@ static void spill(struct rdb_reorder *parked) {
 /* --- parking ---------------------------------------------------------------------------------- */
 
 void rdb_reorder_put(struct rdb_reorder *parked, struct rdb_order order, struct bytes bytes) {
+    CHECK(!comes_before(order, parked->passed));
     if (parked->failed) return;
     struct block *block;
     struct entry *entry = entry_begin(parked, sizeof(*entry) + bytes.size, &block);
@@ -226,24 +246,26 @@ void rdb_reorder_put(struct rdb_reorder *parked, struct rdb_order order, struct 
     if (parked->spill.write != NULL && is_much) spill(parked);
 }
 
-struct bytes rdb_reorder_take(struct rdb_reorder *parked, struct rdb_order order) {
+bool rdb_reorder_take(struct rdb_reorder *parked, struct rdb_order end, struct bytes *bytes) {
     if (parked->lent != NULL) entry_end(parked, parked->lent);
     parked->lent = NULL;
-    if (parked->failed) return (struct bytes){0};
+    parked->passed = end;
+    if (parked->failed || parked->count == 0 || !comes_before(parked->heap[0].order, end))
+        return false;
     struct place place = pop(parked);
-    CHECK(place.order.key == order.key && place.order.element == order.element);
     if (place.entry != NULL) {
         parked->lent = place.block;
         parked->memory -= sizeof(struct entry) + place.entry->size + OVERHEAD;
-        return bytes_of(place.entry + 1, place.entry->size);
+        *bytes = bytes_of(place.entry + 1, place.entry->size);
+        return true;
     }
-    struct run *run = place.run;
-    size_t size = first_of(run).size;
-    parked->taken.size = 0;
-    buffer_append(&parked->taken, run->buffer.data + run->used + sizeof(struct entry), size);
-    run->used += sizeof(struct entry) + size;
-    push_run(parked, run);
-    return buffer_bytes(&parked->taken);
+    size_t size = place.run->first_size;
+    if (parked->taken.capacity < size) buffer_clear(&parked->taken);
+    char *into = buffer_reserve(&parked->taken, size);
+    *bytes = bytes_of(into, size);
+    bool is_read = read_run(parked, place.run, into, size);
+    push_run(parked, place.run);
+    return is_read;
 }
 
 /* --- life ------------------------------------------------------------------------------------- */
@@ -261,7 +283,7 @@ void rdb_reorder_destroy(struct rdb_reorder *parked) {
         if (place->entry != NULL)
             entry_end(parked, place->block);
         else
-            end_run(place->run);
+            end_run(parked, place->run);
     }
     if (parked->lent != NULL) entry_end(parked, parked->lent);
     CHECK(parked->block_bytes == 0);
@@ -273,10 +295,6 @@ void rdb_reorder_destroy(struct rdb_reorder *parked) {
     memory_release(parked->heap);
     buffer_clear(&parked->taken);
     memory_release(parked);
-}
-
-bool rdb_reorder_is_empty(const struct rdb_reorder *parked) {
-    return parked->count == 0;
 }
 
 bool rdb_reorder_failed(const struct rdb_reorder *parked) {

@@ -1,8 +1,8 @@
 /* rdb_reorder.h: what came before its turn in the file, until that comes.
  *
  * It waits in memory, in order. What would take more than `memory_max` is sorted and written into a
- * file of the caller's, as a run, from which it comes back piece by piece; so memory is bounded by
- * that, and by some KiB a run. */
+ * file of the caller's, as a run, from which it comes back piece by piece; the runs share as much
+ * memory again for reading. */
 #pragma once
 
 #include "base/buffer.h"
@@ -10,7 +10,7 @@
 /* Where it belongs: what is smaller comes first. No two are equal. */
 struct rdb_order {
     uint64_t key; /* the database and the position in it */
-    uint64_t element;
+    uint32_t element, piece;
 };
 
 /* A file that is read and written at offsets. Both return false when that fails; then what was
@@ -30,9 +30,9 @@ void rdb_reorder_destroy(struct rdb_reorder *parked); /* NULL is allowed. */
 
 void rdb_reorder_put(struct rdb_reorder *parked, struct rdb_order order,
                      struct bytes bytes); /* copies */
-/* The first of all, which must be this one; lent until the next call. */
-struct bytes rdb_reorder_take(struct rdb_reorder *parked, struct rdb_order order);
-bool rdb_reorder_is_empty(const struct rdb_reorder *parked);
+/* The first of all, lent until the next call. False if none comes before `end`. Nothing before
+ * `end` may be put afterwards. */
+bool rdb_reorder_take(struct rdb_reorder *parked, struct rdb_order end, struct bytes *bytes);
 bool rdb_reorder_failed(const struct rdb_reorder *parked);
 
 size_t rdb_reorder_memory(const struct rdb_reorder *parked);

@@ -22,18 +22,16 @@ struct rdb_writer {
     const struct rdb_codec *codec; /* of the value that is being written; NULL between keys */
     const void *value;
     struct rdb_walk walk; /* where in it */
-    struct buffer forms;
     bool has_ended;
 };
 
 static void put_forms(struct rdb_writer *writer, const struct table *table) {
     uint32_t count = 0;
-    writer->forms.size = 0;
     for (uint32_t at = writer->position; at < table_span(table) && count < RDB_FORMS_KEYS; at++) {
         const struct item *item = table_at(table, at);
-        if (item != NULL) rdb_add_form(&writer->forms, rdb_form_letter(item), count++);
+        if (item != NULL) rdb_add_form(writer->output, rdb_form_letter(item), count++);
     }
-    rdb_put_forms(writer->output, &writer->forms);
+    rdb_put_forms(writer->output);
 }
 
 static void put_key(struct rdb_writer *writer, const struct item *item) {
@@ -83,7 +81,6 @@ struct rdb_writer *rdb_writer_create(const struct storages *storages,
 
 void rdb_writer_destroy(struct rdb_writer *writer) {
     if (writer == NULL) return;
-    buffer_clear(&writer->forms);
     rdb_head_destroy(writer->head);
     rdb_output_destroy(writer->output);
     memory_release(writer);

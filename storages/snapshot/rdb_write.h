@@ -4,7 +4,7 @@
  * Pure: bytes go into the caller's buffer, a piece a call. The storages must not change from
  * rdb_writer_create() to the last call, and the writer changes nothing in them: made for a forked
  * child, whose reading copies no page, and as well for a caller that holds everything still.
- * Memory: a piece, and some megabytes for what is being compressed; large strings and collections
+ * Memory: a piece, and a megabyte for what is being compressed; large strings and collections
  * are written in pieces.
  *
  * What RDB can't say stands in AUX fields, which Redis skips:

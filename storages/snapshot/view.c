@@ -13,12 +13,20 @@
 #include "storages/rdb/rdb_text.h"
 #include "storages/snapshot/rdb_encoder.h"
 #include "storages/snapshot/rdb_file.h"
-#include "storages/structures/block_view.h"
+#include "storages/structures/value_view.h"
 
 /* Values with more than so many elements, or blocks, are large. */
 enum { SMALL_ELEMENTS = 128, SMALL_BLOCKS = 8 };
 /* Values above so many bytes are, too. The blocks of a string are chunks. */
 enum { SMALL_BYTES = 1 << 20, TEXT_CHUNK = 64 << 10 };
+
+/* Bytes of the head that view_begin() records. The ring of WATCH alone takes 512 KB. */
+enum { HEAD_AT_ONCE = 768 << 10 };
+
+/* Values of rdb_order.element. The forms of a run of keys have the order of the first of them. */
+enum { ORDER_FORMS, ORDER_KEY, ORDER_ELEMENTS };
+
+static const uint64_t no_key = UINT64_MAX;
 
 struct database_view {
     struct table_view table; /* first */
@@ -33,29 +41,35 @@ struct database_view {
 };
 
 /* A large value. */
-struct value_view {
-    union {
-        struct table_view table;
-        struct block_view blocks;
-    } of; /* first */
+struct open_value {
+    struct value_view of; /* first */
     struct view *owner;
     const struct item_class *class;
     void *value;
     struct table *elements; /* NULL: it has blocks */
     char *text;             /* a string's bytes; then there is no class */
     size_t text_size;
-    uint64_t key;            /* struct rdb_order */
-    struct buffer shell;     /* key, deadline and number of elements, recorded */
-    struct buffer tail;      /* what follows the blocks, recorded */
-    struct rdb_map_head map; /* what the shell of a hash said */
-    bool is_kept;            /* no command can reach it any more */
+    uint64_t key; /* struct rdb_order */
+    struct rdb_sections sections;
+    struct rdb_section_view *rest; /* NULL: what follows the elements has been recorded */
+    size_t section_at;             /* in the piece: the fragment of the open section */
+    struct rdb_map_head map;       /* what the head of a hash said */
+    bool is_kept;                  /* no command can reach it any more */
     uint64_t kept_bytes;
 };
 
-/* Something about a key that was touched, until its turn. */
+/* The rest of a fragment that has loans (rdb_output.h). */
+struct held {
+    const void *source; /* the allocation that has the lent bytes; the key in view.held */
+    bool is_kept;       /* its owner has freed it */
+    struct rdb_fragment fragment;
+    struct rdb_loans loans;
+};
+
+/* A large value that was touched, until its turn. */
 struct due {
     uint64_t key;
-    void *value; /* struct value_view; or a letter of rdb_form_letter() */
+    struct open_value *value;
 };
 struct heap {
     struct due *at;
@@ -66,19 +80,24 @@ struct view {
     struct storages *storages;
     struct rdb_output *output; /* records into `piece` */
     struct buffer piece;
+    struct rdb_head *head; /* NULL: it has been recorded */
     struct rdb_tail tail;
     struct database_view *databases;
     unsigned database_count;
     unsigned db;         /* the present one */
     uint32_t forms_next; /* its keys below this have their forms told */
     bool db_has_begun, has_ended;
-    struct heap values, forms;
-    struct buffer texts;        /* of struct value_view *: strings among the values */
-    struct value_view *present; /* whose elements are being read */
+    uint64_t named_key; /* its long name has been recorded, without its value */
+    struct heap values;
+    struct table *held;         /* of struct held. Nothing else is read while there are any. */
+    struct buffer texts;        /* of struct open_value *: strings among the values */
+    struct open_value *present; /* whose elements are being read */
     struct view_figures figures;
-    uint64_t kept_bytes, shell_bytes; /* of all large values; the latter with their tails */
-    uint64_t waiting_max;             /* view_limit_copies() */
-    bool is_reporting_copy;           /* to the growth watch, from inside a table or a value */
+    uint64_t kept_bytes;    /* of large values and long elements */
+    uint64_t value_count;   /* that are open */
+    uint64_t waiting_max;   /* view_limit_copies() */
+    bool is_taking;         /* what is recorded now is no copy for a command */
+    bool is_reporting_copy; /* to the growth watch, from inside a table or a value */
 };
 
 /* --- what is due ------------------------------------------------------------------------------ */
@@ -94,8 +113,8 @@ static void heap_push(struct heap *heap, struct due due) {
     heap->at[at] = due;
 }
 
-static void *heap_pop(struct heap *heap) {
-    void *value = heap->at[0].value;
+static struct open_value *heap_pop(struct heap *heap) {
+    struct open_value *value = heap->at[0].value;
     struct due last = heap->at[--heap->count];
     uint32_t at = 0;
     for (uint32_t child = 1; child < heap->count; child = 2 * at + 1) {
@@ -118,44 +137,130 @@ static uint64_t key_of(const struct database_view *database, uint32_t position) 
 
 /* --- fragments -------------------------------------------------------------------------------- */
 
-static size_t open_fragment(struct view *view, enum rdb_fragment_kind kind, struct rdb_order order,
-                            uint32_t count) {
-    struct rdb_fragment fragment = {.kind = kind, .order = order, .count = count};
+static size_t open_fragment(struct view *view, enum rdb_fragment_kind kind,
+                            struct rdb_order order) {
+    struct rdb_fragment fragment = {.kind = kind, .order = order};
     size_t at = view->piece.size;
     buffer_append(&view->piece, &fragment, sizeof(fragment));
     return at;
 }
 
-static void close_fragment(struct view *view, size_t at) {
-    uint64_t size = view->piece.size - at;
-    store_u64(view->piece.data + at + offsetof(struct rdb_fragment, size), size);
+static size_t open_now(struct view *view) {
+    return open_fragment(view, RDB_FRAGMENT_NOW, (struct rdb_order){0});
 }
 
-static size_t open_early(struct view *view, uint64_t key, uint64_t element) {
-    return open_fragment(view, RDB_FRAGMENT_EARLY, (struct rdb_order){key, element}, 0);
+static size_t open_early(struct view *view, uint64_t key, uint32_t element) {
+    return open_fragment(view, RDB_FRAGMENT_EARLY, (struct rdb_order){key, element, 0});
+}
+
+static void drop_held(struct view *view, uint32_t position) {
+    struct held *held = table_remove(view->held, position);
+    rdb_loans_clear(&held->loans);
+    if (held->is_kept) {
+        view->kept_bytes -= memory_usable_size(held->source);
+        memory_release((void *)(uintptr_t)held->source);
+    }
+    memory_release(held);
+}
+
+static void drop_all_held(struct view *view) {
+    while (table_size(view->held) > 0)
+        drop_held(view, table_size(view->held) - 1);
 }
 
 static void overflow(struct view *view) {
     view->figures.has_overflowed = true;
     view->figures.waiting_bytes = 0;
     buffer_clear(&view->piece);
+    drop_all_held(view);
 }
 
-static void close_early(struct view *view, size_t at) {
-    close_fragment(view, at);
-    view->figures.early_bytes += view->piece.size - at;
-    view->figures.waiting_bytes += view->piece.size - at;
+static void count_copy(struct view *view, uint64_t size) {
+    view->figures.early_bytes += size;
+    view->figures.waiting_bytes += size;
     view->is_reporting_copy = true;
-    growth_watch_note(&view->storages->meter.watch, view->piece.size - at);
+    growth_watch_note(&view->storages->meter.watch, size);
     view->is_reporting_copy = false;
     /* The caller still uses its table or its blocks, so they stay open. */
     if (UNLIKELY(view->figures.waiting_bytes > view->waiting_max)) overflow(view);
 }
 
-/* The next `count` were recorded early. */
-static void put_due(struct view *view, enum rdb_fragment_kind kind, struct rdb_order order,
-                    uint32_t count) {
-    close_fragment(view, open_fragment(view, kind, order, count));
+/* Drops the fragment if it is empty, unless it marks a place. */
+static void close_fragment(struct view *view, size_t at) {
+    struct rdb_fragment fragment;
+    memcpy(&fragment, view->piece.data + at, sizeof(fragment));
+    fragment.size = view->piece.size - at;
+    store_u64(view->piece.data + at + offsetof(struct rdb_fragment, size), fragment.size);
+    if (fragment.size == sizeof(fragment) && fragment.kind != RDB_FRAGMENT_DUE)
+        view->piece.size = at;
+    else if (!view->is_taking)
+        count_copy(view, fragment.size);
+}
+
+/* Everything before this element has been recorded, and what was early belongs here. */
+static void put_due(struct view *view, uint64_t key, uint32_t element) {
+    close_fragment(view,
+                   open_fragment(view, RDB_FRAGMENT_DUE, (struct rdb_order){key, element, 0}));
+}
+
+/* --- long elements ---------------------------------------------------------------------------- */
+
+static struct bytes held_key(const void *held) {
+    return bytes_of(&((const struct held *)held)->source, sizeof(void *));
+}
+
+static uint32_t find_held(const struct view *view, const void *source) {
+    if (LIKELY(table_size(view->held) == 0)) return TABLE_NONE;
+    return table_find(view->held, bytes_of(&source, sizeof(source)));
+}
+
+static bool has_loans(const struct view *view) {
+    return UNLIKELY(view->output->loans.first != NULL);
+}
+
+/* Closes a fragment that may have borrowed long strings from `source`. */
+static void close_holding(struct view *view, size_t at, const void *source) {
+    if (has_loans(view)) {
+        struct held *held = memory_allocate(sizeof(*held));
+        *held = (struct held){.source = source, .loans = view->output->loans};
+        memcpy(&held->fragment, view->piece.data + at, sizeof(held->fragment));
+        view->output->loans = (struct rdb_loans){0};
+        (void)table_add(view->held, held);
+    }
+    close_fragment(view, at);
+}
+
+static void copy_held_piece(struct view *view, uint32_t position) {
+    struct held *held = table_at(view->held, position);
+    held->fragment.order.piece++;
+    size_t at =
+        open_fragment(view, (enum rdb_fragment_kind)held->fragment.kind, held->fragment.order);
+    view->output->loans = held->loans;
+    (void)rdb_output_rest(view->output);
+    held->loans = view->output->loans;
+    view->output->loans = (struct rdb_loans){0};
+    if (held->loans.first == NULL) drop_held(view, position);
+    close_fragment(view, at);
+}
+
+/* The source is about to change. If too much is left of it, the view overflows. */
+static void finish_copy(struct view *view, const void *source) {
+    for (uint32_t position; (position = find_held(view, source)) != TABLE_NONE;)
+        copy_held_piece(view, position);
+}
+
+static void finish_element(struct value_view *of, const void *allocation) {
+    finish_copy(((struct open_value *)(void *)of)->owner, allocation);
+}
+
+static bool keeps_element(struct value_view *of, void *allocation) {
+    struct view *view = ((struct open_value *)(void *)of)->owner;
+    uint32_t position = find_held(view, allocation);
+    if (position == TABLE_NONE) return false;
+    ((struct held *)table_at(view->held, position))->is_kept = true;
+    view->kept_bytes += memory_usable_size(allocation);
+    view->storages->view_has_kept_data = true;
+    return true;
 }
 
 /* --- large values ----------------------------------------------------------------------------- */
@@ -166,15 +271,34 @@ static const struct table *elements_of(const struct view *view, const struct ite
     return class->elements == NULL ? NULL : class->elements(item_value(item));
 }
 
-static bool is_large(const struct view *view, const struct item *item) {
+/* Whether the value can be read in parts, and has more than `bytes` or, with `by_count`, many
+ * parts. */
+static bool exceeds(const struct view *view, const struct item *item, uint64_t bytes,
+                    bool by_count) {
     if (item_type_of(item) == ITEM_RECORD)
-        return !(item->flags & ITEM_INTEGER) && item_text(item).size > SMALL_BYTES;
+        return !(item->flags & ITEM_INTEGER) && item_text(item).size > bytes;
     const struct item_class *class = storages_class(view->storages, item_type_of(item));
     const struct table *elements = elements_of(view, item);
     if (class->view_blocks == NULL && elements == NULL) return false;
-    if (class->logical_size(item_value(item)) > SMALL_BYTES) return true;
+    if (class->logical_size(item_value(item)) > bytes) return true;
+    if (!by_count) return false;
     if (class->view_blocks != NULL) return class->effort(item_value(item)) > SMALL_BLOCKS;
     return table_size(elements) > SMALL_ELEMENTS;
+}
+
+/* At its turn. A value that is not large has no loans. */
+static bool is_large(const struct view *view, const struct item *item) {
+    return exceeds(view, item, RDB_LONG, true);
+}
+
+/* About, with the first page of a table's bits. */
+static uint64_t open_values_memory(const struct view *view) {
+    return view->value_count * (sizeof(struct open_value) + 4096);
+}
+
+/* Before its turn. A view stays in memory until then, whereas a copy can go to the disk. */
+static bool gets_view(const struct view *view, const struct item *item) {
+    return exceeds(view, item, SMALL_BYTES, open_values_memory(view) < view->waiting_max / 4);
 }
 
 /* memory() samples the elements of a table, and may miss the large ones. */
@@ -183,19 +307,15 @@ static uint64_t memory_of_value(const struct item_class *class, const void *valu
     return sampled > logical ? sampled : logical;
 }
 
-static void keep_value(struct value_view *value, uint64_t bytes) {
+static void keep_value(struct open_value *value, uint64_t bytes) {
     value->is_kept = true;
     value->kept_bytes = bytes;
     value->owner->kept_bytes += bytes;
     value->owner->storages->view_has_kept_data = true;
 }
 
-static uint64_t shell_bytes(const struct value_view *value) {
-    return sizeof(*value) + value->shell.capacity + value->tail.capacity;
-}
-
 /* An element by its position, as codecs count them, or a block. */
-static void put_element(const struct value_view *value, uint32_t position, const void *block) {
+static void put_element(const struct open_value *value, uint32_t position, const void *block) {
     if (value->text != NULL) {
         size_t from = (size_t)position * TEXT_CHUNK;
         rdb_put_text(value->owner->output,
@@ -212,25 +332,48 @@ static void put_element(const struct value_view *value, uint32_t position, const
 }
 
 static void keep_element(struct table_view *table, uint32_t position, const void *entry) {
-    (void)entry;
-    struct value_view *value = (struct value_view *)(void *)table;
+    struct open_value *value = (struct open_value *)(void *)table;
     if (value->owner->figures.has_overflowed) return;
-    size_t at = open_early(value->owner, value->key, 1 + (uint64_t)position);
+    size_t at = open_early(value->owner, value->key, ORDER_ELEMENTS + position);
     put_element(value, position, NULL);
-    close_early(value->owner, at);
+    close_holding(value->owner, at, entry);
 }
 
 static void keep_block(struct block_view *blocks, uint32_t place, const void *block) {
-    struct value_view *value = (struct value_view *)(void *)blocks;
+    struct open_value *value = (struct open_value *)(void *)blocks;
     if (value->owner->figures.has_overflowed) return;
-    size_t at = open_early(value->owner, value->key, 1 + (uint64_t)place);
+    size_t at = open_early(value->owner, value->key, ORDER_ELEMENTS + place);
     put_element(value, place, block);
-    close_early(value->owner, at);
+    close_holding(value->owner, at, block);
+}
+
+static uint32_t element_count(const struct open_value *value) {
+    return value->elements == NULL ? value->of.blocks.count : value->of.table.size;
+}
+
+static struct open_value *value_of_sections(struct rdb_sections *sections) {
+    return (struct open_value *)(void *)((char *)sections - offsetof(struct open_value, sections));
+}
+
+static void begin_section(struct rdb_sections *sections, uint32_t number) {
+    struct open_value *value = value_of_sections(sections);
+    value->section_at =
+        open_early(value->owner, value->key, ORDER_ELEMENTS + element_count(value) + number);
+}
+
+static void end_section(struct rdb_sections *sections) {
+    struct open_value *value = value_of_sections(sections);
+    struct view *view = value->owner;
+    rdb_output_drain(view->output);
+    if (view->figures.has_overflowed)
+        view->piece.size = value->section_at;
+    else
+        close_fragment(view, value->section_at);
 }
 
 /* --- large strings ---------------------------------------------------------------------------- */
 
-static void open_text(struct value_view *value, const struct item *item) {
+static void open_text(struct open_value *value, const struct item *item) {
     struct view *view = value->owner;
     struct bytes text = item_text(item);
     rdb_begin_text(view->output, text.size, item->flags & ITEM_RAW);
@@ -243,20 +386,20 @@ static void open_text(struct value_view *value, const struct item *item) {
     buffer_append(&view->texts, &value, sizeof(value));
 }
 
-static void close_text(struct value_view *value) {
+static void close_text(struct open_value *value) {
     struct buffer *texts = &value->owner->texts;
-    struct value_view **at = (struct value_view **)(void *)texts->data;
+    struct open_value **at = (struct open_value **)(void *)texts->data;
     while (*at != value)
         at++;
     texts->size -= sizeof(value);
-    *at = *(struct value_view **)(void *)(texts->data + texts->size);
+    *at = *(struct open_value **)(void *)(texts->data + texts->size);
     block_view_close(&value->of.blocks);
     if (value->is_kept)
         storages_release_text(value->owner->storages, value->text, value->text_size);
 }
 
-static struct value_view *viewed_text(const struct view *view, const char *text) {
-    struct value_view **texts = (struct value_view **)(void *)view->texts.data;
+static struct open_value *viewed_text(const struct view *view, const char *text) {
+    struct open_value **texts = (struct open_value **)(void *)view->texts.data;
     for (size_t i = 0; i < view->texts.size / sizeof(*texts); i++)
         if (texts[i]->text == text) return texts[i];
     return NULL;
@@ -264,7 +407,7 @@ static struct value_view *viewed_text(const struct view *view, const char *text)
 
 static void view_keep_text(struct view *view, struct item *item) {
     if (item_type_of(item) != ITEM_RECORD || item->flags & ITEM_INTEGER) return;
-    struct value_view *value = viewed_text(view, item_text(item).data);
+    struct open_value *value = viewed_text(view, item_text(item).data);
     if (value == NULL) return;
     const char *text = item_give_text(item);
     CHECK(text != NULL);
@@ -272,7 +415,7 @@ static void view_keep_text(struct view *view, struct item *item) {
 }
 
 static void view_move_text(struct view *view, const char *from, char *to) {
-    struct value_view *value = viewed_text(view, from);
+    struct open_value *value = viewed_text(view, from);
     if (value == NULL) return;
     struct block_view *chunks = &value->of.blocks;
     value->text = to;
@@ -281,7 +424,7 @@ static void view_move_text(struct view *view, const char *from, char *to) {
 }
 
 static void view_touch_text(struct view *view, const char *text, size_t offset, size_t size) {
-    struct value_view *value = viewed_text(view, text);
+    struct open_value *value = viewed_text(view, text);
     if (value == NULL || size == 0) return;
     struct block_view *chunks = &value->of.blocks;
     for (size_t i = offset / TEXT_CHUNK; i <= (offset + size - 1) / TEXT_CHUNK; i++) {
@@ -293,33 +436,18 @@ static void view_touch_text(struct view *view, const char *text, size_t offset, 
 
 /* --- opening and closing ---------------------------------------------------------------------- */
 
-static struct value_view *open_value(struct view *view, uint64_t key, const struct item *item) {
-    struct value_view *value = memory_allocate_zeroed(sizeof(*value));
-    value->owner = view;
-    if (item_type_of(item) == ITEM_RECORD) {
-        value->key = key;
-        view->output->out = &value->shell;
-        rdb_put_key(view->storages, view->output, item);
-        open_text(value, item);
-        view->output->out = &view->piece;
-        view->shell_bytes += shell_bytes(value);
-        return value;
-    }
+static void put_key(struct view *view, uint64_t key, const struct item *item) {
+    if (LIKELY(key != view->named_key)) rdb_put_key(view->storages, view->output, item);
+}
+
+static void open_elements(struct open_value *value, const struct item *item) {
+    struct view *view = value->owner;
     value->class = storages_class(view->storages, item_type_of(item));
     value->value = item_value(item);
-    value->key = key;
-    view->output->out = &value->shell;
-    rdb_put_key(view->storages, view->output, item);
-    const struct rdb_codec *codec = rdb_codec_of(view->storages, item_type_of(item));
     struct rdb_walk head = {0};
-    (void)codec->write(view->output, value->value, &head);
+    (void)rdb_codec_of(view->storages, value->class->type)
+        ->write(view->output, value->value, &head);
     value->map = head.map;
-    view->output->out = &value->tail;
-    struct rdb_walk walk = {.at = codec->behind_blocks};
-    while (walk.at != 0 && !codec->write(view->output, value->value, &walk))
-        continue;
-    view->output->out = &view->piece;
-    view->shell_bytes += shell_bytes(value);
     if (value->class->view_blocks != NULL) {
         value->of.blocks.keep = keep_block;
         value->class->view_blocks(value->value, &value->of.blocks);
@@ -328,10 +456,41 @@ static struct value_view *open_value(struct view *view, uint64_t key, const stru
         value->of.table.keep = keep_element;
         table_view_open(value->elements, &value->of.table);
     }
+}
+
+static void open_rest(struct open_value *value) {
+    const struct rdb_codec *codec = rdb_codec_of(value->owner->storages, value->class->type);
+    value->sections = (struct rdb_sections){value->owner->output, begin_section, end_section};
+    if (codec->view_sections != NULL) {
+        value->rest = codec->view_sections(value->value, &value->sections);
+        return;
+    }
+    begin_section(&value->sections, 0);
+    struct rdb_walk walk = {.at = codec->behind_blocks};
+    while (walk.at != 0 && !codec->write(value->owner->output, value->value, &walk))
+        continue;
+    end_section(&value->sections);
+}
+
+/* Records the key and the head of the value early, and what follows its elements. */
+static struct open_value *open_value(struct view *view, uint64_t key, const struct item *item) {
+    struct open_value *value = memory_allocate(sizeof(*value));
+    *value = (struct open_value){
+        .of = {.keeps = keeps_element, .finish_copy = finish_element}, .owner = view, .key = key};
+    view->value_count++;
+    size_t at = open_early(view, key, ORDER_KEY);
+    put_key(view, key, item);
+    if (item_type_of(item) == ITEM_RECORD)
+        open_text(value, item);
+    else
+        open_elements(value, item);
+    close_holding(view, at, item);
+    if (value->text == NULL) open_rest(value);
     return value;
 }
 
-static void close_value(struct value_view *value) {
+static void close_value(struct open_value *value) {
+    if (value->rest != NULL) value->rest->close(value->rest);
     if (value->text != NULL)
         close_text(value);
     else if (value->elements == NULL)
@@ -343,91 +502,102 @@ static void close_value(struct value_view *value) {
         storages_add_garbage(value->owner->storages, &garbage);
     }
     value->owner->kept_bytes -= value->kept_bytes;
-    value->owner->shell_bytes -= shell_bytes(value);
-    buffer_clear(&value->shell);
-    buffer_clear(&value->tail);
+    value->owner->value_count--;
     memory_release(value);
 }
 
-static void put_recorded(struct view *view, const struct buffer *parts) {
-    size_t at = open_fragment(view, RDB_FRAGMENT_NOW, (struct rdb_order){0}, 0);
-    buffer_append_bytes(&view->piece, buffer_bytes(parts));
-    close_fragment(view, at);
-}
-
-static void begin_value(struct view *view, struct value_view *value) {
-    put_recorded(view, &value->shell);
+static void begin_value(struct view *view, struct open_value *value) {
+    put_due(view, value->key, ORDER_ELEMENTS);
     view->present = value;
 }
 
-static void end_value(struct view *view) {
-    put_recorded(view, &view->present->tail);
-    close_value(view->present);
-    view->present = NULL;
-}
-
-static bool is_early(const struct value_view *value, uint32_t position) {
+static bool is_early(const struct open_value *value, uint32_t position) {
     return value->elements == NULL ? value->of.blocks.blocks[position] == NULL
                                    : table_view_is_early(&value->of.table, position);
 }
 
 /* How many elements from the next one on were recorded early. */
-static uint32_t early_run(const struct value_view *value, uint32_t next, uint32_t size) {
+static uint32_t early_run(const struct open_value *value, uint32_t next, uint32_t size) {
     uint32_t run = 0;
     while (next + run < size && is_early(value, next + run))
         run++;
     return run;
 }
 
-/* True when the value has been read. */
-static bool take_elements(struct view *view, size_t until) {
-    struct value_view *value = view->present;
+/* Up to the next element that is early or long. */
+static void take_elements(struct view *view, uint32_t *next, size_t until) {
+    struct open_value *value = view->present;
     bool has_blocks = value->elements == NULL;
-    uint32_t size = has_blocks ? value->of.blocks.count : value->of.table.size;
-    uint32_t *next = has_blocks ? &value->of.blocks.next : &value->of.table.next;
-    while (*next < size && view->piece.size < until) {
-        uint32_t run = early_run(value, *next, size);
-        if (run > 0) {
-            put_due(view, RDB_FRAGMENT_ELEMENTS, (struct rdb_order){value->key, 1ull + *next}, run);
-            *next += run;
-            continue;
-        }
-        size_t at = open_fragment(view, RDB_FRAGMENT_NOW, (struct rdb_order){0}, 0);
-        do
-            put_element(value, *next, has_blocks ? value->of.blocks.blocks[*next] : NULL);
-        while (++*next < size && view->piece.size < until && !is_early(value, *next));
-        close_fragment(view, at);
+    uint32_t size = element_count(value), run = early_run(value, *next, size);
+    if (run > 0) {
+        *next += run;
+        put_due(view, value->key, ORDER_ELEMENTS + *next);
+        return;
     }
-    return *next == size;
+    size_t at = open_now(view);
+    do
+        put_element(value, *next, has_blocks ? value->of.blocks.blocks[*next] : NULL);
+    while (++*next < size && view->piece.size < until && !is_early(value, *next) &&
+           !has_loans(view));
+    close_holding(view, at,
+                  has_blocks ? value->of.blocks.blocks[*next - 1]
+                             : table_at(value->elements, *next - 1));
+}
+
+static void take_value(struct view *view, size_t until) {
+    struct open_value *value = view->present;
+    uint32_t *next = value->elements == NULL ? &value->of.blocks.next : &value->of.table.next;
+    if (*next < element_count(value)) {
+        take_elements(view, next, until);
+        return;
+    }
+    uint32_t done = 0;
+    while (value->rest != NULL && value->rest->next(value->rest, &done)) {
+        if (view->piece.size < until) continue;
+        put_due(view, value->key, ORDER_ELEMENTS + *next + done);
+        return;
+    }
+    put_due(view, value->key + 1, ORDER_FORMS);
+    close_value(value);
+    view->present = NULL;
 }
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
-static void put_item(struct view *view, const struct item *item) {
+static void put_item(struct view *view, uint64_t key, const struct item *item) {
     const struct rdb_codec *codec = rdb_codec_of(view->storages, item_type_of(item));
     const void *value = rdb_value_of(item);
     struct rdb_walk walk = {0};
-    rdb_put_key(view->storages, view->output, item);
+    put_key(view, key, item);
     while (!codec->write(view->output, value, &walk))
         continue;
+}
+
+static void keep_form(struct view *view, uint64_t key, char letter) {
+    uint32_t distance = (uint32_t)(key % RDB_FORMS_KEYS);
+    size_t at = open_fragment(view, RDB_FRAGMENT_EARLY,
+                              (struct rdb_order){key - distance, ORDER_FORMS, distance});
+    rdb_add_form(view->output, letter, distance);
+    close_fragment(view, at);
 }
 
 static void keep_item(struct table_view *table, uint32_t position, const void *entry) {
     struct database_view *database = (struct database_view *)(void *)table;
     struct view *view = database->owner;
-    if (view->figures.has_overflowed) return;
     uint64_t key = key_of(database, position);
     char letter = rdb_form_letter(entry);
     bool is_told = database->db == view->db && position < view->forms_next;
-    if (letter != 0 && !is_told)
-        heap_push(&view->forms, (struct due){key, (void *)(uintptr_t)letter});
-    if (is_large(view, entry)) {
+    if (letter != 0 && !is_told && !view->figures.has_overflowed) keep_form(view, key, letter);
+    finish_copy(view, entry); /* of its name */
+    if (view->figures.has_overflowed) return;
+    if (gets_view(view, entry)) {
         heap_push(&view->values, (struct due){key, open_value(view, key, entry)});
-        return;
+    } else {
+        size_t at = open_early(view, key, ORDER_KEY);
+        put_item(view, key, entry);
+        close_holding(view, at, entry);
     }
-    size_t at = open_early(view, key, 0);
-    put_item(view, entry);
-    close_early(view, at);
+    finish_copy(view, entry);
 }
 
 static void close_database(struct database_view *database) {
@@ -442,19 +612,15 @@ static void put_forms(struct view *view, const struct database_view *database) {
     const struct table_view *table = &database->table;
     uint32_t from = table->next, left = table->size - from;
     uint32_t count = left < RDB_FORMS_KEYS ? left : RDB_FORMS_KEYS;
-    struct buffer forms = {0};
+    put_due(view, key_of(database, from), ORDER_KEY);
+    size_t at = open_now(view);
     for (uint32_t i = 0; i < count; i++)
         if (!table_view_is_early(table, from + i)) prefetch_line(table_at(database->of, from + i));
-    for (uint32_t i = 0; i < count; i++) {
-        char letter = 0;
+    for (uint32_t i = 0; i < count; i++)
         if (!table_view_is_early(table, from + i))
-            letter = rdb_form_letter(table_at(database->of, from + i));
-        else if (heap_has(&view->forms, key_of(database, from + i)))
-            letter = (char)(uintptr_t)heap_pop(&view->forms);
-        rdb_add_form(&forms, letter, i);
-    }
-    rdb_put_forms(view->output, &forms);
-    buffer_clear(&forms);
+            rdb_add_form(view->output, rdb_form_letter(table_at(database->of, from + i)), i);
+    rdb_put_forms(view->output);
+    close_fragment(view, at);
     view->forms_next = from + count;
 }
 
@@ -476,21 +642,27 @@ static void prefetch(const struct database_view *database, uint32_t position) {
     prefetch_line(ahead + 64);
 }
 
+/* Such a name is read before the key counts as read, so that a change of the key is still told. */
+static bool has_long_name(const struct view *view, uint64_t key, const struct item *item) {
+    return UNLIKELY(item_key_span(item).size > RDB_LONG) && key != view->named_key;
+}
+
 /* Up to the next that is early or large, which is for the caller. */
 static void take_small_keys(struct view *view, struct database_view *database, size_t until) {
     enum { AHEAD = 16 };
     struct table_view *table = &database->table;
-    size_t at = open_fragment(view, RDB_FRAGMENT_NOW, (struct rdb_order){0}, 0);
-    if (table->next == view->forms_next) put_forms(view, database);
+    size_t at = open_now(view);
     for (bool is_first = true; table->next < view->forms_next; is_first = false) {
         if ((!is_first && view->piece.size >= until) || table_view_is_early(table, table->next))
             break;
         const struct item *item = table_at(database->of, table->next);
-        if (is_large(view, item)) break;
+        uint64_t key = key_of(database, table->next);
+        if (is_large(view, item) || has_long_name(view, key, item)) break;
         prefetch(database, table->next + AHEAD);
-        put_item(view, item);
+        put_item(view, key, item);
         table->next++;
     }
+    CHECK(!has_loans(view));
     close_fragment(view, at);
 }
 
@@ -498,17 +670,22 @@ static void take_keys(struct view *view, struct database_view *database, size_t 
     struct table_view *table = &database->table;
     uint32_t before = table->next;
     uint64_t key = key_of(database, before);
-    bool has_form = before < view->forms_next; /* else forms come first */
-    bool is_early = has_form && table_view_is_early(table, before);
-    if (is_early && heap_has(&view->values, key)) {
+    if (before == view->forms_next) put_forms(view, database);
+    const struct item *item =
+        table_view_is_early(table, before) ? NULL : table_at(database->of, before);
+    if (item == NULL && heap_has(&view->values, key)) {
         table->next++;
         begin_value(view, heap_pop(&view->values));
-    } else if (is_early) {
-        uint32_t run = early_keys(view, database);
-        put_due(view, RDB_FRAGMENT_KEYS, (struct rdb_order){key, 0}, run);
-        table->next += run;
-    } else if (has_form && is_large(view, table_at(database->of, before))) {
-        begin_value(view, open_value(view, key, table_at(database->of, before)));
+    } else if (item == NULL) {
+        table->next += early_keys(view, database);
+        put_due(view, key_of(database, table->next), ORDER_FORMS);
+    } else if (has_long_name(view, key, item)) {
+        size_t at = open_now(view);
+        put_key(view, key, item);
+        close_holding(view, at, item);
+        view->named_key = key;
+    } else if (is_large(view, item)) {
+        begin_value(view, open_value(view, key, item));
         table->next++;
     } else {
         take_small_keys(view, database, until);
@@ -517,7 +694,7 @@ static void take_keys(struct view *view, struct database_view *database, size_t 
 }
 
 static void begin_database(struct view *view, const struct database_view *database) {
-    size_t at = open_fragment(view, RDB_FRAGMENT_NOW, (struct rdb_order){0}, 0);
+    size_t at = open_now(view);
     rdb_put_database(view->output, database->db, database->table.size, database->with_deadline);
     close_fragment(view, at);
     view->db_has_begun = true;
@@ -538,7 +715,7 @@ static void take_databases(struct view *view, size_t until) {
 }
 
 static void take_end(struct view *view) {
-    size_t at = open_fragment(view, RDB_FRAGMENT_NOW, (struct rdb_order){0}, 0);
+    size_t at = open_now(view);
     rdb_put_end(view->output, view->tail);
     close_fragment(view, at);
     view->has_ended = true;
@@ -546,22 +723,40 @@ static void take_end(struct view *view) {
 
 /* --- the view --------------------------------------------------------------------------------- */
 
-static void put_head(struct view *view, const struct rdb_write_options *options) {
-    struct rdb_head *head = rdb_head_create(view->storages, options);
-    size_t at = open_fragment(view, RDB_FRAGMENT_NOW, (struct rdb_order){0}, 0);
-    while (rdb_head_next(head, view->output))
-        continue;
-    close_fragment(view, at);
-    rdb_head_destroy(head);
+/* Nothing else can be held before the head is complete. */
+static void take_head(struct view *view) {
+    if (table_size(view->held) > 0) {
+        copy_held_piece(view, 0);
+        return;
+    }
+    size_t at = open_now(view);
+    bool has_more = rdb_head_next(view->head, view->output);
+    close_holding(view, at, view->head);
+    if (has_more) return;
+    rdb_head_destroy(view->head);
+    view->head = NULL;
+}
+
+/* The options are only lent to view_begin(), so their fields are copied at once. */
+static void begin_head(struct view *view, const struct rdb_write_options *options) {
+    view->head = rdb_head_create(view->storages, options);
+    view->is_taking = true;
+    for (uint32_t step = 0; step <= options->pair_count; step++) {
+        take_head(view);
+        finish_copy(view, view->head);
+    }
+    while (view->head != NULL && view->piece.size < HEAD_AT_ONCE)
+        take_head(view);
+    view->is_taking = false;
 }
 
 static bool view_keeps_value(const struct item_class *class, void *value) {
-    struct value_view *viewed = NULL;
+    struct open_value *viewed = NULL;
     const struct table *elements = class->elements == NULL ? NULL : class->elements(value);
     if (elements != NULL)
-        viewed = (struct value_view *)(void *)table_view_of(elements);
+        viewed = (struct open_value *)(void *)table_view_of(elements);
     else if (class->viewed_blocks != NULL)
-        viewed = (struct value_view *)(void *)class->viewed_blocks(value);
+        viewed = (struct open_value *)(void *)class->viewed_blocks(value);
     if (viewed == NULL) return false;
     keep_value(viewed, memory_of_value(class, value));
     return true;
@@ -598,7 +793,9 @@ struct view *view_begin(struct storages *storages, const struct rdb_write_option
     view->output->out = &view->piece;
     view->output->offset_ms = storages->offset_ms;
     view->tail = rdb_tail(storages);
-    put_head(view, options);
+    view->named_key = no_key;
+    view->held = table_create(held_key, storages->hash_seed);
+    begin_head(view, options);
     view->database_count = storages_database_count(storages);
     view->databases = memory_allocate(view->database_count * sizeof(*view->databases));
     for (unsigned db = 0; db < view->database_count; db++) {
@@ -616,8 +813,19 @@ struct view *view_begin(struct storages *storages, const struct rdb_write_option
     return view;
 }
 
+static bool reads_head(const struct view *view) {
+    return view->head != NULL && !view_is_lost(view);
+}
+
+void view_finish_head(struct storages *storages) {
+    struct view *view = storages->view;
+    while (view != NULL && reads_head(view))
+        take_head(view);
+}
+
 void view_lose(struct view *view) {
     if (view == NULL || view->storages == NULL) return;
+    drop_all_held(view);
     if (view->present != NULL) close_value(view->present);
     while (view->values.count > 0)
         close_value(heap_pop(&view->values));
@@ -649,7 +857,8 @@ void view_end(struct view *view) {
     view_lose(view);
     memory_release(view->databases);
     memory_release(view->values.at);
-    memory_release(view->forms.at);
+    table_destroy(view->held);
+    rdb_head_destroy(view->head);
     buffer_clear(&view->texts);
     buffer_clear(&view->piece);
     rdb_output_destroy(view->output);
@@ -659,15 +868,21 @@ void view_end(struct view *view) {
 bool view_take(struct view *view, size_t bytes_max, struct buffer *piece) {
     CHECK(!view_is_lost(view));
     size_t until = view->piece.size + bytes_max;
+    view->is_taking = true;
     while (!view->has_ended && view->piece.size < until) {
-        if (view->present != NULL) {
-            if (take_elements(view, until)) end_value(view);
+        if (table_size(view->held) > 0) {
+            copy_held_piece(view, table_size(view->held) - 1);
+        } else if (view->head != NULL) {
+            take_head(view);
+        } else if (view->present != NULL) {
+            take_value(view, until);
         } else if (view->db < view->database_count) {
             take_databases(view, until);
         } else {
             take_end(view);
         }
     }
+    view->is_taking = false;
     struct buffer taken = view->piece;
     view->piece = *piece;
     view->piece.size = 0;
@@ -678,6 +893,7 @@ bool view_take(struct view *view, size_t bytes_max, struct buffer *piece) {
 
 struct view_figures view_figures(const struct view *view) {
     struct view_figures figures = view->figures;
+    figures.reads_head = reads_head(view);
     for (unsigned db = 0; db < view->database_count; db++)
         if (view->databases[db].of != NULL && view->databases[db].is_kept)
             figures.kept_keys += view->databases[db].table.size;
@@ -702,7 +918,8 @@ static bool measure_flushed(struct database_view *database, uint32_t *budget) {
 struct view_memory view_measure_memory(struct storages *storages) {
     struct view *view = storages->view;
     if (view == NULL) return (struct view_memory){0};
-    struct view_memory memory = {view->piece.capacity + view->shell_bytes, view->kept_bytes, false};
+    struct view_memory memory = {view->piece.capacity + open_values_memory(view), view->kept_bytes,
+                                 false};
     uint32_t budget = 8192; /* less than a millisecond */
     for (unsigned db = 0; db < view->database_count; db++) {
         struct database_view *database = &view->databases[db];

@@ -8,7 +8,7 @@
  * Large values have views of their own, so that their first change copies no more than the part
  * that changes. A command does nothing for all this: keyspace_find() tells of the keys that it may
  * change. But who changes a part of a large value in place has to say so first: table_touch(),
- * block_touch(). */
+ * block_touch(). Long elements are copied in pieces, and kept until then (value_view.h). */
 #pragma once
 
 #include "base/buffer.h"
@@ -19,6 +19,9 @@ struct view;
 
 /* One at a time, not inside an atomic unit. The options are copied into the first piece. */
 struct view *view_begin(struct storages *storages, const struct rdb_write_options *options);
+/* The state outside the keys has no copy-on-write. If it is large, view_begin() leaves most of it
+ * to view_take(). Call this before it can change: the open view, if any, then copies the rest. */
+void view_finish_head(struct storages *storages);
 /* Ends it, at any time. NULL is allowed. */
 void view_end(struct view *view);
 
@@ -31,6 +34,7 @@ struct view_figures {
     uint64_t early_bytes; /* so far */
     size_t waiting_bytes; /* early ones that were not taken yet */
     uint64_t kept_keys;   /* flushed, and still held for the view */
+    bool reads_head;      /* view_finish_head() would copy more */
     bool has_overflowed;  /* view_limit_copies() or view_release_deleted() */
 };
 struct view_figures view_figures(const struct view *view);
@@ -38,7 +42,7 @@ struct view_figures view_figures(const struct view *view);
 /* What the open view of these storages holds besides the state; all 0 without one. Bytes. */
 struct view_memory {
     uint64_t copied; /* recorded and not taken yet */
-    uint64_t kept;   /* deleted values and flushed databases that it has yet to read */
+    uint64_t kept;   /* deleted values, elements and flushed databases that it has yet to read */
     bool is_partial; /* `kept` lacks some flushed keys: each call measures a few thousand more */
 };
 struct view_memory view_measure_memory(struct storages *storages);

@@ -11,6 +11,7 @@
 #include "base/prefetch.h"
 #include "base/table.h"
 #include "storages/keyspace/costs.h"
+#include "storages/structures/value_view.h"
 
 struct sorted_set {
     struct packed *packed;   /* NULL once it is large */
@@ -295,7 +296,7 @@ static void remove_at(struct sorted_set *set, uint32_t position, bool leave_hole
         table_remove_leaving_hole(set->table, position);
     else
         table_remove(set->table, position);
-    memory_release(member);
+    table_release_entry(set->table, member);
 }
 
 bool sorted_set_remove(struct sorted_set *set, struct bytes member, bool leave_hole) {

@@ -9,7 +9,8 @@
 enum { NODE_BYTES = 1024, FIRST_RECORDS = 1, HEIGHT_MAX = 16 };
 
 struct id_node {
-    uint32_t count, capacity;
+    uint16_t count, capacity;
+    uint32_t place;                  /* id_leaf_place() */
     struct id_node *previous, *next; /* of leaves: the neighbours */
     uint64_t records[];
 };
@@ -39,7 +40,7 @@ static struct child *child_at(const struct id_node *node, uint32_t index) {
 
 static struct id_node *node_create(uint32_t record_size, uint32_t capacity) {
     struct id_node *node = memory_allocate(sizeof(*node) + (size_t)record_size * capacity);
-    *node = (struct id_node){.capacity = capacity};
+    *node = (struct id_node){.capacity = (uint16_t)capacity};
     return node;
 }
 
@@ -130,8 +131,8 @@ static void move_records(struct id_node *target, struct id_node *source, uint32_
     CHECK(target->count + count <= target->capacity);
     memcpy(record_at(target, record_size, target->count), record_at(source, record_size, from),
            (size_t)record_size * count);
-    target->count += count;
-    source->count = from;
+    target->count = (uint16_t)(target->count + count);
+    source->count = (uint16_t)from;
 }
 
 /* A place for a record at `at` in the node, which has room. */
@@ -147,7 +148,7 @@ static void *open_place(struct id_node *node, uint32_t record_size, uint32_t at)
 static struct id_node *split(struct id_node *node, uint32_t record_size, uint32_t at) {
     struct id_node *right = node_create(record_size, node->capacity);
     bool at_end = node->next == NULL && at == node->count;
-    move_records(right, node, record_size, at_end ? node->count : node->count / 2);
+    move_records(right, node, record_size, at_end ? node->count : node->count / 2u);
     right->previous = node;
     right->next = node->next;
     if (right->next != NULL) right->next->previous = right;
@@ -175,9 +176,9 @@ static void grow_root(struct id_tree *tree) {
     if (tree->root == NULL) tree->root = node_create(tree->record_size, FIRST_RECORDS);
     struct id_node *root = tree->root;
     if (tree->height > 0 || root->count < root->capacity || root->capacity == full) return;
-    uint32_t capacity = root->capacity * 2 < full ? root->capacity * 2 : full;
+    uint32_t capacity = root->capacity * 2u < full ? root->capacity * 2u : full;
     tree->root = memory_resize(root, sizeof(*root) + (size_t)tree->record_size * capacity);
-    tree->root->capacity = capacity;
+    tree->root->capacity = (uint16_t)capacity;
 }
 
 static uint32_t record_size_at(const struct id_tree *tree, uint32_t level) {
@@ -312,6 +313,28 @@ bool id_tree_clear_some(struct id_tree *tree, uint64_t *budget) {
 void id_tree_clear(struct id_tree *tree) {
     uint64_t budget = UINT64_MAX;
     (void)id_tree_clear_some(tree, &budget);
+}
+
+/* --- leaves ----------------------------------------------------------------------------------- */
+
+struct id_cursor id_leaf_next(struct id_cursor leaf) {
+    return (struct id_cursor){leaf.leaf->next, 0, leaf.record_size};
+}
+
+uint32_t *id_leaf_place(struct id_cursor leaf) {
+    return &((struct id_node *)(uintptr_t)leaf.leaf)->place;
+}
+
+uint32_t id_tree_affected_leaves(const struct id_tree *tree, struct stream_id id,
+                                 struct id_cursor leaves[static 3]) {
+    if (tree->size == 0) return 0;
+    const struct id_node *leaf = leaf_for(tree, id);
+    const struct id_node *nodes[] = {leaf, leaf->previous, leaf->next};
+    bool may_join = leaf->count <= leaf->capacity / 4;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < (may_join ? 3 : 1); i++)
+        if (nodes[i] != NULL) leaves[count++] = (struct id_cursor){nodes[i], 0, tree->record_size};
+    return count;
 }
 
 /* --- memory and invariants --------------------------------------------------------------------

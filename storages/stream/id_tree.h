@@ -72,5 +72,15 @@ void *id_cursor_record(struct id_cursor cursor); /* NULL beyond either end */
 void id_cursor_next(struct id_cursor *cursor);
 void id_cursor_previous(struct id_cursor *cursor);
 
+/* --- leaves, for an open snapshot: a leaf is given by a cursor at its first record -------------
+ */
+
+struct id_cursor id_leaf_next(struct id_cursor leaf);
+/* A number for the owner's use. It is 0 in a new leaf. */
+uint32_t *id_leaf_place(struct id_cursor leaf);
+/* The leaves that adding, changing or removing a record with this ID can alter; their number. */
+uint32_t id_tree_affected_leaves(const struct id_tree *tree, struct stream_id id,
+                                 struct id_cursor leaves[static 3]);
+
 size_t id_tree_memory(const struct id_tree *tree); /* allocated bytes: node-local */
 void id_tree_check(const struct id_tree *tree);    /* Walks everything: in tests. */

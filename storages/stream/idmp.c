@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/table.h"
+#include "storages/stream/stream_view.h"
 #include "storages/structures/settings.h"
 
 /* Logical sizes in bytes (keyspace.h), without names. */
@@ -60,6 +61,7 @@ static void unlink_producer(struct idmp *idmp, const struct idmp_producer *produ
 /* The producer goes with its last record. Returns whether it still exists. */
 static bool remove_oldest(struct idmp *idmp, struct idmp_producer *producer) {
     struct idmp_record *record = producer->oldest;
+    idmp_touch(idmp, producer);
     (void)table_remove(idmp->records, table_find(idmp->records, record_key(record)));
     idmp->records_size -= RECORD_BYTES + record->iid_size;
     producer->oldest = record->next;
@@ -130,6 +132,7 @@ struct idmp_producer *idmp_open_producer(struct idmp *idmp, struct bytes name) {
     }
     struct idmp_producer *producer = table_get(idmp->producers, name);
     if (producer != NULL) {
+        idmp_touch(idmp, producer);
         unlink_producer(idmp, producer);
     } else {
         producer = memory_allocate(sizeof(*producer) + name.size);

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "storages/stream/id_tree.h"
 
+struct stream_view;
 struct table;
 
 struct idmp_config {
@@ -32,6 +33,7 @@ struct idmp_producer {
     struct idmp_producer *previous, *next;
     struct idmp_record *oldest, *newest;
     uint32_t count; /* of its records; at least 1 */
+    uint32_t place; /* stream_view.h */
     uint32_t name_size;
     char name[];
 };
@@ -42,7 +44,8 @@ struct idmp {
     struct idmp_producer *first, *last;
     struct table *producers, *records; /* NULL until the first record */
     uint64_t hash_seed;
-    uint64_t records_size; /* logical size of producers and records, bytes */
+    uint64_t records_size;    /* logical size of producers and records, bytes */
+    struct stream_view *view; /* NULL: no snapshot is reading the producers */
 };
 
 struct idmp_key {

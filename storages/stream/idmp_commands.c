@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream_commands.h"
+#include "storages/stream/stream_view.h"
 
 /* --- records ---------------------------------------------------------------------------------- */
 
@@ -148,6 +149,7 @@ static void reconfigure(struct storages *storages, struct stream *stream,
                         struct idmp_config config) {
     struct stream *rest = stream_create();
     rest->idmp = open_idmp(storages, stream);
+    idmp_touch_all(rest->idmp);
     stream->idmp = idmp_create(config, storages_hash_seed(storages));
     stream->idmp->added = rest->idmp->added;
     stream->idmp->duplicates = rest->idmp->duplicates;

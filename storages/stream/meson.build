@@ -5,6 +5,7 @@ storages_sources += files(
   'idmp_commands.c',
   'rdb_stream.c',
   'rdb_stream_extras.c',
+  'rdb_stream_groups.c',
   'stream.c',
   'stream_ack_commands.c',
   'stream_arguments.c',

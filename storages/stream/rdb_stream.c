@@ -8,16 +8,15 @@
  *
  * Files are always written as RDB_STREAM_2, with the rest in AUX fields (rdb_stream_extras.h).
  */
-#include "base/hash.h"
 #include "storages/keyspace/state.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/rdb/rdb_text.h"
 #include "storages/stream/rdb_stream_extras.h"
+#include "storages/stream/rdb_stream_groups.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
 #include "storages/stream/stream_groups.h"
-
-enum { ID_SIZE = 16, PENDING_AT_ONCE = 256 };
 
 static enum rdb_type form_of(const void *stream) {
     (void)stream;
@@ -44,237 +43,40 @@ static bool downgrade(struct rdb_downgrade *conversion, const void *stream) {
 /* --- writing ---------------------------------------------------------------------------------- */
 
 /* Where the writer is: walk->at. */
-enum part {
-    BEGINNING,
-    BLOCKS,
-    END_OF_BLOCKS,
-    GROUP,
-    PENDING,
-    CONSUMERS,
-    CONSUMER,
-    CONSUMER_PENDING
-};
+enum { BEGINNING, BLOCKS };
 
-static void mix_id(struct rdb_output *output, struct stream_id id) {
-    rdb_mix(output, id.ms);
-    rdb_mix(output, id.sequence);
-}
-
-static void put_id(struct rdb_output *output, struct stream_id id) {
-    rdb_put_length(output, id.ms);
-    rdb_put_length(output, id.sequence);
-    mix_id(output, id);
-}
-
-static void encode_id(char at[static ID_SIZE], struct stream_id id) {
-    store_u64(at, __builtin_bswap64(id.ms));
-    store_u64(at + 8, __builtin_bswap64(id.sequence));
-}
-
-static void put_raw_id(struct rdb_output *output, struct stream_id id) {
-    char text[ID_SIZE];
-    encode_id(text, id);
-    rdb_put_raw(output, text, sizeof(text));
-    mix_id(output, id);
-}
-
-static void put_count(struct rdb_output *output, uint64_t count) {
-    rdb_put_length(output, count);
-    rdb_mix(output, count);
-}
-
-/* In wall time, for Redis; of the digest it is log time. */
-static void put_moment(struct rdb_output *output, int64_t log_ms, uint64_t wall_ms) {
-    rdb_put_raw(output, &wall_ms, sizeof(wall_ms));
-    rdb_mix(output, (uint64_t)log_ms);
+static bool long_block_step(struct rdb_output *output, struct bytes block, void *saver) {
+    output->scratch.size = 0;
+    bool is_last = stream_block_save((const void *)block.data, saver, &output->scratch, RDB_PIECE);
+    rdb_put_text(output, buffer_bytes(&output->scratch));
+    return is_last;
 }
 
 static void put_block(struct rdb_output *output, const void *value) {
     const struct stream_block *block = value;
-    char first[ID_SIZE];
-    encode_id(first, stream_block_first(block));
+    char first[STREAM_RAW_ID_SIZE];
+    stream_encode_id(first, stream_block_first(block));
     rdb_put_blob(output, bytes_of(first, sizeof(first)));
-    output->scratch.size = 0;
-    stream_block_save(block, &output->scratch);
-    rdb_put_blob(output, buffer_bytes(&output->scratch));
     rdb_mix(output, stream_block_digest(block));
-}
-
-static void put_end_of_blocks(struct rdb_output *output, const struct stream *stream) {
-    put_count(output, stream->length);
-    put_id(output, stream->last);
-    put_id(output, stream_first_id(stream));
-    put_id(output, stream->max_deleted);
-    put_count(output, stream->entries_added);
-    put_count(output, stream_groups_count(stream->groups));
-}
-
-static void put_group(struct rdb_output *output, const struct stream_group *group) {
-    rdb_put_element(output, stream_group_name(group));
-    put_id(output, group->last);
-    put_count(output, (uint64_t)group->entries_read);
-    put_count(output, group->pending.size);
-}
-
-/* The IDs alone: stream_put_extras() adds them to the digest. */
-static void put_nacked_ids(struct rdb_output *output, const struct stream_group *group) {
+    if (stream_block_listpack_size(block) > RDB_LONG) {
+        rdb_begin_blob(output, stream_block_listpack_size(block));
+        rdb_lend(output, long_block_step, stream_block_bytes(block),
+                 sizeof(struct stream_block_saver));
+        return;
+    }
     output->scratch.size = 0;
-    for (struct id_cursor at = id_tree_first(&group->nacked); id_cursor_record(at) != NULL;
-         id_cursor_next(&at)) {
-        const struct stream_nacked *nacked = id_cursor_record(at);
-        encode_id(buffer_reserve(&output->scratch, ID_SIZE), nacked->id);
-        output->scratch.size += ID_SIZE;
-    }
-    if (output->scratch.size > 0) rdb_put_raw(output, output->scratch.data, output->scratch.size);
-}
-
-/* Their number. A consumer that only holds the NACKed entries follows, outside of the digest. */
-static void begin_consumers(struct rdb_output *output, const struct stream_group *group,
-                            uint8_t payload_type) {
-    bool has_placeholder = payload_type != RDB_STREAM_5 && stream_group_needs_placeholder(group);
-    rdb_put_length(output, (uint64_t)group->consumer_count + has_placeholder);
-    rdb_mix(output, group->consumer_count);
-    if (!has_placeholder) return;
-    uint64_t seen_ms = 0;
-    rdb_put_blob(output, BYTES(""));
-    rdb_put_raw(output, &seen_ms, sizeof(seen_ms));
-    rdb_put_length(output, group->nacked.size);
-    put_nacked_ids(output, group);
-}
-
-static void put_consumer(struct rdb_output *output, const struct stream_group *group,
-                         const struct stream_consumer *consumer, uint8_t payload_type) {
-    rdb_put_element(output, stream_consumer_name(consumer));
-    put_moment(output, consumer->seen_ms, stream_file_ms(output, consumer->seen_ms));
-    if (payload_type >= RDB_STREAM_3) {
-        bool never = consumer->active_ms == stream_never_active;
-        uint64_t active_ms = never ? UINT64_MAX : stream_file_ms(output, consumer->active_ms);
-        rdb_put_raw(output, &active_ms, sizeof(active_ms));
-    }
-    bool holds_nacked = consumer->name_size == 0 && payload_type != RDB_STREAM_5;
-    rdb_put_length(output, consumer->pending.size + (holds_nacked ? group->nacked.size : 0));
-    rdb_mix(output, consumer->pending.size);
-    if (holds_nacked) put_nacked_ids(output, group);
-}
-
-/* Many are recorded in one part: a group may have millions. Who puts it out later does not know
- * wall time. */
-struct pending {
-    struct stream_id id;
-    int64_t delivered_ms;
-    uint64_t delivered_wall_ms;
-    uint64_t deliveries;
-};
-
-static bool group_pending_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
-    (void)at;
-    for (; bytes.size > 0; bytes = bytes_slice(bytes, sizeof(struct pending), SIZE_MAX)) {
-        struct pending pending;
-        memcpy(&pending, bytes.data, sizeof(pending));
-        put_raw_id(output, pending.id);
-        put_moment(output, pending.delivered_ms, pending.delivered_wall_ms);
-        put_count(output, pending.deliveries);
-    }
-    return true;
-}
-
-static bool consumer_pending_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
-    (void)at;
-    for (; bytes.size > 0; bytes = bytes_slice(bytes, sizeof(struct stream_id), SIZE_MAX)) {
-        struct stream_id id;
-        memcpy(&id, bytes.data, sizeof(id));
-        put_raw_id(output, id);
-    }
-    return true;
-}
-
-/* The next entries that are pending, of a group or a consumer; true: those were the last. */
-static bool put_pending(struct rdb_output *output, const struct id_tree *tree, bool of_group,
-                        struct rdb_walk *walk) {
-    struct id_cursor at = {walk->place, (uint32_t)walk->index, tree->record_size};
-    if (walk->place == NULL) at = id_tree_first(tree);
-    struct buffer *batch = &output->scratch;
-    batch->size = 0;
-    for (unsigned i = 0; i < PENDING_AT_ONCE && id_cursor_record(at) != NULL; i++) {
-        const struct stream_pending *record = id_cursor_record(at);
-        struct pending pending = {.id = record->id};
-        if (of_group) pending.deliveries = (uint64_t)record->deliveries;
-        if (of_group && !stream_pending_is_nacked(record)) {
-            pending.delivered_ms = record->delivered_ms;
-            pending.delivered_wall_ms = stream_file_ms(output, record->delivered_ms);
-        }
-        buffer_append(batch, &pending, of_group ? sizeof(pending) : sizeof(pending.id));
-        id_cursor_next(&at);
-    }
-    rdb_put_part(output, of_group ? group_pending_part : consumer_pending_part, buffer_bytes(batch),
-                 &(uint64_t){0});
-    walk->place = at.leaf;
-    walk->index = at.index;
-    return at.leaf == NULL;
-}
-
-/* What comes behind the groups and consumers that are done; true: nothing. */
-static bool go_on_behind_consumer(struct rdb_output *output, const struct stream_groups *groups,
-                                  struct rdb_walk *walk) {
-    const struct stream_group *group = groups->at[walk->group];
-    walk->at = CONSUMER;
-    if (walk->consumer < group->consumer_count) return false;
-    if (walk->payload_type == RDB_STREAM_5) {
-        rdb_put_length(output, group->nacked.size);
-        put_nacked_ids(output, group);
-    }
-    walk->at = GROUP;
-    walk->consumer = 0;
-    return ++walk->group == groups->count;
-}
-
-static bool write_groups(struct rdb_output *output, const struct stream_groups *groups,
-                         struct rdb_walk *walk) {
-    const struct stream_group *group = groups->at[walk->group];
-    switch ((enum part)walk->at) {
-    case GROUP:
-        put_group(output, group);
-        walk->at = PENDING;
-        return false;
-    case PENDING:
-        if (put_pending(output, &group->pending, true, walk)) walk->at = CONSUMERS;
-        return false;
-    case CONSUMERS:
-        begin_consumers(output, group, walk->payload_type);
-        return go_on_behind_consumer(output, groups, walk);
-    case CONSUMER:
-        put_consumer(output, group, group->consumers[walk->consumer], walk->payload_type);
-        walk->at = CONSUMER_PENDING;
-        return false;
-    default:
-        break;
-    }
-    const struct stream_consumer *consumer = group->consumers[walk->consumer];
-    if (!put_pending(output, &consumer->pending, false, walk)) return false;
-    walk->consumer += 1;
-    return go_on_behind_consumer(output, groups, walk);
-}
-
-static bool put_end(struct rdb_output *output, const struct stream *stream, uint8_t payload_type) {
-    if (payload_type >= RDB_STREAM_4) stream_put_idmp_section(output, stream->idmp);
-    if (!output->is_payload) stream_put_extras(output, stream);
-    return true;
+    (void)stream_block_save(block, &(struct stream_block_saver){0}, &output->scratch, SIZE_MAX);
+    rdb_put_blob(output, buffer_bytes(&output->scratch));
 }
 
 static bool write(struct rdb_output *output, const void *value, struct rdb_walk *walk) {
     const struct stream *stream = value;
-    if (walk->at > END_OF_BLOCKS)
-        return write_groups(output, stream->groups, walk) &&
-               put_end(output, stream, walk->payload_type);
+    if (walk->at >= STREAM_END_OF_BLOCKS) return stream_write_rest(output, stream, walk);
     if (walk->at == BEGINNING) {
-        put_count(output, stream->blocks.size);
-        walk->at = stream->blocks.size > 0 ? BLOCKS : END_OF_BLOCKS;
+        rdb_put_length(output, stream->blocks.size);
+        rdb_mix(output, stream->blocks.size);
+        walk->at = stream->blocks.size > 0 ? BLOCKS : STREAM_END_OF_BLOCKS;
         return false;
-    }
-    if (walk->at == END_OF_BLOCKS) {
-        put_end_of_blocks(output, stream);
-        walk->at = GROUP;
-        return stream->groups == NULL && put_end(output, stream, walk->payload_type);
     }
     struct id_cursor at = {walk->place, (uint32_t)walk->index, stream->blocks.record_size};
     if (walk->place == NULL) at = id_tree_first(&stream->blocks);
@@ -282,7 +84,7 @@ static bool write(struct rdb_output *output, const void *value, struct rdb_walk 
     id_cursor_next(&at);
     walk->place = at.leaf;
     walk->index = at.index;
-    if (at.leaf == NULL) walk->at = END_OF_BLOCKS;
+    if (at.leaf == NULL) walk->at = STREAM_END_OF_BLOCKS;
     return false;
 }
 
@@ -348,7 +150,7 @@ static enum rdb_progress read_block(struct rdb_loader *loader) {
     }
     enum rdb_progress progress = rdb_read_string(loader->input, &first);
     if (progress != RDB_GO_ON) return progress;
-    if (first.size != ID_SIZE)
+    if (first.size != STREAM_RAW_ID_SIZE)
         return rdb_malformed(loader->input, "a stream's block does not begin with an ID");
     loader->name.size = 0;
     buffer_append_bytes(&loader->name, first);
@@ -451,9 +253,9 @@ static enum rdb_progress read_group(struct rdb_loader *loader) {
 /* False if it is not all there yet. */
 static bool take_raw_id(struct rdb_loader *loader, struct stream_id *id) {
     struct rdb_input *input = loader->input;
-    if (input->end - input->at < ID_SIZE) return false;
+    if (input->end - input->at < STREAM_RAW_ID_SIZE) return false;
     *id = decode_id(input->at);
-    input->at += ID_SIZE;
+    input->at += STREAM_RAW_ID_SIZE;
     return true;
 }
 
@@ -542,7 +344,7 @@ const struct rdb_codec stream_codec = {
     .read_extra = stream_read_extra,
     .write = write,
     .write_block = put_block,
-    .behind_blocks = END_OF_BLOCKS,
+    .view_sections = stream_view_rest,
     .downgrade = downgrade,
     .forms = forms,
     .form_count = COUNT_OF(forms),

@@ -17,7 +17,7 @@ enum tag {
     TAG_RECORD = 'R',      /* ID, wall time; the iid */
 };
 
-enum { NUMBERS = 4, FIELD_BYTES = RDB_PIECE / 2 };
+enum { NUMBERS = 4, FIELD_BYTES = RDB_PIECE / 2, HEAD_SIZE = 1 + (NUMBERS + 1) * sizeof(uint64_t) };
 
 struct record {
     enum tag tag;
@@ -29,71 +29,75 @@ int64_t stream_loaded_ms(const struct rdb_loader *loader, uint64_t wall_ms) {
     return (int64_t)(wall_ms - (uint64_t)rdb_loader_offset_ms(loader));
 }
 
-/* A long string is only lent to the output, so finish it before its memory is used again. */
-static void finish_strings(struct rdb_output *output) {
-    while (rdb_output_rest(output))
-        continue;
-}
-
 /* --- writing AUX fields ----------------------------------------------------------------------- */
 
-static void flush(struct rdb_output *output) {
-    if (output->scratch.size == 0) return;
-    rdb_put_extra(output, buffer_bytes(&output->scratch));
-    finish_strings(output);
-    output->scratch.size = 0;
+/* A snapshot records them out of order, so the fields are assembled where the file is written. */
+static bool begin_part(struct rdb_output *output, struct bytes nothing, uint64_t *at) {
+    (void)nothing;
+    (void)at;
+    output->extra.size = 0;
+    return true;
+}
+
+static bool flush_part(struct rdb_output *output, struct bytes nothing, uint64_t *at) {
+    if (output->extra.size > 0) rdb_put_extra(output, buffer_bytes(&output->extra));
+    rdb_output_drain(output);
+    return begin_part(output, nothing, at);
+}
+
+static bool record_part(struct rdb_output *output, struct bytes record, uint64_t *at) {
+    buffer_append_bytes(&output->extra, record);
+    return output->extra.size < FIELD_BYTES || flush_part(output, record, at);
 }
 
 static void put(struct rdb_output *output, struct record record) {
-    buffer_append_byte(&output->scratch, (char)record.tag);
-    for (size_t i = 0; i < NUMBERS; i++)
-        buffer_append_u64(&output->scratch, record.numbers[i]);
-    buffer_append_u64(&output->scratch, record.name.size);
-    buffer_append_bytes(&output->scratch, record.name);
-    if (output->scratch.size >= FIELD_BYTES) flush(output);
+    char head[HEAD_SIZE] = {(char)record.tag};
+    memcpy(head + 1, record.numbers, sizeof(record.numbers));
+    store_u64(head + 1 + sizeof(record.numbers), record.name.size);
+    rdb_put_two(output, record_part, bytes_of(head, sizeof(head)), record.name);
 }
 
-static void put_group(struct rdb_output *output, const struct stream_group *group, uint32_t index) {
-    for (struct id_cursor at = id_tree_first(&group->nacked); id_cursor_record(at) != NULL;
-         id_cursor_next(&at)) {
+void stream_begin_extras(struct rdb_output *output) {
+    rdb_put_part(output, begin_part, (struct bytes){0}, &(uint64_t){0});
+}
+
+void stream_put_nacked(struct rdb_output *output, uint32_t group, struct id_cursor leaf) {
+    for (struct id_cursor at = leaf; at.leaf == leaf.leaf; id_cursor_next(&at)) {
         struct stream_id id = ((const struct stream_nacked *)id_cursor_record(at))->id;
-        put(output, (struct record){TAG_NACKED, .numbers = {index, id.ms, id.sequence}});
-    }
-    if (stream_group_needs_placeholder(group))
-        put(output, (struct record){TAG_PLACEHOLDER, .numbers = {index}});
-    for (uint32_t i = 0; i < group->consumer_count; i++) {
-        const struct stream_consumer *consumer = group->consumers[i];
-        if (consumer->active_ms == consumer->seen_ms) continue;
-        bool never = consumer->active_ms == stream_never_active;
-        uint64_t wall_ms = never ? 0 : stream_file_ms(output, consumer->active_ms);
-        put(output,
-            (struct record){TAG_ACTIVE, {index, wall_ms, never}, stream_consumer_name(consumer)});
+        put(output, (struct record){TAG_NACKED, .numbers = {group, id.ms, id.sequence}});
     }
 }
 
-static void put_idmp(struct rdb_output *output, const struct idmp *idmp) {
+void stream_put_active_time(struct rdb_output *output, uint32_t group,
+                            const struct stream_consumer *consumer) {
+    if (consumer->active_ms == consumer->seen_ms) return;
+    bool never = consumer->active_ms == stream_never_active;
+    uint64_t wall_ms = never ? 0 : stream_file_ms(output, consumer->active_ms);
+    put(output,
+        (struct record){TAG_ACTIVE, {group, wall_ms, never}, stream_consumer_name(consumer)});
+}
+
+void stream_put_placeholder(struct rdb_output *output, uint32_t group) {
+    put(output, (struct record){TAG_PLACEHOLDER, .numbers = {group}});
+}
+
+void stream_put_idmp_config(struct rdb_output *output, const struct idmp *idmp) {
     put(output, (struct record){TAG_CONFIG, .numbers = {(uint64_t)idmp->config.duration_s,
                                                         (uint64_t)idmp->config.max_size,
                                                         idmp->added, idmp->duplicates}});
-    for (const struct idmp_producer *at = idmp->first; at != NULL; at = at->next) {
-        put(output, (struct record){TAG_PRODUCER, .name = idmp_producer_name(at)});
-        for (const struct idmp_record *record = at->oldest; record != NULL; record = record->next) {
-            uint64_t wall_ms = stream_file_ms(output, record->recorded_ms);
-            put(output, (struct record){TAG_RECORD,
-                                        {record->id.ms, record->id.sequence, wall_ms},
-                                        idmp_record_iid(record)});
-        }
+}
+
+void stream_put_producer(struct rdb_output *output, const struct idmp_producer *producer) {
+    put(output, (struct record){TAG_PRODUCER, .name = idmp_producer_name(producer)});
+    for (const struct idmp_record *at = producer->oldest; at != NULL; at = at->next) {
+        uint64_t wall_ms = stream_file_ms(output, at->recorded_ms);
+        put(output, (struct record){
+                        TAG_RECORD, {at->id.ms, at->id.sequence, wall_ms}, idmp_record_iid(at)});
     }
 }
 
-void stream_put_extras(struct rdb_output *output, const struct stream *stream) {
-    if (!stream_has_extras(stream)) return;
-    finish_strings(output);
-    output->scratch.size = 0;
-    for (uint32_t i = 0; i < stream_groups_count(stream->groups); i++)
-        put_group(output, stream->groups->at[i], i);
-    if (stream->idmp != NULL) put_idmp(output, stream->idmp);
-    flush(output);
+void stream_end_extras(struct rdb_output *output, const struct stream *stream) {
+    rdb_put_part(output, flush_part, (struct bytes){0}, &(uint64_t){0});
     rdb_mix(output, stream_extras_digest(stream));
 }
 
@@ -129,7 +133,6 @@ static bool begin_idmp(struct rdb_loader *loader, const uint64_t numbers[static 
 /* --- reading AUX fields ----------------------------------------------------------------------- */
 
 static bool take_record(struct bytes *extra, struct record *record) {
-    enum { HEAD_SIZE = 1 + (NUMBERS + 1) * sizeof(uint64_t) };
     if (extra->size < HEAD_SIZE) return false;
     record->tag = (enum tag)extra->data[0];
     memcpy(record->numbers, extra->data + 1, sizeof(record->numbers));
@@ -208,11 +211,9 @@ void stream_put_idmp_section(struct rdb_output *output, const struct idmp *idmp)
     rdb_put_length(output, producers);
     for (const struct idmp_producer *at = idmp->first; at != NULL; at = at->next) {
         rdb_put_blob(output, idmp_producer_name(at));
-        finish_strings(output);
         rdb_put_length(output, at->count);
         for (const struct idmp_record *record = at->oldest; record != NULL; record = record->next) {
             rdb_put_blob(output, idmp_record_iid(record));
-            finish_strings(output);
             rdb_put_length(output, record->id.ms);
             rdb_put_length(output, record->id.sequence);
         }

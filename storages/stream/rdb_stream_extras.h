@@ -10,8 +10,19 @@
 #include "storages/rdb/rdb_codec.h"
 #include "storages/stream/stream.h"
 
-/* The AUX fields, and their part of the digest. Nothing if the stream has no such state. */
-void stream_put_extras(struct rdb_output *output, const struct stream *stream);
+struct idmp_producer;
+struct stream_consumer;
+
+/* The AUX fields of a stream that has such state, in this order. `group` is a group's position. */
+void stream_begin_extras(struct rdb_output *output);
+void stream_put_nacked(struct rdb_output *output, uint32_t group, struct id_cursor leaf);
+void stream_put_active_time(struct rdb_output *output, uint32_t group,
+                            const struct stream_consumer *consumer);
+void stream_put_placeholder(struct rdb_output *output, uint32_t group);
+void stream_put_idmp_config(struct rdb_output *output, const struct idmp *idmp);
+void stream_put_producer(struct rdb_output *output, const struct idmp_producer *producer);
+void stream_end_extras(struct rdb_output *output, const struct stream *stream);
+
 /* The codec's read_extra(). */
 bool stream_read_extra(struct rdb_loader *loader, struct bytes extra);
 

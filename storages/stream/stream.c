@@ -9,15 +9,22 @@
 #include "storages/keyspace/costs.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream_groups.h"
-#include "storages/structures/block_view.h"
+#include "storages/structures/value_view.h"
 
 static struct block_record *record_of(struct id_cursor cursor) {
     return id_cursor_record(cursor);
 }
 
-/* Before its block changes or goes. */
+/* Before its block changes. */
 static void touch(const struct stream *stream, struct block_record *record) {
     block_touch(stream->view, record->block, &record->place);
+    block_finish_copy(stream->view, record->block);
+}
+
+static void remove_block(struct stream *stream, struct block_record *record) {
+    block_touch(stream->view, record->block, &record->place);
+    block_release_viewed(stream->view, record->block);
+    (void)id_tree_remove(&stream->blocks, record->first);
 }
 
 static uint64_t block_logical_size(const struct stream_block *block) {
@@ -119,16 +126,15 @@ bool stream_find(const struct stream *stream, struct stream_id id, struct stream
 /* A block without a living entry goes. */
 static void delete_entry(struct stream *stream, struct block_record *record,
                          const struct stream_entry *entry) {
-    touch(stream, record);
     stream->length -= 1;
     stream->blocks_size -= block_logical_size(record->block);
     if (stream_block_living(record->block) > 1) {
+        touch(stream, record);
         stream_entry_delete(&record->block, entry);
         stream->blocks_size += block_logical_size(record->block);
         return;
     }
-    stream_block_destroy(record->block);
-    (void)id_tree_remove(&stream->blocks, record->first);
+    remove_block(stream, record);
 }
 
 bool stream_delete(struct stream *stream, struct stream_id id) {
@@ -155,7 +161,7 @@ uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim) {
         if (trim->limit > 0 && trimmed + removed > (uint64_t)trim->limit) break;
         bool whole = goes_whole(stream, trim, first->block);
         if (!whole && trim->is_rough) break;
-        touch(stream, first);
+        if (!whole) touch(stream, first);
         stream->blocks_size -= block_logical_size(first->block);
         if (!trim->by_id) surplus = stream->length - trim->length;
         if (!whole)
@@ -164,8 +170,7 @@ uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim) {
         stream->length -= removed;
         trimmed += removed;
         if (whole || stream_block_living(first->block) == 0) {
-            stream_block_destroy(first->block);
-            (void)id_tree_remove(&stream->blocks, first->first);
+            remove_block(stream, first);
         } else {
             stream->blocks_size += block_logical_size(first->block);
         }
@@ -186,8 +191,7 @@ static uint32_t trim_block(struct stream *stream, struct block_record *record,
     if (stream_block_living(record->block) > 0) {
         stream->blocks_size += block_logical_size(record->block);
     } else {
-        stream_block_destroy(record->block);
-        (void)id_tree_remove(&stream->blocks, record->first);
+        remove_block(stream, record);
     }
     return removed;
 }

@@ -9,6 +9,7 @@
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream_commands.h"
+#include "storages/stream/stream_view.h"
 
 /* As Redis reads them: leading zeros and one plus are allowed. */
 static bool read_part(struct bytes text, uint64_t *value) {
@@ -166,6 +167,7 @@ void stream_note_claimable(struct command_call *call, struct bytes key) {
 struct stream_consumer *stream_consumer_visit(struct command_call *call, struct bytes key,
                                               struct stream_group *group, struct bytes name) {
     struct stream_consumer *consumer = stream_consumer_open(call, key, group, name);
+    stream_consumer_touch(group, consumer);
     consumer->seen_ms = call->now_ms;
     if (!storages_replies_as_redis_8(call->storages)) consumer->active_ms = call->now_ms;
     return consumer;

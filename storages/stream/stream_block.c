@@ -304,69 +304,90 @@ static void save_integer(struct buffer *out, uint64_t number) {
     listpack_append(out, &value);
 }
 
-/* Strings of zeros: so many, that take so many bytes together. A string can't have every size (none
- * takes 66 bytes); the next ones then take what is missing. */
-static void save_outline(struct buffer *out, uint32_t elements, uint64_t size) {
-    struct buffer zeros = {0};
-    memset(buffer_reserve(&zeros, size + 1), 0, size + 1);
+/* An outline is saved as strings of zeros that take its size together. A string can't have every
+ * size (none takes 66 bytes); the next ones then take what is missing. */
+static struct packed_value outline_string(uint32_t elements, uint64_t size) {
     enum { LEAST = 2 }; /* what an empty string takes */
-    for (; elements > 0; elements--) {
-        uint64_t room = size - (uint64_t)LEAST * (elements - 1);
-        struct packed_value value = {.kind = PACKED_BYTES,
-                                     .bytes = bytes_of(zeros.data, room - LEAST)};
-        while (listpack_value_size(&value) > room)
-            value.bytes.size -= 1;
-        listpack_append(out, &value);
-        size -= listpack_value_size(&value);
-    }
-    CHECK(size == 0);
-    buffer_clear(&zeros);
+    uint64_t room = size - (uint64_t)LEAST * (elements - 1);
+    struct packed_value value = {.kind = PACKED_BYTES, .bytes.size = room - LEAST};
+    while (listpack_value_size(&value) > room)
+        value.bytes.size -= 1;
+    return value;
 }
 
-static void save_entry(const struct stream_entry *entry, struct buffer *out) {
+/* The listpack's first entry has the names, and is saved while `entry` is still zeroed. */
+static void save_element(struct stream_block_saver *saver, struct buffer *out, size_t size_max) {
+    struct stream_entry *entry = &saver->entry;
+    struct packed_value value;
+    const char *data = entry->block->data, *next = data;
+    if (entry->is_deleted)
+        value = outline_string(saver->left, entry->outline);
+    else
+        next = packed_read_bare(data + saver->at, &value);
+    if (!listpack_append_some(out, &value, &saver->done, size_max)) return;
+    if (entry->is_deleted) entry->outline -= listpack_value_size(&value);
+    saver->at = (uint32_t)(next - data);
+    saver->left -= 1;
+}
+
+static void save_entry_head(const struct stream_entry *entry, struct buffer *out) {
     const struct stream_block *block = entry->block;
     save_integer(out, (entry->is_deleted ? LISTPACK_DELETED : 0) |
                           (entry->has_names ? 0 : LISTPACK_SAME_NAMES));
     save_integer(out, entry->id.ms - block->first.ms);
     save_integer(out, entry->id.sequence - block->first.sequence);
     if (entry->has_names) save_integer(out, entry->names);
-    uint32_t elements = elements_of(entry);
-    if (entry->is_deleted) {
-        save_outline(out, elements, entry->outline);
-    } else {
-        const char *at = block->data + entry->values;
-        for (uint32_t i = 0; i < elements; i++) {
-            struct packed_value value;
-            at = packed_read_bare(at, &value);
-            listpack_append(out, &value);
-        }
-    }
-    save_integer(out, elements + 3ull + entry->has_names);
 }
 
-void stream_block_save(const struct stream_block *block, struct buffer *out) {
-    size_t begin = out->size;
-    (void)buffer_reserve(out, stream_block_listpack_size(block));
+static uint64_t listpack_entries(const struct stream_entry *entry) {
+    return elements_of(entry) + 4ull + entry->has_names;
+}
+
+/* Counting takes a pass over the block, which one that is saved at once can do without. */
+static void save_head(const struct stream_block *block, struct stream_block_saver *saver,
+                      struct buffer *out, bool counts) {
+    uint64_t count = block->names + 4ull;
+    for (struct stream_entry entry = {.block = block}; counts && stream_entry_next(&entry);)
+        count += listpack_entries(&entry);
+    listpack_write_header(buffer_reserve(out, LISTPACK_HEADER_SIZE),
+                          stream_block_listpack_size(block) - LISTPACK_HEADER_SIZE - 1, count);
     out->size += LISTPACK_HEADER_SIZE;
     save_integer(out, block->living);
     save_integer(out, block->deleted);
     save_integer(out, block->names);
-    const char *at = block->data;
-    for (uint32_t i = 0; i < block->names; i++) {
-        struct packed_value name;
-        at = packed_read_bare(at, &name);
-        listpack_append(out, &name);
+    *saver = (struct stream_block_saver){.entry.block = block, .left = block->names};
+}
+
+bool stream_block_save(const struct stream_block *block, struct stream_block_saver *saver,
+                       struct buffer *out, size_t size_max) {
+    struct stream_entry *entry = &saver->entry;
+    uint64_t size = stream_block_listpack_size(block), count = block->names + 4ull;
+    size_t begin = out->size;
+    if (entry->block == NULL) save_head(block, saver, out, size > size_max);
+    while (out->size - begin < size_max) {
+        if (saver->left > 0) {
+            save_element(saver, out, size_max);
+            continue;
+        }
+        CHECK(!entry->is_deleted || entry->outline == 0);
+        save_integer(out, entry->end == 0 ? 0 : listpack_entries(entry) - 1);
+        if (!stream_entry_next(entry)) {
+            buffer_append_byte(out, (char)LISTPACK_END);
+            if (size > size_max) return true;
+            CHECK(out->size - begin == size);
+            listpack_write_header(out->data + begin, size - LISTPACK_HEADER_SIZE - 1, count);
+            return true;
+        }
+        save_entry_head(entry, out);
+        count += listpack_entries(entry);
+        saver->at = entry->values;
+        saver->left = elements_of(entry);
     }
-    save_integer(out, 0);
-    uint64_t elements = block->names + 4ull;
-    struct stream_entry entry = {.block = block};
-    while (stream_entry_next(&entry)) {
-        save_entry(&entry, out);
-        elements += elements_of(&entry) + 4ull + entry.has_names;
-    }
-    listpack_write_header(out->data + begin, out->size - begin - LISTPACK_HEADER_SIZE, elements);
-    buffer_append_byte(out, (char)LISTPACK_END);
-    CHECK(out->size - begin == stream_block_listpack_size(block));
+    return false;
+}
+
+struct bytes stream_block_bytes(const struct stream_block *block) {
+    return bytes_of(block, offsetof(struct stream_block, data) + block->size);
 }
 
 /* A listpack that is being read: the first thing that is wrong ends it. */

@@ -82,8 +82,17 @@ uint32_t stream_block_trim(struct stream_block **block, uint64_t count, struct s
 
 /* --- files ------------------------------------------------------------------------------------ */
 
-/* Appends the block as a listpack of Redis 7.0; an outline becomes a deleted entry of its size. */
-void stream_block_save(const struct stream_block *block, struct buffer *out);
+struct stream_block_saver { /* zeroed: not begun */
+    struct stream_entry entry;
+    uint32_t at, left; /* the offset of its next name or value; how many there are left */
+    size_t done;       /* bytes of that one */
+};
+/* Appends the block as a listpack of Redis 7.0, about `size_max` bytes at a time; true if they were
+ * the last. An outline becomes a deleted entry of its size. */
+bool stream_block_save(const struct stream_block *block, struct stream_block_saver *saver,
+                       struct buffer *out, size_t size_max);
+/* All its memory. A copy of these bytes is an equal block. */
+struct bytes stream_block_bytes(const struct stream_block *block);
 /* From such a listpack, with the ID that it has in the file; NULL and what is wrong, or NULL if no
  * entry in it lives. */
 struct stream_block *stream_block_load(struct stream_id first, struct bytes listpack,

@@ -7,6 +7,7 @@
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
 #include "storages/stream/stream_effects.h"
+#include "storages/stream/stream_view.h"
 
 static const struct stream_id_form plain_id = {0};
 
@@ -129,6 +130,7 @@ static void run_setid(struct command_call *call) {
     if (!parse_group_options(call, false, &wanted) || !open_group(call, &wanted) ||
         !parse_group_id(call, wanted.stream, open_id, &id))
         return;
+    stream_group_touch(wanted.group);
     wanted.group->last = id;
     wanted.group->entries_read = entries_read_of(call, &wanted);
     stream_effect_position(call, call->args[2], wanted.group);
@@ -470,6 +472,7 @@ static void run_xclaim(struct command_call *call) {
         good = parse_claim_option(call, &at, &claim, &last);
     if (good) {
         if (stream_id_compare(last, claim.group->last) > 0) {
+            stream_group_touch(claim.group);
             claim.group->last = last;
             stream_effect_position(call, call->args[1], claim.group);
         }

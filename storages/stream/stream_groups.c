@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/stream/delivery_index.h"
+#include "storages/stream/stream_view.h"
 
 enum { NOBODY = UINT32_MAX }; /* the consumer of a pending entry that is yet to get one */
 
@@ -32,6 +33,11 @@ struct stream_group *stream_group_find(const struct stream_groups *groups, struc
     return is_there ? groups->at[at] : NULL;
 }
 
+struct stream_group *stream_group_after(const struct stream_group *group) {
+    uint32_t at = find_group(group->owner, stream_group_name(group), &(bool){false}) + 1;
+    return at < group->owner->count ? group->owner->at[at] : NULL;
+}
+
 static uint64_t consumer_logical_size(const struct stream_consumer *consumer) {
     return STREAM_CONSUMER_BYTES + (uint64_t)consumer->name_size;
 }
@@ -52,6 +58,7 @@ static void insert_group(struct stream_groups **groups, uint32_t at, struct stre
     (*groups)->at[at] = group;
     (*groups)->count = count + 1;
     (*groups)->logical_size = size;
+    if (count == 0) (*groups)->view = NULL;
     group->owner = *groups;
     for (uint32_t i = 0; i <= count && (uintptr_t)*groups != old_address; i++)
         (*groups)->at[i]->owner = *groups;
@@ -78,6 +85,7 @@ struct stream_groups *stream_group_take(struct stream_groups **groups, struct by
     struct stream_groups *taken = NULL;
     uint32_t at = find_group(*groups, name, &is_there);
     if (!is_there) return NULL;
+    stream_group_touch_all((*groups)->at[at]);
     insert_group(&taken, 0, (*groups)->at[at]);
     (*groups)->logical_size -= taken->logical_size;
     uint32_t behind = --(*groups)->count - at;
@@ -139,6 +147,12 @@ struct stream_consumer *stream_consumer_find(const struct stream_group *group, s
     return is_there ? group->consumers[at] : NULL;
 }
 
+struct stream_consumer *stream_consumer_after(const struct stream_group *group,
+                                              const struct stream_consumer *consumer) {
+    uint32_t at = find_consumer(group, stream_consumer_name(consumer), &(bool){false}) + 1;
+    return at < group->consumer_count ? group->consumers[at] : NULL;
+}
+
 /* The lowest number that is free; nothing shows it, so it may differ from what it was before a
  * restart. */
 static uint32_t free_number(struct stream_group *group) {
@@ -159,6 +173,7 @@ struct stream_consumer *stream_consumer_create(struct stream_group *group, struc
     bool is_there;
     uint32_t at = find_consumer(group, name, &is_there), count = group->consumer_count;
     CHECK(!is_there);
+    stream_group_touch(group);
     struct stream_consumer *consumer = memory_allocate(sizeof(*consumer) + name.size);
     *consumer = (struct stream_consumer){.number = free_number(group),
                                          .seen_ms = seen_ms,
@@ -178,6 +193,7 @@ struct stream_consumer *stream_consumer_create(struct stream_group *group, struc
 uint64_t stream_consumer_delete(struct stream_group *group, struct stream_consumer *consumer) {
     bool is_there;
     uint64_t pending = consumer->pending.size;
+    stream_consumer_touch_all(group, consumer);
     group->owner->logical_size -= consumer_logical_size(consumer) + pending * STREAM_PENDING_BYTES;
     for (struct id_cursor at = id_tree_first(&consumer->pending); id_cursor_record(at) != NULL;
          id_cursor_next(&at)) {
@@ -185,6 +201,7 @@ uint64_t stream_consumer_delete(struct stream_group *group, struct stream_consum
         if (group->deliveries != NULL)
             delivery_index_remove(group->deliveries, stream_pending_find(group, id)->delivered_ms,
                                   id);
+        stream_pending_touch(group, id);
         (void)id_tree_remove(&group->pending, id);
     }
     id_tree_clear(&consumer->pending);
@@ -212,6 +229,7 @@ static struct stream_pending *add_pending(struct stream_group *group, struct str
 }
 
 static struct stream_pending *open_pending(struct stream_group *group, struct stream_id id) {
+    stream_pending_touch(group, id);
     struct stream_pending *pending = stream_pending_find(group, id);
     return pending != NULL ? pending : add_pending(group, id);
 }
@@ -222,6 +240,7 @@ static void detach(struct stream_group *group, const struct stream_pending *pend
                    uint32_t keeper) {
     if (pending->consumer == NOBODY) return;
     if (stream_pending_is_nacked(pending)) {
+        stream_nacked_touch(group, pending->nack_number);
         (void)id_tree_remove(&group->nacked, (struct stream_id){.ms = pending->nack_number});
         return;
     }
@@ -229,6 +248,7 @@ static void detach(struct stream_group *group, const struct stream_pending *pend
         delivery_index_remove(group->deliveries, pending->delivered_ms, pending->id);
     if (pending->consumer == keeper) return;
     CHECK(group->numbered != NULL); /* The entry has a consumer. */
+    stream_assignment_touch(group, group->numbered[pending->consumer], pending->id);
     (void)id_tree_remove(&group->numbered[pending->consumer]->pending, pending->id);
 }
 
@@ -237,7 +257,10 @@ struct stream_pending *stream_pending_give(struct stream_group *group,
                                            int64_t delivered_ms) {
     struct stream_pending *pending = open_pending(group, id);
     detach(group, pending, consumer->number);
-    if (pending->consumer != consumer->number) (void)id_tree_add(&consumer->pending, id);
+    if (pending->consumer != consumer->number) {
+        stream_assignment_touch(group, consumer, id);
+        (void)id_tree_add(&consumer->pending, id);
+    }
     pending->consumer = consumer->number;
     pending->delivered_ms = delivered_ms;
     if (group->deliveries != NULL) delivery_index_add(group->deliveries, delivered_ms, id);
@@ -254,6 +277,7 @@ struct stream_pending *stream_pending_nack(struct stream_group *group, struct st
     const struct stream_nacked *last = id_cursor_record(id_tree_last(&group->nacked));
     pending->consumer = STREAM_NACKED;
     pending->nack_number = last == NULL ? 0 : last->key.ms + 1;
+    stream_nacked_touch(group, pending->nack_number);
     struct stream_nacked *nacked =
         id_tree_add(&group->nacked, (struct stream_id){.ms = pending->nack_number});
     nacked->id = id;
@@ -265,6 +289,7 @@ struct stream_pending *stream_pending_nack(struct stream_group *group, struct st
 bool stream_pending_remove(struct stream_group *group, struct stream_id id) {
     const struct stream_pending *pending = stream_pending_find(group, id);
     if (pending == NULL) return false;
+    stream_pending_touch(group, id);
     detach(group, pending, NOBODY);
     group->owner->logical_size -= STREAM_PENDING_BYTES;
     return id_tree_remove(&group->pending, id);

@@ -6,6 +6,9 @@
  *
  * A NACKed entry is pending without a consumer. It is in its group's `nacked` tree instead.
  *
+ * Before a command changes a field of a group or a consumer itself, it tells an open snapshot with
+ * stream_group_touch() or stream_consumer_touch() (stream_view.h).
+ *
  * Pure. Ownership: names are copied; pointers handed out are valid until a group or consumer comes
  * or goes. */
 #pragma once
@@ -14,11 +17,13 @@
 #include "storages/stream/id_tree.h"
 
 struct delivery_index;
+struct stream_view;
 
 static const int64_t stream_never_active = INT64_MIN;
 
 struct stream_consumer {
     uint32_t number; /* in its group: group->numbered */
+    uint32_t place;  /* stream_view.h */
     int64_t seen_ms;
     int64_t active_ms;      /* its last delivery; equals seen_ms under redis-compatibility 7.0 */
     struct id_tree pending; /* of struct stream_id */
@@ -72,12 +77,14 @@ struct stream_group {
     struct stream_consumer **consumers,
         **numbered; /* by name; by number, with NULL for a free one */
     uint32_t consumer_count, number_count;
+    uint32_t places[3], viewed_index; /* stream_view.h */
     uint32_t name_size;
     char name[];
 };
 
 struct stream_groups {
     uint64_t logical_size;
+    struct stream_view *view; /* NULL: no snapshot is reading them */
     uint32_t count;
     struct stream_group *at[]; /* by name */
 };
@@ -102,6 +109,8 @@ static inline struct bytes stream_consumer_name(const struct stream_consumer *co
  */
 
 struct stream_group *stream_group_find(const struct stream_groups *groups, struct bytes name);
+/* The next one by name, or NULL. */
+struct stream_group *stream_group_after(const struct stream_group *group);
 /* The name must be free. */
 struct stream_group *stream_group_create(struct stream_groups **groups, struct bytes name,
                                          struct stream_id last, int64_t entries_read);
@@ -116,6 +125,8 @@ bool stream_groups_destroy_some(struct stream_groups **groups, uint64_t *budget)
  */
 
 struct stream_consumer *stream_consumer_find(const struct stream_group *group, struct bytes name);
+struct stream_consumer *stream_consumer_after(const struct stream_group *group,
+                                              const struct stream_consumer *consumer);
 /* The name must be free. */
 struct stream_consumer *stream_consumer_create(struct stream_group *group, struct bytes name,
                                                int64_t seen_ms);

@@ -14,6 +14,7 @@
 #include "storages/stream/stream_claims.h"
 #include "storages/stream/stream_commands.h"
 #include "storages/stream/stream_effects.h"
+#include "storages/stream/stream_view.h"
 
 struct reading {
     bool by_group, has_group, no_ack;
@@ -252,6 +253,7 @@ static void advance(const struct command_call *call, const struct reading *readi
     struct stream_group *group = source->group;
     struct stream_id id = source->walk.entry.id;
     bool counts_on;
+    stream_group_touch(group);
     if (reading->is_redis_8)
         counts_on = stream_group_count_is_exact(stream, group) &&
                     (follows || stream_id_compare(group->last, stream_first_id(stream)) >= 0);

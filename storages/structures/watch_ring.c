@@ -78,6 +78,7 @@ uint64_t watch_ring_digest(const struct watch_ring *touches, uint64_t chain) {
 }
 
 void watch_ring_save(const struct watch_ring *touches, struct buffer *out) {
+    (void)buffer_reserve(out, 8 * (1 + touches->count - watch_ring_first_kept(touches)));
     buffer_append_u64(out, touches->count);
     for (uint64_t number = watch_ring_first_kept(touches); number < touches->count; number++)
         buffer_append_u64(out, touch_at(touches, number));

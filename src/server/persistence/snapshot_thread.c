@@ -245,20 +245,28 @@ static size_t queued_bytes(const struct snapshot_thread *snapshot) {
     return size;
 }
 
-/* A piece holds at least one whole element, so their number alone does not limit their memory. The
- * limit is well below that of snapshot_thread_is_behind(), so that reading ahead stops no writes.
+/* A piece holds all early copies since the last one, so their number alone does not limit their
+ * memory. The limit is well below that of snapshot_thread_is_behind(), so that reading ahead stops
+ * no writes.
  */
 static bool has_room(const struct snapshot_thread *snapshot) {
     return atomic_load(&snapshot->sent) - atomic_load(&snapshot->taken) < PIECES &&
            queued_bytes(snapshot) <= snapshot->options.memory_max / 8;
 }
 
-/* A buffer that has had to hold much is not kept so large. */
+/* A buffer that has had to hold much is not kept so large. The next piece reuses a free buffer, so
+ * that only as many have memory as have been in use at once. */
 static void trim_free_pieces(struct snapshot_thread *snapshot) {
-    uint32_t end = atomic_load(&snapshot->taken) + PIECES;
-    for (uint32_t at = atomic_load(&snapshot->sent); at != end; at++)
-        if (snapshot->pieces[at % PIECES].capacity > PIECE_KEPT)
-            buffer_clear(&snapshot->pieces[at % PIECES]);
+    uint32_t sent = atomic_load(&snapshot->sent), end = atomic_load(&snapshot->taken) + PIECES;
+    struct buffer *next = &snapshot->pieces[sent % PIECES];
+    for (uint32_t at = sent; at != end; at++) {
+        struct buffer *piece = &snapshot->pieces[at % PIECES];
+        if (piece->capacity > PIECE_KEPT || piece->capacity > snapshot->options.memory_max / 4)
+            buffer_clear(piece);
+        if (next->capacity > 0) continue;
+        *next = *piece;
+        *piece = (struct buffer){0};
+    }
 }
 
 static void send_piece(struct snapshot_thread *snapshot) {
@@ -319,7 +327,8 @@ void snapshot_thread_hurry(struct snapshot_thread *snapshot) {
 
 bool snapshot_thread_is_behind(struct snapshot_thread *snapshot, bool lacks_memory) {
     if (!snapshot->reads) return false;
-    if (!lacks_memory && bytes_ahead(snapshot) <= snapshot->options.memory_max / 2) return false;
+    bool must_wait = lacks_memory || snapshot_writer_figures(snapshot->writer).reads_head;
+    if (!must_wait && bytes_ahead(snapshot) <= snapshot->options.memory_max / 2) return false;
     snapshot_thread_hurry(snapshot);
     give_share(snapshot, snapshot->loop_nice); /* It waits for the thread. */
     return true;

@@ -40,7 +40,8 @@ struct snapshot_thread_report {
  * is there, and the snapshot thread is to be destroyed. */
 bool snapshot_thread_tend(struct snapshot_thread *snapshot, struct snapshot_thread_report *report);
 /* More has changed before its turn than memory is meant for, and the thread is behind; or the
- * process `lacks_memory` for further changes. Nothing should be applied for the time being. */
+ * process `lacks_memory` for further changes; or a large state outside the keys is being read.
+ * Nothing should be applied for the time being. */
 bool snapshot_thread_is_behind(struct snapshot_thread *snapshot, bool lacks_memory);
 /* Its end is awaited from now on: it takes a share of processor and disk, the loop a larger one. */
 void snapshot_thread_hurry(struct snapshot_thread *snapshot);

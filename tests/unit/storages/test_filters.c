@@ -370,7 +370,7 @@ static void load_snapshot(struct box *to, const struct box *from, size_t piece_s
 
 Test(filters, blocks_of_zeros_stay_unallocated_after_a_load) {
     struct box box = box_create(), loaded = box_create();
-    run(&box, "bf.reserve b 0.01 13000000"); /* above RDB_COMPRESS_MAX */
+    run(&box, "bf.reserve b 0.01 13000000"); /* above RDB_PAYLOAD_COMPRESS_MAX */
     run(&box, "bf.add b a");
     run(&box, "cf.insert c capacity 1000000 items a");
     load_snapshot(&loaded, &box, 100001);

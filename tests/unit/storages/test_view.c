@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "storages/keyspace/state.h"
+#include "storages/rdb/rdb_output.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 #include "tests/unit/fixtures/view_box.h"
 
@@ -312,6 +313,120 @@ Test(view, large_strings_change_while_they_are_read, .timeout = 280) {
     }
     storages_check(fixture_storages(chance->fixture));
     chance_destroy(chance);
+}
+
+/* "#" is a random number below `bound`, and "@" a long string of one of a few sizes. */
+static void run_pattern(struct chance *chance, const char *pattern, uint32_t bound) {
+    struct buffer line = {0};
+    for (const char *at = pattern; *at != '\0'; at++) {
+        if (*at == '#')
+            buffer_append_format(&line, "%u", below(chance, bound));
+        else if (*at == '@')
+            buffer_append_format(&line, "%0*u", RDB_LONG + 1, below(chance, 3));
+        else
+            buffer_append_byte(&line, *at);
+    }
+    buffer_append_byte(&line, '\0');
+    fixture_run(chance->fixture, line.data);
+    buffer_clear(&line);
+}
+
+static void run_patterns(struct chance *chance, const char *const *patterns, size_t count,
+                         uint32_t bound, uint32_t commands) {
+    for (; commands > 0; commands--) {
+        fixture_format(chance->fixture, "%%now %lld", (long long)++chance->now_ms);
+        run_pattern(chance, patterns[below(chance, (uint32_t)count)], bound);
+    }
+}
+
+Test(view, groups_change_while_they_are_read, .timeout = 280) {
+    static const char *const common[] = {
+        "XREADGROUP GROUP a c# COUNT 30 STREAMS x >",
+        "XREADGROUP GROUP b \"\" COUNT 30 STREAMS x >",
+        "XREADGROUP GROUP b c COUNT 30 STREAMS x >",
+        "XREADGROUP GROUP b c COUNT 3 STREAMS x #",
+        "XREADGROUP GROUP a d COUNT 9 CLAIM 5 STREAMS x >",
+        "XACK x a #-1 #-1 #-1 #-1 #-1 #-1 #-1 #-1",
+        "XACK x b #-1 #-1 #-1 #-1 #-1 #-1 #-1 #-1",
+        "XACKDEL x a DELREF IDS 2 #-1 #-1",
+        "XNACK x a FAIL IDS 4 #-1 #-1 #-1 #-1",
+        "XNACK x b SILENT IDS 4 #-1 #-1 #-1 #-1 FORCE",
+        "XCLAIM x a d 0 #-1 #-1 FORCE LASTID #",
+        "XAUTOCLAIM x b d 0 # COUNT 40 JUSTID",
+        "XGROUP CREATECONSUMER x b c#",
+        "XGROUP DELCONSUMER x a c#",
+        "XIDMPRECORD x p# i #-1",
+        "XIDMPRECORD x p i# #-1",
+    };
+    static const char *const rare[] = {
+        "XGROUP CREATE x a 0",      "XGROUP CREATE x b 0",      "XGROUP CREATE x A# 0",
+        "XGROUP DESTROY x a",       "XGROUP DESTROY x b",       "XGROUP SETID x a #",
+        "XGROUP SETID x b 0",       "XGROUP DELCONSUMER x b c", "XGROUP DELCONSUMER x b \"\"",
+        "XCFGSET x IDMP-MAXSIZE #", "XTRIM x MINID 100 DELREF", "XGROUP CREATECONSUMER x a @",
+    };
+    enum { ENTRIES = 400 };
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        struct chance *chance = chance_create(seed);
+        struct storages *storages = fixture_storages(chance->fixture);
+        fixture_format(chance->fixture, "%%level %u", LEVEL_NEWEST);
+        cr_assert_str_eq(fixture_run(chance->fixture, "RAFT SET redis-compatibility 1"), "+OK");
+        for (unsigned i = 1; i <= ENTRIES; i++)
+            fixture_format(chance->fixture, "XADD x %u-1 f v", i);
+        for (unsigned round = 0; round < 10; round++) {
+            fixture_run(chance->fixture, rare[0]);
+            fixture_run(chance->fixture, rare[1]);
+            run_patterns(chance, common, COUNT_OF(common), ENTRIES, 100);
+            struct view_box *box = view_box_begin(storages, true, below(chance, 2) * 20000);
+            uint32_t busy = 1 + below(chance, 30);
+            do {
+                run_patterns(chance, common, COUNT_OF(common), ENTRIES, below(chance, busy));
+                run_patterns(chance, rare, COUNT_OF(rare), ENTRIES, below(chance, 8) == 0);
+            } while (!view_box_step(box, 1 + below(chance, 4000)));
+            view_box_destroy(box);
+            storages_check(storages);
+        }
+        chance_destroy(chance);
+    }
+}
+
+Test(view, long_elements_change_while_they_are_read, .timeout = 280) {
+    static const char *const patterns[] = {
+        "HSET h f# @",
+        "HSET h @ @",
+        "HDEL h f# @",
+        "HPEXPIRE h 999 FIELDS 1 f#",
+        "SADD s @ m#",
+        "SREM s @ m#",
+        "ZINCRBY z 1 @",
+        "ZREM z @",
+        "RPUSH l @ a",
+        "LSET l # @",
+        "LTRIM l 1 -1",
+        "LREM l 1 @",
+        "XADD x * f @ g @",
+        "XADD x * f v",
+        "XTRIM x MAXLEN #",
+        "SET @ v",
+        "RPUSH @ @",
+        "PEXPIRE @ 999",
+        "DEL @",
+        "RENAME l @",
+        "JSON.SET j $ {\"a\":1,\"@\":2}",
+        "JSON.DEL j $.*",
+    };
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        struct chance *chance = chance_create(seed);
+        struct storages *storages = fixture_storages(chance->fixture);
+        fixture_format(chance->fixture, "%%level %u", LEVEL_NEWEST);
+        if (seed % 2 == 0) fixture_run(chance->fixture, "RAFT SET stream-node-max-bytes 0");
+        run_patterns(chance, patterns, COUNT_OF(patterns), 3, 80);
+        struct view_box *box = view_box_begin(storages, false, seed / 2 * 200000);
+        while (!view_box_step(box, 1 + below(chance, 200000)))
+            run_patterns(chance, patterns, COUNT_OF(patterns), 3, below(chance, 3));
+        view_box_destroy(box);
+        storages_check(storages);
+        chance_destroy(chance);
+    }
 }
 
 /* The first change of a large value copies the part that changes, not the whole. */

@@ -7,7 +7,6 @@ enum {
     COPY_MIN = 3,
     COPY_MAX = 264,
     LONG_COPY = 7, /* in the head's upper bits: another byte of length follows */
-    DISTANCE_MAX = 1 << 13,
 };
 
 /* The output and where it has to end. */
@@ -70,7 +69,7 @@ size_t lzf_compress(struct lzf *lzf, struct bytes in, char *out, size_t out_max)
         uint32_t last = *place;
         *place = base + 1 + (uint32_t)at;
         size_t from = last - base - 1;
-        if (last <= base || at - from > DISTANCE_MAX ||
+        if (last <= base || at - from > LZF_DISTANCE_MAX ||
             three_bytes(in.data + from) != three_bytes(in.data + at)) {
             at++;
             continue;
@@ -90,27 +89,33 @@ size_t lzf_compress(struct lzf *lzf, struct bytes in, char *out, size_t out_max)
 }
 
 bool lzf_decompress(struct bytes in, char *out, size_t out_size) {
-    const uint8_t *at = (const uint8_t *)in.data, *end = at + in.size;
     size_t done = 0;
-    while (at < end) {
-        uint8_t head = *at++;
+    return lzf_decompress_some(&in, out, &done, out_size) && in.size == 0 && done == out_size;
+}
+
+bool lzf_decompress_some(struct bytes *in, char *out, size_t *done, size_t out_size) {
+    const uint8_t *at = (const uint8_t *)in->data, *end = at + in->size;
+    size_t put = *done;
+    while (end - at >= 2) {
+        uint8_t head = *at;
         size_t size = head < LITERALS_MAX ? head + 1u : (head >> 5) + 2u;
         if (head < LITERALS_MAX) {
-            if (size > (size_t)(end - at) || size > out_size - done) return false;
-            memcpy(out + done, at, size);
-            at += size;
+            if (size >= (size_t)(end - at) || size > out_size - put) break;
+            memcpy(out + put, at + 1, size);
+            at += 1 + size;
         } else {
-            if (head >> 5 == LONG_COPY) {
-                if (at == end) return false;
-                size += *at++;
-            }
-            if (at == end) return false;
-            size_t distance = ((size_t)(head & 0x1f) << 8 | *at++) + 1;
-            if (distance > done || size > out_size - done) return false;
+            bool is_long = head >> 5 == LONG_COPY;
+            if (is_long) size += at[1];
+            if (end - at < 2 + is_long || size > out_size - put) break;
+            size_t distance = ((size_t)(head & 0x1f) << 8 | at[1 + is_long]) + 1;
+            if (distance > put) return false;
             for (size_t i = 0; i < size; i++) /* they may overlap: a pattern repeats */
-                out[done + i] = out[done + i - distance];
+                out[put + i] = out[put + i - distance];
+            at += 2 + is_long;
         }
-        done += size;
+        put += size;
     }
-    return done == out_size;
+    *in = bytes_of(at, (size_t)(end - at));
+    *done = put;
+    return true;
 }

@@ -13,6 +13,8 @@ enum { LZF_HASH_BITS = 13 };
 #define LZF_INPUT_MAX ((size_t)1 << 30)
 /* No compressed byte stands for more than this many: a bound on what a given size can claim. */
 enum { LZF_RATIO_MAX = 88 };
+/* Bytes: how far back a copy can reach, and the most input that one step takes. */
+enum { LZF_DISTANCE_MAX = 1 << 13, LZF_STEP_MAX = 33 };
 
 /* What the compressor reuses from call to call; 32 KiB. A zeroed one is ready too. */
 struct lzf {
@@ -29,3 +31,6 @@ size_t lzf_compress(struct lzf *lzf, struct bytes in, char *out, size_t out_max)
 
 /* Exactly out_size bytes; false if the input is no compressed form of that many. */
 bool lzf_decompress(struct bytes in, char *out, size_t out_size) MUST_USE;
+/* Continues after the first *done bytes of `out`, and advances *in and *done. It stops before a
+ * step that is cut off or does not fit. False if a copy reaches back too far. */
+bool lzf_decompress_some(struct bytes *in, char *out, size_t *done, size_t out_size) MUST_USE;

@@ -267,7 +267,7 @@ char *packed_write_bare(char *at, const struct packed_value *value) {
     encode(&encoding, value);
     memcpy(at, encoding.head, encoding.head_size);
     at += encoding.head_size;
-    if (encoding.body.size > 0) memcpy(at, encoding.body.data, encoding.body.size);
+    if (encoding.body.size > 0) memmove(at, encoding.body.data, encoding.body.size);
     return at + encoding.body.size;
 }
 

@@ -169,20 +169,18 @@ static enum rdb_progress read_layer_items(struct rdb_loader *loader) {
     return go_to(loader, is_last ? read_end : read_layer_fields);
 }
 
-/* A plain string goes straight from the input into the blocks. */
-static enum rdb_progress read_plain_bytes(struct rdb_loader *loader) {
-    struct rdb_input *input = loader->input;
-    struct reading *reading = reading_of(loader);
+static enum rdb_progress read_pieces(struct rdb_loader *loader) {
+    struct bytes piece;
+    enum rdb_progress progress = rdb_read_piece(loader->input, &piece);
+    if (progress != RDB_GO_ON)
+        return progress == RDB_DONE ? go_to(loader, read_layer_items) : progress;
     struct cells cells = last_cells(loader);
-    struct bytes at_hand = bytes_of(input->at, (size_t)(input->end - input->at));
-    struct bytes piece = bytes_slice(at_hand, 0, cells.size - reading->offset);
-    cells_write(&cells, reading->offset, piece);
-    input->at += piece.size;
-    reading->offset += piece.size;
-    return reading->offset < cells.size ? RDB_NEED_MORE : go_to(loader, read_layer_items);
+    cells_write(&cells, reading_of(loader)->offset, piece);
+    reading_of(loader)->offset += piece.size;
+    return RDB_GO_ON;
 }
 
-/* A compressed string is unpacked as a whole. Ours have at most RDB_COMPRESS_MAX bytes. */
+/* For an integer, a corrupt string, and a compressed one that counts against RESTORE's room. */
 static enum rdb_progress read_encoded_bytes(struct rdb_loader *loader) {
     struct bytes bytes;
     enum rdb_progress progress = rdb_module_read_string(loader->input, &bytes);
@@ -195,15 +193,17 @@ static enum rdb_progress read_encoded_bytes(struct rdb_loader *loader) {
 
 static enum rdb_progress read_string_head(struct rdb_loader *loader) {
     struct rdb_look look = rdb_look_ahead(loader->input);
-    uint64_t tag, size;
-    bool is_plain =
-        rdb_look_length(&look, &tag) && tag == RDB_TAG_STRING && rdb_look_length(&look, &size);
+    struct rdb_string_head head;
+    bool has_pieces = rdb_module_look_string(&look, &head);
     if (look.short_of) return RDB_NEED_MORE;
-    if (!is_plain) return go_to(loader, read_encoded_bytes);
-    if (size != last_cells(loader).size) return refuse(loader);
+    bool fits = has_pieces && rdb_string_size(&head) == last_cells(loader).size;
+    if (!has_pieces || (head.is_compressed && (loader->input->is_limited || !fits)))
+        return go_to(loader, read_encoded_bytes);
+    if (!fits) return refuse(loader);
     rdb_take(loader->input, &look);
+    rdb_begin_pieces(loader->input, &head);
     reading_of(loader)->offset = 0;
-    return go_to(loader, read_plain_bytes);
+    return go_to(loader, read_pieces);
 }
 
 /* A payload is complete in memory, so one that is too short is refused before any allocation. */

@@ -46,6 +46,13 @@ struct json_document *json_document_create(struct bytes text, uint64_t hash_seed
     return document;
 }
 
+struct json_document *json_document_of_tree(struct json_tree tree) {
+    CHECK(tree.root->size > PLAIN_MAX);
+    struct large_document *large = memory_allocate_zeroed(sizeof(*large));
+    large->tree = tree;
+    return (struct json_document *)large;
+}
+
 struct json_value json_document_root(const struct json_document *document) {
     if (LIKELY(document->size > 0)) return json_value_of(bytes_of(document->text, document->size));
     const struct json_node *root = tree_of(document)->root;

@@ -14,6 +14,8 @@ extern const struct rdb_codec json_codec;
 
 /* Copies canonical text. */
 struct json_document *json_document_create(struct bytes text, uint64_t hash_seed);
+/* Takes over a tree whose text is too long for one block. */
+struct json_document *json_document_of_tree(struct json_tree tree);
 struct json_value json_document_root(const struct json_document *document);
 
 /* The logical size (item_class.logical_size) is this, plus the *overhead* of a tree's nodes. */

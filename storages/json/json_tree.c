@@ -138,16 +138,25 @@ static uint32_t count_of(const struct json_node *node, struct bytes text) {
     return node->opener == '"' ? (uint32_t)json_unescaped_size(text) : json_count_items(text);
 }
 
+static struct bytes between(const char *start, const char *end) {
+    return bytes_of(start, (size_t)(end - start));
+}
+
+/* Takes the first member off a list, and returns its name. */
+static struct bytes take_name(struct bytes *list) {
+    const char *colon = json_skip_string(list->data), *end = list->data + list->size;
+    struct bytes name = between(list->data, colon);
+    const char *stop = json_skip_items(colon, end, 1);
+    *list = between(stop + (stop < end), end);
+    return name;
+}
+
 /* Adds or removes the names of a list of members, or the name of a page that has a child. */
 static void index_names(struct json_node *node, uint32_t page_id, struct bytes list,
                         void (*change)(struct json_names *names, struct json_name name)) {
     if (node->names == NULL) return;
-    for (size_t at = 0; at < list.size;) {
-        const char *name = list.data + at, *colon = json_skip_string(name);
-        change(node->names,
-               json_name_of(bytes_of(name, (size_t)(colon - name)), node->hash_seed, page_id));
-        at = (size_t)(json_skip_items(colon, list.data + list.size, 1) - list.data) + 1;
-    }
+    while (list.size > 0)
+        change(node->names, json_name_of(take_name(&list), node->hash_seed, page_id));
 }
 
 static void insert_page(struct json_tree *tree, struct json_node *node, struct json_spot *spot,
@@ -232,10 +241,6 @@ struct builder {
 };
 
 static struct json_node *build_node(struct builder *builder, struct bytes text, uint64_t hash_seed);
-
-static struct bytes between(const char *start, const char *end) {
-    return bytes_of(start, (size_t)(end - start));
-}
 
 static const char *value_of_item(const struct json_node *node, const char *item) {
     return node->opener == '{' ? json_skip_string(item) + 1 : item;
@@ -336,6 +341,70 @@ static struct json_node *copy_node(struct json_tree *tree, const struct json_nod
 void json_tree_init_copy(struct json_tree *tree, const struct json_tree *original) {
     *tree = (struct json_tree){0};
     tree->root = copy_node(tree, original->root);
+}
+
+/* --- building from the start of the text to the end ------------------------------------------- */
+
+static struct json_spot end_spot(const struct json_node *node) {
+    return (struct json_spot){.group = node->group_count};
+}
+
+/* An object's names are indexed when their number is known, so that the index never has to grow. */
+struct json_node *json_tree_open(struct json_tree *tree, struct json_node *parent,
+                                 struct bytes name, char opener, uint64_t hash_seed) {
+    struct json_node *node = create_node(tree, opener == '"' ? '"' : '[', 0, hash_seed);
+    node->opener = opener;
+    if (parent == NULL) return tree->root = node;
+    struct json_spot spot = end_spot(parent);
+    insert_page(tree, parent, &spot, name, node);
+    return node;
+}
+
+void json_tree_append(struct json_tree *tree, struct json_node *node, struct bytes text) {
+    struct json_spot spot = end_spot(node);
+    insert_text(&(struct builder){tree, .level = 1}, node, &spot, text);
+}
+
+/* False if another page has one of its names. */
+static bool index_page(struct json_node *node, struct json_page *page) {
+    page->id = json_names_add_page(node->names, page);
+    for (struct bytes list = text_of(page); list.size > 0;) {
+        struct bytes text = take_name(&list);
+        struct json_name name = json_name_of(text, node->hash_seed, page->id);
+        uint32_t probes = 0;
+        for (const struct json_page *other;
+             (other = json_names_next(node->names, name.hash, &probes));)
+            for (struct bytes others = text_of(other); other != page && others.size > 0;)
+                if (bytes_equal(take_name(&others), text)) return false;
+        json_names_add(node->names, name);
+    }
+    return true;
+}
+
+static bool index_object(struct json_tree *tree, struct json_node *node) {
+    subtract_node(tree, node);
+    /* About as full as it can be without growing, because the one that was saved may have been. */
+    node->names = json_names_create(node->count - node->count / 24);
+    struct json_spot spot = json_first_spot;
+    while (!json_spot_is_end(node, spot) && index_page(node, json_slot_at(node, spot)->page))
+        json_spot_advance(node, &spot);
+    if (!json_spot_is_end(node, spot)) {
+        json_names_destroy(node->names);
+        node->names = NULL;
+    }
+    add_node(tree, node);
+    return node->names != NULL;
+}
+
+bool json_tree_close(struct json_tree *tree, struct json_node *parent, struct json_node *node) {
+    CHECK(node->size > JSON_PAGE_MAX);
+    if (node->opener == '{' && !index_object(tree, node)) return false;
+    if (parent == NULL) return true;
+    uint32_t group = parent->group_count - 1;
+    struct json_spot last = {.group = group, .slot = parent->groups[group].length - 1};
+    struct json_page *page = json_slot_at(parent, last)->page;
+    json_node_update(parent, last, (struct json_slot){page, page->size + node->size + 1, 1});
+    return true;
 }
 
 /* --- splicing --------------------------------------------------------------------------------- */

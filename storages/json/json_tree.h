@@ -26,6 +26,21 @@ void json_tree_init_copy(struct json_tree *tree, const struct json_tree *origina
 bool json_tree_clear_some(struct json_tree *tree, uint64_t *budget);
 void json_tree_check(const struct json_tree *tree);
 
+/* --- building a zeroed tree from the start of its text to the end (json_loader.h) --------------
+ */
+
+/* Adds an empty node as the last item of `parent`, or as the root if that is NULL. `name` is a
+ * member's name and colon, or empty. */
+struct json_node *json_tree_open(struct json_tree *tree, struct json_node *parent,
+                                 struct bytes name, char opener, uint64_t hash_seed);
+/* Appends a canonical list of items, or a part of a string. */
+void json_tree_append(struct json_tree *tree, struct json_node *node, struct bytes text);
+/* Requires that the node is above JSON_PAGE_MAX. False, and it stays open, if a name is repeated.
+ */
+bool json_tree_close(struct json_tree *tree, struct json_node *parent, struct json_node *node);
+
+/* --- changing --------------------------------------------------------------------------------- */
+
 enum { JSON_NO_CONTAINER = UINT32_MAX };
 
 /* Replaces a part of the text. That is either one value, or whole items of one container with

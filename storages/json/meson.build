@@ -7,6 +7,7 @@ storages_sources += files(
   'json_decimal.c',
   'json_document.c',
   'json_edits.c',
+  'json_loader.c',
   'json_members.c',
   'json_names.c',
   'json_node.c',

@@ -5,6 +5,7 @@
  * one string of CBOR. */
 #include "storages/json/json_cbor.h"
 #include "storages/json/json_document.h"
+#include "storages/json/json_loader.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
 #include "storages/keyspace/allowance.h"
@@ -83,12 +84,50 @@ static enum rdb_progress read_has_index(struct rdb_loader *loader) {
     return RDB_GO_ON;
 }
 
-static enum rdb_progress read_text(struct rdb_loader *loader) {
+static rdb_step *step_after_text(const struct rdb_loader *loader) {
+    return loader->form->module.encoding == 2 ? read_has_index : read_end;
+}
+
+static enum rdb_progress read_whole_text(struct rdb_loader *loader) {
     struct bytes text;
     enum rdb_progress progress = rdb_module_read_string(loader->input, &text);
     if (progress != RDB_GO_ON) return progress;
-    loader->step = loader->form->module.encoding == 2 ? read_has_index : read_end;
+    loader->step = step_after_text(loader);
     return load_text(loader, text, text_size_max(loader, text.size));
+}
+
+static void destroy_loader(void *loader) {
+    json_loader_destroy(loader);
+}
+
+static enum rdb_progress read_pieces(struct rdb_loader *loader) {
+    struct bytes text;
+    enum rdb_progress progress = rdb_read_piece(loader->input, &text);
+    if (progress == RDB_GO_ON) json_loader_feed(loader->state, text);
+    if (progress != RDB_DONE) return progress;
+    loader->step = step_after_text(loader);
+    loader->value = json_loader_end(loader->state, &text);
+    progress = loader->value != NULL ? RDB_GO_ON : load_text(loader, text, JSON_SIZE_MAX);
+    json_loader_destroy(loader->state);
+    loader->state = NULL;
+    return progress;
+}
+
+/* A payload is in memory already, and its limits apply to the whole text. */
+static enum rdb_progress read_text(struct rdb_loader *loader) {
+    struct rdb_look look = rdb_look_ahead(loader->input);
+    struct rdb_string_head head;
+    uint64_t size = rdb_module_look_string(&look, &head) ? rdb_string_size(&head) : 0;
+    if (look.short_of) return RDB_NEED_MORE;
+    loader->step = read_whole_text;
+    if (loader->input->is_limited || size < 2 * JSON_LOADER_CHUNK || size > JSON_SIZE_MAX)
+        return RDB_GO_ON;
+    rdb_take(loader->input, &look);
+    rdb_begin_pieces(loader->input, &head);
+    loader->state = json_loader_create(storages_hash_seed(loader->storages));
+    loader->destroy_state = destroy_loader;
+    loader->step = read_pieces;
+    return RDB_GO_ON;
 }
 
 static enum rdb_progress read_cbor(struct rdb_loader *loader) {

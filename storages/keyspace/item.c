@@ -154,6 +154,22 @@ struct item *item_take_value(struct item *item, struct bytes key) {
     return taken;
 }
 
+/* A sized block of this size is an ordinary allocation. */
+struct item *item_adopt_key(struct item *item, char *block, size_t key_size) {
+    CHECK(item_key_span(item).size == 0 && key_size > UINT16_MAX && key_size <= UINT32_MAX);
+    struct bytes value = item->flags & ITEM_WORD ? BYTES("") : inline_value(item);
+    uint32_t external = item->flags & ITEM_LONG ? load_u32(external_size(item)) : 0;
+    size_t offset = item_key_offset(item->flags | ITEM_LONG);
+    struct item *named = memory_resize(block, sizeof(*named) + offset + key_size + value.size);
+    memmove(named->rest + offset, named, key_size);
+    memcpy(named->rest + offset + key_size, value.data, value.size);
+    memcpy(named, item, sizeof(*item) + item_key_offset(item->flags));
+    named->flags |= ITEM_LONG;
+    store_u64(named->rest + offset - 8, (uint64_t)external << 32 | key_size);
+    memory_release_sized(item, item_block_size(item));
+    return named;
+}
+
 /* Gives the item these flags of layout (ITEM_DEADLINE, ITEM_WORD with or without ITEM_INTEGER) and
  * this many bytes behind the key; what stands there is kept as far as it fits, and so is an
  * external size. Header fields other than flags and value_size stay. */

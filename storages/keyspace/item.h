@@ -127,6 +127,12 @@ void item_destroy(struct item *item);
  * keeps its key only: it has become an empty record. */
 struct item *item_take_value(struct item *item, struct bytes key);
 
+/* Bytes of an item's block without its key, at most. */
+enum { ITEM_BEYOND_KEY_MAX = 36 + ITEM_INLINE_MAX };
+/* Gives an item with an empty key the one that an allocation begins with, which has more than
+ * UINT16_MAX bytes. That allocation becomes the item. */
+struct item *item_adopt_key(struct item *item, char *block, size_t key_size) MUST_USE;
+
 /* Adds (with an undefined heap index) or removes the room for a deadline. */
 struct item *item_make_deadline(struct item *item) MUST_USE;
 struct item *item_drop_deadline(struct item *item) MUST_USE;

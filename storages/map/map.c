@@ -311,6 +311,23 @@ bool map_set(struct map *map, struct bytes field, struct bytes value,
     return added;
 }
 
+bool map_adopt(struct map *map, struct bytes field, struct bytes value, char *allocation) {
+    struct table *table = map_pairs(map)->table;
+    uint64_t hash = table_hash(table, field);
+    if (table_find_hashed(table, field, hash) != TABLE_NONE) {
+        memory_release(allocation);
+        return false;
+    }
+    bool has_field = field.data == allocation;
+    struct map_entry *entry = memory_resize(allocation, entry_block_size(field.size, value.size));
+    if (value.size > 0)
+        memmove(entry->bytes + field.size, has_field ? value.data : (char *)entry, value.size);
+    if (field.size > 0) memmove(entry->bytes, has_field ? (char *)entry : field.data, field.size);
+    *entry = (struct map_entry){(uint32_t)field.size, (uint32_t)value.size};
+    add_entry(table, entry, hash);
+    return true;
+}
+
 bool map_delete(struct map *map, struct bytes field, bool leave_hole) {
     if (map_is_extended(map)) return extended_map_delete(map, field, leave_hole);
     if (map->packed != NULL) return delete_packed(map, field);

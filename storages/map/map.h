@@ -107,6 +107,10 @@ const struct field_names *map_names(const struct map *map);
 /* A packed map, whatever its limits are, gets one more pair, whose field it does not have yet. */
 void map_append(struct map *map, const struct packed_value *field,
                 const struct packed_value *value);
+/* Adds a pair to a table; false if it has the field. `allocation` begins with the field or with the
+ * value. It becomes the entry, which takes MAP_ENTRY_OVERHEAD bytes more than both, or is freed. */
+enum { MAP_ENTRY_OVERHEAD = 8 };
+bool map_adopt(struct map *map, struct bytes field, struct bytes value, char *allocation);
 /* An empty map that is a table already: map_set() then looks at no limits. */
 struct map *map_create_table(uint64_t hash_seed);
 

@@ -126,21 +126,31 @@ static enum rdb_progress read_valkey_deadline(struct rdb_loader *loader) {
 static enum rdb_progress read_field(struct rdb_loader *loader) {
     struct bytes field;
     if (loader->left[PAIRS_LEFT] == 0) return RDB_DONE;
-    enum rdb_progress progress = rdb_read_element(loader, &field);
+    enum rdb_progress progress = rdb_read_element_with(loader, MAP_ENTRY_OVERHEAD, &field);
     if (progress != RDB_GO_ON) return progress;
-    loader->name.size = 0;
-    buffer_append_bytes(&loader->name, field);
+    rdb_keep_string(loader->input, field, &loader->name);
     loader->step = read_value;
     return RDB_GO_ON;
 }
 
+/* False if the field is not new. A long field or value becomes the entry, unless it is packed. */
+static bool add_pair(struct rdb_loader *loader, struct bytes value) {
+    struct map_limits limits = limits_of(loader);
+    struct bytes field = buffer_bytes(&loader->name);
+    struct buffer *longer = field.size > value.size ? &loader->name : loader->input->owner;
+    if (longer == NULL || LIKELY(longer->size <= RDB_LONG) ||
+        (map_is_packed(loader->value) && (int64_t)longer->size <= limits.packed_size_max))
+        return map_set(loader->value, field, value, &limits);
+    rdb_set_map_encoding(loader, false);
+    return map_adopt(loader->value, field, value, rdb_take_long(longer));
+}
+
 static enum rdb_progress read_value(struct rdb_loader *loader) {
     struct bytes value;
-    enum rdb_progress progress = rdb_read_element(loader, &value);
+    enum rdb_progress progress =
+        rdb_read_element_with(loader, MAP_ENTRY_OVERHEAD + loader->name.size, &value);
     if (progress != RDB_GO_ON) return progress;
-    struct map_limits limits = limits_of(loader);
-    if (!map_set(loader->value, buffer_bytes(&loader->name), value, &limits))
-        return rdb_malformed(loader->input, "duplicate field");
+    if (!add_pair(loader, value)) return rdb_malformed(loader->input, "duplicate field");
     if (loader->form->element == read_deadline) take_deadline(loader);
     loader->left[PAIRS_LEFT]--;
     loader->step = loader->form->is_valkey ? read_valkey_deadline : loader->form->element;

@@ -127,18 +127,23 @@ bool rdb_downgrade_map(struct rdb_downgrade *downgrade, const void *map) {
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-/* In loader->deadlines. */
-struct loaded_deadline {
-    uint64_t position;
-    int64_t wall_ms;
-};
+/* False if a deadline of this kind cannot have this wall time. */
+static bool set_deadline(struct rdb_loader *loader, uint32_t position, uint64_t wall_ms,
+                         bool is_date) {
+    uint64_t offset_ms = is_date ? 0 : (uint64_t)rdb_loader_offset_ms(loader);
+    struct deadline deadline = {(int64_t)(wall_ms - offset_ms), is_date};
+    if (deadline.at_ms < 1 || deadline.at_ms > FIELD_DEADLINE_MAX_MS) return false;
+    map_set_deadline_at(loader->value, position, deadline);
+    return true;
+}
 
 void rdb_load_field_deadline(struct rdb_loader *loader, uint32_t position, int64_t wall_ms) {
     struct map *map = loader->value;
     struct map_pair pair;
     if (loader->literal) {
-        struct loaded_deadline loaded = {position, wall_ms};
-        buffer_append(&loader->deadlines, &loaded, sizeof(loaded));
+        if (!set_deadline(loader, position, (uint64_t)wall_ms, false))
+            (void)set_deadline(loader, position, (uint64_t)wall_ms, true);
+        loader->guessed_deadlines++;
         return;
     }
     if (wall_ms < 1) wall_ms = 1;
@@ -150,42 +155,40 @@ void rdb_load_field_deadline(struct rdb_loader *loader, uint32_t position, int64
     }
 }
 
-/* The pairs were loaded in the encoding that the settings suggest, which is usually right. */
-static void restore_encoding(struct rdb_loader *loader, bool is_packed) {
+void rdb_set_map_encoding(struct rdb_loader *loader, bool is_packed) {
     static const struct map_limits unlimited = {INT64_MAX, INT64_MAX};
     struct map *map = loader->value;
     if (map_is_packed(map) == is_packed) return;
     loader->value = is_packed ? map_create(storages_names(loader->storages))
                               : map_create_table(storages_hash_seed(loader->storages));
     struct map_walk walk = map_walk(map);
-    for (struct map_pair pair; map_walk_next(&walk, &pair);)
-        (void)map_set(loader->value, pair.field, pair.value, &unlimited);
+    for (struct map_pair pair; map_walk_next(&walk, &pair);) {
+        struct deadline deadline = map_walk_deadline(&walk);
+        (void)map_set_with_deadline(loader->value, pair.field, pair.value, &unlimited, &deadline);
+    }
     map_destroy(map);
 }
 
-static bool restore_deadline(struct rdb_loader *loader, size_t index, bool is_date) {
-    struct loaded_deadline loaded;
-    memcpy(&loaded, loader->deadlines.data + index * sizeof(loaded), sizeof(loaded));
-    uint64_t offset_ms = is_date ? 0 : (uint64_t)rdb_loader_offset_ms(loader);
-    struct deadline deadline = {(int64_t)((uint64_t)loaded.wall_ms - offset_ms), is_date};
-    if (deadline.at_ms < 1 || deadline.at_ms > FIELD_DEADLINE_MAX_MS) return false;
-    map_set_deadline_at(loader->value, (uint32_t)loaded.position, deadline);
-    return true;
-}
-
+/* The pairs were loaded in the encoding that the settings suggest, which is usually right. */
 bool rdb_read_map_extra(struct rdb_loader *loader, struct bytes extra) {
     if (!loader->literal) return true; /* An import chooses the encoding, and has only dates. */
-    size_t count = loader->deadlines.size / sizeof(struct loaded_deadline);
+    size_t count = loader->guessed_deadlines, index = 0;
     if (count == 0 || extra.size == 0) return false;
     unsigned traits = (uint8_t)extra.data[0];
     bool is_mixed = (traits & BOTH_KINDS) == BOTH_KINDS;
     if (extra.size != 1 + (is_mixed ? (count + 7) / 8 : 0)) return false;
-    restore_encoding(loader, (traits & RDB_MAP_PACKED) != 0);
-    for (size_t i = 0; i < count; i++) {
-        unsigned kind =
-            is_mixed ? (uint8_t)extra.data[1 + i / 8] & 1U << i % 8 : traits & RDB_MAP_HAS_DATES;
-        if (!restore_deadline(loader, i, kind != 0)) return false;
+    rdb_set_map_encoding(loader, (traits & RDB_MAP_PACKED) != 0);
+    for (uint32_t position = 0, size = map_size(loader->value); position < size; position++) {
+        struct deadline guess = map_deadline_at(loader->value, position);
+        if (guess.at_ms < 0) continue;
+        bool is_date = is_mixed ? (uint8_t)extra.data[1 + index / 8] >> index % 8 & 1
+                                : (traits & RDB_MAP_HAS_DATES) != 0;
+        uint64_t wall_ms = (uint64_t)guess.at_ms + (uint64_t)rdb_loader_offset_ms(loader);
+        if (is_date != guess.is_date &&
+            (!is_date || !set_deadline(loader, position, wall_ms, true)))
+            return false;
+        index++;
     }
-    loader->deadlines.size = 0;
-    return true;
+    loader->guessed_deadlines = 0;
+    return index == count;
 }

@@ -26,7 +26,9 @@ bool rdb_downgrade_map(struct rdb_downgrade *downgrade, const void *map);
 /* --- reading ---------------------------------------------------------------------------------- */
 
 /* Gives a deadline in wall time to a field of loader->value. An import drops
- * the field if that time has passed. A snapshot keeps it for rdb_read_map_extra(). */
+ * the field if that time has passed. A snapshot guesses its kind until rdb_read_map_extra(). */
 void rdb_load_field_deadline(struct rdb_loader *loader, uint32_t position, int64_t wall_ms);
+/* Builds loader->value again if it has the other encoding. */
+void rdb_set_map_encoding(struct rdb_loader *loader, bool is_packed);
 /* rdb_codec.read_extra */
 bool rdb_read_map_extra(struct rdb_loader *loader, struct bytes extra);

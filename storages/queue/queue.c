@@ -127,7 +127,7 @@ static void item_write(char *at, struct bytes item) {
         store_u32(at, size);
         at += 4;
     }
-    if (size > 0) memcpy(at, item.data, size);
+    if (size > 0) memmove(at, item.data, size);
     at += size;
     if (size < LONG_SIZE) {
         *at = (char)size;
@@ -553,6 +553,28 @@ static void push(struct queue *queue, enum queue_end end, struct bytes item, str
 
 void queue_push(struct queue *queue, enum queue_end end, struct bytes item, int64_t limit) {
     push(queue, end, item, limits_of(limit));
+}
+
+void queue_adopt(struct queue *queue, char *allocation, size_t size) {
+    CHECK(size <= QUEUE_ITEM_MAX && size > LIMIT_BYTES_MIN << (LIMIT_KINDS - 1));
+    uint32_t used = packed_item_size(size), all = LINKED_HEADER + used;
+    struct queue_block *block = memory_resize(allocation, all);
+    char *at = (char *)block + LINKED_HEADER;
+    item_write(at, bytes_of(memmove(at + 5, block, size), size));
+    *block = (struct queue_block){1, LINKED_HEADER, all, all & INT32_MAX, true};
+    memset(block->links, 0, LINKED_HEADER - BARE_HEADER);
+    if (head_of(queue) != NULL) make_chain(queue);
+    block_link(queue, block, tail_of(queue));
+    change_size(queue, 1);
+    change_bytes(queue, used);
+}
+
+void queue_shrink_last(struct queue *queue, bool is_before_last) {
+    struct queue_block *block = tail_of(queue);
+    if (block != NULL && is_before_last) block = previous_of(block);
+    if (block == NULL) return;
+    uint32_t needed = exact_allocation(queue, block_used(block));
+    if (memory_round_up(needed) < block->size) (void)block_reallocate(queue, block, needed, 0);
 }
 
 void queue_push_all(struct queue *queue, enum queue_end end, const struct bytes *items,

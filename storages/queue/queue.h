@@ -37,6 +37,12 @@ uint64_t queue_blocks(const struct queue *queue); /* what destroying it costs */
 void queue_prefetch(const struct queue *queue, unsigned stage);
 
 void queue_push(struct queue *queue, enum queue_end end, struct bytes item, int64_t limit);
+/* For loading. Pushes the item that an allocation begins with to the tail. It must be too large to
+ * share a block. The allocation becomes its block, which takes QUEUE_BLOCK_OVERHEAD more bytes. */
+enum { QUEUE_BLOCK_OVERHEAD = 46 };
+void queue_adopt(struct queue *queue, char *allocation, size_t size);
+/* For loading. Frees the unused room in the last block, or in the one before it. */
+void queue_shrink_last(struct queue *queue, bool is_before_last);
 /* One after the other: so the last one comes to stand at this end. */
 void queue_push_all(struct queue *queue, enum queue_end end, const struct bytes *items,
                     uint32_t count, int64_t limit);

@@ -77,13 +77,29 @@ static void *create(const struct rdb_loader *loader, uint64_t count) {
     return queue_create();
 }
 
+/* Blocks are left without spare room, because those that were saved may have had none. */
+static void push(struct rdb_loader *loader, struct bytes item, char *own_block) {
+    struct queue *queue = loader->value;
+    uint64_t blocks = queue_blocks(queue);
+    if (own_block != NULL)
+        queue_adopt(queue, own_block, item.size);
+    else
+        queue_push(queue, QUEUE_TAIL, item,
+                   storages_settings(loader->storages)->list_max_listpack_size);
+    if (queue_blocks(queue) > blocks) queue_shrink_last(queue, true);
+}
+
+static enum rdb_progress end_list(struct rdb_loader *loader) {
+    queue_shrink_last(loader->value, false);
+    return RDB_DONE;
+}
+
 static enum rdb_progress read_item(struct rdb_loader *loader) {
     struct bytes item;
-    if (loader->left[0] == 0) return RDB_DONE;
-    enum rdb_progress progress = rdb_read_element(loader, &item);
+    if (loader->left[0] == 0) return end_list(loader);
+    enum rdb_progress progress = rdb_read_element_with(loader, QUEUE_BLOCK_OVERHEAD, &item);
     if (progress != RDB_GO_ON) return progress;
-    queue_push(loader->value, QUEUE_TAIL, item,
-               storages_settings(loader->storages)->list_max_listpack_size);
+    push(loader, item, rdb_take_long(loader->input->owner));
     loader->left[0]--;
     return RDB_GO_ON;
 }
@@ -92,8 +108,6 @@ static enum rdb_progress read_item(struct rdb_loader *loader) {
 
 /* Appends a packed list's entries; NULL or what is wrong. */
 static const char *append_packed(struct rdb_loader *loader, struct bytes bytes) {
-    struct queue *queue = loader->value;
-    int64_t limit = storages_settings(loader->storages)->list_max_listpack_size;
     struct rdb_packed list;
     const char *complaint = rdb_packed_open(&list, loader->form->packed, bytes);
     if (complaint != NULL) return complaint;
@@ -102,7 +116,7 @@ static const char *append_packed(struct rdb_loader *loader, struct bytes bytes) 
         char scratch[NUMBER_TEXT_MAX];
         struct bytes item = packed_value_bytes(&value, scratch);
         if (item.size > QUEUE_ITEM_MAX) return "an element of more than 1 GiB";
-        queue_push(queue, QUEUE_TAIL, item, limit);
+        push(loader, item, NULL);
     }
     return complaint;
 }
@@ -136,7 +150,7 @@ static enum rdb_progress read_plain_node(struct rdb_loader *loader) {
 
 static enum rdb_progress read_node(struct rdb_loader *loader) {
     uint64_t kind;
-    if (loader->left[0] == 0) return RDB_DONE;
+    if (loader->left[0] == 0) return end_list(loader);
     enum rdb_progress progress = rdb_read_length(loader->input, &kind);
     if (progress != RDB_GO_ON) return progress;
     if (kind != RDB_NODE_PLAIN && kind != RDB_NODE_PACKED)

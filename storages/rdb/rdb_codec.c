@@ -63,7 +63,7 @@ void rdb_loader_begin(struct rdb_loader *loader, const struct rdb_codec *codec,
                       const struct rdb_form *form) {
     loader->codec = codec;
     loader->form = form;
-    loader->deadlines.size = 0;
+    loader->guessed_deadlines = 0;
     loader->step = form->begin == NULL ? rdb_read_count : form->begin;
 }
 
@@ -120,13 +120,19 @@ void rdb_loader_clear(struct rdb_loader *loader) {
     rdb_loader_drop(loader);
     buffer_clear(&loader->name);
     buffer_clear(&loader->slots);
-    buffer_clear(&loader->deadlines);
+    if (loader->state != NULL) loader->destroy_state(loader->state);
+    loader->state = NULL;
+}
+
+enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *string) {
+    return rdb_read_element_with(loader, 0, string);
 }
 
 /* Packed forms, which an import may begin with, take less than tables. */
-enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *string) {
+enum rdb_progress rdb_read_element_with(struct rdb_loader *loader, size_t spare,
+                                        struct bytes *string) {
     bool in_table = loader->literal && !loader->codec->limits_elements;
-    enum rdb_progress progress = rdb_read_string(loader->input, string);
+    enum rdb_progress progress = rdb_read_string_with(loader->input, spare, string);
     if (progress == RDB_GO_ON && string->size > (in_table ? INT32_MAX : RDB_ELEMENT_MAX))
         return rdb_malformed(loader->input, "an element of more than 1 GiB");
     return progress;

@@ -84,7 +84,9 @@ struct rdb_loader {
     void *parts[2];      /* of the value: what the next steps add to */
     struct buffer name;  /* of a field or member, until the rest of it is there */
     struct buffer slots; /* rdb_validate.h */
-    struct buffer deadlines; /* of hash fields, until their kinds are known */
+    uint32_t guessed_deadlines; /* of hash fields, until their kinds are known */
+    void *state;                /* more of the codec's own; NULL or freed with `destroy_state` */
+    void (*destroy_state)(void *state);
 };
 
 /* Takes one thing from the input, or nothing if it is not all there (RDB_NEED_MORE), and says by
@@ -189,8 +191,11 @@ void rdb_loader_clear(struct rdb_loader *loader);
 
 /* A step: the number of elements, as for a form without `begin`. */
 enum rdb_progress rdb_read_count(struct rdb_loader *loader);
-/* As rdb_read_string(), for elements: no larger than every type can hold them. */
+/* As rdb_read_string() and rdb_read_string_with(), for elements: no larger than every type can hold
+ * them. */
 enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *string);
+enum rdb_progress rdb_read_element_with(struct rdb_loader *loader, size_t spare,
+                                        struct bytes *string);
 
 /* --- single values ---------------------------------------------------------------------------- */
 

@@ -4,8 +4,11 @@
 #include "base/lzf.h"
 #include "base/memory.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/rdb/rdb_output.h"
 
-enum { KEPT_BUFFER = 1 << 20 }; /* bytes; larger ones are given back when their string is done */
+enum { KEPT_BUFFER = RDB_LONG }; /* bytes; larger ones are given back when their string is done */
+
+static const char is_corrupt[] = "a compressed string is corrupt";
 
 bool rdb_parse_digest(struct bytes text, uint64_t *digest) {
     *digest = 0;
@@ -92,7 +95,7 @@ bool rdb_look_length(struct rdb_look *look, uint64_t *length) {
 
 /* --- strings ---------------------------------------------------------------------------------- */
 
-static bool look_string_head(struct rdb_look *look, struct rdb_string_head *head) {
+bool rdb_look_string(struct rdb_look *look, struct rdb_string_head *head) {
     static const unsigned widths[] = {
         [RDB_STRING_INT8] = 1, [RDB_STRING_INT16] = 2, [RDB_STRING_INT32] = 4};
     bool special;
@@ -128,44 +131,90 @@ static enum rdb_progress give_string(struct rdb_input *input, struct bytes bytes
     }
     if (size == 0 || size / LZF_RATIO_MAX > bytes.size ||
         !lzf_decompress(bytes, buffer_reserve(&input->unpacked, size), size))
-        return rdb_malformed(input, "a compressed string is corrupt");
+        return rdb_malformed(input, is_corrupt);
     input->unpacked.size = size;
     input->owner = &input->unpacked;
     *string = buffer_bytes(&input->unpacked);
     return RDB_GO_ON;
 }
 
-/* Doubling would need up to three times the string's size, which a full node does not have. The
- * declared size may be corrupt, so it is allocated only after a part of it has arrived, and a
- * refusal is not an error. */
-static void reserve_whole_string(struct buffer *gathered, uint64_t arrived, uint64_t declared) {
-    if (arrived <= gathered->capacity || declared <= KEPT_BUFFER ||
-        arrived < declared / RDB_RESERVE_RATIO)
-        return;
-    char *data = memory_try_resize(gathered->data, declared);
-    if (data == NULL) return;
-    gathered->data = data;
-    gathered->capacity = declared;
+void rdb_begin_pieces(struct rdb_input *input, const struct rdb_string_head *head) {
+    input->bytes_left = head->size;
+    input->unpacks = head->is_compressed;
+    input->unpacked_left = head->unpacked;
+    input->unpacked.size = 0;
+    input->is_corrupt = head->unpacked / LZF_RATIO_MAX > head->size;
 }
 
-static enum rdb_progress gather(struct rdb_input *input, struct bytes *string) {
-    uint64_t missing = input->string.size - input->gathered.size;
-    uint64_t there = (uint64_t)(input->end - input->at);
-    uint64_t size = there < missing ? there : missing;
-    reserve_whole_string(&input->gathered, input->gathered.size + size, input->string.size);
-    buffer_append(&input->gathered, input->at, size);
-    input->at += size;
-    if (size < missing) return RDB_NEED_MORE;
+/* Decompresses some of `bytes`, and advances it. */
+static struct bytes unpack_piece(struct rdb_input *input, struct bytes *bytes) {
+    struct buffer *window = &input->unpacked;
+    if (window->size > RDB_PIECE) buffer_consume(window, window->size - LZF_DISTANCE_MAX);
+    size_t before = window->size;
+    size_t room = input->unpacked_left < RDB_PIECE ? input->unpacked_left : RDB_PIECE;
+    (void)buffer_reserve(window, room + 1);
+    bool is_good = lzf_decompress_some(bytes, window->data, &window->size, before + room);
+    bool has_step = bytes->size >= LZF_STEP_MAX || bytes->size == input->bytes_left;
+    input->is_corrupt = !is_good || (window->size == before && has_step);
+    input->unpacked_left -= window->size - before;
+    return bytes_slice(buffer_bytes(window), before, SIZE_MAX);
+}
+
+/* Corruption is reported at the string's end. The error of a full sync is replicated state, and
+ * older versions find it there. */
+enum rdb_progress rdb_read_piece(struct rdb_input *input, struct bytes *piece) {
+    struct bytes at_hand = bytes_of(input->at, (size_t)(input->end - input->at));
+    struct bytes rest = at_hand = bytes_slice(at_hand, 0, input->bytes_left);
+    *piece = at_hand;
+    if (input->unpacks && !input->is_corrupt && rest.size > 0) *piece = unpack_piece(input, &rest);
+    size_t taken = at_hand.size - (input->unpacks && !input->is_corrupt ? rest.size : 0);
+    input->at += taken;
+    input->bytes_left -= taken;
+    if (piece->size > 0 && !input->is_corrupt) return RDB_GO_ON;
+    if (input->bytes_left > 0) return RDB_NEED_MORE;
+    bool is_whole = !input->is_corrupt && input->unpacked_left == 0;
+    return is_whole ? RDB_DONE : rdb_malformed(input, is_corrupt);
+}
+
+/* Doubling would need up to three times the string's size, which a full node does not have. The
+ * declared size may be corrupt, so it is allocated only if the file can hold the string, or after a
+ * part of it has arrived, and a refusal is not an error. */
+static void reserve_whole_string(struct rdb_input *input, size_t more, size_t spare) {
+    struct buffer *gathered = &input->gathered;
+    uint64_t arrived = gathered->size + more;
+    uint64_t declared = input->unpacks ? input->string.unpacked : input->string.size;
+    if (arrived <= gathered->capacity || declared <= KEPT_BUFFER ||
+        (input->string.size > input->file_size && arrived < declared / RDB_RESERVE_RATIO))
+        return;
+    char *data = memory_try_resize(gathered->data, declared + spare);
+    if (data == NULL) return;
+    gathered->data = data;
+    gathered->capacity = declared + spare;
+}
+
+static enum rdb_progress gather(struct rdb_input *input, size_t spare, struct bytes *string) {
+    struct bytes piece;
+    enum rdb_progress progress;
+    while ((progress = rdb_read_piece(input, &piece)) == RDB_GO_ON) {
+        reserve_whole_string(input, piece.size, spare);
+        buffer_append_bytes(&input->gathered, piece);
+    }
+    if (progress != RDB_DONE) return progress;
     input->in_string = false;
+    if (input->unpacks) input->string.is_compressed = false;
     return give_string(input, buffer_bytes(&input->gathered), &input->gathered, string);
 }
 
-/* The next string, lent until the next one is read. */
 enum rdb_progress rdb_read_string(struct rdb_input *input, struct bytes *string) {
-    if (input->in_string) return gather(input, string);
+    return rdb_read_string_with(input, 0, string);
+}
+
+enum rdb_progress rdb_read_string_with(struct rdb_input *input, size_t spare,
+                                       struct bytes *string) {
+    if (input->in_string) return gather(input, spare, string);
     struct rdb_look look = rdb_look_ahead(input);
     struct rdb_string_head *head = &input->string;
-    bool good = look_string_head(&look, head);
+    bool good = rdb_look_string(&look, head);
     if (!good && !look.short_of)
         return rdb_malformed(input, "a string has an unknown length encoding");
     if (look.short_of) return RDB_NEED_MORE;
@@ -176,14 +225,34 @@ enum rdb_progress rdb_read_string(struct rdb_input *input, struct bytes *string)
         *string = bytes_of(input->number, number_print_i64(input->number, head->integer));
         return RDB_GO_ON;
     }
-    if ((uint64_t)(input->end - input->at) >= head->size) {
+    bool unpacks = head->unpacked > RDB_LONG && !input->is_limited;
+    if ((uint64_t)(input->end - input->at) >= head->size && !unpacks) {
         struct bytes bytes = bytes_of(input->at, head->size);
         input->at += head->size;
         return give_string(input, bytes, NULL, string);
     }
     input->in_string = true;
     input->gathered.size = 0;
-    return gather(input, string);
+    rdb_begin_pieces(input, unpacks ? head : &(struct rdb_string_head){.size = head->size});
+    return gather(input, spare, string);
+}
+
+char *rdb_take_long(struct buffer *buffer) {
+    if (buffer == NULL || LIKELY(buffer->size <= RDB_LONG)) return NULL;
+    char *block = buffer->data;
+    *buffer = (struct buffer){0};
+    return block;
+}
+
+void rdb_keep_string(struct rdb_input *input, struct bytes string, struct buffer *buffer) {
+    buffer->size = 0;
+    if (LIKELY(string.size <= RDB_LONG) || input->owner == NULL) {
+        buffer_append_bytes(buffer, string);
+        return;
+    }
+    struct buffer old = *buffer;
+    *buffer = *input->owner;
+    *input->owner = old;
 }
 
 enum rdb_progress rdb_read_length(struct rdb_input *input, uint64_t *length) {

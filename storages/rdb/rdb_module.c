@@ -117,6 +117,10 @@ enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *
     return progress;
 }
 
+bool rdb_module_look_string(struct rdb_look *look, struct rdb_string_head *head) {
+    return look_at_tag(look, RDB_TAG_STRING) && rdb_look_string(look, head) && !head->is_integer;
+}
+
 enum rdb_progress rdb_module_read_end(struct rdb_input *input) {
     struct rdb_look look = rdb_look_ahead(input);
     enum rdb_progress progress = take_field(input, &look, look_at_tag(&look, RDB_TAG_END));

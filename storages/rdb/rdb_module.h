@@ -46,6 +46,8 @@ void rdb_module_put_end(struct rdb_output *output);
 enum rdb_progress rdb_module_read_integer(struct rdb_input *input, uint64_t *value);
 enum rdb_progress rdb_module_read_double(struct rdb_input *input, double *value);
 enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *value);
+/* Whether the next field is a string that rdb_begin_pieces() can read. */
+bool rdb_module_look_string(struct rdb_look *look, struct rdb_string_head *head);
 /* Returns RDB_DONE after the end mark. */
 enum rdb_progress rdb_module_read_end(struct rdb_input *input);
 

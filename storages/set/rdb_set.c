@@ -36,10 +36,12 @@ static void *create(const struct rdb_loader *loader, uint64_t count) {
 static enum rdb_progress read_member(struct rdb_loader *loader) {
     struct bytes member;
     if (loader->left[0] == 0) return RDB_DONE;
-    enum rdb_progress progress = rdb_read_element(loader, &member);
+    enum rdb_progress progress = rdb_read_element_with(loader, SET_ENTRY_OVERHEAD, &member);
     if (progress != RDB_GO_ON) return progress;
-    if (!set_add(loader->value, member,
-                 storages_settings(loader->storages)->set_max_intset_entries))
+    int64_t integers_max = storages_settings(loader->storages)->set_max_intset_entries;
+    char *block = rdb_take_long(loader->input->owner);
+    if (block == NULL ? !set_add(loader->value, member, integers_max)
+                      : !set_adopt(loader->value, block, member.size))
         return rdb_malformed(loader->input, "duplicate member");
     loader->left[0]--;
     return RDB_GO_ON;

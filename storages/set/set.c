@@ -141,6 +141,20 @@ bool set_add(struct set *set, struct bytes member, int64_t integers_max) {
     return true;
 }
 
+bool set_adopt(struct set *set, char *allocation, size_t size) {
+    if (set->integers != NULL) convert_to_table(set);
+    struct set_entry *entry = memory_resize(allocation, sizeof(*entry) + size);
+    memmove(entry->bytes, entry, size);
+    entry->size = (uint32_t)size;
+    if (set_has(set, entry_bytes(entry))) {
+        memory_release(entry);
+        return false;
+    }
+    (void)table_add(set->table, entry);
+    table_add_logical_size(set->table, member_logical_size(entry_bytes(entry)));
+    return true;
+}
+
 static void remove_from_table(struct set *set, uint32_t position, bool leave_hole) {
     struct bytes member = entry_bytes(table_at(set->table, position));
     table_add_logical_size(set->table, -member_logical_size(member));

@@ -27,6 +27,10 @@ bool set_has(const struct set *set, struct bytes member);
 
 /* False if it was a member already. Beyond integers_max integers the set becomes a table. */
 bool set_add(struct set *set, struct bytes member, int64_t integers_max);
+/* The same for a member that is no integer, with which an allocation begins. That becomes its
+ * entry, which takes SET_ENTRY_OVERHEAD more bytes, or is freed. */
+enum { SET_ENTRY_OVERHEAD = 4 };
+bool set_adopt(struct set *set, char *allocation, size_t size);
 
 /* False if it was no member. leave_hole: the atomic unit goes on after this command, so its
  * position stays open until the unit's end (SAFETY 25). */

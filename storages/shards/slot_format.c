@@ -50,8 +50,7 @@ void slot_writer_put(struct slot_writer *writer, const struct item *item) {
     struct rdb_walk walk = {0};
     for (bool is_last = false; !is_last;) {
         is_last = codec->write(writer->output, value, &walk);
-        while (rdb_output_rest(writer->output))
-            continue;
+        rdb_output_drain(writer->output);
     }
 }
 
@@ -143,6 +142,7 @@ static bool read_value(struct rdb_loader *loader, uint8_t type) {
         progress = loader->step(loader);
     if (progress != RDB_DONE || !read_extras(loader) || rdb_loader_is_empty(loader)) return false;
     /* A hash with expiring fields gets them, and its encoding, only from its extra field. */
+    if (loader->guessed_deadlines > 0) return false;
     return codec->type == ITEM_RECORD || codec->form_of(loader->value) == type;
 }
 

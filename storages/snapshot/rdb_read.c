@@ -150,6 +150,10 @@ static void keep(struct buffer *buffer, struct bytes bytes) {
     buffer_append_bytes(buffer, bytes);
 }
 
+static void keep_for_errors(struct rdb_reader *reader, const struct item *item) {
+    keep(&reader->key, bytes_slice(item_key_span(item), 0, ERROR_TEXT_SIZE));
+}
+
 /* --- a key is complete ------------------------------------------------------------------------ */
 
 static state_function state_opcode;
@@ -197,7 +201,7 @@ static enum rdb_progress put_oldest(struct rdb_reader *reader) {
         reader->statistics.keys++;
         return RDB_GO_ON;
     }
-    keep(&reader->key, item_key_span(oldest.item));
+    keep_for_errors(reader, oldest.item);
     reader->has_key = true;
     reader->fault_offset = oldest.offset;
     keyspace_release(reader->storages, oldest.item);
@@ -302,7 +306,14 @@ static enum rdb_progress put_value(struct rdb_reader *reader) {
     enum item_text kind = form == 'R'   ? ITEM_TEXT_RAW
                           : form == 'T' ? ITEM_TEXT_PLAIN
                                         : ITEM_TEXT_ENCODED;
-    return put_item(reader, rdb_loader_item(loader, buffer_bytes(&reader->key), flags, kind));
+    struct bytes key = buffer_bytes(&reader->key);
+    if (LIKELY(key.size <= RDB_LONG))
+        return put_item(reader, rdb_loader_item(loader, key, flags, kind));
+    struct item *item = rdb_loader_item(loader, BYTES(""), flags, kind);
+    item = item_adopt_key(item, reader->key.data, key.size);
+    reader->key = (struct buffer){0};
+    keep_for_errors(reader, item);
+    return put_item(reader, item);
 }
 
 static state_function state_behind_value;
@@ -482,9 +493,9 @@ static bool is_array(const struct rdb_reader *reader, uint8_t type) {
 
 static enum rdb_progress state_key(struct rdb_reader *reader) {
     struct bytes key;
-    enum rdb_progress progress = rdb_read_string(&reader->input, &key);
+    enum rdb_progress progress = rdb_read_string_with(&reader->input, ITEM_BEYOND_KEY_MAX, &key);
     if (progress != RDB_GO_ON) return progress;
-    keep(&reader->key, key);
+    rdb_keep_string(&reader->input, key, &reader->key);
     reader->has_key = true;
     if (is_array(reader, reader->type)) return rdb_not_supported(&reader->input, "an array");
     if (is_of_module(reader->type)) {
@@ -748,6 +759,7 @@ static enum rdb_progress state_library(struct rdb_reader *reader) {
  */
 static enum rdb_progress begin_data(struct rdb_reader *reader) {
     reader->head_is_read = reader->data_has_begun = true;
+    rdb_input_trim(&reader->input);
     if (reader->options.mode != RDB_LITERAL) return RDB_GO_ON;
     if (!reader->is_ours) return fail(reader, ERROR_FOREIGN, "not written by Hamok");
     reader->digest = reader->digest_93116a8 = storages_digest_begin(reader->storages);
@@ -865,6 +877,7 @@ struct rdb_reader *rdb_reader_create(const struct rdb_read_options *options) {
     struct rdb_reader *reader = memory_allocate_zeroed(sizeof(*reader));
     reader->options = *options;
     reader->storages = options->storages;
+    reader->input.file_size = options->bytes_total;
     reader->loader =
         (struct rdb_loader){.input = &reader->input,
                             .storages = options->storages,

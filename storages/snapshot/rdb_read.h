@@ -13,8 +13,8 @@
  * member that comes twice is an error, and so is what this version has no type for (arrays,
  * the keys and data of a module that no codec names). RDB_IMPORT skips a module's AUX record that
  * has no data. It loads the definitions of search indexes (index_record.h). Memory is bounded by
- * what has been fed, whatever a length in the file claims: a reader holds one string or packed list
- * at a time beside the storages.
+ * what has been fed, whatever a length in the file claims: a reader holds one short string or
+ * packed list at a time beside the storages. A long string becomes the block of its element.
  *
  * Pure. The reader fills storages that the caller created and that are empty; while it does, and
  * after an error, they are good for storages_destroy() only. */

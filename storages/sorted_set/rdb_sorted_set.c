@@ -43,10 +43,10 @@ static rdb_step read_score, read_score_text;
 static enum rdb_progress read_member(struct rdb_loader *loader) {
     struct bytes member;
     if (loader->left[0] == 0) return RDB_DONE;
-    enum rdb_progress progress = rdb_read_element(loader, &member);
+    enum rdb_progress progress =
+        rdb_read_element_with(loader, sizeof(struct score_member), &member);
     if (progress != RDB_GO_ON) return progress;
-    loader->name.size = 0;
-    buffer_append_bytes(&loader->name, member);
+    rdb_keep_string(loader->input, member, &loader->name);
     loader->step = loader->form->type == RDB_ZSET ? read_score : read_score_text;
     return RDB_GO_ON;
 }
@@ -54,9 +54,14 @@ static enum rdb_progress read_member(struct rdb_loader *loader) {
 static enum rdb_progress put_member(struct rdb_loader *loader, double score) {
     if (score != score) return rdb_malformed(loader->input, "a score is not a number");
     struct sorted_set_limits limits = limits_of(loader);
-    enum sorted_set_outcome outcome = sorted_set_put(loader->value, buffer_bytes(&loader->name),
-                                                     &score, SORTED_SET_ONLY_NEW, &limits);
-    if (outcome != SORTED_SET_ADDED) return rdb_malformed(loader->input, "duplicate member");
+    struct bytes member = buffer_bytes(&loader->name);
+    bool is_added;
+    if (sorted_set_is_packed(loader->value) && (int64_t)member.size <= limits.packed_size_max)
+        is_added = sorted_set_put(loader->value, member, &score, SORTED_SET_ONLY_NEW, &limits) ==
+                   SORTED_SET_ADDED;
+    else
+        is_added = sorted_set_load(loader->value, member, score, rdb_take_long(&loader->name));
+    if (!is_added) return rdb_malformed(loader->input, "duplicate member");
     loader->left[0]--;
     loader->step = read_member;
     return RDB_GO_ON;

@@ -295,21 +295,56 @@ static struct score_node *inner_add(struct score_tree *tree, struct inner *inner
     return right == NULL ? NULL : &right->node;
 }
 
+/* Moves entries between two adjacent leaves. */
+static void leaf_pass(struct inner *inner, uint32_t from, uint32_t to, uint32_t count) {
+    struct score_leaf *source = leaf_of(inner->children[from]),
+                      *target = leaf_of(inner->children[to]);
+    uint32_t kept = source->node.count - count, at = to < from ? target->node.count : 0;
+    if (to > from) leaf_shift(target, count, 0);
+    ARRAY_COPY(target->scores, at, source->scores, to < from ? 0 : kept, count);
+    ARRAY_COPY(target->members, at, source->members, to < from ? 0 : kept, count);
+    if (to < from) leaf_shift(source, 0, count);
+    source->node.count = (uint16_t)kept;
+    target->node.count = (uint16_t)(target->node.count + count);
+    inner_refresh(inner, from);
+    inner_refresh(inner, to);
+}
+
+/* The full leaf at `at` gets half the room of the nearest sibling that has some. */
+static void share_room(struct inner *inner, uint32_t at) {
+    enum { DISTANCE_MAX = 3, ROOM_MIN = 6 };
+    for (uint32_t i = 2; i < 2 * (DISTANCE_MAX + 1); i++) {
+        uint32_t other = i % 2 == 0 ? at - i / 2 : at + i / 2;
+        if (other >= inner->node.count || inner->sizes[other] > LEAF_MAX - ROOM_MIN) continue;
+        for (uint32_t count = (LEAF_MAX - inner->sizes[other]) / 2; other != at;) {
+            uint32_t nearer = other < at ? other + 1 : other - 1;
+            leaf_pass(inner, nearer, other, count);
+            other = nearer;
+        }
+        return;
+    }
+}
+
 static struct score_node *add_below(struct score_tree *tree, struct score_node *node,
-                                    struct score_member *member, const struct score_bound *bound) {
+                                    struct score_member *member, const struct score_bound *bound,
+                                    bool is_dense) {
     if (node->is_leaf) return leaf_add(tree, leaf_of(node), member, bound);
 
     struct inner *inner = inner_of(node);
     uint32_t at = inner_child_at(inner, bound);
     node_prefetch(inner->children[at]);
-    struct score_node *right = add_below(tree, inner->children[at], member, bound);
+    if (is_dense && inner->sizes[at] == LEAF_MAX && inner->children[at]->is_leaf) {
+        share_room(inner, at);
+        at = inner_child_at(inner, bound);
+    }
+    struct score_node *right = add_below(tree, inner->children[at], member, bound, is_dense);
     inner_refresh(inner, at);
     return right == NULL ? NULL : inner_add(tree, inner, at + 1, right);
 }
 
-void score_tree_add(struct score_tree *tree, struct score_member *member) {
+static void add(struct score_tree *tree, struct score_member *member, bool is_dense) {
     struct score_bound bound = bound_behind(member);
-    struct score_node *right = add_below(tree, tree->root, member, &bound);
+    struct score_node *right = add_below(tree, tree->root, member, &bound, is_dense);
     if (right != NULL) {
         struct inner *root = inner_create(tree);
         root->children[0] = tree->root;
@@ -321,6 +356,14 @@ void score_tree_add(struct score_tree *tree, struct score_member *member) {
     }
     tree->size += 1;
     CHECK(tree->size < UINT32_MAX);
+}
+
+void score_tree_add(struct score_tree *tree, struct score_member *member) {
+    add(tree, member, false);
+}
+
+void score_tree_add_densely(struct score_tree *tree, struct score_member *member) {
+    add(tree, member, true);
 }
 
 /* --- removing ------------------------------------------------------------------------------ */

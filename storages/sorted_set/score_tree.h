@@ -55,6 +55,9 @@ uint32_t score_tree_size(const struct score_tree *tree);
 
 /* Adds a member of which no equal one is in the tree. */
 void score_tree_add(struct score_tree *tree, struct score_member *member);
+/* The same, but a full leaf passes members to its neighbors before it splits. Any order of members
+ * then fills the leaves almost as well as rising scores do. */
+void score_tree_add_densely(struct score_tree *tree, struct score_member *member);
 /* Takes out a member that is in the tree: this very one, not a copy. */
 void score_tree_remove(struct score_tree *tree, struct score_member *member);
 /* Gives a member that is in the tree another score, hence another place. */

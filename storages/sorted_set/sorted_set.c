@@ -286,6 +286,28 @@ enum sorted_set_outcome sorted_set_put(struct sorted_set *set, struct bytes memb
     return SORTED_SET_ADDED;
 }
 
+bool sorted_set_load(struct sorted_set *set, struct bytes member, double score, char *allocation) {
+    if (set->packed != NULL) convert_to_table(set);
+    uint64_t hash = table_hash(set->table, member);
+    if (table_find_hashed(set->table, member, hash) != TABLE_NONE) {
+        memory_release(allocation);
+        return false;
+    }
+    struct score_member *entry;
+    if (allocation == NULL) {
+        entry = member_create(member, score);
+    } else {
+        entry = memory_resize(allocation, sizeof(*entry) + member.size);
+        memmove(entry->data, entry, member.size);
+        entry->score = score;
+        entry->size = (uint32_t)member.size;
+    }
+    table_add_hashed(set->table, entry, hash);
+    table_add_logical_size(set->table, member_logical_size(member));
+    score_tree_add_densely(set->tree, entry);
+    return true;
+}
+
 /* --- removing ------------------------------------------------------------------------------ */
 
 static void remove_at(struct sorted_set *set, uint32_t position, bool leave_hole) {

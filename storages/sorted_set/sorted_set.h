@@ -107,6 +107,9 @@ void sorted_set_check(const struct sorted_set *set);
 const struct packed *sorted_set_packed(const struct sorted_set *set);
 /* A small sorted set that owns this list from now on: in order, no member twice, no score -0. */
 struct sorted_set *sorted_set_of_packed(struct packed *packed, uint64_t hash_seed);
+/* For loading: adds a member, in the large form, and keeps its tree dense. False if it is present.
+ * `allocation` is NULL, or begins with the member and becomes its entry, or is freed. */
+bool sorted_set_load(struct sorted_set *set, struct bytes member, double score, char *allocation);
 /* An empty sorted set in the large form: sorted_set_put() then looks at no limits. */
 struct sorted_set *sorted_set_create_large(uint64_t hash_seed);
 

@@ -127,14 +127,17 @@ static enum rdb_progress no_length(struct rdb_loader *loader) {
 static enum rdb_progress read_listpack(struct rdb_loader *loader) {
     struct stream *stream = loader->value;
     struct bytes listpack;
-    enum rdb_progress progress = rdb_read_string(loader->input, &listpack);
+    enum rdb_progress progress = rdb_read_string_with(loader->input, STREAM_BLOCK_SPARE, &listpack);
     if (progress != RDB_GO_ON) return progress;
     struct stream_id first = decode_id(loader->name.data);
     const struct block_record *last = id_cursor_record(id_tree_last(&stream->blocks));
     if (last != NULL && stream_id_compare(stream_block_top(last->block), first) >= 0)
         return rdb_malformed(loader->input, "the blocks of a stream are not in order");
     const char *complaint;
-    struct stream_block *block = stream_block_load(first, listpack, &complaint);
+    char *own = rdb_take_long(loader->input->owner);
+    struct stream_block *block = own == NULL
+                                     ? stream_block_load(first, listpack, &complaint)
+                                     : stream_block_adopt(first, own, listpack.size, &complaint);
     if (complaint != NULL) return rdb_malformed(loader->input, complaint);
     if (block != NULL) stream_add_block(stream, first, block);
     loader->left[0]--;

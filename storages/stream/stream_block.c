@@ -35,11 +35,12 @@ static size_t block_bytes(size_t size) {
     return memory_round_up(offsetof(struct stream_block, data) + size);
 }
 
-/* Makes data so many bytes long. */
+/* Makes data so many bytes long. A block that is loaded in place has the room already. */
 static void resize(struct stream_block **block, size_t size) {
     CHECK(size <= UINT32_MAX);
-    size_t bytes = block_bytes(size);
-    if (bytes != block_bytes((*block)->size)) *block = memory_resize(*block, bytes);
+    size_t bytes = block_bytes(size), old_bytes = block_bytes((*block)->size);
+    if (bytes < old_bytes || (bytes > old_bytes && bytes > memory_usable_size(*block)))
+        *block = memory_resize(*block, bytes);
     (*block)->size = (uint32_t)size;
 }
 
@@ -68,8 +69,8 @@ static void put_element(struct stream_block **block, const struct packed_value *
     (*block)->listpack += listpack_value_size(value);
 }
 
-static struct stream_block *create(struct stream_id first) {
-    struct stream_block *block = memory_allocate(block_bytes(0));
+static struct stream_block *create(struct stream_id first, void *memory) {
+    struct stream_block *block = memory != NULL ? memory : memory_allocate(block_bytes(0));
     *block = (struct stream_block){.first = first, .last = {first.ms, first.sequence - 1}};
     return block;
 }
@@ -100,7 +101,7 @@ static void begin_entry(struct stream_block **block, struct stream_id id, unsign
 
 struct stream_block *stream_block_create(struct stream_id first, const struct bytes *pairs,
                                          uint32_t names) {
-    struct stream_block *block = create(first);
+    struct stream_block *block = create(first, NULL);
     for (uint32_t i = 0; i < names; i++) {
         struct packed_value name = packed_value_of(pairs[(size_t)2 * i]);
         put_element(&block, &name);
@@ -395,6 +396,7 @@ struct loading {
     struct rdb_packed list;
     struct stream_id top; /* the last entry that lives */
     const char *complaint;
+    void *memory; /* NULL, or the allocation with the listpack, which the block overwrites */
 };
 
 static struct packed_value load_value(struct loading *loading) {
@@ -425,6 +427,15 @@ static uint32_t load_count(struct loading *loading) {
     return 0;
 }
 
+/* A value takes no more room in a block than in a listpack, but an ID can. So a block that gets too
+ * close to the unread bytes moves out. */
+static void keep_distance(const struct loading *loading, struct stream_block **block) {
+    enum { DISTANCE = 64 };
+    if (*block != loading->memory) return;
+    const char *unread = loading->list.bytes.data + loading->list.at;
+    if (unread - ((*block)->data + (*block)->size) < DISTANCE) *block = stream_block_copy(*block);
+}
+
 static void load_entry(struct loading *loading, struct stream_block **block) {
     uint64_t listpack_flags = load_number(loading);
     struct stream_id id = (*block)->first;
@@ -441,6 +452,7 @@ static void load_entry(struct loading *loading, struct stream_block **block) {
 
     uint32_t elements = flags & HAS_NAMES ? 2 * names : names;
     uint64_t outline = 0;
+    keep_distance(loading, block);
     begin_entry(block, id, flags, names);
     for (uint32_t i = 0; i < elements && loading->complaint == NULL; i++) {
         struct packed_value value = load_value(loading);
@@ -458,10 +470,10 @@ static void load_entry(struct loading *loading, struct stream_block **block) {
         loading->complaint = "an entry of a stream has another size at its end";
 }
 
-struct stream_block *stream_block_load(struct stream_id first, struct bytes listpack,
-                                       const char **complaint) {
-    struct loading loading = {.top = first};
-    struct stream_block *block = create(first);
+static struct stream_block *load(struct stream_id first, struct bytes listpack, void *memory,
+                                 const char **complaint) {
+    struct loading loading = {.top = first, .memory = memory};
+    struct stream_block *block = create(first, memory);
     loading.complaint = rdb_packed_open(&loading.list, RDB_KIND_LISTPACK, listpack);
     uint32_t living = load_count(&loading), deleted = load_count(&loading);
     uint32_t names = load_count(&loading);
@@ -481,9 +493,23 @@ struct stream_block *stream_block_load(struct stream_id first, struct bytes list
     if (loading.complaint == NULL && rdb_packed_next(&loading.list, &surplus, &loading.complaint))
         loading.complaint = "a stream's listpack goes on behind its last entry";
     *complaint = loading.complaint;
+    if (block != memory) memory_release(memory);
     if (loading.complaint == NULL && living > 0) return block;
     stream_block_destroy(block);
     return NULL;
+}
+
+struct stream_block *stream_block_load(struct stream_id first, struct bytes listpack,
+                                       const char **complaint) {
+    return load(first, listpack, NULL, complaint);
+}
+
+struct stream_block *stream_block_adopt(struct stream_id first, char *allocation, size_t size,
+                                        const char **complaint) {
+    char *memory = memory_resize(allocation, memory_round_up(size + STREAM_BLOCK_SPARE));
+    struct bytes listpack = bytes_of(memmove(memory + STREAM_BLOCK_SPARE, memory, size), size);
+    struct stream_block *block = load(first, listpack, memory, complaint);
+    return block == NULL ? NULL : memory_resize(block, block_bytes(block->size));
 }
 
 /* --- digests and invariants ------------------------------------------------------------------- */

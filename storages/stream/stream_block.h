@@ -97,6 +97,11 @@ struct bytes stream_block_bytes(const struct stream_block *block);
  * entry in it lives. */
 struct stream_block *stream_block_load(struct stream_id first, struct bytes listpack,
                                        const char **complaint);
+/* The same from an allocation that begins with the listpack. It becomes the block, which needs
+ * STREAM_BLOCK_SPARE more bytes meanwhile, or is freed. */
+enum { STREAM_BLOCK_SPARE = 256 };
+struct stream_block *stream_block_adopt(struct stream_id first, char *allocation, size_t size,
+                                        const char **complaint);
 
 uint64_t stream_block_digest(const struct stream_block *block);
 size_t stream_block_memory(const struct stream_block *block); /* allocated bytes: node-local */

@@ -2,10 +2,13 @@
  * canonical through every command, and survives being written and read again.
  *
  * An input that starts with the RDB type of module values is a payload without version and
- * checksum. In any other, the first line is the document and each further line a path. */
+ * checksum. In any other, the first line is the document and each further line a path. The document
+ * is also loaded in pieces, with what stands between each two "~" repeated until it is large. */
 #include "storages/command/module_table.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/json/json_document.h"
+#include "storages/json/json_loader.h"
+#include "storages/json/json_parse.h"
+#include "storages/json/json_text.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
@@ -66,11 +69,40 @@ static void use_path(struct storages *storages, struct bytes path) {
         run(storages, lines[i], path);
 }
 
-static struct bytes take_line(struct bytes *rest) {
-    const char *end = memchr(rest->data, '\n', rest->size);
+static struct bytes take_until(struct bytes *rest, char separator) {
+    const char *end = memchr(rest->data, separator, rest->size);
     struct bytes line = bytes_slice(*rest, 0, end == NULL ? SIZE_MAX : (size_t)(end - rest->data));
     *rest = bytes_slice(*rest, line.size + (end != NULL), SIZE_MAX);
     return line;
+}
+
+static void check_loader(struct bytes pattern) {
+    enum { RUNS_MAX = 4 };
+    struct buffer text = {0}, wanted = {0}, got = {0};
+    for (unsigned i = 0; pattern.size > 0 && i <= 2 * RUNS_MAX; i++) {
+        struct bytes part = take_until(&pattern, '~');
+        size_t end = text.size + (i % 2 == 1 && part.size > 0 ? 2 * JSON_LOADER_CHUNK : 0);
+        do
+            buffer_append_bytes(&text, part);
+        while (text.size < end);
+    }
+    struct json_parse_options options = {.size_max = JSON_SIZE_MAX};
+    enum json_parse_status status = json_parse(buffer_bytes(&text), options, &wanted).status;
+    struct json_loader *loader = json_loader_create(0);
+    struct bytes rest;
+    json_loader_feed(loader, buffer_bytes(&text));
+    struct json_document *document = json_loader_end(loader, &rest);
+    CHECK(status == (document != NULL ? JSON_PARSED : json_parse(rest, options, &got).status));
+    if (document != NULL) {
+        json_class.check(document);
+        json_append_text(json_document_root(document), &got);
+        json_class.destroy(document);
+    }
+    CHECK(bytes_equal(buffer_bytes(&got), buffer_bytes(&wanted)));
+    json_loader_destroy(loader);
+    buffer_clear(&text);
+    buffer_clear(&wanted);
+    buffer_clear(&got);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -88,10 +120,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         buffer_clear(&dump);
         check_round_trip(storages);
     } else {
-        struct bytes document = take_line(&rest);
+        struct bytes document = take_until(&rest, '\n');
+        check_loader(document);
         for (unsigned i = 0; i == 0 || (i < PATHS_MAX && rest.size > 0); i++) {
             run(storages, "json.set k $ P", document);
-            if (rest.size > 0) use_path(storages, take_line(&rest));
+            if (rest.size > 0) use_path(storages, take_until(&rest, '\n'));
             check_round_trip(storages);
         }
     }

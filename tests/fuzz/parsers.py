@@ -25,7 +25,7 @@ SOURCES = {
     "journal": ["raft/journal/sector_stamps.c", "raft/journal/journal_reader.c", "raft/journal/journal_recovery.c",
         "raft/journal/record.c", "raft/journal/segment.c"],
     "json": ["storages/json/json_parse.c", "storages/json/json_path.c", "storages/json/json_select.c",
-        "storages/json/json_compare.c", "storages/json/rdb_json.c"],
+        "storages/json/json_compare.c", "storages/json/rdb_json.c", "storages/json/json_loader.c"],
     "json_cbor": ["storages/json/json_cbor.c"],
     "json_regex": ["storages/json/json_regex.c", "storages/json/json_regex_characters.c",
         "storages/json/json_regex_program.c"],

@@ -1,0 +1,365 @@
+/* test_pieces.c: saving and loading need fixed memory beyond the data, whatever its shape.
+ *
+ * The linker routes malloc through this file, which counts blocks as jemalloc rounds them. A block
+ * that grows into another size class counts twice while it moves. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "base/random.h"
+#include "storages/generic/enabled_modules.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/snapshot/rdb_encoder.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
+#include "storages/snapshot/view.h"
+
+enum {
+    MB = 1 << 20,
+    LONG = 5 * MB, /* bytes of a long argument */
+    PIECE = 128 << 10,
+    SPILL_MEMORY = 256 << 10,
+    SAVE_MEMORY = 3 * MB, /* without the server's ring and file buffer */
+    LOAD_MEMORY = MB,
+};
+
+/* --- the allocator ---------------------------------------------------------------------------- */
+
+static size_t used, peak, largest; /* bytes */
+
+enum { HEADER = 16 }; /* has the size */
+
+// NOLINTBEGIN(bugprone-reserved-identifier): the linker's names
+void *__real_realloc(void *memory, size_t size);
+void __real_free(void *memory);
+void *__wrap_malloc(size_t size);
+void *__wrap_calloc(size_t count, size_t size);
+void *__wrap_realloc(void *memory, size_t size);
+void __wrap_free(void *memory);
+size_t __wrap_malloc_usable_size(void *memory);
+
+size_t __wrap_malloc_usable_size(void *memory) {
+    return memory == NULL ? 0 : load_u64((char *)memory - HEADER);
+}
+
+void *__wrap_realloc(void *memory, size_t size) {
+    size_t old = memory_round_up(__wrap_malloc_usable_size(memory)), new = memory_round_up(size);
+    if (new > old && used + new > peak) peak = used + new;
+    if (new > old &&new > largest) largest = new;
+    used += new - old;
+    char *block = __real_realloc(memory == NULL ? NULL : (char *)memory - HEADER, HEADER + size);
+    store_u64(block, size);
+    return block + HEADER;
+}
+
+void *__wrap_malloc(size_t size) {
+    return __wrap_realloc(NULL, size);
+}
+
+void *__wrap_calloc(size_t count, size_t size) {
+    return memset(__wrap_realloc(NULL, count * size), 0, count * size);
+}
+
+void __wrap_free(void *memory) {
+    used -= memory_round_up(__wrap_malloc_usable_size(memory));
+    if (memory != NULL) __real_free((char *)memory - HEADER);
+}
+// NOLINTEND(bugprone-reserved-identifier)
+
+/* --- commands --------------------------------------------------------------------------------- */
+
+static struct command_registry *registry;
+static struct storages *storages;
+static char noise[LONG + 64], quoted[LONG + 2];
+
+static struct storages *create_storages(void) {
+    struct storages *created = storages_create(1);
+    storages_raise_level(created, LEVEL_NEWEST);
+    storages_set_modules(created, MODULES_ALL);
+    storages_settings(created)->redis_compatibility = COMPATIBILITY_REDIS_8;
+    storages_set_now(created, 1000);
+    return created;
+}
+
+/* "L7" is the seventh long string, "M7" one of 300 KB, "S7" one of 10 KB, and "Q" a long JSON
+ * string. */
+static struct bytes expand(struct bytes word) {
+    if (bytes_equal(word, BYTES("Q"))) return bytes_of(quoted, sizeof(quoted));
+    if (word.size != 2 || strchr("LMS", word.data[0]) == NULL) return word;
+    size_t size = word.data[0] == 'L' ? LONG : word.data[0] == 'M' ? 300000 : 10000;
+    return bytes_of(noise + word.data[1] - '0', size);
+}
+
+/* Runs the commands, which are separated by ";". Each "#" is the number, and "%" a scrambled one.
+ */
+static void run(const char *lines, unsigned number) {
+    static struct buffer out;
+    char text[4000], *put = text;
+    for (const char *at = lines; *at != '\0'; at++)
+        if (*at == '#' || *at == '%')
+            put += sprintf(put, "%u", *at == '#' ? number : number * 7919 % 100003);
+        else
+            *put++ = *at;
+    *put = '\0';
+    for (char *rest = text; rest != NULL;) {
+        struct bytes args[300];
+        uint32_t count = 0;
+        for (char *line = strsep(&rest, ";"); line != NULL;)
+            args[count++] = expand(bytes_of_text(strsep(&line, " ")));
+        out.size = 0;
+        storages_run(&(struct command_call){.command = command_lookup(registry, args, count),
+                                            .storages = storages,
+                                            .args = args,
+                                            .count = count,
+                                            .now_ms = 1000,
+                                            .present_ms = 1000,
+                                            .origin = 1,
+                                            .client = 1,
+                                            .reply = &(struct reply){.out = &out, .protocol = 2}});
+        if (out.data[0] == '-') cr_assert_fail("%s: %.*s", lines, (int)out.size, out.data);
+        (void)storages_free_some(storages, UINT64_MAX);
+    }
+}
+
+/* --- files ------------------------------------------------------------------------------------ */
+
+static bool write_spill(void *file, uint64_t offset, struct bytes bytes) {
+    return pwrite(fileno(file), bytes.data, bytes.size, (off_t)offset) == (ssize_t)bytes.size;
+}
+
+static bool read_spill(void *file, uint64_t offset, char *into, size_t size) {
+    return pread(fileno(file), into, size, (off_t)offset) == (ssize_t)size;
+}
+
+struct shape {
+    const char *name;
+    const char *first; /* commands that run once */
+    const char *fill;  /* and `count` times, from 1 */
+    unsigned count;
+    const char *change; /* as often during a save, from `count` down. It adds no data. */
+};
+
+static const struct rdb_write_options options = {.compress = true};
+
+/* Returns the file's checksum. */
+static uint64_t write_plainly(void) {
+    struct rdb_writer *writer = rdb_writer_create(storages, &options);
+    struct buffer out = {0};
+    while (!rdb_writer_next(writer, &out, PIECE))
+        out.size = 0;
+    uint64_t sum = load_u64(out.data + out.size - sizeof(sum));
+    buffer_clear(&out);
+    rdb_writer_destroy(writer);
+    return sum;
+}
+
+/* As the server does, it lets changes go on while few copies are waiting. The first piece comes
+ * before them if `is_late`, so that they meet an element that is partly read. */
+static uint64_t save(FILE *file, const char *change, unsigned count, bool is_late) {
+    FILE *spilled = tmpfile();
+    struct rdb_spill spill = {write_spill, read_spill, spilled, SPILL_MEMORY};
+    struct rdb_encoder *encoder = rdb_encoder_create(true, &spill);
+    struct view *view = view_begin(storages, &options);
+    view_limit_copies(storages, MB);
+    cr_assert(change == NULL || !view_figures(view).reads_head);
+    struct buffer piece = {0}, out = {0};
+    uint64_t sum = 0;
+    for (bool is_last = false; !is_last; is_late = false) {
+        for (; !is_late && count > 0 && view_figures(view).waiting_bytes < PIECE; count--)
+            run(change, count);
+        cr_assert_not(view_is_lost(view));
+        is_last = view_take(view, count > 0 && !is_late ? 1 : PIECE, &piece);
+        rdb_encoder_feed(encoder, buffer_bytes(&piece));
+        for (bool has_more = true; has_more; out.size = 0) {
+            has_more = rdb_encoder_next(encoder, &out, PIECE);
+            if (out.size >= sizeof(sum)) sum = load_u64(out.data + out.size - sizeof(sum));
+            if (file != NULL && out.size > 0) fwrite(out.data, 1, out.size, file);
+        }
+        if (piece.capacity > 4 * PIECE) buffer_clear(&piece);
+    }
+    buffer_clear(&piece);
+    buffer_clear(&out);
+    view_end(view);
+    rdb_encoder_destroy(encoder);
+    fclose(spilled);
+    return sum;
+}
+
+static void load(FILE *file, enum rdb_mode mode) {
+    static char piece[PIECE];
+    fseek(file, 0, SEEK_END);
+    storages = mode == RDB_LITERAL ? storages_create(1) : create_storages();
+    struct rdb_reader *reader = rdb_reader_create(&(struct rdb_read_options){
+        .storages = storages, .mode = mode, .bytes_total = (uint64_t)ftell(file)});
+    rewind(file);
+    for (size_t size; (size = fread(piece, 1, sizeof(piece), file)) > 0;)
+        if (rdb_reader_feed(reader, bytes_of(piece, size)) != ERROR_NONE) break;
+    cr_assert_eq(rdb_reader_end(reader), ERROR_NONE, "%s", rdb_reader_error(reader));
+    rdb_reader_destroy(reader);
+}
+
+/* --- shapes ----------------------------------------------------------------------------------- */
+
+static void fill(const struct shape *shape) {
+    storages = create_storages();
+    if (shape->first != NULL) run(shape->first, 0);
+    for (unsigned i = 1; shape->fill != NULL && i <= shape->count; i++)
+        run(shape->fill, i);
+}
+
+static void expect_peak(const struct shape *shape, const char *action, size_t data, size_t most) {
+    cr_log_info("%s, %s: %+zd KB beyond %zu KB, largest %zu KB", shape->name, action,
+                (ssize_t)(peak - data) / 1024, data / 1024, largest / 1024);
+    cr_expect_leq(peak, data + most, "%s, %s: %zu KB beyond the data", shape->name, action,
+                  (peak - data) / 1024);
+    peak = used;
+    largest = 0;
+}
+
+static void check_shape(const struct shape *shape) {
+    peak = used;
+    fill(shape);
+    size_t data = used;
+    expect_peak(shape, "commands", data, SIZE_MAX / 2);
+
+    FILE *file = tmpfile();
+    uint64_t sum = write_plainly();
+    expect_peak(shape, "export", data, SAVE_MEMORY);
+    cr_expect_eq(save(file, NULL, 0, false), sum, "%s", shape->name);
+    expect_peak(shape, "save", data, SAVE_MEMORY);
+
+    for (int is_late = 0; is_late <= 1; is_late++) {
+        if (shape->change != NULL) {
+            cr_expect_eq(save(NULL, shape->change, shape->count, is_late), sum, "%s", shape->name);
+            expect_peak(shape, "save with changes", data, SAVE_MEMORY);
+        }
+        storages_destroy(storages);
+        peak = used;
+        load(file, is_late ? RDB_IMPORT : RDB_LITERAL);
+        expect_peak(shape, is_late ? "import" : "load", data, LOAD_MEMORY);
+        if (shape->count < 100) storages_check(storages);
+        cr_expect_leq(used, data + data / 50, "%s: larger after loading", shape->name);
+        if (!is_late) sum = write_plainly();
+        peak = used;
+    }
+    storages_destroy(storages);
+    fclose(file);
+}
+
+static void begin(void) {
+    struct random random;
+    random_init(&random, 1);
+    for (size_t i = 0; i < sizeof(noise); i++)
+        noise[i] = (char)('a' + random_below(&random, 4));
+    memcpy(quoted + 1, noise, LONG);
+    quoted[0] = quoted[LONG + 1] = '"';
+    storages_register(registry = command_registry_create());
+}
+
+static void end(void) {
+    command_registry_destroy(registry);
+}
+
+TestSuite(pieces, .init = begin, .fini = end);
+
+#define TEN(x) x "0 " x "1 " x "2 " x "3 " x "4 " x "5 " x "6 " x "7 " x "8 " x "9"
+#define HUNDRED(x)                                                                                 \
+    TEN(x "0")                                                                                     \
+    " " TEN(x "1") " " TEN(x "2") " " TEN(x "3") " " TEN(x "4") " " TEN(x "5") " " TEN(            \
+        x "6") " " TEN(x "7") " " TEN(x "8") " " TEN(x "9")
+#define GROUP "XGROUP CREATE k g 0 MKSTREAM"
+
+Test(pieces, keys) {
+    static const struct shape shapes[] = {
+        {"keys with dates", NULL, "SET k# v PXAT 9999999", 100000, "DEL k#"},
+        {"strings of 300 KB", NULL, "SET k# M0", 20, "DEL k#"},
+        {"a long string", "SET k L0", NULL, 1, "DEL k"},
+        {"long names", "SET L0 v PX 99999;SET L1 S0;SADD L2 m;SET k v", NULL, 1, "DEL k"},
+    };
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, lists) {
+    static const struct shape shapes[] = {
+        {"many lists", NULL, "RPUSH k# " TEN("an-item-of-a-list-"), 20000, "LPOP k#"},
+        {"a list", NULL, "RPUSH k " HUNDRED("item-"), 6000, "LTRIM k 100 -1"},
+        {"long items", "RPUSH k L0 a L1", NULL, 3, "LTRIM k 1 -1"},
+        {"items of 300 KB", NULL, "RPUSH k M0", 20, "LSET k 0 x;LTRIM k 1 -1"},
+    };
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, hashes) {
+    static const struct shape shapes[] = {
+        {"many hashes", NULL, "HSET k# " TEN("f"), 50000, "HDEL k# f0"},
+        {"a hash", NULL, "HSET k f# v", 100000, "HDEL k f%"},
+        {"fields with expiry", NULL,
+         "HSETEX k PX 9999# FIELDS 1 f# v;HSETEX k PXAT 9999# FIELDS 1 g# v", 50000, "HDEL k f#"},
+        {"long fields and values", "HSET k a L0 L1 b c L2;HPEXPIRE k 99999 FIELDS 1 a", NULL, 1,
+         "HSET k a x;HDEL k L1 c"},
+    };
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, sets) {
+    static const struct shape shapes[] = {
+        {"many sets", NULL, "SADD k# " HUNDRED("m") " " HUNDRED("n"), 1000, "SREM k# m00"},
+        {"long members", "SADD k L0 a L1", NULL, 1, "SREM k L0 L1"},
+    };
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, sorted_sets) {
+    static const struct shape shapes[] = {
+        {"a sorted set", "ZADD k 0 m", "ZADD k # m#;ZADD k #.5 n#;ZPOPMIN k", 100000, "ZPOPMIN k"},
+        {"long sorted members", "ZADD k 1 L0 2 a 3 L1", NULL, 1, "ZINCRBY k 1 L0;ZREM k L0 L1"},
+    };
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, streams) {
+    static const struct shape shapes[] = {
+        {"a stream", NULL, "XADD k #-1 " TEN("a-field-or-a-value-"), 30000, "XDEL k %-1"},
+        {"long entries", "XADD k 1-1 f L0;XADD k 2-1 L1 v;XADD k 3-1 " TEN("f M") " g v", NULL, 1,
+         "XDEL k 1-1;XTRIM k MAXLEN 0"},
+        {"pending entries", GROUP, "XADD k #-1 f v;XREADGROUP GROUP g c STREAMS k >", 60000,
+         "XCLAIM k g d 0 %-1 JUSTID;XACK k g %-1"},
+        {"NACKed entries", GROUP, "XADD k #-1 f v;XNACK k g FAIL IDS 1 #-1 FORCE", 40000,
+         "XACK k g %-1"},
+        {"consumers", GROUP, "XGROUP CREATECONSUMER k g c100#", 30000,
+         "XGROUP DELCONSUMER k g c100#"},
+        {"producers", "XADD k * f v;XCFGSET k IDMP-MAXSIZE 1", "XADD k IDMP p# i * f v", 20000,
+         "XADD k MAXLEN ~ 0 IDMP p# j * f v"},
+    };
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, json) {
+    static const struct shape shapes[] = {
+        {"a JSON array", "JSON.SET k $ []", "JSON.ARRAPPEND k $ " HUNDRED("#") " {\"a\":[#]}", 6000,
+         "JSON.ARRPOP k $ #"},
+        {"a JSON object", "JSON.SET k $ {\"a\":{\"b\":{}}}",
+         "JSON.SET k $.a.b.a-name-that-takes-some-dozens-of-bytes-# #", 60000,
+         "JSON.DEL k $.a.b.a-name-that-takes-some-dozens-of-bytes-#"},
+        {"a JSON string", "JSON.SET k $ [1,2];JSON.SET k $[0] Q", NULL, 1, "JSON.SET k $[1] 3"},
+    };
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, other_state) {
+    static const struct shape shapes[] = {
+        {"a filter", "BF.RESERVE k 0.01 4000000", "BF.ADD k #", 1000, "BF.ADD k x#"},
+        {"subscriptions", NULL, "SUBSCRIBE a-channel-with-a-name-that-is-not-short-#", 60000, NULL},
+    };
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_shape(&shapes[i]);
+}

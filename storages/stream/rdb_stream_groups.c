@@ -7,7 +7,9 @@
 
 #include "base/memory.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/stream/idmp.h"
 #include "storages/stream/rdb_stream_extras.h"
+#include "storages/stream/stream_groups.h"
 #include "storages/stream/stream_view.h"
 
 /* --- parts ------------------------------------------------------------------------------------ */
@@ -19,6 +21,7 @@ enum kind {
     PENDING, /* a leaf */
     CONSUMER_COUNT,
     NACKED, /* a leaf */
+    NACKED_END,
     CONSUMER,
     ASSIGNED, /* a leaf of the consumer's pending entries */
     GROUP_END,
@@ -79,8 +82,11 @@ static void advance(const struct stream *stream, struct part *part) {
         break;
     case CONSUMER_COUNT:
     case NACKED:
-        if (!go_to_leaf(part, NACKED))
-            go_to_consumer(part, group->consumer_count == 0 ? NULL : group->consumers[0]);
+        if (!go_to_leaf(part, NACKED)) part->kind = NACKED_END;
+        break;
+    case NACKED_END:
+        CHECK(group != NULL);
+        go_to_consumer(part, group->consumer_count == 0 ? NULL : group->consumers[0]);
         break;
     case CONSUMER:
     case ASSIGNED:
@@ -95,6 +101,7 @@ static void advance(const struct stream *stream, struct part *part) {
         go_to_producer(part, stream->idmp == NULL ? NULL : stream->idmp->first);
         break;
     case PRODUCER:
+        CHECK(part->object != NULL);
         go_to_producer(part, ((const struct idmp_producer *)part->object)->next);
         break;
     case END:
@@ -276,7 +283,7 @@ static void put_extras(struct rdb_output *output, const struct stream *stream,
         stream_put_nacked(output, part->group_index, leaf_of(part));
     else if (kind == CONSUMER)
         stream_put_active_time(output, part->group_index, part->consumer);
-    else if (kind == GROUP_END && stream_group_needs_placeholder(part->group))
+    else if (kind == NACKED_END && stream_group_needs_placeholder(part->group))
         stream_put_placeholder(output, part->group_index);
     else if (kind == IDMP_CONFIG && stream->idmp != NULL)
         stream_put_idmp_config(output, stream->idmp);
@@ -323,14 +330,14 @@ struct stream_view {
     struct part next; /* the first that has a place, or END */
 };
 
-/* NULL for the parts that a view puts out when it opens. */
+/* NULL for the parts that a view puts out when it opens, or that are empty in a file. */
 static uint32_t *place_of(const struct part *part) {
     switch (part->kind) {
     case GROUP:
         return &part->group->places[0];
     case CONSUMER_COUNT:
         return &part->group->places[1];
-    case GROUP_END:
+    case NACKED_END:
         return &part->group->places[2];
     case PENDING:
     case NACKED:
@@ -399,7 +406,7 @@ struct rdb_section_view *stream_view_rest(void *stream, struct rdb_sections *sec
     uint32_t config_place = 0;
     for (struct part part = view->next; part.kind != END; advance(stream, &part), view->count++) {
         if (place_of(&part) != NULL) *place_of(&part) = view->count;
-        if (part.kind == GROUP) part.group->viewed_index = part.group_index;
+        if (part.group != NULL) part.group->viewed_index = part.group_index;
         if (part.kind == IDMP_CONFIG) config_place = view->count;
     }
     put_sections(view, &(struct part){METADATA}, 0);
@@ -417,7 +424,7 @@ void stream_group_touch(struct stream_group *group) {
     if (LIKELY(view == NULL)) return;
     touch(view, (struct part){GROUP, .group = group});
     touch(view, (struct part){CONSUMER_COUNT, .group = group});
-    touch(view, (struct part){GROUP_END, .group = group});
+    touch(view, (struct part){NACKED_END, .group = group});
 }
 
 void stream_consumer_touch(struct stream_group *group, struct stream_consumer *consumer) {

@@ -6,8 +6,12 @@
  * affected and clear its place. Nothing that has a place may move in memory. */
 #pragma once
 
-#include "storages/stream/idmp.h"
-#include "storages/stream/stream_groups.h"
+#include "storages/stream/id_tree.h"
+
+struct idmp;
+struct idmp_producer;
+struct stream_consumer;
+struct stream_group;
 
 /* Its own fields, and the number of its consumers and pending entries. */
 void stream_group_touch(struct stream_group *group);

@@ -7,7 +7,6 @@
 #include "storages/filter/filter_types.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_text.h"
 
 static rdb_step begin_reading;
 

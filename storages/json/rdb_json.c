@@ -12,7 +12,6 @@
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_text.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
 

@@ -7,7 +7,6 @@ storages_sources += files(
   'rdb_module.c',
   'rdb_output.c',
   'rdb_packed.c',
-  'rdb_text.c',
   'rdb_validate.c',
   'rdb_version.c',
 )

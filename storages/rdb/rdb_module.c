@@ -1,7 +1,7 @@
 /* rdb_module.c: see rdb_module.h. */
 #include "storages/rdb/rdb_module.h"
 
-#include "storages/rdb/rdb_text.h"
+#include "storages/rdb/rdb_output.h"
 
 static const char is_corrupt[] = "the data of a module is corrupt";
 

@@ -50,7 +50,7 @@ struct rdb_output {
     struct buffer extra;
     uint32_t extra_bits;
 
-    /* rdb_text.h */
+    /* The string that comes in pieces: rdb_put_text(). */
     struct buffer text;
     uint64_t text_size, text_left;
     uint8_t text_kind;
@@ -139,3 +139,17 @@ bool rdb_put_packed(struct rdb_output *output, const struct packed *packed, uint
 void rdb_put_zipped(struct rdb_output *output, const struct packed *first,
                     const struct packed *second);
 bool rdb_put_integers(struct rdb_output *output, const struct integers *integers, uint64_t *at);
+
+/* --- a string in pieces ----------------------------------------------------------------------- */
+
+/* These put out what rdb_put_string() would of the whole. One that might be compressed is put
+ * together first. Longer ones go out as they come. */
+
+/* Followed by all its bytes, in order, in any pieces: the last one completes it. */
+void rdb_begin_text(struct rdb_output *output, uint64_t size, bool is_raw);
+/* The same for a string within a value, which enters the digest as with rdb_put_element(). Do not
+ * call it in the same call of a codec's write() as the last piece of another string. */
+void rdb_begin_element(struct rdb_output *output, uint64_t size);
+/* The same for one that does not enter the digest. */
+void rdb_begin_blob(struct rdb_output *output, uint64_t size);
+void rdb_put_text(struct rdb_output *output, struct bytes piece);

@@ -10,7 +10,6 @@
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_text.h"
 #include "storages/snapshot/rdb_encoder.h"
 #include "storages/snapshot/rdb_file.h"
 #include "storages/structures/value_view.h"

@@ -11,7 +11,6 @@
 #include "storages/keyspace/state.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_text.h"
 #include "storages/stream/rdb_stream_extras.h"
 #include "storages/stream/rdb_stream_groups.h"
 #include "storages/stream/stream.h"

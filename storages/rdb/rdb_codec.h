@@ -29,10 +29,27 @@ struct rdb_map_head {
  * elements have positions, `at` is 1 + that of the next one. */
 struct rdb_walk {
     uint64_t at;
-    const void *place;
-    uint32_t index, group, consumer; /* of streams */
+    const void *place, *owners[2];
+    uint32_t index, group;
     uint8_t payload_type; /* for DUMP: the enum rdb_type that is being written; 0 in files */
     struct rdb_map_head map;
+};
+
+/* What follows the blocks of a value in an open snapshot, as numbered sections that may be put out
+ * in any order. Numbers may be left out. */
+struct rdb_sections {
+    struct rdb_output *output;
+    /* Around each section. These may not change the value. */
+    void (*begin)(struct rdb_sections *sections, uint32_t number);
+    void (*end)(struct rdb_sections *sections);
+};
+
+/* A view of that part of a value. The value puts out each section before it changes. */
+struct rdb_section_view {
+    /* Puts out some more sections, and sets *done: those below it have all been put out. Returns
+     * false if none is left. */
+    bool (*next)(struct rdb_section_view *view, uint32_t *done);
+    void (*close)(struct rdb_section_view *view);
 };
 
 /* The conversion of a file for a server that lacks some of our formats: snapshot/rdb_convert.h. */
@@ -67,7 +84,9 @@ struct rdb_loader {
     void *parts[2];      /* of the value: what the next steps add to */
     struct buffer name;  /* of a field or member, until the rest of it is there */
     struct buffer slots; /* rdb_validate.h */
-    struct buffer deadlines; /* of hash fields, until their kinds are known */
+    uint32_t guessed_deadlines; /* of hash fields, until their kinds are known */
+    void *state;                /* more of the codec's own; NULL or freed with `destroy_state` */
+    void (*destroy_state)(void *state);
 };
 
 /* Takes one thing from the input, or nothing if it is not all there (RDB_NEED_MORE), and says by
@@ -105,6 +124,8 @@ struct rdb_codec {
      * walk->at when all blocks, or all elements of a table, are done, if something else follows. */
     void (*write_block)(struct rdb_output *output, const void *block);
     uint64_t behind_blocks;
+    /* In place of `behind_blocks`, if what follows can be too large to be copied at once. */
+    struct rdb_section_view *(*view_sections)(void *value, struct rdb_sections *sections);
 
     /* For DUMP, whose answer has to be equal on all nodes: a value of its own with the same
      * contents, if how the value came about would show otherwise; the type's class destroys it.
@@ -170,8 +191,11 @@ void rdb_loader_clear(struct rdb_loader *loader);
 
 /* A step: the number of elements, as for a form without `begin`. */
 enum rdb_progress rdb_read_count(struct rdb_loader *loader);
-/* As rdb_read_string(), for elements: no larger than every type can hold them. */
+/* As rdb_read_string() and rdb_read_string_with(), for elements: no larger than every type can hold
+ * them. */
 enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *string);
+enum rdb_progress rdb_read_element_with(struct rdb_loader *loader, size_t spare,
+                                        struct bytes *string);
 
 /* --- single values ---------------------------------------------------------------------------- */
 

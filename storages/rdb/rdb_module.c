@@ -1,7 +1,7 @@
 /* rdb_module.c: see rdb_module.h. */
 #include "storages/rdb/rdb_module.h"
 
-#include "storages/rdb/rdb_text.h"
+#include "storages/rdb/rdb_output.h"
 
 static const char is_corrupt[] = "the data of a module is corrupt";
 
@@ -115,6 +115,10 @@ enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *
     progress = rdb_read_string(input, value);
     input->has_string_tag = progress == RDB_NEED_MORE;
     return progress;
+}
+
+bool rdb_module_look_string(struct rdb_look *look, struct rdb_string_head *head) {
+    return look_at_tag(look, RDB_TAG_STRING) && rdb_look_string(look, head) && !head->is_integer;
 }
 
 enum rdb_progress rdb_module_read_end(struct rdb_input *input) {

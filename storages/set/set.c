@@ -10,6 +10,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/structures/settings.h"
+#include "storages/structures/value_view.h"
 
 struct set {
     struct integers *integers; /* NULL once it is a table */
@@ -140,11 +141,25 @@ bool set_add(struct set *set, struct bytes member, int64_t integers_max) {
     return true;
 }
 
+bool set_adopt(struct set *set, char *allocation, size_t size) {
+    if (set->integers != NULL) convert_to_table(set);
+    struct set_entry *entry = memory_resize(allocation, sizeof(*entry) + size);
+    memmove(entry->bytes, entry, size);
+    entry->size = (uint32_t)size;
+    if (set_has(set, entry_bytes(entry))) {
+        memory_release(entry);
+        return false;
+    }
+    (void)table_add(set->table, entry);
+    table_add_logical_size(set->table, member_logical_size(entry_bytes(entry)));
+    return true;
+}
+
 static void remove_from_table(struct set *set, uint32_t position, bool leave_hole) {
     struct bytes member = entry_bytes(table_at(set->table, position));
     table_add_logical_size(set->table, -member_logical_size(member));
-    memory_release(leave_hole ? table_remove_leaving_hole(set->table, position)
-                              : table_remove(set->table, position));
+    table_release_entry(set->table, leave_hole ? table_remove_leaving_hole(set->table, position)
+                                               : table_remove(set->table, position));
 }
 
 bool set_remove(struct set *set, struct bytes member, bool leave_hole) {

@@ -35,11 +35,12 @@ static size_t block_bytes(size_t size) {
     return memory_round_up(offsetof(struct stream_block, data) + size);
 }
 
-/* Makes data so many bytes long. */
+/* Makes data so many bytes long. A block that is loaded in place has the room already. */
 static void resize(struct stream_block **block, size_t size) {
     CHECK(size <= UINT32_MAX);
-    size_t bytes = block_bytes(size);
-    if (bytes != block_bytes((*block)->size)) *block = memory_resize(*block, bytes);
+    size_t bytes = block_bytes(size), old_bytes = block_bytes((*block)->size);
+    if (bytes < old_bytes || (bytes > old_bytes && bytes > memory_usable_size(*block)))
+        *block = memory_resize(*block, bytes);
     (*block)->size = (uint32_t)size;
 }
 
@@ -68,8 +69,8 @@ static void put_element(struct stream_block **block, const struct packed_value *
     (*block)->listpack += listpack_value_size(value);
 }
 
-static struct stream_block *create(struct stream_id first) {
-    struct stream_block *block = memory_allocate(block_bytes(0));
+static struct stream_block *create(struct stream_id first, void *memory) {
+    struct stream_block *block = memory != NULL ? memory : memory_allocate(block_bytes(0));
     *block = (struct stream_block){.first = first, .last = {first.ms, first.sequence - 1}};
     return block;
 }
@@ -100,7 +101,7 @@ static void begin_entry(struct stream_block **block, struct stream_id id, unsign
 
 struct stream_block *stream_block_create(struct stream_id first, const struct bytes *pairs,
                                          uint32_t names) {
-    struct stream_block *block = create(first);
+    struct stream_block *block = create(first, NULL);
     for (uint32_t i = 0; i < names; i++) {
         struct packed_value name = packed_value_of(pairs[(size_t)2 * i]);
         put_element(&block, &name);
@@ -304,69 +305,90 @@ static void save_integer(struct buffer *out, uint64_t number) {
     listpack_append(out, &value);
 }
 
-/* Strings of zeros: so many, that take so many bytes together. A string can't have every size (none
- * takes 66 bytes); the next ones then take what is missing. */
-static void save_outline(struct buffer *out, uint32_t elements, uint64_t size) {
-    struct buffer zeros = {0};
-    memset(buffer_reserve(&zeros, size + 1), 0, size + 1);
+/* An outline is saved as strings of zeros that take its size together. A string can't have every
+ * size (none takes 66 bytes); the next ones then take what is missing. */
+static struct packed_value outline_string(uint32_t elements, uint64_t size) {
     enum { LEAST = 2 }; /* what an empty string takes */
-    for (; elements > 0; elements--) {
-        uint64_t room = size - (uint64_t)LEAST * (elements - 1);
-        struct packed_value value = {.kind = PACKED_BYTES,
-                                     .bytes = bytes_of(zeros.data, room - LEAST)};
-        while (listpack_value_size(&value) > room)
-            value.bytes.size -= 1;
-        listpack_append(out, &value);
-        size -= listpack_value_size(&value);
-    }
-    CHECK(size == 0);
-    buffer_clear(&zeros);
+    uint64_t room = size - (uint64_t)LEAST * (elements - 1);
+    struct packed_value value = {.kind = PACKED_BYTES, .bytes.size = room - LEAST};
+    while (listpack_value_size(&value) > room)
+        value.bytes.size -= 1;
+    return value;
 }
 
-static void save_entry(const struct stream_entry *entry, struct buffer *out) {
+/* The listpack's first entry has the names, and is saved while `entry` is still zeroed. */
+static void save_element(struct stream_block_saver *saver, struct buffer *out, size_t size_max) {
+    struct stream_entry *entry = &saver->entry;
+    struct packed_value value;
+    const char *data = entry->block->data, *next = data;
+    if (entry->is_deleted)
+        value = outline_string(saver->left, entry->outline);
+    else
+        next = packed_read_bare(data + saver->at, &value);
+    if (!listpack_append_some(out, &value, &saver->done, size_max)) return;
+    if (entry->is_deleted) entry->outline -= listpack_value_size(&value);
+    saver->at = (uint32_t)(next - data);
+    saver->left -= 1;
+}
+
+static void save_entry_head(const struct stream_entry *entry, struct buffer *out) {
     const struct stream_block *block = entry->block;
     save_integer(out, (entry->is_deleted ? LISTPACK_DELETED : 0) |
                           (entry->has_names ? 0 : LISTPACK_SAME_NAMES));
     save_integer(out, entry->id.ms - block->first.ms);
     save_integer(out, entry->id.sequence - block->first.sequence);
     if (entry->has_names) save_integer(out, entry->names);
-    uint32_t elements = elements_of(entry);
-    if (entry->is_deleted) {
-        save_outline(out, elements, entry->outline);
-    } else {
-        const char *at = block->data + entry->values;
-        for (uint32_t i = 0; i < elements; i++) {
-            struct packed_value value;
-            at = packed_read_bare(at, &value);
-            listpack_append(out, &value);
-        }
-    }
-    save_integer(out, elements + 3ull + entry->has_names);
 }
 
-void stream_block_save(const struct stream_block *block, struct buffer *out) {
-    size_t begin = out->size;
-    (void)buffer_reserve(out, stream_block_listpack_size(block));
+static uint64_t listpack_entries(const struct stream_entry *entry) {
+    return elements_of(entry) + 4ull + entry->has_names;
+}
+
+/* Counting takes a pass over the block, which one that is saved at once can do without. */
+static void save_head(const struct stream_block *block, struct stream_block_saver *saver,
+                      struct buffer *out, bool counts) {
+    uint64_t count = block->names + 4ull;
+    for (struct stream_entry entry = {.block = block}; counts && stream_entry_next(&entry);)
+        count += listpack_entries(&entry);
+    listpack_write_header(buffer_reserve(out, LISTPACK_HEADER_SIZE),
+                          stream_block_listpack_size(block) - LISTPACK_HEADER_SIZE - 1, count);
     out->size += LISTPACK_HEADER_SIZE;
     save_integer(out, block->living);
     save_integer(out, block->deleted);
     save_integer(out, block->names);
-    const char *at = block->data;
-    for (uint32_t i = 0; i < block->names; i++) {
-        struct packed_value name;
-        at = packed_read_bare(at, &name);
-        listpack_append(out, &name);
+    *saver = (struct stream_block_saver){.entry.block = block, .left = block->names};
+}
+
+bool stream_block_save(const struct stream_block *block, struct stream_block_saver *saver,
+                       struct buffer *out, size_t size_max) {
+    struct stream_entry *entry = &saver->entry;
+    uint64_t size = stream_block_listpack_size(block), count = block->names + 4ull;
+    size_t begin = out->size;
+    if (entry->block == NULL) save_head(block, saver, out, size > size_max);
+    while (out->size - begin < size_max) {
+        if (saver->left > 0) {
+            save_element(saver, out, size_max);
+            continue;
+        }
+        CHECK(!entry->is_deleted || entry->outline == 0);
+        save_integer(out, entry->end == 0 ? 0 : listpack_entries(entry) - 1);
+        if (!stream_entry_next(entry)) {
+            buffer_append_byte(out, (char)LISTPACK_END);
+            if (size > size_max) return true;
+            CHECK(out->size - begin == size);
+            listpack_write_header(out->data + begin, size - LISTPACK_HEADER_SIZE - 1, count);
+            return true;
+        }
+        save_entry_head(entry, out);
+        count += listpack_entries(entry);
+        saver->at = entry->values;
+        saver->left = elements_of(entry);
     }
-    save_integer(out, 0);
-    uint64_t elements = block->names + 4ull;
-    struct stream_entry entry = {.block = block};
-    while (stream_entry_next(&entry)) {
-        save_entry(&entry, out);
-        elements += elements_of(&entry) + 4ull + entry.has_names;
-    }
-    listpack_write_header(out->data + begin, out->size - begin - LISTPACK_HEADER_SIZE, elements);
-    buffer_append_byte(out, (char)LISTPACK_END);
-    CHECK(out->size - begin == stream_block_listpack_size(block));
+    return false;
+}
+
+struct bytes stream_block_bytes(const struct stream_block *block) {
+    return bytes_of(block, offsetof(struct stream_block, data) + block->size);
 }
 
 /* A listpack that is being read: the first thing that is wrong ends it. */
@@ -374,6 +396,7 @@ struct loading {
     struct rdb_packed list;
     struct stream_id top; /* the last entry that lives */
     const char *complaint;
+    void *memory; /* NULL, or the allocation with the listpack, which the block overwrites */
 };
 
 static struct packed_value load_value(struct loading *loading) {
@@ -404,6 +427,15 @@ static uint32_t load_count(struct loading *loading) {
     return 0;
 }
 
+/* A value takes no more room in a block than in a listpack, but an ID can. So a block that gets too
+ * close to the unread bytes moves out. */
+static void keep_distance(const struct loading *loading, struct stream_block **block) {
+    enum { DISTANCE = 64 };
+    if (*block != loading->memory) return;
+    const char *unread = loading->list.bytes.data + loading->list.at;
+    if (unread - ((*block)->data + (*block)->size) < DISTANCE) *block = stream_block_copy(*block);
+}
+
 static void load_entry(struct loading *loading, struct stream_block **block) {
     uint64_t listpack_flags = load_number(loading);
     struct stream_id id = (*block)->first;
@@ -420,6 +452,7 @@ static void load_entry(struct loading *loading, struct stream_block **block) {
 
     uint32_t elements = flags & HAS_NAMES ? 2 * names : names;
     uint64_t outline = 0;
+    keep_distance(loading, block);
     begin_entry(block, id, flags, names);
     for (uint32_t i = 0; i < elements && loading->complaint == NULL; i++) {
         struct packed_value value = load_value(loading);
@@ -437,10 +470,10 @@ static void load_entry(struct loading *loading, struct stream_block **block) {
         loading->complaint = "an entry of a stream has another size at its end";
 }
 
-struct stream_block *stream_block_load(struct stream_id first, struct bytes listpack,
-                                       const char **complaint) {
-    struct loading loading = {.top = first};
-    struct stream_block *block = create(first);
+static struct stream_block *load(struct stream_id first, struct bytes listpack, void *memory,
+                                 const char **complaint) {
+    struct loading loading = {.top = first, .memory = memory};
+    struct stream_block *block = create(first, memory);
     loading.complaint = rdb_packed_open(&loading.list, RDB_KIND_LISTPACK, listpack);
     uint32_t living = load_count(&loading), deleted = load_count(&loading);
     uint32_t names = load_count(&loading);
@@ -460,9 +493,23 @@ struct stream_block *stream_block_load(struct stream_id first, struct bytes list
     if (loading.complaint == NULL && rdb_packed_next(&loading.list, &surplus, &loading.complaint))
         loading.complaint = "a stream's listpack goes on behind its last entry";
     *complaint = loading.complaint;
+    if (block != memory) memory_release(memory);
     if (loading.complaint == NULL && living > 0) return block;
     stream_block_destroy(block);
     return NULL;
+}
+
+struct stream_block *stream_block_load(struct stream_id first, struct bytes listpack,
+                                       const char **complaint) {
+    return load(first, listpack, NULL, complaint);
+}
+
+struct stream_block *stream_block_adopt(struct stream_id first, char *allocation, size_t size,
+                                        const char **complaint) {
+    char *memory = memory_resize(allocation, memory_round_up(size + STREAM_BLOCK_SPARE));
+    struct bytes listpack = bytes_of(memmove(memory + STREAM_BLOCK_SPARE, memory, size), size);
+    struct stream_block *block = load(first, listpack, memory, complaint);
+    return block == NULL ? NULL : memory_resize(block, block_bytes(block->size));
 }
 
 /* --- digests and invariants ------------------------------------------------------------------- */

@@ -117,7 +117,7 @@ static const struct state_part pause_part = {.name = RDB_AUX_PAUSE,
                                              .load = load_pause,
                                              .digest = digest_pause};
 
-/* --- the memory meter (allowance.h): three fields, all digested by the first row -------------- */
+/* --- the memory meter (allowance.h): four fields, all digested by the first row --------------- */
 
 static void save_growth(const struct storages *storages, struct part_writer *writer) {
     if (has_raised_level(storages) && storages->meter.growth != 0)
@@ -165,6 +165,20 @@ static const struct state_part memory_limit_part = {.name = RDB_AUX_MEMORY_LIMIT
                                                     .flags = PART_LEADS,
                                                     .save = save_memory_limit,
                                                     .load = load_memory_limit};
+
+static void save_intake(const struct storages *storages, struct part_writer *writer) {
+    if (has_raised_level(storages) && storages->meter.intake != 0)
+        buffer_append_u64(&writer->value, storages->meter.intake);
+}
+
+static bool load_intake(struct storages *storages, struct aux_field field) {
+    if (field.value.size != sizeof(uint64_t)) return false;
+    storages->meter.intake = load_u64(field.value.data);
+    return true;
+}
+
+static const struct state_part intake_part = {
+    .name = RDB_AUX_INTAKE, .flags = PART_LEADS, .save = save_intake, .load = load_intake};
 
 /* --- the last time that a script saw (script_clock.h) ----------------------------------------- */
 
@@ -573,6 +587,7 @@ static const struct state_part *const file_order[] = {
     &growth_part,
     &deferred_part,
     &memory_limit_part,
+    &intake_part,
     &script_time_part,
     &rolling_digest_part,
     &settings_part,

@@ -356,6 +356,8 @@ size_t raft_tail_memory(const struct raft *raft);
 /* Gives back what is held of entries that are done here beyond so many bytes, once: who else needs
  * them is sent them from the disk. */
 void raft_shorten_tail(struct raft *raft, size_t bytes_max);
+/* Changes raft_config.window_bytes_max for the entries that are sent from now on. */
+void raft_set_window_bytes(struct raft *raft, size_t bytes_max);
 /* Leader whose own term's no-op is committed and whose lease covers `now_us` (a cluster of one:
  * always, once leader). Then a read may run at raft_commit_index() once that is applied. */
 bool raft_has_lease(const struct raft *raft, uint64_t now_us);

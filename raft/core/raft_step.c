@@ -81,6 +81,10 @@ void raft_shorten_tail(struct raft *raft, size_t bytes_max) {
     raft_log_drop(&raft->log, limit, bytes_max);
 }
 
+void raft_set_window_bytes(struct raft *raft, size_t bytes_max) {
+    raft->config.window_bytes_max = bytes_max;
+}
+
 void raft_drop_old_entries(struct raft *raft) {
     /* The tail is there for the peers: who has none would keep it in vain. */
     raft_shorten_tail(raft, raft->peer_count == 0 ? 0 : raft->config.tail_bytes_max);

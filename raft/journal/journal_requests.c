@@ -69,7 +69,7 @@ struct entry journal_store(struct chunk **chunk, struct chunk *partial, struct b
         return (struct entry){.chunk = chunk_hold(partial), .image = partial->data};
     if (*chunk == NULL || (*chunk)->capacity - (*chunk)->used < image.size) {
         chunk_release(*chunk);
-        *chunk = chunk_create(image.size > CHUNK_SIZE ? image.size : CHUNK_SIZE);
+        *chunk = chunk_create(image.size > CHUNK_CAPACITY ? image.size : CHUNK_CAPACITY);
     }
     char *at = (*chunk)->data + (*chunk)->used;
     memcpy(at, image.data, image.size);

@@ -371,6 +371,30 @@ tests:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations: {summary: "a uses over 90 % of maxmemory and does not evict keys."}
 
+  - name: "HamokMemoryLow and HamokMemoryFull: only the leader a reports"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x9'}
+      - {series: 'hamok_memory_low{instance="a"}', values: '0 1x8'}
+      - {series: 'hamok_memory_full{instance="a"}', values: '0x3 1 0x4'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '0x9'}
+      - {series: 'hamok_memory_low{instance="b"}', values: '1x9'}
+      - {series: 'hamok_memory_full{instance="b"}', values: '1x9'}
+    alert_rule_test:
+      - {alertname: HamokMemoryLow, eval_time: 1m}
+      - alertname: HamokMemoryLow
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "A node in the cluster of a has little free memory."}
+      - {alertname: HamokMemoryFull, eval_time: 3m}
+      - alertname: HamokMemoryFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "The cluster of a refuses writes, because a node's memory is full."}
+      - {alertname: HamokMemoryFull, eval_time: 8m}
+
   - name: "HamokSearchIndexUnusable: the indexes of c work"
     interval: 1m
     input_series:

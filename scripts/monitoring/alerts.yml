@@ -247,6 +247,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses over 90 % of maxmemory and does not evict keys."
+      - alert: HamokMemoryLow
+        expr: hamok_memory_low == 1 and hamok_is_leader == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node in the cluster of {{ $labels.instance }} has little free memory."
+      - alert: HamokMemoryFull
+        expr: max_over_time(hamok_memory_full[2m]) == 1 and hamok_is_leader == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} refuses writes, because a node's memory is full."
       - alert: HamokSearchIndexUnusable
         expr: hamok_search_indexes_out_of_memory + hamok_search_indexes_disabled > 0
         for: 1m

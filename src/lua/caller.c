@@ -17,9 +17,9 @@
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/keys.h"
 #include "storages/generic/slot_keys.h"
-#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/intake.h"
 #include "storages/keyspace/keyspace.h"
 #include "storages/keyspace/script_clock.h"
 #include "storages/keyspace/storages.h"
@@ -387,8 +387,15 @@ static const char *why_refused(struct caller *caller, const struct command *comm
         return "ERR search queries are not allowed from scripts that may write: use EVAL_RO, "
                "FCALL_RO or the flag no-writes";
     /* What has begun to write may end it. */
-    bool lacks_memory = outer->is_out_of_memory && !caller->may_take_memory && !caller->has_written;
-    if (UNLIKELY(lacks_memory) && (command->flags & COMMAND_DENYOOM) != 0) return caller_no_memory;
+    if (!caller->may_take_memory && !caller->has_written) {
+        if (UNLIKELY(outer->is_out_of_memory) && (command->flags & COMMAND_DENYOOM) != 0)
+            return caller_no_memory;
+        const struct meter *meter = storages_meter(outer->storages);
+        if (intake_refuses_script(meter, command) && !outer->only_reads) {
+            (void)snprintf(room, ACL_VERDICT_TEXT_SIZE, "%s", intake_refusal(meter).text);
+            return room;
+        }
+    }
     if (UNLIKELY((command->flags & COMMAND_BLOCKING) != 0) &&
         !command_has_level(outer, LEVEL_OF_REDIS_8))
         return why_not_waiting(command, args, count);
@@ -443,6 +450,7 @@ static void run_counted(struct caller *caller, struct command_call *call) {
     struct meter *meter = storages_meter(storages);
     uint64_t used = caller->host.memory_used;
     meter->scratch_bytes = used > MEMBER_MINIMUM_BYTES ? used - MEMBER_MINIMUM_BYTES : 0;
+    if (!call->only_reads) intake_prepare(meter, call->command);
     if (UNLIKELY(!allowance_run_in_script(call))) {
         caller->host.gives_up = caller->exceeds_maxmemory = true;
         caller->exceeds_member = meter_is_bound_by_member(meter);

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/keyspace/compatibility.h"
+#include "storages/keyspace/intake.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/scripts/scripts.h"
@@ -110,8 +111,12 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
         reply_error(call->reply, REPLY_READ_ONLY);
         return false;
     }
-    if (call->is_out_of_memory && shebang->is_there && !writes_nothing && !may_take_memory) {
-        reply_error(call->reply, caller_no_memory);
+    const struct meter *meter = storages_meter(call->storages);
+    bool is_full = intake_refuses_script(meter, NULL) && !call->only_reads;
+    if ((call->is_out_of_memory || is_full) && shebang->is_there && !writes_nothing &&
+        !may_take_memory) {
+        reply_error(call->reply,
+                    call->is_out_of_memory ? caller_no_memory : intake_refusal(meter).text);
         return false;
     }
     struct caller caller;

@@ -6,6 +6,7 @@
 
 #include "src/lua/runner.h"
 #include "src/lua/vm/shebang.h"
+#include "storages/keyspace/intake.h"
 #include "storages/keyspace/storages.h"
 #include "storages/scripts/scripts.h"
 
@@ -51,7 +52,7 @@ static bool read_text(struct bytes text, struct source *source, struct reply *re
 
 /* What can't be compiled is not remembered: false after an error reply. A read finds the text gone
  * only if it was flushed or evicted just now: then it runs in the log once more; *script is NULL.
- */
+ * So it is after EVAL_RO on an exhausted member. */
 static bool remember(struct command_call *call, const struct source *source, bool is_evictable,
                      const struct script **script) {
     *script = storages_find_script(call->storages, bytes_of(source->name, sizeof(source->name)));
@@ -69,6 +70,9 @@ static bool remember(struct command_call *call, const struct source *source, boo
         call->to_be_logged = true;
         return true;
     }
+    if ((call->command->flags & COMMAND_NEVER_GROWS) != 0 &&
+        !intake_admit_optional(storages_meter(call->storages), source->text.size))
+        return true;
     *script = storages_add_script(call->storages, source->name, source->text, is_evictable);
     char evicted[SHA1_TEXT_SIZE];
     if (storages_evict_script(call->storages, evicted))
@@ -303,7 +307,7 @@ static const struct command script_commands[] = {
      .writes_with = "",
      .may_write = eval_ro_may_write,
      .level = LEVEL_OF_SCRIPTS,
-     .flags = RUN_FLAGS | COMMAND_READONLY,
+     .flags = RUN_FLAGS | COMMAND_READONLY | COMMAND_NEVER_GROWS,
      .keys = {.numkeys_at = 2},
      .key_flags = "RO ACCESS",
      .key_notes = RUN_NOTE("RO and ACCESS"),
@@ -321,7 +325,7 @@ static const struct command script_commands[] = {
      .effect = EFFECT_NONE,
      .writes_with = "",
      .level = LEVEL_OF_SCRIPTS,
-     .flags = RUN_FLAGS | COMMAND_READONLY,
+     .flags = RUN_FLAGS | COMMAND_READONLY | COMMAND_NEVER_GROWS,
      .keys = {.numkeys_at = 2},
      .key_flags = "RO ACCESS",
      .categories = "scripting",
@@ -376,7 +380,7 @@ static const struct command script_commands[] = {
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
      .level = LEVEL_OF_SCRIPTS,
-     .flags = COMMAND_NOSCRIPT,
+     .flags = COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,
      .categories = "scripting",
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
      .group = "scripting",

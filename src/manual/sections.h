@@ -306,8 +306,12 @@
         "has auto.")                                                                               \
     DIRECTIVE(MAXMEMORY,                                                                           \
         "The memory limit for the data. Above it, keys are evicted or writes are rejected. 0 "     \
-        "means no limit. A percentage, such as 60%, refers to the machine's memory, the limit "    \
+        "means no limit. A percentage, such as 70%, refers to the machine's memory, the limit "    \
         "of the control group (container) or RLIMIT_DATA, whichever is least.")                    \
+    DIRECTIVE(MEMORY_LIMIT,                                                                        \
+        "The memory that this process may use. Near it, the cluster refuses writes. It replaces "  \
+        "the machine's memory and the limit of the control group, also for a percentage in "       \
+        "maxmemory. 0 means those limits.")                                                        \
     DIRECTIVE(MAXMEMORY_POLICY,                                                                    \
         "The eviction policy: allkeys- or volatile- (only keys with an expiry) followed by lru, "  \
         "lfu or random; volatile-ttl; or noeviction.")                                             \

@@ -13,6 +13,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
 #include "src/replica/state/request_record.h"
+#include "storages/keyspace/intake.h"
 #include "storages/snapshot/view.h"
 
 /* Limits of the background work of one entry: keys expired, and elements freed. */
@@ -175,12 +176,14 @@ static void apply_records(struct apply *apply, struct ahead *ahead, struct bytes
         }
         if (UNLIKELY(!apply_validate(apply, &record))) return;
 
-        if (apply->transaction.left > 0)
+        if (apply->transaction.left > 0) {
             apply_in_transaction(apply, &record);
-        else if (UNLIKELY(record.id == RECORD_ALLOWANCE))
+        } else if (UNLIKELY(record.id == RECORD_ALLOWANCE)) {
             deferral_begin(replica, &record);
-        else
+            apply->has_allowance = true;
+        } else {
             apply_unit(apply, &record);
+        }
 
         if (UNLIKELY(apply->admission == ADMISSION_DEFER)) return;
         apply->rest = apply_records_after(apply, &record);
@@ -207,7 +210,15 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
 
 /* --- a record: a command, or the EXEC that begins a transaction ------------------------------- */
 
-/* Under maxmemory (consensus/deferral.h). Returns false if the batch stops before this record. */
+/* `command` is NULL for a record that is no command. */
+static bool needs_measuring(struct apply *apply, const struct command_record *record,
+                            const struct command *command) {
+    if (UNLIKELY(!apply->has_allowance)) return false;
+    uint64_t charge = intake_charge_of(record->size, record->count);
+    return command == NULL || !intake_admit_unmeasured(apply->meter, command, charge);
+}
+
+/* See consensus/deferral.h. Returns false if the batch stops before this record. */
 static bool fits_allowance(struct apply *apply, const struct command_record *record,
                            struct batch_unit *unit) {
     *unit = (struct batch_unit){.first = record,
@@ -222,7 +233,8 @@ static void apply_unit(struct apply *apply, const struct command_record *record)
     struct replica *replica = apply->replica;
     if (UNLIKELY(apply->blocked_client != 0) && apply_skips_speculative(apply, record)) return;
     struct batch_unit unit;
-    bool is_metered = UNLIKELY(apply->meter->is_active);
+    const struct command *command = command_by_id(replica->config.registry, record->id);
+    bool is_metered = needs_measuring(apply, record, command);
     if (is_metered && !fits_allowance(apply, record, &unit)) return;
 
     struct reply reply;
@@ -246,7 +258,6 @@ static void apply_unit(struct apply *apply, const struct command_record *record)
         storages_remove_client(replica->storages, apply->header.origin, record->client);
         apply_deliver(apply);
     } else if (record->id != RECORD_CANCELLED && !is_skipped) {
-        const struct command *command = command_by_id(replica->config.registry, record->id);
         replica_mark_running(replica, apply->ordinal + 1);
         bool has_replied = run_command(apply, record, command, session, &reply, false);
         replica_mark_running(replica, 0);
@@ -263,6 +274,7 @@ static void apply_in_transaction(struct apply *apply, const struct command_recor
     }
     const struct command *command = transaction_take(apply, record);
     if (command != NULL) {
+        intake_prepare(apply->meter, command);
         struct transaction_reply part;
         transaction_begin_reply(apply, record, command, &part);
         (void)run_command(apply, record, command, apply->transaction.session, part.reply, true);

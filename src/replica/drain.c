@@ -99,7 +99,9 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
     /* A node that stops persists nothing any more: its log may hold others at these indexes.
      * The applied index, not the commit index: replica_may_replay() relies on that. */
     if (!replica->stopping) journal_commit(replica->journal, replica->applied_index);
-    if (replica->leading) replica->notify_nodes |= replica->keen_nodes;
+    /* Writes may wait for the report of a full member that has applied this. */
+    bool is_full = replica->free_memory.fullest.state != MEMORY_OPEN;
+    if (replica->leading) replica->notify_nodes |= is_full ? UINT32_MAX : replica->keen_nodes;
     struct raft_event event = {.type = RAFT_EVENT_APPLIED, .index = replica->applied_index};
     replica_raft_step(replica, &event);
     replica_note_timing(replica);

@@ -1,18 +1,19 @@
 /* events.c: dispatches packets from peers and disk completions. */
+#include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
 
 /* Committed entries can arrive faster than this node stores or applies them: from a source, while
  * it catches up, or while a snapshot holds its apply. */
 static bool lags_too_far(struct replica *replica) {
-    enum { SLACK_BYTES = 16 << 20 };
+    size_t slack_bytes = replica->config.lag_bytes_max;
     struct raft *raft = replica->raft;
-    if (LIKELY(raft_tail_bytes(raft) <= SLACK_BYTES)) return false;
+    if (LIKELY(raft_tail_bytes(raft) <= slack_bytes)) return false;
     if (replica_is_halted(replica)) return false; /* It needs the decision, which comes later. */
     /* A node that is held is short of memory, so its applied entries make room. */
     size_t tail_max = replica->is_held ? 0 : replica->config.raft.tail_bytes_max;
     raft_shorten_tail(raft, tail_max);
-    return raft_tail_bytes(raft) > tail_max + SLACK_BYTES &&
+    return raft_tail_bytes(raft) > tail_max + slack_bytes &&
            raft_tail_first_index(raft) <= raft_commit_index(raft);
 }
 
@@ -74,6 +75,8 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_receive_unsynced(replica, from, body);
     case PACKET_CAPACITY:
         return smallest_member_receive_capacity(replica, from, body);
+    case PACKET_FREE_MEMORY:
+        return fullest_member_receive_report(replica, from, body);
     case PACKET_DISK:
         return disk_watch_receive_report(replica, from, body);
     case PACKET_CHANGE:
@@ -180,6 +183,7 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     replica_receiver_linked(replica, peer);
     replica_tell_clock(replica, peer);
     smallest_member_send_capacity(replica, peer);
+    fullest_member_send_report(replica, peer);
     replica_resend_verified(replica, peer);
     /* What was on its way over an older connection may be lost. */
     struct raft_event event = {.type = RAFT_EVENT_CONNECTED, .node = peer};

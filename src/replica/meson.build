@@ -18,6 +18,7 @@ replica_sources = files(
   'consensus/disk_watch.c',
   'consensus/durability.c',
   'consensus/forward.c',
+  'consensus/fullest_member.c',
   'consensus/leader.c',
   'consensus/level.c',
   'consensus/presence.c',

@@ -24,6 +24,7 @@ void replica_config_defaults(struct replica_config *config) {
         .protocol = LEVEL_NEWEST,
         .inflight_batches_max = 64,
         .inflight_bytes_max = 64 << 20,
+        .lag_bytes_max = 16 << 20,
         .unsealed_wait_us = 5 * 1000 * 1000,
         .give_up_wait_us = 30 * 1000 * 1000,
         .sealed_wait_us = 60 * 1000 * 1000,

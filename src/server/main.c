@@ -26,6 +26,7 @@
 #include "src/server/os/crash.h"
 #include "src/server/os/init_process.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/os/system_memory.h"
 #include "src/server/os/version.h"
 #include "src/server/server.h"
 #include "src/server/startup_check.h"
@@ -225,15 +226,16 @@ static void log_banner(const struct server *server) {
              (long long)config_own_port(&server->config), server->directory, path);
 }
 
-/* The kernel kills a process that exceeds the limit of its control group. */
+/* Without maxmemory a full node refuses writes, whatever its eviction policy is. */
 static void log_memory_limit(const struct server *server) {
-    unsigned long long limit = server->config.system_memory;
+    unsigned long long limit = config_system_memory(&server->config);
     unsigned long long maxmemory = (unsigned long long)CONFIG_NUMBER(&server->config, MAXMEMORY);
     if (config_is_witness(&server->config)) return;
     if (limit >= memory_of_machine() || (maxmemory != 0 && maxmemory < limit)) return;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "The memory of this container is limited to %llu MiB, but maxmemory is %s: the node "
-             "will be killed if its data outgrows the limit. Set maxmemory, for example to 60%%",
+             "The memory of this node is limited to %llu MiB, but maxmemory is %s: writes will be "
+             "refused when it is full. Set maxmemory 70%% to keep room for large commands, slow "
+             "clients and replicas",
              limit >> 20, maxmemory == 0 ? "not set" : "not below that");
 }
 

@@ -58,6 +58,7 @@
 #include "src/server/search/graph_files.h"
 #include "src/server/search/search_log.h"
 #include "src/server/sentinel/sentinel.h"
+#include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/submission.h"
 
@@ -316,6 +317,13 @@ static void hold_if_behind(struct server *server) {
                  saver_is_behind(server->saver) || verifier_is_behind(server->verifier));
 }
 
+static void manage_memory(struct server *server) {
+    server_tend_memory(server);
+    process_memory_report(server);
+    evictor_look(server->evictor);
+    status_log_memory(&server->event_loop->status_log, server);
+}
+
 static void end_turn(struct server *server) {
     source_tend(server);
     leader_notice_tend(&server->event_loop->leader_notice, server);
@@ -329,6 +337,11 @@ static void end_turn(struct server *server) {
         replica_turn_end(server->replica, moment);
         hand_out(server);
         flushed = flush_sessions(server, moment);
+    }
+    if (UNLIKELY(free_memory_look_is_due(server, server->turn_began_us))) {
+        manage_memory(server);
+        hand_out(server);
+        flushed = FLUSHED_SLICE; /* Commands may be waiting for this, so the loop does not sleep. */
     }
     replica_search_end_iteration(server->replica); /* after the replies, which it would delay */
     if (membership_note_level(server)) saver_tend(server->saver);
@@ -397,16 +410,6 @@ static void on_turn_end(struct ev_loop *loop, struct ev_prepare *watcher, int ev
     end_watch(server);
 }
 
-/* Not while a snapshot is loaded: its reader holds an item between iterations. */
-static void manage_memory(struct server *server, uint64_t now_us) {
-    server_look_at_memory(server);
-    process_memory_report(server);
-    evictor_look(server->evictor);
-    if (replica_serves(server->replica))
-        defragmenter_step(&server->defragmenter, replica_storages(server->replica),
-                          (struct defragmenter_input){now_us, server->used_memory, 0});
-}
-
 /* Between poll and the first event: the turn's wall clock. */
 static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int events) {
     (void)loop;
@@ -416,9 +419,9 @@ static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int ev
     server->turn_began_us = clock_us();
     watchdog_turn_begins(server->watchdog, server->turn_began_us);
     if (config_maxmemory(&server->config) == 0) return;
-    if (!process_memory_look_is_due(server, server->turn_began_us)) return;
+    if (!maxmemory_look_is_due(server, server->turn_began_us)) return;
     server->memory_looked_us = server->turn_began_us;
-    manage_memory(server, server->turn_began_us);
+    manage_memory(server);
 }
 
 /* Its being active is all that is wanted of it: see set_replica_timer(). */
@@ -456,7 +459,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     struct server *server = watcher->data;
     uint64_t now_us = clock_us();
     process_memory_read_limit(server);
-    manage_memory(server, now_us);
+    manage_memory(server);
     storages_set_access_clock(replica_storages(server->replica), (uint32_t)(now_us / 1000000));
     saver_cron(server->saver);
     psync_cron(server);

@@ -62,6 +62,7 @@
 #include "src/server/shards/member_list.h"
 #include "src/server/shards/shard_view.h"
 #include "src/server/startup_identity.h"
+#include "src/server/state/memory_release.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/script_memory.h"
@@ -169,6 +170,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.evicted = client_note_evicted;
     wanted.clients_grew = server_note_client_growth;
     wanted.make_room = server_make_room;
+    wanted.expect_room = server_expect_room;
     wanted.search = search_setup(config);
     wanted.driver = server;
     wanted.admit = commands_admit;
@@ -302,6 +304,7 @@ static void create_parts_before_replica(struct server *server) {
     server->acl_log = acl_log_create();
     server->elections = elections_create();
     server->login_log = login_log_create();
+    server->memory_monitor = memory_monitor_create();
     process_memory_read_limit(server);
 }
 
@@ -414,6 +417,7 @@ void server_close(struct server *server) {
     submissions_close(server);
     if (server->replica != NULL) replica_destroy(server->replica);
     script_memory_close(server);
+    memory_monitor_destroy(server->memory_monitor);
     if (server->registry != NULL) command_registry_destroy(server->registry);
     observer_destroy(server->observer);
     acl_log_destroy(server->acl_log);

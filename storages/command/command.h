@@ -58,6 +58,11 @@ enum command_flag {
 /* A node-local command that shows or stores replicated state. In a transaction, it runs after the
  * writes that precede it. It must not name a substitute. */
 #define COMMAND_FOLLOWS_WRITES (UINT64_C(1) << 32)
+/* Two flags for the memory gate (intake.h). Changing them for a row needs a new feature level.
+ * Repeating the command cannot fill the memory, so it runs however full a member is. */
+#define COMMAND_NEVER_GROWS (UINT64_C(1) << 33)
+/* It adds no more than its arguments and a small key: it neither converts nor pads a value. */
+#define COMMAND_ADDS_ARGUMENTS (UINT64_C(1) << 34)
 
 /* Where a command's function runs.
  * LOG: in the apply of a log entry, on every node (all writes, PUBLISH, SUBSCRIBE, …).

@@ -439,7 +439,9 @@ static void run_scandump(struct command_call *call) {
 
 #define CUCKOO_ROW FILTER_ROW("cf", "cuckoo")
 #define ADDS(growth) FILTER_GROWS(growth), .effect = EFFECT_OWN, .key_flags = "RW ACCESS INSERT"
-#define SHRINKS .place = COMMAND_LOG, .flags = COMMAND_WRITE, FILTER_KEY, .effect = EFFECT_AS_GIVEN
+#define SHRINKS                                                                                    \
+    .place = COMMAND_LOG, .flags = COMMAND_WRITE | COMMAND_NEVER_GROWS, FILTER_KEY,                \
+    .effect = EFFECT_AS_GIVEN
 #define PER_ITEM "O(N) for each item, where N is the number of sub-filters"
 #define PER_ADDITION "O(N + M) for each item, with N sub-filters and M being MAXITERATIONS"
 #define PER_CHUNK "O(N) where N is the size of the chunk"

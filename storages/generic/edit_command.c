@@ -65,7 +65,7 @@ static const struct command commands[] = {
      .effect = EFFECT_NONE,
      .level = LEVEL_OF_CONFIG_EDITS,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SKIP_SLOWLOG | COMMAND_SUBSTITUTE |
-              COMMAND_IGNORES_PAUSE,
+              COMMAND_IGNORES_PAUSE | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
      .complexity = "O(N) where N is the number of recent edits",

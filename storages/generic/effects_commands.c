@@ -55,7 +55,8 @@ static const struct command commands[] = {
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
      .level = LEVEL_OF_REPLICATION,
-     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NO_MULTI | COMMAND_IGNORES_PAUSE,
+     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NO_MULTI | COMMAND_IGNORES_PAUSE |
+              COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
      .complexity = "O(1)",

@@ -8,6 +8,7 @@
 #include "base/number.h"
 #include "storages/command/module_table.h"
 #include "storages/generic/cluster_mode.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -132,7 +133,11 @@ static bool allows_cluster_mode(struct command_call *call, const struct storages
     const char *obstacle = cluster_mode_obstacle(call->storages, keeps_databases(call), room);
     if (obstacle != NULL)
         reply_error_format(call->reply, "ERR cluster-enabled can't be turned on: %s", obstacle);
-    return obstacle == NULL;
+    enum { SLOT_INDEX_BYTES_PER_KEY = 3 };
+    return obstacle == NULL &&
+           (storages_level(call->storages) < LEVEL_OF_MEMORY_GATE ||
+            allowance_permits_copy(call, SLOT_INDEX_BYTES_PER_KEY *
+                                             (uint64_t)storages_db_size(call->storages, 0)));
 }
 
 /* All pairs are sound, and what they lead to is; false after an error reply. */
@@ -214,7 +219,7 @@ static const struct command settings_commands[] = {
      .changes_catalog = set_changes_catalog,
      .waits = true,
      .effect = EFFECT_NONE,
-     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_IGNORES_PAUSE,
+     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_IGNORES_PAUSE | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
      .complexity = "O(N) when N is the number of settings provided",

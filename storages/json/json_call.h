@@ -117,7 +117,7 @@ extern const struct command_family json_read_family, json_write_family, json_upd
 #define JSON_ONE_KEY .keys = {.first = 1, .last = 1, .step = 1}, .prefetches_value = true
 #define JSON_READS .place = COMMAND_READ, .flags = COMMAND_READONLY, .key_flags = "RO ACCESS"
 #define JSON_REMOVES                                                                               \
-    .place = COMMAND_LOG, .effect = EFFECT_OWN, .flags = COMMAND_WRITE,                            \
+    .place = COMMAND_LOG, .effect = EFFECT_OWN, .flags = COMMAND_WRITE | COMMAND_NEVER_GROWS,      \
     .key_flags = "RW ACCESS DELETE"
 #define JSON_GROWS                                                                                 \
     .place = COMMAND_LOG, .effect = EFFECT_OWN, .flags = COMMAND_WRITE | COMMAND_DENYOOM,          \

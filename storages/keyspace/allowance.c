@@ -14,6 +14,7 @@ struct meter *storages_meter(struct storages *storages) {
 
 uint64_t meter_digest(const struct meter *meter, uint64_t digest) {
     digest = memory_limit_digest(&meter->limit, digest);
+    if (meter->intake != 0) digest = hash_chain(digest, meter->intake);
     if (meter->growth == 0 && meter->deferred_nodes == 0) return digest;
     return hash_chain(hash_chain(digest, (uint64_t)meter->growth), meter->deferred_nodes);
 }
@@ -146,12 +147,13 @@ void meter_run_measured(struct command_call *call) {
     }
     if (UNLIKELY(command->key_flags == NULL)) {
         /* FLUSHALL and the like free an unknown amount: the next refusal needs a new allowance. */
-        storages->meter.allowance.refuses = false;
+        storages->meter.allowance.refuses = storages->meter.gate.may_refuse = false;
         command->run(call);
         return;
     }
     int64_t growth = command_names_one_key(command) ? run_on_one_key(call) : run_on_keys(call);
     storages->meter.growth += growth;
+    storages->meter.gate.turnover += (uint64_t)llabs(growth);
     if (growth <= 0) return;
     free_garbage_for(storages, (uint64_t)growth);
     growth_watch_note(&storages->meter.watch, (uint64_t)growth);
@@ -225,10 +227,12 @@ void allowance_refuse(struct command_call *call) {
                           call->reply);
 }
 
-/* A transaction has passed its forecast, and a script has its own limit. */
+/* A transaction has passed its forecast, a script has its own limit, and a gate stops a pipeline.
+ */
 bool allowance_permits_conversion(struct command_call *call) {
     const struct meter *meter = &call->storages->meter;
-    if (LIKELY(!meter->is_active) || call->in_group || meter_member_room(meter) > 0) return true;
+    if (!meter->is_active || meter->gate.logged.node != 0) return true;
+    if (call->in_group || meter_member_room(meter) > 0) return true;
     meter_reply_too_large(meter, true, "", call->reply);
     return false;
 }

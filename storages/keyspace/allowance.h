@@ -15,7 +15,9 @@
  *
  * From LEVEL_OF_MEMORY on, the state also names the growth at which the smallest member runs out of
  * memory (memory_limit.h). That caps the overshoot. It limits single large results, scripts' values
- * and change feeds even without an allowance. */
+ * and change feeds even without an allowance. From LEVEL_OF_MEMORY_GATE on, every batch has an
+ * allowance, for the sake of its gate (intake.h). Without maxmemory, its ceiling is never reached.
+ */
 #pragma once
 
 #include "storages/command/command.h"
@@ -27,6 +29,11 @@
 
 /* Every command or transaction that starts may add this many bytes, however full memory is. */
 enum { ALLOWANCE_MINIMUM_BYTES = 64 << 10 };
+
+/* What a retry may add whatever other nodes have added since it was sealed. Without it a distant
+ * node could be deferred forever, and a long batch near the limit would be logged again and again
+ * for a few commands each time. */
+enum { ALLOWANCE_RETRY_BYTES = 256 << 10 };
 
 /* The member's limit leaves each command or transaction at least this much, because it is only an
  * estimate. A process keeps that much in reserve. */
@@ -43,11 +50,14 @@ static inline uint64_t meter_member_room(const struct meter *meter) {
 }
 
 /* What one command, transaction or script may take there. If less is left, it gets a part of the
- * reserve of that process. */
+ * reserve of that process, as far as the gate permits. */
 static inline uint64_t meter_unit_room(const struct meter *meter) {
     uint64_t room = meter_member_room(meter), least = meter->limit.process_bytes / 64;
     if (least < MEMBER_MINIMUM_BYTES) least = MEMBER_MINIMUM_BYTES;
-    return room > least ? room : least;
+    if (room < least) room = least;
+    if (meter->gate.logged.node == 0 || !meter->is_active) return room;
+    int64_t left = meter->gate.unit_limit - meter->growth;
+    return left < 0 ? 0 : (uint64_t)left < room ? (uint64_t)left : room;
 }
 
 /* Under an allowance: the growth that the running command or transaction may reach. */
@@ -86,6 +96,7 @@ enum unit_admission {
     ADMISSION_RUN,
     ADMISSION_RUN_OUT_OF_MEMORY, /* set command_call.is_out_of_memory */
     ADMISSION_REFUSE,            /* reply with REPLY_NO_MEMORY */
+    ADMISSION_REFUSE_FULL,       /* reply with intake_refusal() */
     ADMISSION_DEFER,             /* do not run it; it needs a newer allowance */
 };
 /* Call before each command or transaction; sets its limits in the meter. */

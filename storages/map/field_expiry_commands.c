@@ -276,8 +276,10 @@ static void run_hgetdel(struct command_call *call) {
 #define FIELD_COMMAND                                                                              \
     .level = LEVEL_OF_REDIS_8, .keys = {.first = 1, .last = 1, .step = 1}, .categories = "hash",   \
     .group = "hash", .complexity = "O(N) for N fields"
-#define FIELD_WRITE                                                                                \
-    FIELD_COMMAND, .place = COMMAND_LOG, .effect = EFFECT_OWN, .flags = COMMAND_WRITE | COMMAND_FAST
+#define FIELD_CHANGE(more_flags)                                                                   \
+    FIELD_COMMAND, .place = COMMAND_LOG, .effect = EFFECT_OWN,                                     \
+                   .flags = COMMAND_WRITE | COMMAND_FAST | (more_flags)
+#define FIELD_WRITE FIELD_CHANGE(0)
 #define DEADLINE_WRITE FIELD_WRITE, .key_flags = "RW UPDATE", .since = "7.4.0"
 #define DEADLINE_READ                                                                              \
     FIELD_COMMAND, .arity = -5, .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_FAST,   \
@@ -325,7 +327,9 @@ static const struct command commands[] = {
     {.id = 220,
      .name = "hpersist",
      .run = run_hpersist,
-     DEADLINE_WRITE,
+     FIELD_CHANGE(COMMAND_NEVER_GROWS),
+     .key_flags = "RW UPDATE",
+     .since = "7.4.0",
      .arity = -5,
      .element = 4,
      .summary = "Stop hash fields from expiring",
@@ -379,7 +383,7 @@ static const struct command commands[] = {
     {.id = 227,
      .name = "hgetdel",
      .run = run_hgetdel,
-     FIELD_WRITE,
+     FIELD_CHANGE(COMMAND_NEVER_GROWS),
      .arity = -5,
      .element = 4,
      .key_flags = "RW ACCESS DELETE",

@@ -118,6 +118,7 @@ enum {
 #define RDB_AUX_GROWTH "hamok-growth"
 #define RDB_AUX_DEFERRED "hamok-deferred"
 #define RDB_AUX_MEMORY_LIMIT "hamok-memory-limit"
+#define RDB_AUX_INTAKE "hamok-intake"
 #define RDB_AUX_TOUCHES "hamok-touches"
 #define RDB_AUX_USERS "hamok-users"
 /* The histories of configuration edits: structures/edit_history.h. */

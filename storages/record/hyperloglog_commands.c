@@ -321,7 +321,7 @@ static const struct command commands[] = {
      .place = COMMAND_LOG,
      .effect = EFFECT_AS_GIVEN,
      .writes_with = "",
-     .flags = COMMAND_READONLY | COMMAND_MAY_REPLICATE,
+     .flags = COMMAND_READONLY | COMMAND_MAY_REPLICATE | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_flags = "RW ACCESS",
      .key_notes =

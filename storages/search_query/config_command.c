@@ -121,7 +121,7 @@ static void run_config(struct command_call *call) {
 /* clang-format off */
 static const struct command commands[] = {
     {SEARCH_ROW(1109, "ft.config", run_config, -3), .place = COMMAND_LOG, .writes_with = "set",
-     .effect = EFFECT_NONE, .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT,
+     .effect = EFFECT_NONE, .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,
      .categories = "search", .since = "1.0.0", .complexity = "O(1)", .deprecated_since = "8.0.0",
      .replaced_by = "`CONFIG GET` and `CONFIG SET`",
      .summary = "Get, describe or set the options of search",

@@ -361,11 +361,11 @@ static bool prefixes_of_drop(const struct storages *storages, const struct bytes
             "s:index t:skipinitialscan=SKIPINITIALSCAN? t:schema=SCHEMA t:add=ADD " FIELDS
 #define DROP_COMPLEXITY "O(1), or O(N) for the N keys of database 0 if it deletes the documents"
 #define DROPINDEX(id, name, run, flags)                                                            \
-    SEARCH_ROW(id, name, run, -2), CHANGES(flags, " dangerous"),                                   \
+    SEARCH_ROW(id, name, run, -2), CHANGES(COMMAND_NEVER_GROWS | (flags), " dangerous"),           \
         .key_prefixes = prefixes_of_drop_index, .since = "2.0.0", .complexity = DROP_COMPLEXITY,   \
         .arguments = "s:index t:dd=DD?"
 #define DROP(id, name, run, flags)                                                                 \
-    SEARCH_ROW(id, name, run, -2), CHANGES(flags, " dangerous"),                                   \
+    SEARCH_ROW(id, name, run, -2), CHANGES(COMMAND_NEVER_GROWS | (flags), " dangerous"),           \
         .key_prefixes = prefixes_of_drop, .since = "1.0.0", .complexity = DROP_COMPLEXITY,         \
         .arguments = "s:index t:keepdocs=KEEPDOCS?"
 #define SET_ALIAS(id, name, run, flags)                                                            \
@@ -373,9 +373,9 @@ static bool prefixes_of_drop(const struct storages *storages, const struct bytes
         .waits = true, .key_prefixes = prefixes_of_new_alias, .since = "1.0.0",                    \
         .complexity = "O(1)", .arguments = "s:alias s:index"
 #define ALIASDEL(id, name, run, flags)                                                             \
-    SEARCH_ROW(id, name, run, 2), CHANGES(flags, ""), .key_prefixes = prefixes_of_alias,           \
-                                                      .since = "1.0.0", .complexity = "O(1)",      \
-                                                      .arguments = "s:alias"
+    SEARCH_ROW(id, name, run, 2), CHANGES(COMMAND_NEVER_GROWS | (flags), ""),                      \
+        .key_prefixes = prefixes_of_alias, .since = "1.0.0", .complexity = "O(1)",                 \
+        .arguments = "s:alias"
 #define REPLICATED(row, id, name, run, original)                                                   \
     {                                                                                              \
         row(id, name, run, COMMAND_INTERNAL),                                                      \

@@ -351,7 +351,8 @@ static const struct command commands[] = {
      .waits = true,
      .effect = EFFECT_NONE,
      .level = LEVEL_OF_SHARDS,
-     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SUBSTITUTE | COMMAND_IGNORES_PAUSE,
+     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SUBSTITUTE | COMMAND_IGNORES_PAUSE |
+              COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
      .complexity = "O(N) where N is the number of slots",

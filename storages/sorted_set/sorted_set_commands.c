@@ -536,7 +536,7 @@ static const struct command sorted_set_commands[] = {
      .arity = -3,
      .place = COMMAND_LOG,
      .effect = EFFECT_AS_GIVEN,
-     .flags = COMMAND_WRITE | COMMAND_FAST,
+     .flags = COMMAND_WRITE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
      .key_flags = "RW DELETE",

@@ -153,7 +153,8 @@ static void run_handover(struct command_call *call) {
 
 #define SOURCE_ROW                                                                                 \
     .place = COMMAND_LOG, .effect = EFFECT_NONE, .level = LEVEL_OF_REPLICATION,                    \
-    .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SUBSTITUTE | COMMAND_IGNORES_PAUSE,        \
+    .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SUBSTITUTE | COMMAND_IGNORES_PAUSE |       \
+             COMMAND_NEVER_GROWS,                                                                  \
     .group = "server", .since = "7.0.0", .complexity = "O(1)"
 
 static const struct command commands[] = {

@@ -534,7 +534,7 @@ static const struct command commands[] = {
      .waits_with = "BLOCK",
      .level = LEVEL_OF_DATA,
      .blocks_on = ITEM_STREAM,
-     .flags = COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_MOVABLEKEYS,
+     .flags = COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_MOVABLEKEYS | COMMAND_NEVER_GROWS,
      .keys = {.list_behind = "STREAMS", .list_from = 1},
      .key_flags = "STREAMS@1 RO ACCESS",
      .categories = "stream",

@@ -17,6 +17,9 @@ struct growth_watch {
     void (*make_room)(void *driver, uint64_t bytes);
     void *driver;
     uint64_t unreported_bytes;
+    /* The commands that follow count on so much free memory above the state `exhausted`. It is
+     * called between commands, and may move any value (intake.h). Or NULL. */
+    void (*expect_room)(void *driver, int64_t bytes);
 };
 
 /* Call before an allocation. Small ones are added up. */

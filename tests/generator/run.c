@@ -446,6 +446,30 @@ static void send_under_maxmemory(struct run *run, const struct unit_plan *plans,
              (long long)grown, (long long)allowed);
 }
 
+/* Likewise without maxmemory, on nodes that are about to be exhausted. A unit that has started may
+ * add 1 MB. */
+static void send_to_full_members(struct run *run, const struct unit_plan *plans,
+                                 const uint32_t *conditions, uint32_t count) {
+    enum { GRACE = 3 << 19, ESTIMATE_FACTOR = 2, REQUEST_FACTOR = 16 };
+    int64_t room = ((int64_t)1 << generator_below(run->generator, 17)) - 100;
+    bool is_full = generator_one_in(run->generator, 2);
+    char label[HISTORY_LABEL_SIZE];
+    snprintf(label, sizeof(label), "this batch has %lld bytes left until %s", (long long)room,
+             is_full ? "exhausted" : "full");
+    record(run, label, (struct bytes){0});
+    twins_synchronize(&run->twins);
+    int64_t before = (int64_t)twins_data_bytes(&run->twins, run->node);
+    twins_fill_members(&run->twins, is_full ? MEMORY_EXHAUSTED : MEMORY_FULL, room);
+    send_plans(run, plans, conditions, count);
+    twins_unlimit_memory(&run->twins);
+    twins_run(&run->twins, 1000);
+    twins_synchronize(&run->twins);
+    int64_t grown = (int64_t)twins_data_bytes(&run->twins, run->node) - before;
+    if (is_full &&
+        grown > ESTIMATE_FACTOR * (room + GRACE) + REQUEST_FACTOR * (int64_t)run->sent_bytes)
+        fail("the data has grown by %lld bytes on a full node", (long long)grown);
+}
+
 /* Generated commands also turn effects off, and restarts end a node's backlog. */
 static void follow_effects(struct run *run) {
     struct storages *leader = twins_storages(&run->twins, 1);
@@ -508,6 +532,8 @@ static bool step(struct run *run) {
         is_greedy |= plans[i].is_greedy;
     if (run->random_units > 0 && generator_one_in(run->generator, 6))
         send_to_cache(run, plans, conditions, count);
+    else if (run->random_units > 0 && generator_one_in(run->generator, is_greedy ? 3 : 8))
+        send_to_full_members(run, plans, conditions, count);
     else if (generator_one_in(run->generator, is_greedy ? 2 : 8))
         send_under_maxmemory(run, plans, conditions, count);
     else

@@ -109,6 +109,19 @@ void twins_send(struct twins *twins, struct twin_client *client, struct twin_ses
 
 /* A server measures its heap. Here the replicated estimate stands in for that, because both
  * clusters have to decide alike. */
+static void report_free_memory(const struct twins *twins, struct replica *replica,
+                               struct replica_moment moment) {
+    const int64_t process_bytes = 256 << 20, ample_bytes = 1ll << 36;
+    int64_t free_bytes = ample_bytes;
+    if (twins->has_full_member)
+        free_bytes = memory_threshold((uint64_t)process_bytes, twins->threshold) +
+                     twins->growth_max - storages_meter(replica_storages(replica))->growth;
+    replica_report_free_memory(
+        replica, &(struct free_memory_measurement){(uint64_t)process_bytes, free_bytes}, moment);
+    replica_report_process(
+        replica, &(struct replica_process){(uint64_t)process_bytes, (uint64_t)ample_bytes}, moment);
+}
+
 static void report_memory(struct twins *twins) {
     for (int i = 0; i < TWINS * TWIN_NODES; i++) {
         struct replica *replica = twins->boxes[i / TWIN_NODES].replicas[1 + i % TWIN_NODES];
@@ -118,6 +131,8 @@ static void report_memory(struct twins *twins) {
             .evicts = twins->is_cache,
             .has_eviction = twins->is_cache};
         replica_report_memory(replica, twins->has_memory_limit ? &memory : NULL);
+        report_free_memory(twins, replica,
+                           replica_box_moment(&twins->boxes[i / TWIN_NODES], 1 + i % TWIN_NODES));
     }
 }
 
@@ -128,8 +143,15 @@ void twins_limit_memory(struct twins *twins, int64_t room_bytes, int64_t oversho
     report_memory(twins);
 }
 
+void twins_fill_members(struct twins *twins, enum memory_state threshold, int64_t room_bytes) {
+    twins->has_full_member = true;
+    twins->threshold = threshold;
+    twins->growth_max = storages_meter(twins_storages(twins, 1))->growth + room_bytes;
+    report_memory(twins);
+}
+
 void twins_unlimit_memory(struct twins *twins) {
-    twins->has_memory_limit = false;
+    twins->has_memory_limit = twins->has_full_member = false;
     report_memory(twins);
 }
 

@@ -7,6 +7,7 @@
  * The first cluster defragments all the time. */
 #pragma once
 
+#include "src/replica/state/free_memory.h"
 #include "storages/generic/defragment.h"
 #include "tests/unit/fixtures/replica_box.h"
 
@@ -35,6 +36,8 @@ struct twins {
     bool has_memory_limit;
     bool is_cache; /* at that limit, writes wait for eviction and must not be refused */
     int64_t growth_max, overshoot_bytes; /* of that limit: storages/keyspace/allowance.h */
+    bool has_full_member;                /* the nodes reach `threshold` at `growth_max` */
+    enum memory_state threshold;
     bool prints_replies;
 };
 
@@ -65,6 +68,8 @@ void twins_defragment(struct twins *twins);
 
 /* Gives all nodes a maxmemory, `room_bytes` above their present data. */
 void twins_limit_memory(struct twins *twins, int64_t room_bytes, int64_t overshoot_bytes);
+/* Leaves all nodes `room_bytes` of free memory until they are in this state. */
+void twins_fill_members(struct twins *twins, enum memory_state threshold, int64_t room_bytes);
 void twins_unlimit_memory(struct twins *twins);
 /* How many bytes a cache has to evict before writes continue. */
 uint64_t twins_surplus_bytes(struct twins *twins);

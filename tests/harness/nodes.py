@@ -116,8 +116,8 @@ class Cluster:
     `with Cluster(program, 3, witnesses=1) as (first, second, witness):`. With `standalone`, each data node has a
     standalone port, at the address `node.standalone`."""
 
-    def __init__(self, program, count, arguments=(), witnesses=0, standalone=False):
-        self.root = scope.directory()
+    def __init__(self, program, count, arguments=(), witnesses=0, standalone=False, on_disk=False):
+        self.root = scope.directory(on_disk)
         ports = []
         for _ in range(count):
             ports.append(free_port(ports))

@@ -3,6 +3,7 @@
  * may be held up or die. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "src/replica/state/free_memory.h"
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
@@ -504,6 +505,22 @@ bool world_defers(const struct world *world) {
            (options->planted_raft | options->planted_replica | options->planted_witness) == 0;
 }
 
+/* The members differ in size, report late, and are at times nearly full or full. */
+static void report_free_memory(struct world *world, struct node *node) {
+    if (!world->healed && world_chance(world, 300)) return;
+    struct free_memory_measurement measurement = {.process_bytes = (uint64_t)(4 + node->id) << 30};
+    measurement.free_bytes = (int64_t)measurement.process_bytes - (1 << 30);
+    if (!world->healed && world_chance(world, 30)) {
+        int64_t headroom = (int64_t)world_below(world, 2000) - 1000;
+        measurement.free_bytes =
+            memory_threshold(measurement.process_bytes, MEMORY_FULL) + headroom;
+        /* A smaller member that is down would count as exhausted otherwise. */
+        measurement.buffer_bytes = measurement.process_bytes / 2;
+        measurement.is_releasing = true;
+    }
+    replica_report_free_memory(node->replica, &measurement, node_moment(world, node));
+}
+
 static void report_memory(struct world *world, struct node *node) {
     if (world->coordinator != NULL) limits_report_memory(world, node);
     if (!world_defers(world)) return;
@@ -521,6 +538,8 @@ static void report_memory(struct world *world, struct node *node) {
     uint64_t data_bytes = !world->healed && world_chance(world, 2) ? process_bytes / 4 : 0;
     struct replica_process process = {process_bytes, process_bytes / 2, data_bytes};
     replica_report_process(node->replica, &process, node_moment(world, node));
+    /* A full member leaves no room for a migration or a source, which then fail. */
+    if (world->coordinator == NULL && world->replicating == NULL) report_free_memory(world, node);
 }
 
 static void step(struct world *world, struct node *node) {

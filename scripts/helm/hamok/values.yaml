@@ -61,7 +61,7 @@ auth:
   existingSecret: ""
 
 # A size, or a percentage of the container's memory limit.
-maxmemory: 50%
+maxmemory: 70%
 # More directives, in the format of redis.conf. They override the chart's. An upgrade restarts the pods, which apply
 # the lines that were added, changed or removed. This goes into a ConfigMap, so give "user" lines only password hashes.
 config: ""

@@ -28,10 +28,11 @@ struct apply {
     struct replica *replica;
     const struct outbox *outbox; /* messages for clients, sent after each command or transaction */
     struct apply_marker *marker;
-    const struct meter *meter;
+    struct meter *meter;
     struct entry_header header;
     struct batch *own; /* the in-flight batch, if this node proposed the entry */
-    bool has_skips;    /* the log has a decision to skip a command of this entry */
+    bool has_allowance;
+    bool has_skips; /* the log has a decision to skip a command of this entry */
 
     /* remote.c */
     struct apply_remote *remote; /* NULL unless the batch is a remote origin's */

@@ -116,7 +116,7 @@ bool apply_begin_batch(struct apply *apply, struct replica *replica,
 
 void apply_end_batch(struct apply *apply, uint32_t node) {
     struct replica *replica = apply->replica;
-    if (apply->meter->is_active) allowance_end(replica->storages);
+    if (apply->has_allowance) deferral_end(replica);
     if (apply->transaction.left > 0) apply_fail_malformed(apply);
     replica->statistics.batches_applied++;
     notify_proposer(replica, node);

@@ -117,7 +117,10 @@ static void apply_unit_of(struct apply *apply, struct ahead *ahead,
                         bytes_of(unit->first.bytes, load_u32(unit->first.sizes)));
     } else if (returned.reason == RETURN_NONE) {
         apply->apply_records(apply, ahead, unit->records);
-        if (apply->admission == ADMISSION_DEFER) returned.reason = RETURN_NO_MEMORY;
+        if (apply->admission == ADMISSION_DEFER) {
+            returned.reason = RETURN_NO_MEMORY;
+            apply->replica->deferral.remote_index = apply->header.index;
+        }
         apply->admission = ADMISSION_RUN;
     }
     for (; apply->ordinal < end; apply->ordinal++)

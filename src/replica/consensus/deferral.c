@@ -2,19 +2,20 @@
 #include "src/replica/consensus/deferral.h"
 
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/consensus/fullest_member.h"
 #include "storages/generic/eviction.h"
+#include "storages/keyspace/intake.h"
 
-/* What a retry may add whatever other nodes have added since it was sealed. Without it a distant
- * node could be deferred forever, and a long batch near the limit would be logged again and again
- * for a few commands each time. */
-enum { RETRY_BYTES = 256 << 10 };
 enum { EXACT_ROOM_BYTES = 1 << 20 };
+enum { GATED_ARGUMENT_SIZE = ALLOWANCE_ARGUMENT_SIZE + MEMORY_GATE_SIZE };
 
 /* --- proposing -------------------------------------------------------------------------------- */
 
 void replica_report_memory(struct replica *replica, const struct replica_memory *memory) {
     struct deferral *deferral = &replica->deferral;
     deferral->is_limited = memory != NULL && replica->state == REPLICA_RUNNING;
+    deferral->is_full = false;
+    deferral->has_eviction = memory != NULL && memory->has_eviction;
     if (!deferral->is_limited) return;
     __int128 room = memory->room_bytes;
     deferral->ceiling = allowance_clamp(storages_meter(replica->storages)->growth + room);
@@ -23,41 +24,52 @@ void replica_report_memory(struct replica *replica, const struct replica_memory 
     deferral->overshoot = allowance_clamp(memory->overshoot_bytes);
     deferral->import_reserve = allowance_clamp(memory->import_reserve_bytes);
     deferral->evicts = memory->evicts;
-    deferral->has_eviction = memory->has_eviction;
     deferral->is_full = room < 0;
     deferral->is_settled = replica->window_count == 0 &&
                            !(deferral->is_full && storages_free_some(replica->storages, 0));
 }
 
 void deferral_open_batch(struct replica *replica, struct batch *batch) {
-    if (!replica->deferral.is_limited || storages_level(replica->storages) < LEVEL_OF_LIMITS)
-        return;
-    static const char blank[ALLOWANCE_ARGUMENT_SIZE];
+    uint32_t level = storages_level(replica->storages);
+    bool has_gate = level >= LEVEL_OF_MEMORY_GATE && replica->free_memory.fullest.node != 0;
+    if (!has_gate && (!replica->deferral.is_limited || level < LEVEL_OF_LIMITS)) return;
+    static const char blank[GATED_ARGUMENT_SIZE];
     struct command_record fields = {.id = RECORD_ALLOWANCE, .count = 1};
-    struct bytes argument = bytes_of(blank, sizeof(blank));
+    struct bytes argument = bytes_of(blank, has_gate ? sizeof(blank) : ALLOWANCE_ARGUMENT_SIZE);
     batch_append(batch, &fields, &argument, NULL);
     batch->has_allowance = true;
 }
 
-static void write_allowance(const struct deferral *deferral, struct batch *batch,
-                            enum allowance_kind kind) {
+static void write_allowance(const struct replica *replica, struct batch *batch,
+                            enum allowance_kind kind, bool retries_gate) {
     if (!batch->has_allowance) return;
+    const struct deferral *deferral = &replica->deferral;
     char *record = batch->image + ENTRY_HEADER_SIZE;
-    if (!deferral->is_limited) {
+    char *argument = record + COMMAND_RECORD_SIZE + sizeof(uint32_t);
+    bool has_gate = load_u32(record + COMMAND_RECORD_SIZE) == GATED_ARGUMENT_SIZE;
+    if (!deferral->is_limited && !has_gate) {
         store_u16(record + 4, RECORD_CANCELLED);
         return;
     }
-    char *argument = record + COMMAND_RECORD_SIZE + sizeof(uint32_t);
-    store_u64(argument, (uint64_t)allowance_clamp(deferral->ceiling - deferral->withheld));
-    store_u64(argument + 8, (uint64_t)allowance_clamp(deferral->overshoot + deferral->withheld));
+    int64_t ceiling = ALLOWANCE_BYTES_MAX, overshoot = ALLOWANCE_BYTES_MAX;
+    if (deferral->is_limited) {
+        ceiling = allowance_clamp(deferral->ceiling - deferral->withheld);
+        overshoot = allowance_clamp(deferral->overshoot + deferral->withheld);
+    }
+    store_u64(argument, (uint64_t)ceiling);
+    store_u64(argument + 8, (uint64_t)overshoot);
     argument[16] = (char)kind;
+    if (!has_gate) return;
+    struct memory_gate gate = fullest_member_gate(replica);
+    gate.is_retry = retries_gate;
+    memory_gate_write(&gate, argument + ALLOWANCE_ARGUMENT_SIZE);
 }
 
 void deferral_seal_batch(struct replica *replica, struct batch *batch) {
     const struct deferral *deferral = &replica->deferral;
     enum allowance_kind kind = ALLOWANCE_FIRST;
     if (deferral->is_holding) kind = deferral->is_full ? ALLOWANCE_REFUSING : ALLOWANCE_RETRY;
-    write_allowance(deferral, batch, kind);
+    write_allowance(replica, batch, kind, deferral->is_holding);
 }
 
 /* A gateway retries by itself, also while eviction is still making room. */
@@ -68,12 +80,14 @@ void deferral_seal_remote_batch(struct replica *replica, struct batch *batch, bo
     if (retries && deferral->is_full && !deferral->evicts &&
         !storages_free_some(replica->storages, 0))
         kind = ALLOWANCE_REFUSING;
-    write_allowance(deferral, batch, kind);
+    write_allowance(replica, batch, kind,
+                    retries && fullest_member_permits_retry(replica, deferral->remote_index));
 }
 
 bool deferral_may_retry(const struct replica *replica) {
     const struct deferral *deferral = &replica->deferral;
-    if (replica->window_count > 0) return false;
+    if (replica->window_count > 0 || !fullest_member_permits_retry(replica, deferral->index))
+        return false;
     if (!deferral->is_limited) return true;
     return deferral->is_settled && !(deferral->is_full && deferral->evicts);
 }
@@ -129,7 +143,7 @@ static void take_back(struct replica *replica, struct batch *own, uint32_t ordin
     struct batch *later = replica->open, *open = batch_create_apart(replica->now.now_us);
     size_t size = replica->window_bytes - own->body_size + rest_size;
     batch_reserve(open, size + (later == NULL ? 0 : later->body_size) + COMMAND_RECORD_SIZE +
-                            sizeof(uint32_t) + ALLOWANCE_ARGUMENT_SIZE);
+                            sizeof(uint32_t) + GATED_ARGUMENT_SIZE);
     deferral_open_batch(replica, open);
     take_records(open, own, ordinal,
                  bytes_slice(batch_body(own), own->body_size - rest_size, SIZE_MAX));
@@ -145,6 +159,7 @@ static void take_back(struct replica *replica, struct batch *own, uint32_t ordin
     }
     replica->open = open;
     replica->deferral.is_holding = true;
+    replica->deferral.index = replica->applied_index;
     replica->deferral.is_settled = false;
 }
 
@@ -161,6 +176,9 @@ void deferral_stop_batch(struct replica *replica, uint32_t node, struct batch *o
     storages_meter(replica->storages)->deferred_nodes |= 1ull << node;
     storages_mix_digest(replica->storages, ordinal);
     replica->statistics.batches_deferred++;
+    /* The retry may wait for the reports of members that have applied this. */
+    if (storages_meter(replica->storages)->gate.logged.node != 0)
+        replica->notify_nodes = UINT32_MAX;
     if (own != NULL) take_back(replica, own, ordinal, rest_size);
 }
 
@@ -169,7 +187,17 @@ void deferral_begin(struct replica *replica, const struct command_record *record
     struct allowance allowance = {.ceiling = (int64_t)load_u64(record->bytes),
                                   .overshoot = (int64_t)load_u64(record->bytes + 8),
                                   .refuses = kind == ALLOWANCE_REFUSING};
-    int64_t least = allowance_clamp(storages_meter(replica->storages)->growth + RETRY_BYTES);
+    int64_t least =
+        allowance_clamp(storages_meter(replica->storages)->growth + ALLOWANCE_RETRY_BYTES);
     if (kind == ALLOWANCE_RETRY && allowance.ceiling < least) allowance.ceiling = least;
     allowance_begin(replica->storages, &allowance);
+    struct memory_gate gate;
+    if (memory_gate_read(&gate, allowance_record_gate(record)))
+        intake_begin(storages_meter(replica->storages), &gate);
+}
+
+void deferral_end(struct replica *replica) {
+    struct meter *meter = storages_meter(replica->storages);
+    if (meter->gate.logged.node != 0) intake_end(meter);
+    allowance_end(replica->storages);
 }

@@ -148,10 +148,9 @@ bool replica_is_full(const struct replica *replica) {
            /* Further writes would only lengthen the wait for the apply. */
            (replica->search.holds_apply && writes >= INDEXING_INFLIGHT_BYTES) ||
            /* A deferral makes one batch of all of them. */
-           (writes >= OPEN_BATCH_FULL_BYTES && replica->deferral.is_limited) ||
+           writes >= OPEN_BATCH_FULL_BYTES ||
            (replica->open != NULL &&
-            (replica->open->body_size >= OPEN_BATCH_FULL_BYTES ||
-             replica->open->body_size >= replica->disk_space.open_bytes_max)) ||
+            replica->open->body_size >= replica->disk_space.open_bytes_max) ||
            (replica->window_count >= replica->config.inflight_batches_max &&
             replica->open != NULL && replica->open->body_size >= CHUNK_SIZE / 4);
 }

@@ -76,6 +76,8 @@ uint32_t replica_packet_protocol(const struct replica_packet *packet) {
         return LEVEL_OF_SHARDS;
     case PACKET_CAPACITY:
         return LEVEL_OF_MEMORY;
+    case PACKET_FREE_MEMORY:
+        return LEVEL_OF_MEMORY_GATE;
     case PACKET_CATCH_UP:
         return LEVEL_OF_CATCH_UP;
     case PACKET_DISK:

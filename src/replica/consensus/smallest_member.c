@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/consensus/fullest_member.h"
 #include "storages/keyspace/allowance.h"
 
 enum { CAPACITY_BODY_SIZE = 32, TOLERANCE_MIN_BYTES = 1 << 20, TOLERANCE_SHARE = 8 };
@@ -122,8 +123,17 @@ static struct memory_limit present_limit(const struct replica *replica, uint64_t
     return limit;
 }
 
-uint64_t replica_entry_room(const struct replica *replica) {
+/* The members' data can differ in size, which only their reports of free memory show. */
+static struct memory_limit limit_within_free_memory(const struct replica *replica) {
     struct memory_limit limit = present_limit(replica, 0);
+    int64_t growth =
+        allowance_clamp((__int128)replica->memory.growth + fullest_member_room(replica));
+    if (growth < limit.growth) limit.growth = growth;
+    return limit;
+}
+
+uint64_t replica_entry_room(const struct replica *replica) {
+    struct memory_limit limit = limit_within_free_memory(replica);
     if (limit.node == 0) return UINT64_MAX;
     int64_t room = limit.growth - storages_meter(replica->storages)->growth;
     return room > 0 ? (uint64_t)room : 0;
@@ -140,7 +150,7 @@ struct memory_limit smallest_member_measure(struct replica *replica, uint64_t ig
 
 /* Growth is counted in logical sizes, and a value can take almost half as much again. */
 static struct memory_limit limit_for_log(const struct replica *replica) {
-    struct memory_limit limit = present_limit(replica, 0);
+    struct memory_limit limit = limit_within_free_memory(replica);
     if (limit.growth > replica->memory.growth)
         limit.growth -= (limit.growth - replica->memory.growth) / 3;
     return limit;
@@ -161,6 +171,10 @@ void smallest_member_update_log(struct replica *replica) {
     if (!replica->leading || storages_level(replica->storages) < LEVEL_OF_MEMORY ||
         replica->memory.entry_index > replica->applied_index || journal_is_full(replica->journal) ||
         replica_is_handing_over(replica))
+        return;
+    /* The growth has been credited with deleted values that the measurement still includes. */
+    if (storages_meter(replica->storages)->limit.node != 0 &&
+        fullest_member_awaits_release(replica))
         return;
     struct memory_limit limit = limit_for_log(replica);
     if (limit.node == 0 || !is_outdated(replica, &limit)) return;

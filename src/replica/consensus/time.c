@@ -4,6 +4,7 @@
  * its boot clock, and the others follow what it tells. Before, it is the leader's wall clock, held
  * so that it neither falls nor jumps ahead, as the first release has it. */
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
 
 enum {
@@ -196,6 +197,7 @@ void replica_tend_clock(struct replica *replica) {
         replica_tell_unsynced(replica, members->at[i].id);
         replica_tell_clock(replica, members->at[i].id);
         smallest_member_send_capacity(replica, members->at[i].id);
+        fullest_member_send_report(replica, members->at[i].id);
         disk_watch_send_report(replica, members->at[i].id);
     }
     if (replica->leading && keeps_dates(replica)) move_wall_time(replica);

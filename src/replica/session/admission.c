@@ -68,6 +68,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_permissions(replica, session, request);
     if (passes(verdict)) verdict = check_driver(replica, session, command);
     if (passes(verdict)) verdict = check_script_memory(replica, session, command);
+    if (passes(verdict)) verdict = check_free_memory(replica, session, request);
     if (passes(verdict)) verdict = check_subscriber(replica, session, command);
     if (passes(verdict))
         verdict = check_node_state(replica, command_for_node_state(replica, request));

@@ -3,10 +3,11 @@
 
 #include <stdio.h>
 
+#include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/state/request_record.h"
 #include "storages/cluster/shard_state.h"
-#include "storages/keyspace/forecast.h"
+#include "storages/keyspace/intake.h"
 
 /* The default user may need no password by now. */
 static struct verdict confirm_no_login(struct replica *replica, struct session *session,
@@ -50,6 +51,27 @@ struct verdict session_note_memory(struct replica *replica, struct session *sess
     return verdict.kind == VERDICT_WAIT ? verdict : verdict_run();
 }
 
+/* --- a full member ---------------------------------------------------------------------------- */
+
+/* This only keeps hopeless commands out of the log. In any doubt the apply decides, as it does for
+ * scripts, and for keys that may belong to another shard. */
+struct verdict check_full_member(struct replica *replica, struct session *session,
+                                 const struct request *request) {
+    const struct fullest_member *fullest = replica_fullest_member(replica);
+    const struct command *command = request->command;
+    if (fullest->state < intake_limit_of(command) || (command->flags & COMMAND_SCRIPTED) != 0 ||
+        replica_evicts_for_fullest(replica) ||
+        (session->is_standalone && storages_shards(replica->storages) != NULL) ||
+        command_place_of(command, replica->storages, request->args, request->count) != COMMAND_LOG)
+        return verdict_run();
+    if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+    uint64_t written_index = replica->halt.marker->written_index;
+    if (!replica_fullest_is_confirmed(replica, written_index)) return verdict_run();
+    (void)snprintf(replica->refusal_text, sizeof(replica->refusal_text), "%s",
+                   memory_refusal_of(fullest->node, fullest->process_bytes).text);
+    return verdict_refuse(REASON_OUT_OF_MEMORY, replica->refusal_text);
+}
+
 /* --- large requests --------------------------------------------------------------------------- */
 
 struct request_size {
@@ -72,24 +94,32 @@ static void add_records(const struct replica *replica, struct request_size *size
                     record.count);
 }
 
-/* A follower holds its own batch and the entry that the leader makes of it. Any other node may
+/* The limit of a member that has no room for the request, or zeroed. This node has allocated
+ * `own_bytes` for it, which become its entry or are freed before the apply.
+ *
+ * A follower holds its own batch and the entry that the leader makes of it. Any other node may
  * receive the entry twice. */
-static bool fits(const struct replica *replica, struct request_size size,
-                 const struct memory_limit *limit) {
-    if (limit->node == 0) return true; /* A node that is loading has no members yet either. */
+static struct memory_limit find_exceeded_limit(struct replica *replica, struct request_size size,
+                                               uint64_t own_bytes) {
+    static const struct memory_limit none;
+    if (replica->raft == NULL) return none; /* A node that is loading has no members yet. */
+    uint64_t entry = memory_round_up(size.entry_bytes);
     uint64_t entries = raft_members(replica->raft)->count == 1 ? 1 : 2;
-    uint64_t peak =
-        entries * memory_round_up(size.entry_bytes) + memory_round_up(size.applied_bytes);
-    return size.entry_bytes <= limit->process_bytes / 64 ||
-           (int64_t)peak <= limit->growth - storages_meter(replica->storages)->growth;
+    uint64_t peak = entries * entry + memory_round_up(size.applied_bytes);
+    struct memory_limit limit =
+        fullest_member_lacking(replica, (struct request_need){entry, peak, own_bytes});
+    if (limit.node != 0 || size.entry_bytes <= MEMBER_MINIMUM_BYTES) return limit;
+    limit = smallest_member_measure(replica, own_bytes);
+    bool fits = limit.node == 0 || size.entry_bytes <= limit.process_bytes / 64 ||
+                (int64_t)peak <= limit.growth - storages_meter(replica->storages)->growth;
+    return fits ? none : limit;
 }
 
 bool forwarded_records_fit(struct replica *replica, struct bytes records) {
-    if (records.size <= MEMBER_MINIMUM_BYTES) return true;
+    if (records.size <= LARGE_REQUEST_BYTES) return true;
     struct request_size size = {0};
     add_records(replica, &size, records);
-    struct memory_limit limit = smallest_member_measure(replica, 0);
-    return fits(replica, size, &limit);
+    return find_exceeded_limit(replica, size, 0).node == 0;
 }
 
 struct verdict check_large_request(struct replica *replica, struct session *session,
@@ -99,10 +129,9 @@ struct verdict check_large_request(struct replica *replica, struct session *sess
                 request->count - 1);
     if (session_executes_transaction(session, request->command))
         add_records(replica, &size, buffer_bytes(&session->multi));
-    if (size.entry_bytes <= MEMBER_MINIMUM_BYTES || session->owner == NULL) return verdict_run();
-    /* A chunk in which the request has arrived becomes its entry, or is freed before the apply. */
-    struct memory_limit limit = smallest_member_measure(replica, session->memory.arriving_bytes);
-    if (fits(replica, size, &limit)) return verdict_run();
+    if (size.entry_bytes <= LARGE_REQUEST_BYTES || session->owner == NULL) return verdict_run();
+    struct memory_limit limit = find_exceeded_limit(replica, size, session->memory.arriving_bytes);
+    if (limit.node == 0) return verdict_run();
     /* Earlier commands may have deleted data. */
     if (storages_free_some(replica->storages, 0) || session_is_outdated(replica, session))
         return verdict_wait(REASON_STALE_STATE);

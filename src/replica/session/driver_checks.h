@@ -27,6 +27,19 @@ static inline struct verdict check_script_memory(struct replica *replica, struct
     return session_note_memory(replica, session);
 }
 
+struct verdict check_full_member(struct replica *replica, struct session *session,
+                                 const struct request *request);
+
+/* Refuses a write that the fullest member is known to have no memory for. */
+static inline struct verdict check_free_memory(struct replica *replica, struct session *session,
+                                               const struct request *request) {
+    if (LIKELY(replica->free_memory.fullest.state == MEMORY_OPEN)) return verdict_run();
+    return check_full_member(replica, session, request);
+}
+
+/* Every member's reserve has room for a smaller request. */
+enum { LARGE_REQUEST_BYTES = 1 << 20 };
+
 struct verdict check_large_request(struct replica *replica, struct session *session,
                                    const struct request *request);
 
@@ -37,7 +50,7 @@ bool forwarded_records_fit(struct replica *replica, struct bytes records);
  * apply: every member has to hold the entry first. */
 static inline struct verdict check_request_size(struct replica *replica, struct session *session,
                                                 const struct request *request) {
-    if (LIKELY(session->parser.consumed + session->multi.size <= MEMBER_MINIMUM_BYTES))
+    if (LIKELY(session->parser.consumed + session->multi.size <= LARGE_REQUEST_BYTES))
         return verdict_run();
     return check_large_request(replica, session, request);
 }

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
-#include "storages/keyspace/forecast.h"
+#include "storages/keyspace/intake.h"
 
 /* NULL: the record is no command. */
 static const struct command *command_of(const struct replica *replica,
@@ -23,23 +23,44 @@ static uint64_t stored_bytes(const struct command_record *record, enum demand de
     return demand == DEMAND_MEMORY ? forecast_of_arguments(record->size, record->count) : 0;
 }
 
+struct demands {
+    enum demand of_maxmemory;
+    struct intake_demand of_gate;
+};
+
+static inline void add_record(struct batch_unit *unit, struct demands *demands,
+                              const struct command_record *record, const struct command *command) {
+    if (command == NULL) return;
+    enum demand demand = demand_of_record(record, command);
+    if (demand > demands->of_maxmemory) demands->of_maxmemory = demand;
+    unit->stored_bytes += stored_bytes(record, demand);
+    unit->needs_forecast |= forecast_is_needed_for(command);
+    unit->subscribes |= (command->flags & COMMAND_SUBSCRIBES) != 0;
+
+    struct intake_demand *gate = &demands->of_gate;
+    enum memory_state limit = intake_limit_of(command);
+    if (limit == MEMORY_UNREACHABLE || (record->flags & RECORD_OWED) != 0) return;
+    if (limit < gate->limit) gate->limit = limit;
+    gate->charge += intake_charge_of(record->size, record->count);
+    gate->has_script |= (command->flags & COMMAND_SCRIPTED) != 0;
+    gate->may_be_large |=
+        gate->has_script || gate->charge > ALLOWANCE_MINIMUM_BYTES ||
+        (command->growth != GROWTH_BY_ARGUMENTS && command->growth != GROWTH_MOVES);
+}
+
 enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) {
     const struct command_record *first = unit->first;
-    enum demand demand = demand_of_record(first, command_of(replica, first));
-    unit->stored_bytes = stored_bytes(first, demand);
+    struct demands demands = {DEMAND_NONE, {.limit = MEMORY_UNREACHABLE}};
+    add_record(unit, &demands, first, command_of(replica, first));
     struct bytes rest = unit->behind;
     struct command_record record;
     uint32_t count = first->id == RECORD_EXEC ? first->count : 0;
-    for (uint32_t i = 0; i < count && command_record_take(&rest, &record); i++) {
-        const struct command *command = command_of(replica, &record);
-        if (command == NULL) continue;
-        enum demand own = demand_of_record(&record, command);
-        if (own > demand) demand = own;
-        unit->stored_bytes += stored_bytes(&record, own);
-        unit->needs_forecast |= forecast_is_needed_for(command);
-        unit->subscribes |= (command->flags & COMMAND_SUBSCRIBES) != 0;
-    }
-    return allowance_admit(replica->storages, demand);
+    for (uint32_t i = 0; i < count && command_record_take(&rest, &record); i++)
+        add_record(unit, &demands, &record, command_of(replica, &record));
+    enum unit_admission admission =
+        intake_admit(storages_meter(replica->storages), &demands.of_gate);
+    if (admission != ADMISSION_RUN) return admission;
+    return allowance_admit(replica->storages, demands.of_maxmemory);
 }
 
 static enum forecast forecast_group(struct replica *replica, const struct batch_unit *unit) {
@@ -76,20 +97,28 @@ static enum forecast forecast_unit(struct replica *replica, const struct batch_u
     }
     if (LIKELY(unit->stored_bytes <= MEMBER_MINIMUM_BYTES)) return FORECAST_FITS;
     struct meter *meter = storages_meter(replica->storages);
-    if (unit->stored_bytes > meter_unit_room(meter)) return FORECAST_EXCEEDS_MEMBER;
+    /* Without maxmemory, arguments may take all that is free, since their size is known. */
+    bool fits = meter->gate.unmeasured_flag == 0
+                    ? unit->stored_bytes <= meter_unit_room(meter)
+                    : (int64_t)memory_round_up(unit->stored_bytes) / 3 * 2 <=
+                          meter->gate.unit_limit - meter->growth;
+    if (!fits) return FORECAST_EXCEEDS_MEMBER;
     growth_watch_expect(&meter->watch, unit->stored_bytes);
     return FORECAST_FITS;
 }
 
 bool deferral_confirm(struct replica *replica, const struct batch_unit *unit,
                       enum unit_admission admission, struct session *session, struct reply *reply) {
-    enum forecast forecast =
-        admission == ADMISSION_REFUSE ? FORECAST_EXCEEDS_MAXMEMORY : forecast_unit(replica, unit);
+    bool is_refused = admission == ADMISSION_REFUSE || admission == ADMISSION_REFUSE_FULL;
+    enum forecast forecast = is_refused ? FORECAST_EXCEEDS_MAXMEMORY : forecast_unit(replica, unit);
     if (LIKELY(forecast == FORECAST_FITS)) return true;
     bool is_group = unit->first->id == RECORD_EXEC;
     const char *prefix = is_group ? "EXECABORT Transaction discarded because of: " : "";
     if (admission == ADMISSION_REFUSE)
         reply_error_format(reply, "%s" REPLY_NO_MEMORY, prefix);
+    else if (admission == ADMISSION_REFUSE_FULL)
+        reply_error_format(reply, "%s%s", prefix,
+                           intake_refusal(storages_meter(replica->storages)).text);
     else
         meter_reply_too_large(storages_meter(replica->storages),
                               forecast == FORECAST_EXCEEDS_MEMBER, prefix, reply);

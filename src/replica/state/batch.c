@@ -95,7 +95,10 @@ static enum error validate_command(const struct command_record *record,
 }
 
 static bool is_allowance(const struct command_record *record) {
-    if (record->count != 1 || load_u32(record->sizes) != ALLOWANCE_ARGUMENT_SIZE) return false;
+    if (record->count != 1 || load_u32(record->sizes) < ALLOWANCE_ARGUMENT_SIZE) return false;
+    struct memory_gate gate;
+    struct bytes rest = allowance_record_gate(record);
+    if (rest.size > 0 && !memory_gate_read(&gate, rest)) return false;
     int64_t overshoot = (int64_t)load_u64(record->bytes + 8);
     return allowance_is_in_range((int64_t)load_u64(record->bytes)) && overshoot >= 0 &&
            allowance_is_in_range(overshoot) && (uint8_t)record->bytes[16] <= ALLOWANCE_REFUSING;

@@ -84,7 +84,8 @@ enum command_record_id {
     RECORD_SCRIPTS_SOUGHT = 0xfff9,
 };
 
-/* The one argument of RECORD_ALLOWANCE: i64 ceiling, i64 overshoot, u8 enum allowance_kind. */
+/* The one argument of RECORD_ALLOWANCE: i64 ceiling, i64 overshoot, u8 enum allowance_kind.
+ * From LEVEL_OF_MEMORY_GATE on, a gate may follow (memory_gate.h). */
 enum { ALLOWANCE_ARGUMENT_SIZE = 17 };
 enum allowance_kind {
     ALLOWANCE_FIRST,    /* the commands are proposed for the first time */
@@ -108,6 +109,12 @@ struct command_record {
     const char *sizes;    /* count times u32 */
     const char *bytes;
 };
+
+/* What follows the allowance in RECORD_ALLOWANCE. */
+static inline struct bytes allowance_record_gate(const struct command_record *record) {
+    return bytes_slice(bytes_of(record->bytes, load_u32(record->sizes)), ALLOWANCE_ARGUMENT_SIZE,
+                       SIZE_MAX);
+}
 
 /* The size a record will have. */
 size_t command_record_size(const struct bytes *args, uint32_t count);

@@ -205,11 +205,12 @@ struct replica_config {
 
     size_t inflight_batches_max; /* sealed and not yet applied, of this node */
     size_t inflight_bytes_max;   /* sealed, open and waiting */
-    uint64_t unsealed_wait_us;   /* before -CLUSTERDOWN (5 s) */
-    uint64_t give_up_wait_us;    /* before a sealed batch is given up (30 s) */
-    uint64_t sealed_wait_us;     /* before -UNKNOWN (60 s) */
-    uint64_t silence_us;         /* of a node, before its waiting clients are given up (10 s) */
-    uint64_t output_bytes_soft;  /* a client's parsing stops above this much unsent output */
+    size_t lag_bytes_max;       /* of entries that it receives beyond the limit of the log's tail */
+    uint64_t unsealed_wait_us;  /* before -CLUSTERDOWN (5 s) */
+    uint64_t give_up_wait_us;   /* before a sealed batch is given up (30 s) */
+    uint64_t sealed_wait_us;    /* before -UNKNOWN (60 s) */
+    uint64_t silence_us;        /* of a node, before its waiting clients are given up (10 s) */
+    uint64_t output_bytes_soft; /* a client's parsing stops above this much unsent output */
     struct replica_output_limits output_limits;
     size_t query_buffer_limit;
     uint64_t tracked_keys_max; /* tracking.h; 0: no limit */
@@ -244,6 +245,7 @@ struct replica_config {
     void (*clients_grew)(void *driver, uint64_t claimed_bytes, struct client_memory_limit *limit);
     /* growth_watch.make_room, for every state that the replica holds. Or NULL. */
     void (*make_room)(void *driver, uint64_t bytes);
+    void (*expect_room)(void *driver, int64_t bytes); /* likewise */
     void *driver;
     /* redis.log() of a client's script; the level as Redis has it. NULL: nobody reads it. */
     void (*write_line)(const struct session *session, int level, struct bytes text);

@@ -9,6 +9,7 @@
 #include "src/replica/state/broadcasts.h"
 #include "src/replica/state/compare.h"
 #include "src/replica/state/disk_budget.h"
+#include "src/replica/state/free_memory.h"
 #include "src/replica/state/gather.h"
 #include "src/replica/state/halt_state.h"
 #include "src/replica/state/log_clock.h"
@@ -488,7 +489,9 @@ struct deferral {
     bool is_full;    /* memory was above the limit */
     bool is_settled; /* nothing was in flight or waited to be freed: `is_full` can be trusted */
     bool has_eviction;
-    bool is_holding; /* deferred commands are in the open batch, which waits */
+    bool is_holding;       /* deferred commands are in the open batch, which waits */
+    uint64_t index;        /* of the entry in which they were deferred */
+    uint64_t remote_index; /* of the last entry that returned a gateway's command for that reason */
     int64_t ceiling, overshoot, import_reserve;
     int64_t withheld; /* the part of the ceiling that only a single command may use */
 };
@@ -680,6 +683,7 @@ struct replica {
     struct pacing pacing;
     struct deferral deferral;
     struct cluster_memory memory;
+    struct free_memory free_memory;
     uint64_t waiting_bytes; /* of all sessions' waiting reads and replies */
     struct client_memory client_memory;
 
@@ -846,6 +850,7 @@ enum packet_kind {
     PACKET_PROFILE = 80,   /* the sender's client addresses; the driver writes and reads it */
     PACKET_SETTLED = 90,   /* index, changes: no write from before them is in flight (settling.c) */
     PACKET_CAPACITY = 100, /* the sender's struct member_memory (smallest_member.h) */
+    PACKET_FREE_MEMORY,    /* the sender's struct free_memory_report (fullest_member.h) */
     PACKET_CATCH_UP = 105, /* the progress of a node that is catching up (catch_up.c) */
     PACKET_DISK = 110,     /* the sender's struct disk_report (disk_watch.c) */
     PACKET_WITNESS = 120,  /* the sender is a witness, and has this wall time (roles.c) */

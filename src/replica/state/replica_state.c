@@ -155,8 +155,10 @@ void replica_set_storages(struct replica *replica, struct storages *storages) {
     replica->taps.is_state_new = true;
     if (replica->config.witness_users.size > 0)
         CHECK(storages_restore_users(storages, replica->config.witness_users));
-    storages_meter(storages)->watch = (struct growth_watch){.make_room = replica->config.make_room,
-                                                            .driver = replica->config.driver};
+    storages_meter(storages)->watch =
+        (struct growth_watch){.make_room = replica->config.make_room,
+                              .expect_room = replica->config.expect_room,
+                              .driver = replica->config.driver};
     storages_lend_region(storages, replica->config.script_region);
     indexes_set_host(storages, replica->search.host);
     storages_plant_shard_bugs(storages, planted_in_storages(&replica->config.shards));

@@ -2,6 +2,7 @@
 #include "src/server/cluster/evictor.h"
 
 #include "base/memory.h"
+#include "src/replica/state/free_memory.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
 #include "src/server/state/submission.h"
@@ -29,6 +30,7 @@ struct evictor {
     uint64_t full_since_us, full_us; /* since when; 0: not now. Before that, in all */
     int64_t tolerated;               /* bytes above maxmemory that eviction did not remove */
     int64_t least_surplus;           /* since writes began to wait */
+    uint64_t evicted_index;          /* applied when the last round ended */
     uint64_t progress_us;            /* when that last fell; 0: writes do not wait */
 };
 
@@ -65,6 +67,7 @@ static void end_round(void *context, struct bytes reply) {
     (void)reply;
     struct evictor *evictor = context;
     evictor->asks = NULL;
+    evictor->evicted_index = replica_applied_index(evictor->server->replica);
     evictor->server->memory_looked_us = 0; /* Memory is measured again at once. */
 }
 
@@ -149,13 +152,26 @@ static uint64_t keys_part(const struct server *server, uint64_t surplus, uint64_
     return 1 + (uint64_t)((unsigned __int128)surplus * keys / used);
 }
 
+/* What a full member lacks after it has released all other memory, and a little more. An evicted
+ * key frees few pages, so that member defragments before the next round. */
+static uint64_t shortage_of_fullest(const struct evictor *evictor) {
+    const struct replica *replica = evictor->server->replica;
+    const struct fullest_member *fullest = replica_fullest_member(replica);
+    if (fullest->state == MEMORY_OPEN || !replica_evicts_for_fullest(replica) ||
+        !replica_fullest_is_confirmed(replica, evictor->evicted_index))
+        return 0;
+    int64_t headroom = fullest_member_headroom(fullest);
+    return memory_reserve(fullest->process_bytes) / 8 + (uint64_t)(headroom < 0 ? -headroom : 0);
+}
+
 static void make_room(struct evictor *evictor) {
     struct server *server = evictor->server;
     uint64_t max = (uint64_t)config_maxmemory(&server->config), now_us = clock_us();
     uint64_t used = server_counted_memory(server);
     bool is_full = max != 0 && used > max;
     note_excess(evictor, is_full, now_us);
-    if (!is_full || !server->room_is_made || evictor->asks != NULL) return;
+    uint64_t shortage = shortage_of_fullest(evictor);
+    if ((!is_full && shortage == 0) || !server->room_is_made || evictor->asks != NULL) return;
     if (server->edit_status.is_pending) return; /* The policy may be about to change. */
     /* What is deleted and takes long to free comes first: that may be enough. */
     struct storages *storages = replica_storages(server->replica);
@@ -165,7 +181,8 @@ static void make_room(struct evictor *evictor) {
         process_memory_measure(server);
         used = server_counted_memory(server);
     }
-    if (used > max) choose(evictor, keys_part(server, used - max, used), now_us);
+    uint64_t surplus = used > max + shortage ? used - max : shortage;
+    if (surplus > 0) choose(evictor, keys_part(server, surplus, used), now_us);
 }
 
 void evictor_look(struct evictor *evictor) {

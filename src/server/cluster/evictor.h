@@ -1,4 +1,5 @@
-/* evictor.h: keeps the leader's memory below maxmemory by what storages/generic/eviction.h chooses.
+/* evictor.h: keeps the leader's memory below maxmemory, and every member's free memory above its
+ * reserve, by what storages/generic/eviction.h chooses.
  *
  * One RAFT EVICT is under way at a time. Writes go on meanwhile, up to a margin above maxmemory;
  * then they wait. Each node refuses those of its clients only if no key may be evicted. */

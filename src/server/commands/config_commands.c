@@ -16,6 +16,7 @@
 #include "src/server/edits/config_edits.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/os/system_memory.h"
 #include "src/server/replication/initial_source.h"
 #include "storages/acl/users.h"
 #include "storages/command/module_table.h"

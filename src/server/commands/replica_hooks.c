@@ -12,7 +12,7 @@
 #include "src/server/control/witness.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/replication/source.h"
-#include "src/server/state/process_memory.h"
+#include "src/server/state/memory_release.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/allowance.h"

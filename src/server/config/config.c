@@ -741,12 +741,19 @@ static bool stays_standard(enum config_id id, bool differs, struct buffer *error
     return refused || (row->flags & CONFIG_FIXED) != 0;
 }
 
+enum { MEMORY_LIMIT_MIN_BYTES = 32 << 20 };
+
+uint64_t config_system_memory(const struct config *config) {
+    uint64_t limit = (uint64_t)CONFIG_NUMBER(config, MEMORY_LIMIT);
+    return limit != 0 ? limit : config->system_memory;
+}
+
 /* The value is kept in bytes, because that is what clients expect from CONFIG GET. */
 static bool assign_share_of_memory(struct config *config, enum config_id id, int64_t percent,
                                    struct buffer *error) {
     if (percent < 1 || percent > 100)
         return refuse(error, "percentage argument must be between 1 and 100");
-    config->values[id].number = (int64_t)(config->system_memory * (uint64_t)percent / 100);
+    config->values[id].number = (int64_t)(config_system_memory(config) * (uint64_t)percent / 100);
     config->values[id].percent = (uint8_t)percent;
     return true;
 }
@@ -758,6 +765,8 @@ static bool assign_number(struct config *config, enum config_id id, struct bytes
     if (id == CONFIG_MAXMEMORY_ROW && parse_percent(argument, &number))
         return assign_share_of_memory(config, id, number, error);
     if (!parse_number(row, argument, &number, error)) return false;
+    if (id == CONFIG_MEMORY_LIMIT_ROW && number != 0 && number < MEMORY_LIMIT_MIN_BYTES)
+        return refuse(error, "argument must be 0 or at least 32mb");
     if (row->standard != NULL)
         CHECK(parse_number(row, bytes_of_text(row->standard), &standard, error));
     bool stays = stays_standard(id, number != standard, error);
@@ -766,7 +775,9 @@ static bool assign_number(struct config *config, enum config_id id, struct bytes
     config->values[id].cut = number_parse_i64(argument, &asked) && is_cut(row, asked);
     config->values[id].number = stays ? standard : number;
     config->values[id].percent = 0;
-    return true;
+    uint8_t percent = config->values[CONFIG_MAXMEMORY_ROW].percent;
+    return id != CONFIG_MEMORY_LIMIT_ROW || percent == 0 ||
+           assign_share_of_memory(config, CONFIG_MAXMEMORY_ROW, percent, error);
 }
 
 static bool assign_modules(struct config *config, enum config_id id, const struct bytes *arguments,

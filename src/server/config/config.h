@@ -161,6 +161,8 @@ bool config_is_witness(const struct config *config);
 void config_apply_role(struct config *config);
 /* `maxmemory`, or 0 on a witness, which has no data to limit. */
 int64_t config_maxmemory(const struct config *config);
+/* `memory-limit`, or else config.system_memory. */
+uint64_t config_system_memory(const struct config *config);
 /* By which other nodes know this one: `port`, or `tls-port` where that is the only one. */
 int64_t config_own_port(const struct config *config);
 

@@ -496,6 +496,8 @@
       0, NULL, CONFIG_INTEGER_OF(1, 3600000))                                                      \
     X(RAFT_OUTPUT_PAUSE, "raft-output-pause", NULL, "1mb",                                         \
       0, NULL, CONFIG_MEMORY_OF(1024, INT64_MAX))                                                  \
+    X(MEMORY_LIMIT, "memory-limit", NULL, "0",                                                     \
+      CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_C(1) << 50))                                 \
     X(RAFT_LOG_MEMORY, "raft-log-memory", NULL, "64mb",                                            \
       0, NULL, CONFIG_MEMORY_OF(1024 * 1024, INT64_MAX))                                           \
     X(RAFT_SNAPSHOT_LOG_MIN, "raft-snapshot-log-min", NULL, "512mb",                               \

@@ -17,6 +17,7 @@
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/state/memory_release.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
 
@@ -140,7 +141,7 @@ static bool apply_query_limit(struct server *server, const struct config *wanted
 static bool apply_output_limits(struct server *server, const struct config *wanted,
                                 struct buffer *error) {
     (void)error;
-    replica_set_output_limits(server->replica, output_limits_of(wanted, memory_of_process()));
+    replica_set_output_limits(server->replica, output_limits_of(wanted, server->process_memory));
     return true;
 }
 

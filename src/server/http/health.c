@@ -267,6 +267,14 @@ static struct health assess_other_shards(const struct health_facts *facts) {
     return (struct health){0};
 }
 
+static struct health describe_memory(uint32_t node, const char *level, const char *state) {
+    struct health health = {level, "", "Delete keys, or give that node more memory.",
+                            "reference/memory.md"};
+    (void)snprintf(health.summary, sizeof(health.summary), "The memory of node %u is %s.", node,
+                   state);
+    return health;
+}
+
 /* The cluster has a leader, and all members are in order. */
 static struct health assess_resources(const struct health_facts *facts) {
     if (facts->has_disabled_index)
@@ -285,6 +293,8 @@ static struct health assess_resources(const struct health_facts *facts) {
             "slow.",
             "Read the server log for the cause, then restart the node to try again.",
             "operate/search-indexes.md"};
+    if (facts->low_on_memory != 0)
+        return describe_memory(facts->low_on_memory, "warning", "almost full");
     if (facts->is_disk_low)
         return (struct health){"warning", "This node's disk is almost full.",
                                "Free disk space or enlarge the volume.", "operate/disks.md"};
@@ -475,6 +485,9 @@ struct health health_assess(const struct health_facts *facts) {
             "critical", "Writes are refused because the disk is full.",
             "Free disk space or enlarge the volume. Writes resume automatically.",
             "operate/disks.md"};
+    if (facts->full_memory != 0)
+        return describe_memory(facts->full_memory, "critical",
+                               "full, so writes that add data are refused");
     if (facts->is_out_of_memory)
         return (struct health){
             "critical", "This node has reached maxmemory and refuses writes that add data.",

@@ -31,6 +31,8 @@ struct health_facts {
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */
     bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;
+    /* The id of the fullest member if it is nearly full, and if writes are refused for it; or 0. */
+    uint32_t low_on_memory, full_memory;
     /* Nodes that are catching up, and the failed nodes that they will replace. */
     uint32_t catching_up, being_replaced;
     bool is_catching_up;             /* this node is one of them, and knows a leader */

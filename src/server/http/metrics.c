@@ -8,6 +8,7 @@
 #include "src/replica/state/write_durations.h"
 #include "src/server/cluster/status.h"
 #include "src/server/http/quoted.h"
+#include "src/server/state/process_memory.h"
 
 struct metric;
 typedef void metric_writer(const struct metric *metric, const struct observation *now,
@@ -259,6 +260,8 @@ DEFINE_INTEGER(write_participates, now->readiness.participates)
 DEFINE_INTEGER(write_data_voters_serving, now->members.data_voters_serving)
 DEFINE_INTEGER(write_has_leader, info_values_number(&now->info, "raft_leader_id") != 0)
 DEFINE_INTEGER(write_voters_up, now->members.voters_available)
+DEFINE_INTEGER(write_memory_low, server_memory_condition(now->server) != MEMORY_IS_OK)
+DEFINE_INTEGER(write_memory_full, server_memory_condition(now->server) >= MEMORY_IS_FULL)
 DEFINE_INTEGER(write_disk_full,
                now->server->write_refusal != NULL || replica_disk_is_full(now->server->replica))
 
@@ -604,6 +607,12 @@ static const struct metric metrics[] = {
     COUNTER("hamok_snapshots_failed_total", "Failed attempts to write a snapshot.", FIELD("raft_snapshots_failed")),
     COUNTER("hamok_snapshots_installed_total", "Snapshots installed from other nodes.",
             FIELD("raft_snapshots_installed")),
+    GAUGE("hamok_memory_free_bytes", "Memory that this process may still use.", FIELD("mem_free")),
+    GAUGE("hamok_memory_headroom_bytes", "What the fullest member has left until writes are refused.",
+          FIELD("raft_memory_headroom_bytes"), .needs_data = true),
+    GAUGE("hamok_memory_low", "1 if that is less than a tenth of its limit.", write_memory_low),
+    GAUGE("hamok_memory_full", "1 if writes that add data are refused for lack of memory on a member.",
+          write_memory_full),
     GAUGE("hamok_disk_free_bytes", "Available space on the data directory's file system.", write_disk_free),
     GAUGE("hamok_disk_size_bytes", "The size of that file system.", write_disk_size),
     GAUGE("hamok_disk_stalled", "1 if this node's disk has completed no write for raft-disk-timeout.",

@@ -6,6 +6,7 @@
 
 #include "src/replica/search/search.h"
 #include "src/replica/source/source_link.h"
+#include "src/replica/state/free_memory.h"
 #include "src/server/cluster/status.h"
 #include "src/server/http/health.h"
 #include "src/server/http/quoted.h"
@@ -15,6 +16,7 @@
 #include "src/server/psync/psync.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_overview.h"
+#include "src/server/state/process_memory.h"
 #include "storages/structures/source_state.h"
 
 enum {
@@ -229,6 +231,9 @@ static void put_health(const struct observation *now, const struct charts *chart
         .has_expiring_certificate =
             expiry_s != 0 && expiry_s < server->wall_ms / 1000 + CERTIFICATE_WARNING_SECONDS,
     };
+    enum memory_condition memory = server_memory_condition(server);
+    if (memory != MEMORY_IS_OK) facts.low_on_memory = replica_fullest_member(server->replica)->node;
+    if (memory >= MEMORY_IS_FULL) facts.full_memory = facts.low_on_memory;
     add_member_facts(now, charts, &facts);
     add_shard_facts(now, &facts);
     add_catch_up_facts(now, &facts);
@@ -263,6 +268,7 @@ static void put_node(const struct observation *now, struct buffer *out) {
         {"blocked_clients", "blocked_clients"},
         {"maxmemory_bytes", "maxmemory"},
         {"system_memory_bytes", "total_system_memory"},
+        {"free_memory_bytes", "mem_free"},
         {"loaded_bytes", "loading_loaded_bytes"},
         {"loading_total_bytes", "loading_total_bytes"},
         {"saves", "rdb_saves"},

@@ -10,6 +10,7 @@
 #include "base/printable.h"
 #include "src/lua/runner.h"
 #include "src/replica/session/tracking.h"
+#include "src/replica/state/free_memory.h"
 #include "src/server/client/appearance.h"
 #include "src/server/client/client.h"
 #include "src/server/cluster/evictor.h"
@@ -192,7 +193,13 @@ DEFINE_NUMBER(used_memory_peak, facts->server->peak_memory)
 DEFINE_NUMBER(used_memory_startup, facts->server->startup_memory)
 DEFINE_NUMBER(allocator_active, facts->memory.active)
 DEFINE_NUMBER(allocator_resident, facts->memory.resident)
-DEFINE_NUMBER(total_system_memory, memory_of_process())
+DEFINE_NUMBER(free_memory, server_spare_memory(facts->server) < 0
+                               ? 0
+                               : (uint64_t)server_spare_memory(facts->server))
+DEFINE_NUMBER(reserved_memory, memory_reserve(facts->server->process_memory))
+DEFINE_NUMBER(total_system_memory, facts->server->system_memory.limit < facts->server->data_limit
+                                       ? facts->server->system_memory.limit
+                                       : facts->server->data_limit)
 static struct storages *storages_of(const struct info_facts *facts) {
     return replica_storages(facts->server->replica);
 }
@@ -249,8 +256,7 @@ static void print_peak_percent(const struct info_facts *facts, struct buffer *ou
                          peak == 0 ? 0.0 : (double)facts->memory.allocated * 100 / (double)peak);
 }
 static void print_system_human(const struct info_facts *facts, struct buffer *out) {
-    (void)facts;
-    append_human(out, memory_of_process());
+    append_human(out, total_system_memory(facts));
 }
 static void print_maxmemory_human(const struct info_facts *facts, struct buffer *out) {
     append_human(out, (uint64_t)CONFIG_NUMBER(facts->config, MAXMEMORY));
@@ -348,6 +354,8 @@ static const struct info_field memory_fields[] = {
     NUMBER("mem_total_replication_buffers", backlog_bytes),
     CONSTANT("mem_cluster_links", "0", "peers are no Redis Cluster bus"),
     NUMBER("mem_raft_inflight", inflight_bytes),
+    NUMBER("mem_free", free_memory),
+    NUMBER("mem_reserve", reserved_memory),
     TEXT("mem_allocator", print_allocator),
     NUMBER("active_defrag_running", is_defragmenting),
     NUMBER("lazyfree_pending_objects", garbage),
@@ -1014,6 +1022,13 @@ static void print_memory_limit(const struct info_facts *facts, struct buffer *ou
                          "raft_memory_room_bytes:%llu\r\n",
                          meter->limit.node, (unsigned long long)meter->limit.process_bytes,
                          (unsigned long long)room);
+    const struct fullest_member *fullest = replica_fullest_member(facts->server->replica);
+    buffer_append_format(out,
+                         "raft_memory_state:%s\r\n"
+                         "raft_memory_fullest_node:%u\r\n"
+                         "raft_memory_headroom_bytes:%lld\r\n",
+                         memory_condition_name(server_memory_condition(facts->server)),
+                         fullest->node, (long long)fullest_member_headroom(fullest));
 }
 
 static void print_replica_statistics(const struct info_facts *facts, struct buffer *out) {

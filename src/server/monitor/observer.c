@@ -11,6 +11,7 @@
 #include "src/server/monitor/precheck.h"
 #include "src/server/os/stopwatch.h"
 #include "storages/cluster/shard_state.h"
+#include "storages/structures/memory_gate.h"
 
 struct observer {
     struct command_figures figures[COMMAND_IDS];
@@ -375,11 +376,14 @@ static void observer_ran(struct session *session, const struct replica_observed 
     figures->time_ns += observed->took_ns;
     figures->failed += observed->errors > 0;
     if (CONFIG_IS_ON(&server->config, LATENCY_TRACKING)) {
-        if (UNLIKELY(figures->latencies == NULL)) {
+        /* The histograms of all commands would take most of a small node's reserve. */
+        if (UNLIKELY(figures->latencies == NULL) &&
+            memory_state_of(server->process_memory, server->free_memory) == MEMORY_OPEN) {
             figures->latencies = memory_allocate_zeroed(sizeof(*figures->latencies));
             server->statistics.histogram_bytes += memory_usable_size(figures->latencies);
         }
-        histogram_add(figures->latencies, observed->took_ns);
+        if (LIKELY(figures->latencies != NULL))
+            histogram_add(figures->latencies, observed->took_ns);
     }
     uint64_t slower_us = (uint64_t)CONFIG_NUMBER(&server->config, SLOWLOG_LOG_SLOWER_THAN);
     bool is_slow = observed->took_ns / 1000 >= slower_us; /* a negative one is beyond all */

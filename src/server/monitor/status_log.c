@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "src/replica/state/free_memory.h"
 #include "src/server/monitor/catch_up_log.h"
 
 static const uint64_t progress_every_us = 1000 * 1000;
@@ -124,6 +125,62 @@ void status_log_disk(struct status_log *logged, const struct server *server) {
                  server->directory);
     else
         log_line(&server->log, LOG_LEVEL_NOTICE, "Disk space is available again: writes resume");
+}
+
+/* The line has to reach the file before the kernel ends the process. */
+static void log_loading_memory(struct status_log *logged, const struct server *server) {
+    bool loads = replica_state(server->replica) == REPLICA_RECOVERING ||
+                 replica_is_unloaded(server->replica);
+    bool is_full =
+        loads && memory_state_of(server->process_memory, server->free_memory) != MEMORY_OPEN;
+    if (is_full && !logged->has_loaded_to_reserve) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Loading has used nearly all of this node's %llu MB. If the node ends now, start "
+                 "it with more memory or with swap",
+                 (unsigned long long)(server->process_memory >> 20));
+        log_flush();
+    }
+    logged->has_loaded_to_reserve = loads && (is_full || logged->has_loaded_to_reserve);
+}
+
+static void log_fullest_member(const struct server *server, enum memory_condition condition) {
+    static const char *const consequences[] = {
+        [MEMORY_IS_LOW] = "is nearly full: delete keys, or give that node more memory",
+        [MEMORY_IS_EVICTING] = "is full, so writes wait for eviction: lower maxmemory, or give "
+                               "that node more memory",
+        [MEMORY_IS_FULL] = "is full, so writes that add data are refused: delete keys, or give "
+                           "that node more memory",
+        [MEMORY_IS_EXHAUSTED] = "is exhausted, so only reads and deletions run: delete keys, or "
+                                "give that node more memory"};
+    const struct fullest_member *fullest = replica_fullest_member(server->replica);
+    if (condition == MEMORY_IS_OK)
+        log_line(&server->log, LOG_LEVEL_NOTICE, "All nodes have enough free memory again");
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING, "The memory of %snode %u (%llu MB) %s",
+                 fullest->is_host ? "the host of " : "", fullest->node,
+                 (unsigned long long)(fullest->process_bytes >> 20), consequences[condition]);
+}
+
+/* A queue at the limit changes the state many times a second. So a better state, and the state of
+ * the host, wait until the last line is old. */
+void status_log_memory(struct status_log *logged, const struct server *server) {
+    enum { QUIET_US = 10 * 1000 * 1000 };
+    log_loading_memory(logged, server);
+    enum memory_condition condition = server_memory_condition(server);
+    bool is_quiet = logged->memory_us == 0 || server->turn_began_us - logged->memory_us >= QUIET_US;
+    if (condition > logged->memory || (condition < logged->memory && is_quiet)) {
+        log_fullest_member(server, condition);
+        logged->memory = condition;
+        logged->memory_us = server->turn_began_us;
+    }
+    if (server->host_is_short == logged->host_is_short || !is_quiet) return;
+    logged->host_is_short = server->host_is_short;
+    logged->memory_us = server->turn_began_us;
+    if (server->host_is_short)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "This host has only %llu MB of memory available, and the kernel may end this "
+                 "node: stop other processes, or set memory-limit",
+                 (unsigned long long)(server->system_memory.host_available >> 20));
 }
 
 /* What another node misses can't be read here. It asks again and again: each damage is told once.

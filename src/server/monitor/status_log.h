@@ -4,12 +4,16 @@
  * log; the caller acts on the events. */
 #pragma once
 
+#include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
 
 /* The values that were logged last, so that each change is logged once. Starts zeroed. */
 struct status_log {
     uint64_t progress_us; /* time of the last progress line */
     bool disk_is_full;
+    enum memory_condition memory;
+    bool host_is_short, has_loaded_to_reserve;
+    uint64_t memory_us; /* time of the last line about those */
     uint64_t fetches_failed, fetch_problem_hash;
     uint32_t receive_phase;
     uint64_t installed, receives_failed;
@@ -24,6 +28,8 @@ void status_log_progress(struct status_log *logged, const struct server *server)
 void status_log_recovery(const struct server *server);
 /* The disk is full, or has space again. */
 void status_log_disk(struct status_log *logged, const struct server *server);
+/* After a look at memory: a member is nearly full, full, or has room again. */
+void status_log_memory(struct status_log *logged, const struct server *server);
 /* Entries that a peer needs cannot be read from this node's Raft log. */
 void status_log_fetches(struct status_log *logged, const struct server *server);
 /* Snapshots received from a peer, and reloads of this node's own data. */

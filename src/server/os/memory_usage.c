@@ -1,7 +1,6 @@
 /* memory_usage.c: see memory_usage.h. jemalloc is linked by the build unless a sanitizer is. */
 #include "src/server/os/memory_usage.h"
 
-#include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,19 +36,15 @@ static uint64_t read_resident_set(void) {
 
 #include "src/server/os/slabs.h"
 
-/* jemalloc keeps 128 bytes of metadata for each run of pages. This puts four of our slabs in a run
- * instead of one. */
-#define SLAB_RUNS "slab_sizes:4096-4096:4"
-_Static_assert(SLAB_SIZE == 4096, "SLAB_RUNS");
-
 /* jemalloc keeps the addresses of pages that it returns to the system, which is faster. But they
- * count against RLIMIT_DATA, so under that limit a node could fail with most of its memory free. */
-const char *malloc_conf = SLAB_RUNS;
+ * count against RLIMIT_DATA, so under that limit a node could fail with most of its memory free.
+ * So do the 2 MB of metadata that each thread's arena begins with. */
+const char *malloc_conf;
 
 static void configure_allocator(void) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        malloc_conf = SLAB_RUNS ",retain:false";
+        malloc_conf = "retain:false,narenas:1";
 }
 
 /* jemalloc reads its options in a constructor of its library; this section runs before those. */
@@ -130,18 +125,17 @@ bool memory_reclaim(void) {
     return true;
 }
 
-void memory_trim(uint64_t expected_bytes) {
-    uint64_t resident = jemalloc_figure("stats.resident"), slack = expected_bytes / 2;
-    if (resident > expected_bytes + slack && resident > jemalloc_figure("stats.active") + slack)
-        memory_give_back();
-}
-
 uint64_t memory_footprint(void) {
     return jemalloc_figure("stats.active") + jemalloc_figure("stats.metadata");
 }
 
-void memory_limit_free_pages(uint64_t most_bytes) {
-    if (jemalloc_figure("stats.resident") > memory_footprint() + most_bytes) memory_give_back();
+uint64_t memory_free_pages(void) {
+    uint64_t resident = jemalloc_figure("stats.resident"), footprint = memory_footprint();
+    return resident > footprint ? resident - footprint : 0;
+}
+
+uint64_t memory_retained(void) {
+    return jemalloc_figure("stats.retained");
 }
 
 static void append_report(void *out, const char *text) {
@@ -179,10 +173,6 @@ static uint64_t read_allocated(void) {
 }
 #endif
 
-void memory_trim(uint64_t expected_bytes) {
-    (void)expected_bytes;
-}
-
 void memory_mark_thread_transient(void) {}
 
 static uint64_t memory_of_transient_threads(void) {
@@ -207,8 +197,12 @@ uint64_t memory_footprint(void) {
     return 0;
 }
 
-void memory_limit_free_pages(uint64_t most_bytes) {
-    (void)most_bytes;
+uint64_t memory_free_pages(void) {
+    return 0;
+}
+
+uint64_t memory_retained(void) {
+    return 0;
 }
 
 void memory_describe_allocator(struct buffer *out) {
@@ -219,6 +213,10 @@ const char *memory_allocator(void) {
     return "libc";
 }
 #endif
+
+uint64_t memory_reserved(void) {
+    return (uint64_t)reserved_bytes;
+}
 
 uint64_t memory_transient(void) {
     return (uint64_t)chunk_bytes + memory_of_transient_threads();
@@ -231,63 +229,4 @@ void memory_usage_read(struct memory_usage *usage) {
     usage->active += reserved;
     usage->resident += reserved;
     usage->resident_set = read_resident_set();
-}
-
-uint64_t memory_of_machine(void) {
-    return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-}
-
-static uint64_t least(uint64_t one, uint64_t other) {
-    return one < other ? one : other;
-}
-
-/* UINT64_MAX if the file is missing or has no number ("max"). */
-static uint64_t read_limit(const char *root, const char *group, const char *name) {
-    char path[PATH_MAX], text[32] = "";
-    if (snprintf(path, sizeof(path), "%s%s/%s", root, group, name) >= PATH_MAX) return UINT64_MAX;
-    FILE *file = fopen(path, "re");
-    if (file == NULL) return UINT64_MAX;
-    bool is_number = fgets(text, sizeof(text), file) != NULL && text[0] >= '0' && text[0] <= '9';
-    (void)fclose(file);
-    return is_number ? strtoull(text, NULL, 10) : UINT64_MAX;
-}
-
-/* Of the group and its ancestors: a container may see only the last of them. Shortens `group`. */
-static uint64_t limit_of_group(const char *root, char *group, const char *name) {
-    uint64_t limit = read_limit(root, group, name);
-    for (char *slash; (slash = strrchr(group, '/')) != NULL;) {
-        *slash = '\0';
-        limit = least(limit, read_limit(root, group, name));
-    }
-    return limit;
-}
-
-static uint64_t limit_of_groups(void) {
-    FILE *file = fopen("/proc/self/cgroup", "re");
-    if (file == NULL) return UINT64_MAX;
-    uint64_t limit = UINT64_MAX;
-    for (char line[PATH_MAX]; fgets(line, sizeof(line), file) != NULL;) {
-        line[strcspn(line, "\n")] = '\0';
-        char *version_1 = strstr(line, ":memory:");
-        if (strncmp(line, "0::", 3) == 0)
-            limit = least(limit, limit_of_group("/sys/fs/cgroup", line + 3, "memory.max"));
-        else if (version_1 != NULL)
-            limit = least(limit, limit_of_group("/sys/fs/cgroup/memory", version_1 + 8,
-                                                "memory.limit_in_bytes"));
-    }
-    (void)fclose(file);
-    return limit;
-}
-
-static uint64_t memory_of_system(void) {
-    return least(memory_of_machine(), limit_of_groups());
-}
-
-uint64_t memory_within_data_limit(uint64_t bytes) {
-    struct rlimit data;
-    return getrlimit(RLIMIT_DATA, &data) == 0 ? least(bytes, data.rlim_cur) : bytes;
-}
-
-uint64_t memory_of_process(void) {
-    return memory_within_data_limit(memory_of_system());
 }

@@ -18,21 +18,15 @@ uint64_t memory_unused_in_slabs(void); /* see slabs.h; not part of memory_used()
 uint64_t memory_transient(void);
 /* Nothing that this thread allocates from now on is data. */
 void memory_mark_thread_transient(void);
-/* Call after memory_used(). Returns freed pages to the system at once, instead of within ten
- * seconds, if they raise the resident size far above `expected_bytes`. */
-void memory_trim(uint64_t expected_bytes);
 /* Call after memory_used(). The allocator's pages that are in use, with its own structures; 0 if it
  * does not report that. */
 uint64_t memory_footprint(void);
-/* Call after memory_used(). Returns all freed pages to the system if they exceed `most_bytes`. */
-void memory_limit_free_pages(uint64_t most_bytes);
+/* Call after memory_used(). Pages that are free but resident, and the addresses that the allocator
+ * has kept of those that it has returned. */
+uint64_t memory_free_pages(void);
+uint64_t memory_retained(void);
+uint64_t memory_reserved(void); /* memory_note_reserved() */
 void memory_usage_read(struct memory_usage *usage);
-uint64_t memory_of_machine(void);
-/* The least of that, the limits of this process's control groups (version 1 or 2) and RLIMIT_DATA.
- */
-uint64_t memory_of_process(void);
-/* The lesser of `bytes` and RLIMIT_DATA. It reads no file. */
-uint64_t memory_within_data_limit(uint64_t bytes);
 /* jemalloc-bg-thread: the system gets back, within ten seconds, what was freed and is not used
  * again; by a thread of the allocator's, so that neither an idle process keeps it nor the loop
  * spends its time on it. Not before the last fork that goes on without an exec: a child has no such

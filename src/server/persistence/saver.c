@@ -15,6 +15,7 @@
 #include "src/server/persistence/backup_files.h"
 #include "src/server/persistence/backup_writer.h"
 #include "src/server/persistence/last_run.h"
+#include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 
 struct saver {
@@ -266,7 +267,8 @@ void saver_hurry(struct saver *saver) {
  * start, or the log would never be compacted. */
 bool saver_is_behind(const struct saver *saver) {
     enum { OVERFLOWS_MAX = 4 };
-    bool lacks_memory = saver->server->keeps_too_much || saver->overflows >= OVERFLOWS_MAX;
+    bool lacks_memory =
+        server_snapshot_lacks_memory(saver->server) || saver->overflows >= OVERFLOWS_MAX;
     return saver->scribe != NULL && snapshot_thread_is_behind(saver->scribe, lacks_memory);
 }
 

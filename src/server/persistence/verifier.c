@@ -5,6 +5,7 @@
 #include "src/server/os/thread.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/snapshot_thread.h"
+#include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 
 struct verifier {
@@ -57,7 +58,8 @@ void verifier_tend(struct verifier *verifier) {
 
 bool verifier_is_behind(const struct verifier *verifier) {
     return verifier->scribe != NULL &&
-           snapshot_thread_is_behind(verifier->scribe, verifier->server->keeps_too_much);
+           snapshot_thread_is_behind(verifier->scribe,
+                                     server_snapshot_lacks_memory(verifier->server));
 }
 
 uint64_t verifier_ring_bytes(const struct verifier *verifier) {

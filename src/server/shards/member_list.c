@@ -57,5 +57,6 @@ void member_list_describe(void *context, struct shard_condition *condition) {
     condition->memory_limit = maxmemory != 0 ? maxmemory : server->process_memory;
     condition->counted_memory = maxmemory != 0 ? server_counted_memory(server) : 0;
     condition->is_disk_full = replica_disk_is_full(server->replica);
-    condition->is_out_of_memory = server->over_memory;
+    condition->is_out_of_memory =
+        server->over_memory || server_memory_condition(server) >= MEMORY_IS_FULL;
 }

@@ -33,9 +33,7 @@ static uint64_t configured_total(const struct config *config, uint64_t maxmemory
 
 struct client_memory_limit client_memory_limit_of(const struct config *config,
                                                   const struct memory_plan *plan,
-                                                  uint64_t other_bytes) {
-    /* From the plan's reserve: a node without headroom must still serve those who delete keys. */
-    uint64_t least = plan->process_bytes / 64;
+                                                  uint64_t other_bytes, uint64_t least) {
     uint64_t spare = memory_plan_for_clients(plan, other_bytes);
     if (spare < least) spare = least;
     uint64_t configured = configured_total(config, plan->maxmemory);
@@ -43,6 +41,8 @@ struct client_memory_limit client_memory_limit_of(const struct config *config,
     uint64_t usable = memory_usable(plan->process_bytes);
     uint64_t loan =
         configured == 0 && usable > other_bytes + spare ? usable - other_bytes - spare : 0;
+    uint64_t most = usable > other_bytes + least ? usable - other_bytes : least;
+    if (configured > most) configured = most;
     return (struct client_memory_limit){.largest_bytes = loan,
                                         .total_bytes = configured != 0 ? configured : spare,
                                         .is_configured = configured != 0,

@@ -18,4 +18,4 @@ uint64_t output_limit_of_replicas(const struct config *config, uint64_t memory_b
 /* maxmemory-clients, or what the plan leaves for clients if everything else takes `other_bytes`. */
 struct client_memory_limit client_memory_limit_of(const struct config *config,
                                                   const struct memory_plan *plan,
-                                                  uint64_t other_bytes);
+                                                  uint64_t other_bytes, uint64_t least);

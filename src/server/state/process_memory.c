@@ -2,17 +2,13 @@
 #include "src/server/state/process_memory.h"
 
 #include "base/chunk.h"
-#include "base/memory.h"
 #include "src/lua/runner.h"
 #include "src/replica/search/search.h"
+#include "src/replica/state/free_memory.h"
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/os/memory_usage.h"
-#include "src/server/state/output_limits.h"
 #include "src/server/state/server_state.h"
 #include "storages/effects/effects.h"
-#include "storages/generic/eviction.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/snapshot/view.h"
 
 static uint64_t difference(uint64_t from, uint64_t amount) {
     return from > amount ? from - amount : 0;
@@ -25,7 +21,13 @@ static uint64_t smaller(uint64_t one, uint64_t other) {
 /* --- limits ----------------------------------------------------------------------------------- */
 
 void process_memory_read_limit(struct server *server) {
-    server->process_memory = memory_within_data_limit(server->config.system_memory);
+    server->system_memory = memory_monitor_latest(server->memory_monitor);
+    struct system_memory *system = &server->system_memory;
+    uint64_t configured = (uint64_t)CONFIG_NUMBER(&server->config, MEMORY_LIMIT);
+    if (configured != 0)
+        *system = (struct system_memory){.limit = configured, .swapped = system->swapped};
+    server->data_limit = memory_data_limit();
+    server->process_memory = smaller(system->limit + system->swap, server->data_limit);
 }
 
 static uint64_t maxmemory_of(const struct server *server) {
@@ -54,26 +56,30 @@ struct transient_limits server_transient_limits(const struct server *server) {
     };
 }
 
-static bool would_be_short(const struct server *server, uint64_t more_bytes) {
+bool server_would_be_short(const struct server *server, uint64_t bytes) {
     const uint64_t rest_max = 64 << 20, usable = memory_usable(server->process_memory);
-    return server->footprint + more_bytes > usable - smaller(usable / 8, rest_max);
+    return server->footprint + bytes > usable - smaller(usable / 8, rest_max);
 }
 
 bool server_is_short_of_memory(const struct server *server) {
-    return would_be_short(server, 0);
+    return server_would_be_short(server, 0);
+}
+
+int64_t server_spare_memory(const struct server *server) {
+    return server->free_memory - (int64_t)server->host_shortfall;
 }
 
 /* --- measuring -------------------------------------------------------------------------------- */
 
 /* The most recently used compiled scripts are not counted. A cache is always full, and would
  * otherwise compile its scripts for every call. */
-static uint64_t image_reserve(const struct server *server) {
+uint64_t server_images_reserve(const struct server *server) {
     enum { RESERVE_MIN_BYTES = 1 << 20, SHARE_OF_MAXMEMORY = 32 };
     uint64_t share = maxmemory_of(server) / SHARE_OF_MAXMEMORY;
     return share > RESERVE_MIN_BYTES ? share : RESERVE_MIN_BYTES;
 }
 
-static uint64_t images_size(const struct server *server) {
+uint64_t server_images_memory(const struct server *server) {
     return server->replica == NULL ? 0 : runner_images_size(replica_storages(server->replica));
 }
 
@@ -99,12 +105,45 @@ static uint64_t data_memory(const struct server *server) {
 }
 
 uint64_t server_counted_memory(const struct server *server) {
-    uint64_t images = smaller(images_size(server), image_reserve(server));
+    uint64_t images = smaller(server_images_memory(server), server_images_reserve(server));
     return difference(data_memory(server), images + server->indexes.reclaimable_bytes);
 }
 
-static bool view_keeps_much(const struct server *server, struct view_memory view) {
+bool server_view_keeps_much(const struct server *server, struct view_memory view) {
     return view.is_partial || view.kept > server_transient_limits(server).snapshot_bytes;
+}
+
+/* Pages that are allocated but untouched count too: any later write, and every load, uses them. */
+static void measure_free_memory(struct server *server, uint64_t allocator_bytes) {
+    const struct system_memory *system = &server->system_memory;
+    struct process_pages pages = memory_monitor_pages(server->memory_monitor);
+    uint64_t used = pages.anonymous + system->swapped;
+    used = (used > allocator_bytes ? used : allocator_bytes) + memory_reserved();
+    int64_t free_bytes = (int64_t)(system->limit + system->swap - system->others - used);
+    if (server->data_limit < INT64_MAX) {
+        uint64_t mapped = difference(pages.data, memory_retained()) + memory_reserved();
+        if ((int64_t)(server->data_limit - mapped) < free_bytes)
+            free_bytes = (int64_t)(server->data_limit - mapped);
+    }
+    server->free_memory = free_bytes;
+    server->last_look.anonymous_bytes = pages.anonymous;
+    server->last_look.announced_bytes = 0;
+
+    bool knows_host = system->host_available != 0;
+    int64_t host_free = (int64_t)(system->host_available + system->anonymous - pages.anonymous);
+    bool dominates_host = knows_host && used > system->host_total / 2;
+    server->host_shortfall =
+        dominates_host && host_free < free_bytes ? (uint64_t)(free_bytes - host_free) : 0;
+    server->host_is_short =
+        knows_host && host_free < 2 * (int64_t)memory_reserve(server->process_memory);
+}
+
+/* Every limit that follows from the usable memory is then reached before the node is full. */
+static void align_footprint(struct server *server) {
+    int64_t margin = (int64_t)memory_reserve(server->process_memory) / 8 * 9;
+    int64_t footprint =
+        (int64_t)memory_usable(server->process_memory) - (server_spare_memory(server) - margin);
+    if (footprint > (int64_t)server->footprint) server->footprint = (uint64_t)footprint;
 }
 
 void process_memory_measure(struct server *server) {
@@ -121,18 +160,20 @@ void process_memory_measure(struct server *server) {
     if (threads_before > server->threads_memory) server->threads_memory = threads_before;
     if (server->used_memory > server->peak_memory) server->peak_memory = server->used_memory;
     server->footprint = memory_footprint();
+    measure_free_memory(server, server->footprint);
     if (server->footprint < server->used_memory) server->footprint = server->used_memory;
     if (server->replica != NULL)
         server->footprint += runner_heap_excess(replica_storages(server->replica));
+    align_footprint(server);
     /* Until a flushed database has been measured, it is assumed to be all there is. Otherwise the
      * keys that replace it would be evicted. */
     if (view.is_partial) view.kept = server->used_memory;
     server->transient_memory = memory_transient() + server->ring_bytes + view.copied + view.kept;
-    server->keeps_too_much = view_keeps_much(server, view) && server_is_short_of_memory(server);
+    server->keeps_too_much =
+        server_view_keeps_much(server, view) && server_is_short_of_memory(server);
 }
 
-/* Not inside a command, unlike the measurement above. */
-static void measure_indexes(struct server *server) {
+void process_memory_measure_indexes(struct server *server) {
     struct index_report report = {0};
     if (replica_search_has_keys(server->replica))
         report = indexes_report(replica_storages(server->replica), NULL);
@@ -141,136 +182,26 @@ static void measure_indexes(struct server *server) {
     server->indexes.expected_bytes = report.backlog_memory;
 }
 
-/* --- releasing -------------------------------------------------------------------------------- */
+/* --- reporting -------------------------------------------------------------------------------- */
 
-/* The log's tail is there for nodes that lag a little, and only uses what the data leaves of
- * maxmemory. Returns whether memory was freed. */
-static bool shorten_tail(const struct server *server, uint64_t max) {
-    enum { SHORT_TAIL_BYTES = 1 << 20 };
-    struct raft *raft = server->replica == NULL ? NULL : replica_raft(server->replica);
-    if (raft == NULL) return false;
-    size_t before = raft_tail_memory(raft);
-    if (server_counted_memory(server) + before > max || server_is_short_of_memory(server))
-        raft_shorten_tail(raft, SHORT_TAIL_BYTES);
-    return raft_tail_memory(raft) < before;
-}
-
-static bool shrink_images(const struct server *server) {
-    if (images_size(server) <= image_reserve(server)) return false;
-    runner_shrink_images(replica_storages(server->replica), image_reserve(server));
-    return true;
-}
-
-/* Deleted values are freed in the background, unless an allocation of `bytes` needs their memory.
- * Leaves a current measurement. */
-static void free_deleted_for(struct server *server, uint64_t bytes) {
-    enum { ELEMENTS_PER_STEP = 8192 };
-    struct storages *storages = replica_storages(server->replica);
-    process_memory_measure(server);
-    for (bool has_more = storages_free_some(storages, 0);
-         has_more && would_be_short(server, bytes);) {
-        has_more = storages_free_some(storages, ELEMENTS_PER_STEP);
-        process_memory_measure(server);
+enum memory_condition server_memory_condition(const struct server *server) {
+    const struct fullest_member *fullest = replica_fullest_member(server->replica);
+    if (fullest->state == MEMORY_OPEN) {
+        bool is_low = fullest_member_headroom(fullest) < (int64_t)fullest->process_bytes / 10;
+        return is_low ? MEMORY_IS_LOW : MEMORY_IS_OK;
     }
+    if (replica_evicts_for_fullest(server->replica)) return MEMORY_IS_EVICTING;
+    return fullest->state == MEMORY_FULL ? MEMORY_IS_FULL : MEMORY_IS_EXHAUSTED;
 }
 
-/* A snapshot loses the deleted data that it keeps only if the allocation would not fit otherwise,
- * because it then has to start again. */
-static void release_snapshot_for(struct server *server, uint64_t bytes) {
-    struct storages *storages = replica_storages(server->replica);
-    if (server->footprint + bytes <= memory_usable(server->process_memory) ||
-        !view_keeps_much(server, view_measure_memory(storages)))
-        return;
-    view_release_deleted(storages);
-    free_deleted_for(server, bytes);
+const char *memory_condition_name(enum memory_condition condition) {
+    static const char *const names[] = {"ok", "low", "evicting", "full", "exhausted"};
+    return names[condition];
 }
 
-/* Freed pages count against the limit of the process. Scripts cannot reuse them, and they may be
- * too small for the next buffer. Call after memory_used(). */
-static void return_free_pages(const struct server *server) {
-    const uint64_t trim_from = 64 << 20; /* Less is not worth the system calls. */
-    uint64_t max = maxmemory_of(server);
-    /* Nor may those of one overshoot of maxmemory add to the next one. */
-    if (max != 0) memory_trim(max > trim_from ? max : trim_from);
-    memory_limit_free_pages((server->process_memory - memory_usable(server->process_memory)) / 4);
-}
-
-/* --- deciding --------------------------------------------------------------------------------- */
-
-/* An I/O thread's buffer may be twice the output that its client is charged for. So it also counts
- * among the other memory here. */
-static struct client_memory_limit limit_for_clients(struct server *server) {
-    struct memory_plan plan = process_memory_plan(server);
-    struct client_memory_limit limit = client_memory_limit_of(
-        &server->config, &plan, difference(server->footprint, server->clients_memory));
-    server->clients_memory_max = limit.total_bytes;
-    return limit;
-}
-
-void server_note_client_growth(void *driver, uint64_t claimed_bytes,
-                               struct client_memory_limit *limit) {
-    struct server *server = driver;
-    free_deleted_for(server, claimed_bytes);
-    return_free_pages(server);
-    *limit = limit_for_clients(server);
-}
-
-/* The buffer of the copies doubles, and the entry that causes them needs memory too. */
-void server_limit_snapshot(const struct server *server) {
-    uint64_t share = difference(memory_usable(server->process_memory), server->footprint) / 8;
-    uint64_t least = memory_usable(server->process_memory) / 64;
-    view_limit_copies(replica_storages(server->replica), share > least ? share : least);
-}
-
-/* The log has promised its room to the entry, and the entry cannot wait. That memory is taken back
- * from deleted data first, and then from replicas and clients. */
-void server_make_room(void *driver, uint64_t bytes) {
-    struct server *server = driver;
-    uint64_t rounded = memory_round_up(bytes); /* A size class adds up to a quarter. */
-    free_deleted_for(server, rounded);
-    release_snapshot_for(server, rounded);
-    server->footprint += rounded;
-    server_limit_snapshot(server);
-    struct backlog *backlog = effects_backlog(storages_effects(replica_storages(server->replica)));
-    if (backlog != NULL) backlog_lower_lag_max(backlog, server_backlog_share(server));
-    replica_set_client_memory_limit(server->replica, limit_for_clients(server));
-    (void)memory_used();
-    return_free_pages(server);
-}
-
-/* A look costs tens of microseconds, because the allocator adds up all its statistics. Far from the
- * limits it can wait longer: no process fills memory at ROOM_PER_INTERVAL. A command that reserves
- * much memory without filling it shows in the growth. */
-bool process_memory_look_is_due(const struct server *server, uint64_t now_us) {
-    enum { INTERVAL_US = 1000, INTERVALS_MAX = 8, ROOM_PER_INTERVAL = 32 << 20 };
-    uint64_t intervals = (now_us - server->memory_looked_us) / INTERVAL_US;
-    if (intervals == 0) return false;
-    if (intervals >= INTERVALS_MAX || server->replica == NULL) return true;
-    uint64_t room = smaller(difference(maxmemory_of(server), server->used_memory),
-                            difference(memory_usable(server->process_memory), server->footprint));
-    int64_t growth = storages_meter(replica_storages(server->replica))->growth;
-    return room < (intervals + 1) * ROOM_PER_INTERVAL ||
-           growth > server->growth_at_look + ROOM_PER_INTERVAL;
-}
-
-void server_look_at_memory(struct server *server) {
-    uint64_t max = maxmemory_of(server);
-    process_memory_measure(server);
-    if (server->replica == NULL) return;
-    measure_indexes(server);
-    server->growth_at_look = storages_meter(replica_storages(server->replica))->growth;
-    if (max != 0 && shorten_tail(server, max)) process_memory_measure(server);
-    if (max != 0 && server_counted_memory(server) > max && shrink_images(server))
-        process_memory_measure(server);
-    return_free_pages(server);
-    bool is_full = max != 0 && server_counted_memory(server) > max;
-    const struct storages *storages = replica_storages(server->replica);
-    server->room_is_made =
-        eviction_is_enabled(storages) && (!is_full || eviction_has_candidate(storages));
-    server->over_memory = is_full && !server->room_is_made;
-    replica_set_client_memory_limit(server->replica, limit_for_clients(server));
-    server_limit_snapshot(server);
-    storages_meter(replica_storages(server->replica))->watch.unreported_bytes = 0;
+/* A snapshot gives up the deleted data that it keeps if an entry needs that memory. */
+static uint64_t releasable_memory(const struct server *server, struct view_memory view) {
+    return !view.is_partial && server_view_keeps_much(server, view) ? view.kept : 0;
 }
 
 static struct replica_process describe_process(const struct server *server) {
@@ -281,15 +212,37 @@ static struct replica_process describe_process(const struct server *server) {
                                       .arriving_bytes = server->arriving_memory};
     uint64_t clients_share = memory_usable(plan.process_bytes) - process.capacity;
     uint64_t clients = difference(server->clients_memory, server->arriving_memory);
+    uint64_t kept =
+        releasable_memory(server, view_measure_memory(replica_storages(server->replica)));
     process.local_bytes =
-        difference(server->footprint,
-                   process.data_bytes + process.arriving_bytes + smaller(clients, clients_share));
+        difference(server->footprint, process.data_bytes + process.arriving_bytes +
+                                          smaller(clients, clients_share) + kept);
     return process;
 }
 
+/* A witness gives up its earlier entries. The backlog of the search indexes will take its memory
+ * without any entry. */
+static struct free_memory_measurement describe_free_memory(const struct server *server) {
+    struct view_memory view = view_measure_memory(replica_storages(server->replica));
+    uint64_t kept = releasable_memory(server, view);
+    if (replica_is_witness(server->replica)) kept = server->transient_memory;
+    uint64_t buffers = server->transient_memory + server->clients_memory + server->threads_memory;
+    return (struct free_memory_measurement){
+        .process_bytes = server->process_memory,
+        .free_bytes = server->free_memory + (int64_t)kept - (int64_t)server->indexes.expected_bytes,
+        .host_shortfall = server->host_shortfall,
+        .buffer_bytes = view.is_partial ? 0 : difference(buffers, server->arriving_memory + kept),
+        .is_releasing =
+            server->is_releasing || view.is_partial || server->indexes.expected_bytes > 0,
+        .evicts = server->room_is_made && maxmemory_of(server) != 0};
+}
+
 void process_memory_report(struct server *server) {
+    struct replica_moment moment = server_moment(server);
+    struct free_memory_measurement measurement = describe_free_memory(server);
+    replica_report_free_memory(server->replica, &measurement, moment);
     struct replica_process process = describe_process(server);
-    replica_report_process(server->replica, &process, server_moment(server));
+    replica_report_process(server->replica, &process, moment);
 }
 
 void server_measure_process(void *driver, struct replica_process *process) {

@@ -6,47 +6,61 @@
 #include <stddef.h>
 
 #include "src/replica/state/memory_plan.h"
+#include "storages/snapshot/view.h"
 
-struct client_memory_limit;
 struct replica_process;
 struct server;
 
-/* Reads the limit again. RLIMIT_DATA may be changed while the process runs. */
+/* Reads the limits again, which may be changed while the process runs. */
 void process_memory_read_limit(struct server *server);
 struct memory_plan process_memory_plan(const struct server *server);
 
-/* raft-log-memory, raft-inflight-bytes and raft-snapshot-memory, lowered for a small process. */
+/* raft-log-memory, raft-inflight-bytes and raft-snapshot-memory, lowered for a small process. Less
+ * free memory lowers them further (memory_release.h). */
 struct transient_limits {
     size_t log_bytes, inflight_bytes, snapshot_bytes;
     size_t window_bytes; /* of the entries on their way to one follower */
 };
 struct transient_limits server_transient_limits(const struct server *server);
 
-/* Asks the allocator. Decides whether maxmemory is reached, whether eviction can make room, and how
- * much the clients may use. */
-void server_look_at_memory(struct server *server);
-/* Only the measurement of that. It may be called inside the replica's work. */
+/* Asks the allocator and the kernel. It may be called inside the replica's work. */
 void process_memory_measure(struct server *server);
-/* For a node with maxmemory: whether memory_looked_us is too long ago. */
-bool process_memory_look_is_due(const struct server *server, uint64_t now_us);
-/* Part of that. Call it also when a snapshot or a digest has begun to read the state. */
-void server_limit_snapshot(const struct server *server);
+/* Adds the search indexes to that. Not inside a command. */
+void process_memory_measure_indexes(struct server *server);
+
+/* All of the following are as of the last measurement. */
+
 /* True if memory that is not data must stop growing. The rest is for writes under way. */
 bool server_is_short_of_memory(const struct server *server);
-/* What counts for maxmemory, as of the last look. */
+/* The same after an allocation of `bytes`. */
+bool server_would_be_short(const struct server *server, uint64_t bytes);
+/* The free memory, or the host's if this node dominates it and it has less. */
+int64_t server_spare_memory(const struct server *server);
+/* What counts for maxmemory. */
 uint64_t server_counted_memory(const struct server *server);
+/* Of compiled scripts, and the part of that which is kept however full the node is. */
+uint64_t server_images_memory(const struct server *server);
+uint64_t server_images_reserve(const struct server *server);
 /* Of the replication stream for Redis replicas. */
 uint64_t server_backlog_memory(const struct server *server);
 /* How far that may grow for replicas that lag; never 0. */
 uint64_t server_backlog_share(const struct server *server);
+/* Whether the open snapshot keeps more deleted data than it may copy. */
+bool server_view_keeps_much(const struct server *server, struct view_memory view);
 
-/* Passes the last look on to the replica (src/replica/consensus/smallest_member.h). Call it outside
- * the replica's work. */
+/* Of the fullest member, for operators. It is low within a tenth of its limit from being full. */
+enum memory_condition {
+    MEMORY_IS_OK,
+    MEMORY_IS_LOW,
+    MEMORY_IS_EVICTING, /* full or exhausted, and writes wait for eviction */
+    MEMORY_IS_FULL,
+    MEMORY_IS_EXHAUSTED,
+};
+enum memory_condition server_memory_condition(const struct server *server);
+const char *memory_condition_name(enum memory_condition condition);
+
+/* Passes the last look on to the replica (smallest_member.h and free_memory.h). Call it outside the
+ * replica's work. */
 void process_memory_report(struct server *server);
 /* replica_config.measure_process */
 void server_measure_process(void *driver, struct replica_process *process);
-/* replica_config.clients_grew */
-void server_note_client_growth(void *driver, uint64_t claimed_bytes,
-                               struct client_memory_limit *limit);
-/* replica_config.make_room */
-void server_make_room(void *driver, uint64_t bytes);

@@ -14,6 +14,7 @@
 #include "src/server/disk/disk.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/log.h"
+#include "src/server/os/system_memory.h"
 #include "src/server/peer/handshake.h"
 #include "src/server/peer/identity.h"
 #include "src/server/state/defragmenter.h"
@@ -166,6 +167,16 @@ struct index_memory {
     uint64_t exempt_bytes, exempt_keys; /* the data that was left when eviction last ran out */
 };
 
+/* The state at the last server_look_at_memory(), to tell when the next one is due. */
+struct last_look {
+    int64_t growth; /* the meter's (allowance.h), like the intake */
+    uint64_t intake, anonymous_bytes;
+    uint64_t announced_bytes; /* to server_make_room(), since the last measurement */
+    uint64_t expected_us;     /* when server_expect_room() last measured, and for how much */
+    int64_t expected_bytes;
+    uint64_t checked_us, checked_index; /* when the kernel's figure was last compared with it */
+};
+
 struct server {
     struct ev_loop *loop;
     struct config config;
@@ -278,7 +289,12 @@ struct server {
     struct rate command_rate, input_rate, output_rate;
     /* process_memory.h. Bytes, as of the last look: */
     uint64_t used_memory, peak_memory;
-    uint64_t footprint;        /* used_memory with the allocator's overhead */
+    /* used_memory with the allocator's overhead, or more if the kernel counts much more */
+    uint64_t footprint;
+    int64_t free_memory;     /* below the limit that the kernel enforces */
+    uint64_t host_shortfall; /* struct free_memory_measurement */
+    bool host_is_short;      /* the machine has little memory left, whatever uses it */
+    bool is_releasing;       /* deleted values are being freed, or an urgent defragmentation runs */
     uint64_t transient_memory; /* of used_memory: the log, the backlog, snapshots and full syncs */
     uint64_t clients_memory, threads_memory; /* likewise: sessions, and I/O threads */
     uint64_t arriving_memory; /* in both the log's and the clients': large arguments being read */
@@ -288,8 +304,11 @@ struct server {
     bool keeps_too_much; /* a snapshot keeps deleted data, and the process has no memory for that */
     uint64_t startup_memory;
     uint64_t process_memory; /* the limit of the process */
+    struct memory_monitor *memory_monitor;
+    struct system_memory system_memory; /* its latest figures */
+    uint64_t data_limit;                /* RLIMIT_DATA */
     uint64_t memory_looked_us;
-    int64_t growth_at_look; /* of the data (allowance.h), at server_look_at_memory() */
+    struct last_look last_look;
     struct defragmenter defragmenter;
     uint64_t errors_before; /* error replies before the last reset of the statistics */
     bool over_memory;       /* above maxmemory: commands that add are refused */

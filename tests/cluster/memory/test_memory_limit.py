@@ -15,6 +15,7 @@ from harness import build, client_loads, nodes
 from harness.checks import check, expect
 from harness.client_loads import MB, encode, peak_mb
 from harness.connection import Connection
+from harness.memory_limits import check_survival, is_refusal, pipeline
 from harness.process import suspend
 from harness.replicas import Replica
 from harness.waits import await_fact
@@ -22,11 +23,6 @@ from harness.waits import await_fact
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers]
 
 FULL = "-OOM command not allowed when used memory > 'maxmemory'."
-
-
-def pipeline(client, commands):
-    client.socket.sendall(b"".join(encode(*command) for command in commands))
-    return [client.read() for _ in commands]
 
 
 def transaction(client, commands):
@@ -63,12 +59,6 @@ def limited(limits_mb, maxmemory, *options):
             node.start()
         cluster.wait_until_served()
         check_survival(members)
-
-
-def check_survival(members):
-    check(all(node.process.poll() is None for node in members), "all nodes run")
-    check(nodes.equal_states(members), "their states are equal")
-    check(not any("crashed" in node.log() for node in members), "none has crashed")
 
 
 def fill(client):
@@ -191,7 +181,7 @@ def conversions_by_smove(client):
 
     def run():
         replies = pipeline(client, [["SMOVE", "words", key, f"word:{key}"] for key in keys])
-        check(all(reply == 1 or names_limit(reply) for reply in replies), "members are moved or not")
+        check(all(reply == 1 or is_refusal(reply) for reply in replies), "members are moved or not")
         expect(client.do("SCARD", "words"), len(keys) - replies.count(1), "no member is lost")
         client.do("DEL", *keys)
     return run

@@ -60,6 +60,8 @@ static const struct {
     {{THREE_UP, .is_stopping = true}, "warning", "shutting down"},
     {{THREE_UP, .refuses_writes = true, .unreachable = 2}, "critical", "disk is full"},
     {{THREE_UP, .is_out_of_memory = true}, "critical", "maxmemory"},
+    {{THREE_UP, .low_on_memory = 3}, "warning", "node 3 is almost full"},
+    {{THREE_UP, .low_on_memory = 3, .full_memory = 3, .lagging = 2}, "critical", "node 3 is full"},
     {{THREE_UP, .source = HEALTH_SOURCE_UP}, "ok", "read-only replica"},
     {{THREE_UP, .source = HEALTH_SOURCE_DOWN}, "warning", "source is down"},
     {{THREE_UP, .source = HEALTH_SOURCE_STOPPED, .lagging = 2}, "critical", "has stopped"},

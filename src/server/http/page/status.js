@@ -368,8 +368,8 @@ const CHARTS = [
   },
   {
     title: "Memory", format: bytes, isBinary: true,
-    note: (node) => (node.maxmemory_bytes ? `maxmemory ${bytes(node.maxmemory_bytes)}`
-      : `no maxmemory · ${bytes(node.system_memory_bytes)} total`),
+    note: (node) => `${bytes(node.free_memory_bytes)} free · ${node.maxmemory_bytes
+      ? `maxmemory ${bytes(node.maxmemory_bytes)}` : `${bytes(node.system_memory_bytes)} total`}`,
     series: [["memory_bytes", "Allocated"], ["rss_bytes", "Resident"]],
   },
   {

@@ -1,0 +1,76 @@
+/* free_memory.h: the free memory of the members, as this node knows it (docs/internals/memory.md).
+ *
+ * Each node measures its own, and reports it to all others. None of this is replicated: the apply
+ * sees only the gate that a node derives from it for each batch (memory_gate.h). Sizes are in
+ * bytes. Free memory may be negative. */
+#pragma once
+
+#include "src/replica/state/replica.h"
+#include "storages/structures/memory_gate.h"
+
+/* What the driver has just measured. */
+struct free_memory_measurement {
+    uint64_t process_bytes; /* the limit of the process; not 0 */
+    int64_t free_bytes;
+    uint64_t host_shortfall; /* of `free_bytes`, what a host that this node dominates lacks */
+    uint64_t buffer_bytes;   /* in use for what the other members need not hold */
+    bool is_releasing;       /* more memory will be free soon, without any command */
+    bool evicts;             /* as the leader, this node can evict keys for a full member */
+};
+
+/* Without any report, this node's batches have no gate. Call it outside the replica's work. */
+void replica_report_free_memory(struct replica *replica,
+                                const struct free_memory_measurement *measurement,
+                                struct replica_moment moment);
+/* Whether deferred commands, or a full cluster, wait for a newer report of this node. */
+bool replica_awaits_free_memory(const struct replica *replica);
+
+/* The data node with the least free memory above its reserve. Zeroed until the first report. */
+struct fullest_member {
+    uint32_t node;
+    uint64_t process_bytes;
+    int64_t free_bytes;
+    enum memory_state state;
+    int64_t exhausted_bytes; /* until any member is exhausted */
+    bool is_estimate;        /* it is down or lags, so its figure is derived from this node's */
+    bool is_host;            /* the figure is its host's, and a majority of the hosts has no more */
+};
+/* What it has left until it is full; negative beyond that. */
+static inline int64_t fullest_member_headroom(const struct fullest_member *member) {
+    return member->free_bytes - memory_threshold(member->process_bytes, MEMORY_FULL);
+}
+const struct fullest_member *replica_fullest_member(const struct replica *replica);
+/* Whether that figure includes the log up to `index`, and all memory that could be released. */
+bool replica_fullest_is_confirmed(const struct replica *replica, uint64_t index);
+/* Whether writes that it has no room for wait for eviction, instead of being refused. */
+bool replica_evicts_for_fullest(const struct replica *replica);
+
+/* The limits of the replica's buffers that shrink with the free memory. */
+struct replica_buffer_limits {
+    size_t inflight_bytes; /* replica_config.inflight_bytes_max */
+    size_t window_bytes;   /* raft_config.window_bytes_max */
+    size_t lag_bytes;      /* replica_config.lag_bytes_max */
+};
+void replica_set_buffer_limits(struct replica *replica, struct replica_buffer_limits limits);
+
+/* --- the replica's own fields ----------------------------------------------------------------- */
+
+/* Zeroed: the member has not reported. */
+struct free_memory_report {
+    uint64_t process_bytes;
+    int64_t free_bytes;
+    uint64_t host_shortfall;
+    uint64_t intake, index; /* the meter's, and the applied one, at the measurement */
+    bool is_releasing, evicts;
+};
+
+struct free_memory {
+    struct free_memory_report reports[RAFT_NODES_MAX + 1];
+    /* By member: how much more it had free than this node, buffers aside, with the same data. */
+    int64_t offsets[RAFT_NODES_MAX + 1];
+    struct free_memory_report announced; /* this node's, at the last large change */
+    uint64_t buffer_bytes;               /* of this node's last measurement */
+    /* A member lags if it has not reached `lag_index`, which this node applied a while ago. */
+    uint64_t lag_index, next_lag_index, next_lag_us;
+    struct fullest_member fullest;
+};

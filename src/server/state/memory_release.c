@@ -1,0 +1,360 @@
+/* memory_release.c: see memory_release.h. The table `steps` has the order. */
+#include "src/server/state/memory_release.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "src/lua/runner.h"
+#include "src/replica/state/free_memory.h"
+#include "src/server/os/memory_usage.h"
+#include "src/server/state/output_limits.h"
+#include "src/server/state/process_memory.h"
+#include "src/server/state/server_state.h"
+#include "storages/effects/effects.h"
+#include "storages/generic/eviction.h"
+#include "storages/keyspace/allowance.h"
+
+enum { LOOK_INTERVAL_US = 1000 };
+
+static uint64_t difference(uint64_t from, uint64_t amount) {
+    return from > amount ? from - amount : 0;
+}
+
+static uint64_t smaller(uint64_t one, uint64_t other) {
+    return one < other ? one : other;
+}
+
+static uint64_t larger(uint64_t one, uint64_t other) {
+    return one > other ? one : other;
+}
+
+static struct storages *storages_of(const struct server *server) {
+    return replica_storages(server->replica);
+}
+
+static uint64_t maxmemory_of(const struct server *server) {
+    return (uint64_t)config_maxmemory(&server->config);
+}
+
+static uint64_t reserve_of(const struct server *server) {
+    return memory_reserve(server->process_memory);
+}
+
+static uint64_t spare_of(const struct server *server) {
+    int64_t spare = server_spare_memory(server);
+    return spare < 0 ? 0 : (uint64_t)spare;
+}
+
+/* A member that is down is judged by this node's pages, so those must be few then too. */
+static bool is_under_pressure(const struct server *server) {
+    const struct fullest_member *fullest = replica_fullest_member(server->replica);
+    return spare_of(server) < 2 * reserve_of(server) || server->host_is_short ||
+           (fullest->is_estimate &&
+            fullest->free_bytes < 2 * (int64_t)memory_reserve(fullest->process_bytes));
+}
+
+/* A buffer's limit, lowered to a share of the free memory. */
+static uint64_t within_free(const struct server *server, uint64_t limit, uint64_t share) {
+    return smaller(limit, larger(spare_of(server) / share, BUFFER_MINIMUM_BYTES));
+}
+
+/* --- the steps -------------------------------------------------------------------------------- */
+
+/* Each step gets the bytes that are about to be allocated, and returns whether it has freed any. */
+
+/* Deleted values are freed in the background, unless an allocation needs their memory. */
+static bool free_deleted_values(struct server *server, uint64_t bytes) {
+    enum { ELEMENTS_PER_STEP = 8192 };
+    bool has_more = bytes > 0 && storages_free_some(storages_of(server), 0);
+    while (has_more && server_would_be_short(server, bytes)) {
+        has_more = storages_free_some(storages_of(server), ELEMENTS_PER_STEP);
+        process_memory_measure(server);
+    }
+    return false; /* The measurement is current. */
+}
+
+/* The log's tail is there for nodes that lag a little, and only uses what the data leaves of
+ * maxmemory. */
+static bool shorten_tail(struct server *server, uint64_t bytes) {
+    (void)bytes;
+    struct raft *raft = replica_raft(server->replica);
+    if (raft == NULL) return false;
+    uint64_t max = maxmemory_of(server), before = raft_tail_memory(raft);
+    if ((max != 0 && server_counted_memory(server) + before > max) ||
+        server_is_short_of_memory(server) || is_under_pressure(server))
+        raft_shorten_tail(raft, BUFFER_MINIMUM_BYTES);
+    return raft_tail_memory(raft) < before;
+}
+
+static bool limit_entries(struct server *server, uint64_t bytes) {
+    (void)bytes;
+    enum { LAG_BYTES = 16 << 20 };
+    struct transient_limits limits = server_transient_limits(server);
+    replica_set_buffer_limits(server->replica,
+                              (struct replica_buffer_limits){
+                                  .inflight_bytes = within_free(server, limits.inflight_bytes, 32),
+                                  .window_bytes = within_free(server, limits.window_bytes, 16),
+                                  .lag_bytes = within_free(server, LAG_BYTES, 8)});
+    return false;
+}
+
+static bool drop_compiled_scripts(struct server *server, uint64_t bytes) {
+    (void)bytes;
+    uint64_t max = maxmemory_of(server),
+             kept = within_free(server, server_images_reserve(server), 8);
+    bool is_due = (max != 0 && server_counted_memory(server) > max) || is_under_pressure(server);
+    if (!is_due || server_images_memory(server) <= kept) return false;
+    runner_shrink_images(storages_of(server), kept);
+    return true;
+}
+
+/* A snapshot loses the deleted data that it keeps only if the allocation would not fit otherwise,
+ * because it then has to start again. */
+static bool release_snapshot(struct server *server, uint64_t bytes) {
+    if (bytes == 0 || server->footprint + bytes <= memory_usable(server->process_memory) ||
+        !server_view_keeps_much(server, view_measure_memory(storages_of(server))))
+        return false;
+    view_release_deleted(storages_of(server));
+    return free_deleted_values(server, bytes);
+}
+
+/* Returns whether the pass goes on. Not while a snapshot is loaded: its reader holds an item
+ * between iterations. */
+static bool move_values(struct server *server, uint64_t urgent_from) {
+    if (replica_is_unloaded(server->replica) ||
+        replica_snapshot_status(server->replica).phase <= REPLICA_SNAPSHOT_LOADING)
+        return false;
+    struct defragmenter_input input = {clock_us(), server->used_memory, urgent_from};
+    return defragmenter_step(&server->defragmenter, storages_of(server), input);
+}
+
+/* The closer the node is to being full, the less waste is worth a pass. */
+static uint64_t urgent_waste(const struct server *server) {
+    uint64_t room = difference(spare_of(server), reserve_of(server));
+    if (replica_fullest_member(server->replica)->state != MEMORY_OPEN) room = 0;
+    return larger(reserve_of(server) / 8 + smaller(room, reserve_of(server)) / 2,
+                  BUFFER_MINIMUM_BYTES);
+}
+
+static bool defragment(struct server *server, uint64_t bytes) {
+    (void)bytes;
+    bool is_urgent = is_under_pressure(server), was_in_pass = server->defragmenter.is_in_pass;
+    bool goes_on = move_values(server, is_urgent ? urgent_waste(server) : 0);
+    server->is_releasing |= is_urgent && goes_on;
+    return is_urgent || (was_in_pass && !goes_on);
+}
+
+/* Freed pages count against the limit of the process. Scripts cannot reuse them, and they may be
+ * too small for the next buffer. Nor may those of one overshoot of maxmemory add to the next one.
+ */
+static bool return_free_pages(struct server *server, uint64_t bytes) {
+    const uint64_t trim_from = 64 << 20; /* Less is not worth the system calls. */
+    uint64_t kept = (server->process_memory - memory_usable(server->process_memory)) / 4;
+    uint64_t max = larger(maxmemory_of(server), trim_from), pages = memory_free_pages();
+    if (maxmemory_of(server) != 0 && memory_footprint() + pages > max + max / 2)
+        kept = smaller(kept, max / 2);
+    kept = smaller(kept, larger(difference(spare_of(server), bytes) / 16, BUFFER_MINIMUM_BYTES));
+    if (pages <= (server->host_is_short ? BUFFER_MINIMUM_BYTES : kept)) return false;
+    memory_give_back();
+    return true;
+}
+
+/* The buffer of the copies doubles, and the entry that causes them needs memory too. */
+static void limit_copies(const struct server *server, uint64_t bytes) {
+    uint64_t usable = memory_usable(server->process_memory);
+    uint64_t share = difference(usable, server->footprint + bytes) / 8;
+    view_limit_copies(storages_of(server), larger(share, within_free(server, usable / 64, 4)));
+}
+
+static bool limit_snapshot(struct server *server, uint64_t bytes) {
+    limit_copies(server, bytes);
+    return false;
+}
+
+static bool drop_lagging_replicas(struct server *server, uint64_t bytes) {
+    struct backlog *backlog = effects_backlog(storages_effects(storages_of(server)));
+    if (backlog != NULL && bytes > 0)
+        backlog_lower_lag_max(backlog, 1 + difference(server_backlog_share(server), 1 + bytes / 3));
+    return false;
+}
+
+/* An I/O thread's buffer may be twice the output that its client is charged for. So it also counts
+ * among the other memory here. A full node must still serve the clients that delete keys. */
+static struct client_memory_limit limit_for_clients(struct server *server, uint64_t bytes) {
+    struct memory_plan plan = process_memory_plan(server);
+    uint64_t half = difference(server->clients_memory + spare_of(server), bytes) / 2;
+    struct client_memory_limit limit = client_memory_limit_of(
+        &server->config, &plan, difference(server->footprint + bytes, server->clients_memory),
+        smaller(plan.process_bytes / 64, larger(half, BUFFER_MINIMUM_BYTES)));
+    server->clients_memory_max = limit.total_bytes;
+    return limit;
+}
+
+static bool evict_clients(struct server *server, uint64_t bytes) {
+    replica_set_client_memory_limit(server->replica, limit_for_clients(server, bytes));
+    return replica_clients_memory(server->replica) < server->clients_memory;
+}
+
+/* In ascending order of what is safe. */
+enum moment { IN_COMMAND, BETWEEN_COMMANDS, BETWEEN_ITERATIONS };
+
+/* Keys come last, and are the evictor's (src/server/cluster/evictor.h). */
+static const struct step {
+    bool (*release)(struct server *server, uint64_t bytes);
+    enum moment safe_from;
+    uint32_t buffers; /* that it limits to no less than BUFFER_MINIMUM_BYTES */
+} steps[] = {
+    {free_deleted_values, IN_COMMAND, 0},   {shorten_tail, BETWEEN_COMMANDS, 1},
+    {limit_entries, BETWEEN_COMMANDS, 3},   {drop_compiled_scripts, BETWEEN_COMMANDS, 1},
+    {release_snapshot, IN_COMMAND, 0},      {defragment, BETWEEN_ITERATIONS, 0},
+    {return_free_pages, IN_COMMAND, 1},     {limit_snapshot, IN_COMMAND, 1},
+    {drop_lagging_replicas, IN_COMMAND, 0}, {evict_clients, IN_COMMAND, 1},
+    {return_free_pages, IN_COMMAND, 0}, /* those of the clients */
+};
+
+uint64_t memory_release_minimums(void) {
+    uint64_t buffers = 0;
+    for (size_t i = 0; i < COUNT_OF(steps); i++)
+        buffers += steps[i].buffers;
+    return buffers * BUFFER_MINIMUM_BYTES;
+}
+
+/* Requires a current measurement, and leaves one. */
+static void release_memory(struct server *server, enum moment moment, uint64_t bytes) {
+    for (const struct step *step = steps; step < steps + COUNT_OF(steps); step++)
+        if (moment >= step->safe_from && step->release(server, bytes))
+            process_memory_measure(server);
+}
+
+/* --- looks ------------------------------------------------------------------------------------ */
+
+static void look(struct server *server, enum moment moment) {
+    process_memory_measure(server);
+    if (server->replica == NULL) return;
+    struct storages *storages = storages_of(server);
+    struct meter *meter = storages_meter(storages);
+    process_memory_measure_indexes(server);
+    if (moment == BETWEEN_ITERATIONS) {
+        server->last_look.intake = meter->intake;
+        server->is_releasing = storages_free_some(storages, 0);
+    }
+    server->last_look.growth = meter->growth;
+    meter->watch.unreported_bytes = 0;
+    release_memory(server, moment, 0);
+    uint64_t max = maxmemory_of(server);
+    bool is_full = max != 0 && server_counted_memory(server) > max;
+    bool needs_keys = is_full || (max != 0 && is_under_pressure(server)) ||
+                      replica_fullest_member(server->replica)->state != MEMORY_OPEN;
+    server->room_is_made =
+        eviction_is_enabled(storages) && (!needs_keys || eviction_has_candidate(storages));
+    server->over_memory = is_full && !server->room_is_made;
+}
+
+void server_look_at_memory(struct server *server) {
+    look(server, BETWEEN_COMMANDS);
+}
+
+void server_tend_memory(struct server *server) {
+    look(server, BETWEEN_ITERATIONS);
+}
+
+/* A look costs tens of microseconds, because the allocator adds up all its statistics. Far from the
+ * limits it can wait longer: no process fills memory at ROOM_PER_INTERVAL. A command that reserves
+ * much memory without filling it shows in the growth. */
+bool maxmemory_look_is_due(const struct server *server, uint64_t now_us) {
+    enum { INTERVALS_MAX = 8, ROOM_PER_INTERVAL = 32 << 20 };
+    uint64_t intervals = (now_us - server->memory_looked_us) / LOOK_INTERVAL_US;
+    if (intervals == 0) return false;
+    if (intervals >= INTERVALS_MAX || server->replica == NULL) return true;
+    uint64_t room = smaller(difference(maxmemory_of(server), server->used_memory),
+                            difference(memory_usable(server->process_memory), server->footprint));
+    return room < (intervals + 1) * ROOM_PER_INTERVAL ||
+           storages_meter(storages_of(server))->growth >
+               server->last_look.growth + ROOM_PER_INTERVAL;
+}
+
+/* A change of the free memory that is worth a look. */
+static uint64_t large_change(const struct server *server) {
+    const struct fullest_member *fullest = replica_fullest_member(server->replica);
+    uint64_t room = difference(spare_of(server), reserve_of(server));
+    int64_t least = fullest_member_headroom(fullest);
+    if (fullest->node != 0) room = smaller(room, least < 0 ? 0 : (uint64_t)least);
+    return larger(room / 16, ALLOWANCE_MINIMUM_BYTES);
+}
+
+bool free_memory_look_is_due(struct server *server, uint64_t now_us) {
+    struct last_look *last = &server->last_look;
+    const struct meter *meter = storages_meter(storages_of(server));
+    bool has_deleted = storages_free_some(storages_of(server), 0);
+    if ((server->is_releasing && !has_deleted) || replica_awaits_free_memory(server->replica))
+        return true;
+    if (now_us - last->checked_us < LOOK_INTERVAL_US &&
+        meter->intake - last->intake < ALLOWANCE_MINIMUM_BYTES)
+        return false;
+    uint64_t change = large_change(server), index = replica_applied_index(server->replica);
+    if (meter->intake - last->intake > change ||
+        (uint64_t)llabs(meter->growth - last->growth) > change)
+        return true;
+    bool loads = replica_state(server->replica) == REPLICA_RECOVERING ||
+                 replica_is_unloaded(server->replica);
+    if (now_us - last->checked_us < LOOK_INTERVAL_US) return false;
+    last->checked_us = now_us;
+    if (index == last->checked_index && !loads && !server->is_releasing) return false;
+    last->checked_index = index;
+    if (is_under_pressure(server)) return true;
+    uint64_t anonymous = memory_monitor_pages(server->memory_monitor).anonymous;
+    return (uint64_t)llabs((int64_t)(anonymous - last->anonymous_bytes)) > change;
+}
+
+/* --- for the snapshot and the replica --------------------------------------------------------- */
+
+void server_limit_snapshot(const struct server *server) {
+    limit_copies(server, 0);
+}
+
+bool server_snapshot_lacks_memory(const struct server *server) {
+    return server->keeps_too_much || server->ring_bytes > within_free(server, UINT64_MAX, 4);
+}
+
+void server_note_client_growth(void *driver, uint64_t claimed_bytes,
+                               struct client_memory_limit *limit) {
+    struct server *server = driver;
+    process_memory_measure(server);
+    (void)free_deleted_values(server, larger(claimed_bytes, 1));
+    if (return_free_pages(server, claimed_bytes)) process_memory_measure(server);
+    *limit = limit_for_clients(server, 0);
+}
+
+/* The log has promised its room to the entry, and the entry cannot wait. Far from the limit, a
+ * measurement for each megabyte would only slow the apply down. */
+void server_make_room(void *driver, uint64_t bytes) {
+    struct server *server = driver;
+    uint64_t rounded = memory_round_up(larger(bytes, 1)); /* A size class adds up to a quarter. */
+    uint64_t room = difference(memory_usable(server->process_memory), server->footprint);
+    server->last_look.announced_bytes += larger(rounded, GROWTH_WATCH_STEP_BYTES);
+    if (server->last_look.announced_bytes < room / 64) return;
+    process_memory_measure(server);
+    release_memory(server, IN_COMMAND, rounded);
+}
+
+/* The apply waits, because the next command may need the memory that defragmenting gains. A node
+ * that simply has less than the log expects measures only once a millisecond. */
+void server_expect_room(void *driver, int64_t bytes) {
+    struct server *server = driver;
+    struct last_look *last = &server->last_look;
+    int64_t wanted = bytes / 6 * 5 + memory_threshold(server->process_memory, MEMORY_EXHAUSTED) -
+                     2 * (int64_t)BUFFER_MINIMUM_BYTES;
+    if (LIKELY(server->free_memory >= wanted)) return;
+    if (wanted < last->expected_bytes + BUFFER_MINIMUM_BYTES &&
+        clock_us() - last->expected_us < LOOK_INTERVAL_US)
+        return;
+    process_memory_measure(server);
+    (void)free_deleted_values(server, (uint64_t)(wanted < 1 ? 1 : wanted));
+    for (bool goes_on = true;
+         goes_on && server->free_memory + (int64_t)memory_free_pages() < wanted;) {
+        goes_on = move_values(server, larger(spare_of(server) / 8, urgent_waste(server)));
+        process_memory_measure(server);
+    }
+    last->expected_bytes = wanted;
+    last->expected_us = clock_us();
+}

@@ -1,0 +1,49 @@
+"""A queue without consumers fills three nodes with default settings. Then its workers drain it, with no operator."""
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness import build, packages, scope
+from harness.checks import check, expect
+from harness.memory_limits import limited, restart
+from harness.process import Process
+from harness.waits import await_fact
+
+pytestmark = [pytest.mark.libraries, pytest.mark.full]
+
+
+def bullmq(port):
+    packages.install(build.NPM)
+    return [["node", os.path.join(build.NPM, "full_queue.mjs"), role, str(port)] for role in ("add", "work")]
+
+
+def sidekiq(port):
+    if shutil.which("sidekiq") is None:
+        packages.skip("there is no ruby-sidekiq")
+    path, url = os.path.join(packages.CLIENTS, "full_queue.rb"), f"REDIS_URL=redis://127.0.0.1:{port}"
+    return [["env", url, "ruby", path], ["env", url, "sidekiq", "-r", path, "-c", "4"]]
+
+
+def numbers(word, text):
+    return set(re.findall(rf"^{word} (\d+)$", text, re.M))
+
+
+@pytest.mark.parametrize("library", [bullmq, sidekiq])
+@pytest.mark.parametrize("size", [80, pytest.param(256, marks=pytest.mark.long)])
+def test_workers_drain_a_full_queue(library, size):
+    with limited("rlimit", [size] * 3) as members:
+        add, work = library(members.follower().address[1])
+        output = subprocess.run(add, capture_output=True, text=True, check=True).stdout
+        added = numbers("ok", output)
+        check(re.search(r"^error .*OOM .* is full", output, re.M), f"the producer is refused: {output[-300:]}")
+        check(len(added) > 10 * size, f"{len(added)} jobs fit")
+        if size > 100:
+            restart(members)
+        worker = Process(work, os.path.join(scope.directory(), "worker.log"))
+        worker.start()
+        await_fact(lambda: added <= numbers("done", worker.log()), "every acknowledged job is done")
+        expect(numbers("done", worker.log()), added, "the refused job is not")
+        expect(members[0].do("SETRANGE", "k", 1000000, "x"), 1000001, "writes resume")

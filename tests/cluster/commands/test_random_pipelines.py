@@ -307,11 +307,6 @@ def take_invalidations(values):
     return others, keys
 
 
-def put_sharded_messages_last(values):
-    """On the standalone port, they may follow the replies of later commands. They keep their own order."""
-    return sorted(values, key=lambda value: value[0] == ">" and value[1][0][1] == "smessage")
-
-
 # --- running --------------------------------------------------------------------------------------
 
 def encode(lines):
@@ -413,7 +408,6 @@ def first_difference(redis, side, is_protected, lines):
         (wanted, wanted_keys), (got, keys) = take_invalidations(wanted), take_invalidations(got)
         if None not in keys and not wanted_keys <= keys:
             return f"{wanted_keys - keys} is not invalidated"
-        wanted, got = put_sharded_messages_last(wanted), put_sharded_messages_last(got)
     for at, (theirs, ours) in enumerate(itertools.zip_longest(wanted, got)):
         if theirs != ours:
             return f"value {at} is {ours}, not {theirs}"

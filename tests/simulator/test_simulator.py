@@ -71,13 +71,11 @@ def test_finds_injected_bugs(options):
 @pytest.mark.no_sanitizers
 @pytest.mark.starts_first
 def test_finds_a_sample_of_injected_bugs():
-    """The search for all of them does not fit into the time of --long. A bug's listed limit is four times its
-    median, which one search in 16 exceeds by chance."""
+    """The search for all of them does not fit into the time of --long."""
     names = INJECTED_BUG.findall(tools.run(PROGRAM, "--help").stdout)
-    limits = re.findall(r"\.seeds_max = (\d+)", (build.TESTS / "simulator/planted.c").read_text())
-    expect(len(names), len(limits), "the listed bugs")
+    expect(len(names), (build.TESTS / "simulator/planted.c").read_text().count(".seeds_max = "), "the listed bugs")
     for name in seeds.sample(names, INJECTED_BUGS_CPU_SECONDS):
-        simulate("--find-planted", "--once", "--planted", name, "--max-seeds", 4 * int(limits[names.index(name)]))
+        simulate("--find-planted", "--once", "--planted", name)
 
 
 def first_failure():

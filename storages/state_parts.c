@@ -167,13 +167,16 @@ static const struct state_part memory_limit_part = {.name = RDB_AUX_MEMORY_LIMIT
                                                     .load = load_memory_limit};
 
 static void save_intake(const struct storages *storages, struct part_writer *writer) {
-    if (has_raised_level(storages) && storages->meter.intake != 0)
-        buffer_append_u64(&writer->value, storages->meter.intake);
+    const struct meter *meter = &storages->meter;
+    if (!has_raised_level(storages) || (meter->intake == 0 && !meter->has_flushed)) return;
+    buffer_append_u64(&writer->value, meter->intake);
+    buffer_append_byte(&writer->value, (char)meter->has_flushed);
 }
 
 static bool load_intake(struct storages *storages, struct aux_field field) {
-    if (field.value.size != sizeof(uint64_t)) return false;
+    if (field.value.size != sizeof(uint64_t) + 1) return false;
     storages->meter.intake = load_u64(field.value.data);
+    storages->meter.has_flushed = field.value.data[sizeof(uint64_t)] != 0;
     return true;
 }
 

@@ -409,8 +409,11 @@ uint64_t caller_message_bytes(const struct caller *caller) {
 struct engine_room caller_room(struct storages *storages) {
     struct meter *meter = storages_meter(storages);
     if (meter->limit.node == 0) return (struct engine_room){0};
-    return (struct engine_room){MEMBER_MINIMUM_BYTES + meter_unit_room(meter), &meter->limit,
-                                &meter->watch};
+    /* The room leaves a third of the memory for the allocator's rounding, which a heap does not
+     * have. A gate confirms that this memory is free. */
+    uint64_t room = meter_unit_room(meter);
+    if (meter->gate.logged.node != 0) room += room / 8;
+    return (struct engine_room){MEMBER_MINIMUM_BYTES + room, &meter->limit, &meter->watch};
 }
 
 /* A message is in the outbox, which doubles as it grows, and in its subscribers' output. */

@@ -14,7 +14,8 @@ struct meter *storages_meter(struct storages *storages) {
 
 uint64_t meter_digest(const struct meter *meter, uint64_t digest) {
     digest = memory_limit_digest(&meter->limit, digest);
-    if (meter->intake != 0) digest = hash_chain(digest, meter->intake);
+    if (meter->intake != 0 || meter->has_flushed)
+        digest = hash_chain(hash_chain(digest, meter->intake), meter->has_flushed);
     if (meter->growth == 0 && meter->deferred_nodes == 0) return digest;
     return hash_chain(hash_chain(digest, (uint64_t)meter->growth), meter->deferred_nodes);
 }
@@ -137,6 +138,13 @@ static int64_t run_on_keys(struct command_call *call) {
     return (int64_t)(after - before);
 }
 
+/* FLUSHALL and the like free an unknown amount, so the next refusal needs a new measurement. */
+static void note_flush(struct meter *meter) {
+    meter->allowance.refuses = meter->gate.may_refuse = false;
+    meter->has_flushed |= meter->gate.logged.node != 0 && meter->limit.node != 0 &&
+                          meter_member_room(meter) < meter->limit.capacity / 2;
+}
+
 void meter_run_measured(struct command_call *call) {
     const struct command *command = call->command;
     struct storages *storages = call->storages;
@@ -146,8 +154,7 @@ void meter_run_measured(struct command_call *call) {
         return;
     }
     if (UNLIKELY(command->key_flags == NULL)) {
-        /* FLUSHALL and the like free an unknown amount: the next refusal needs a new allowance. */
-        storages->meter.allowance.refuses = storages->meter.gate.may_refuse = false;
+        note_flush(&storages->meter);
         command->run(call);
         return;
     }

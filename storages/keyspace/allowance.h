@@ -49,13 +49,21 @@ static inline uint64_t meter_member_room(const struct meter *meter) {
                                                : 0;
 }
 
+/* The same, if a flush has deleted all data. Use it only together with a gate. */
+static inline uint64_t meter_possible_room(const struct meter *meter) {
+    uint64_t room = meter_member_room(meter), of_empty = meter->limit.capacity / 3 * 2;
+    return UNLIKELY(meter->has_flushed) && of_empty > room ? of_empty : room;
+}
+
 /* What one command, transaction or script may take there. If less is left, it gets a part of the
  * reserve of that process, as far as the gate permits. */
 static inline uint64_t meter_unit_room(const struct meter *meter) {
-    uint64_t room = meter_member_room(meter), least = meter->limit.process_bytes / 64;
+    bool has_gate = meter->gate.logged.node != 0 && meter->is_active;
+    uint64_t room = has_gate ? meter_possible_room(meter) : meter_member_room(meter);
+    uint64_t least = meter->limit.process_bytes / 64;
     if (least < MEMBER_MINIMUM_BYTES) least = MEMBER_MINIMUM_BYTES;
     if (room < least) room = least;
-    if (meter->gate.logged.node == 0 || !meter->is_active) return room;
+    if (!has_gate) return room;
     int64_t left = meter->gate.unit_limit - meter->growth;
     return left < 0 ? 0 : (uint64_t)left < room ? (uint64_t)left : room;
 }

@@ -27,7 +27,7 @@ static int64_t unit_room(const struct meter *meter) {
  * has much less room, a new measurement may find more. */
 static int64_t room_behind_limit(const struct meter *meter) {
     int64_t room = unit_room(meter);
-    return meter->limit.node == 0 ? 0 : (int64_t)meter_member_room(meter) - room - room / 4;
+    return meter->limit.node == 0 ? 0 : (int64_t)meter_possible_room(meter) - room - room / 4;
 }
 
 /* The intake of other nodes' batches must not take all of a retry's room, or a distant node could

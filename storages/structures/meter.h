@@ -34,6 +34,7 @@ struct meter {
                                 (src/replica/consensus/deferral.h) */
     struct memory_limit limit;
     uint64_t intake;
+    bool has_flushed; /* since `limit` was logged, which may therefore be much too low */
     /* Between allowance_begin() and allowance_end(): */
     bool is_active;
     bool has_refused; /* a command was answered by allowance_refuse() */

@@ -287,7 +287,7 @@ bool fullest_member_permits_retry(const struct replica *replica, uint64_t index)
     /* A large command may need memory that the log knows to be free, and a report does not yet. */
     const struct meter *meter = storages_meter(replica->storages);
     bool may_rise = meter->limit.node != 0 && intake_within(fullest->exhausted_bytes) <
-                                                  (int64_t)meter_member_room(meter) / 8 * 7;
+                                                  (int64_t)meter_possible_room(meter) / 8 * 7;
     return may_rise ? replica_fullest_is_confirmed(replica, index)
                     : own_report(replica)->index >= index;
 }

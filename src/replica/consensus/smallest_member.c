@@ -163,7 +163,7 @@ static bool is_outdated(const struct replica *replica, const struct memory_limit
         meter->limit.node != 0 &&
         members_find(raft_members(replica->raft), meter->limit.node) != NULL &&
         memory_of(replica, meter->limit.node).process_bytes == meter->limit.process_bytes;
-    return !is_named_rightly ||
+    return !is_named_rightly || meter->has_flushed ||
            differs(meter->limit.growth - meter->growth, present->growth - meter->growth);
 }
 
@@ -192,5 +192,6 @@ void smallest_member_apply(struct replica *replica, struct bytes body) {
                      (unsigned long long)replica->applied_index);
         return;
     }
+    storages_meter(replica->storages)->has_flushed = false;
     storages_mix_digest(replica->storages, memory_limit_digest(limit, 0));
 }

@@ -18,6 +18,12 @@ enum {
 
 static bool needs_pass(const struct defragmenter *defragmenter, int64_t waste,
                        struct defragmenter_input input) {
+#ifdef __SANITIZE_ADDRESS__
+    /* This build measures no waste, but moves every block so that stale pointers are found. */
+    enum { PASS_INTERVAL_US = 500 * 1000 };
+    if (!defragmenter->is_in_pass && input.now_us - defragmenter->pass_began_us > PASS_INTERVAL_US)
+        return true;
+#endif
     uint64_t growth = (uint64_t)(waste - defragmenter->unmovable_bytes);
     if (input.urgent_from == 0)
         return !defragmenter->is_in_pass && growth > START_BYTES_MIN &&

@@ -4,14 +4,22 @@
 
 #include "base/memory.h"
 
+static bool shuffles(uint32_t span, uint64_t wanted) {
+    return wanted > span / 3;
+}
+
+uint64_t sample_bytes(uint32_t span, uint64_t wanted) {
+    return shuffles(span, wanted) ? (uint64_t)span * sizeof(uint32_t) : span / 8 + 1;
+}
+
 struct sample sample_begin(struct random *random, uint32_t span, uint64_t wanted) {
     struct sample sample = {.random = random, .span = span};
-    if (wanted > span / 3) {
-        sample.order = memory_allocate((size_t)span * sizeof(*sample.order));
+    if (shuffles(span, wanted)) {
+        sample.order = memory_allocate(sample_bytes(span, wanted));
         for (uint32_t i = 0; i < span; i++)
             sample.order[i] = i;
     } else {
-        sample.taken = memory_allocate_zeroed(span / 8 + 1);
+        sample.taken = memory_allocate_zeroed(sample_bytes(span, wanted));
     }
     return sample;
 }

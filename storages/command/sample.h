@@ -15,6 +15,8 @@ struct sample {
 /* Positions are below span; of them the caller wants about `wanted`: this chooses the method, not
  * the result's fairness. Costs O(wanted) time and at most span/8 or 12 * wanted bytes. */
 struct sample sample_begin(struct random *random, uint32_t span, uint64_t wanted);
+/* The memory that it allocates. */
+uint64_t sample_bytes(uint32_t span, uint64_t wanted);
 /* The next one, uniform among those not drawn yet: at most `span` times. */
 uint32_t sample_next(struct sample *sample);
 void sample_end(struct sample *sample);

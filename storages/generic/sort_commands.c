@@ -335,9 +335,9 @@ static bool put_results(const struct sorting *sorting, uint32_t first, uint32_t 
     bool is_read = call->only_reads || call->command->place == COMMAND_READ;
     for (uint64_t i = (uint64_t)first * results; i < (uint64_t)end * results; i++) {
         if (is_read && reply_is_discarded(call->reply)) break;
-        if (queue != NULL &&
-            keyspace_value_logical_size(call->storages, ITEM_QUEUE, queue) > room_bytes)
-            break; /* store_results() refuses it */
+        uint64_t bytes =
+            queue == NULL ? 0 : keyspace_value_logical_size(call->storages, ITEM_QUEUE, queue);
+        if (bytes > room_bytes) break; /* store_results() refuses it */
         uint32_t at = (uint32_t)(i / results);
         if (sorting->descends) at = sorting->count - 1 - at;
         struct bytes element = sorting->elements[at].text, result = element;
@@ -352,7 +352,11 @@ static bool put_results(const struct sorting *sorting, uint32_t first, uint32_t 
                                 ? COST_STEP
                                 : COST_VISIT * 2 + cost_of_new_bytes(is_there ? result.size : 0)))
             return false;
-        if (queue != NULL) allowance_note_element(call, is_there ? result.size : 0);
+        if (queue != NULL &&
+            !allowance_has_room_for_element(call, bytes, is_there ? result.size : 0)) {
+            allowance_refuse(call);
+            return false;
+        }
         if (queue != NULL)
             queue_push(queue, QUEUE_TAIL, is_there ? result : BYTES(""), queue_limit_for(call));
         else if (is_there)

@@ -2,6 +2,7 @@
 #include "storages/json/json_commit.h"
 
 #include "base/memory.h"
+#include "storages/json/json_names.h"
 #include "storages/json/json_parse.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
@@ -153,6 +154,15 @@ static uint64_t held_with_new_text(const struct json_call *json, uint64_t size) 
     return size - json->root.size + (replaces_root ? 0 : json->values.size);
 }
 
+/* An object's index of names is in memory twice while it grows. When that happens differs between
+ * nodes, so there must always be room for it. */
+static bool admit_new_names(struct json_call *json) {
+    uint64_t bytes = (uint64_t)json->edits.most_names * JSON_NAMES_RESIZE_BYTES;
+    return LIKELY(bytes <= ALLOWANCE_MINIMUM_BYTES) ||
+           !command_has_level(json->call, LEVEL_OF_MEMORY_GATE) ||
+           json_require(json, allowance_permits_copy, bytes);
+}
+
 bool json_admit(struct json_call *json, const struct json_effect *effect, uint64_t *size) {
     json_edits_settle(&json->edits, 0);
     if (json->budget.work == 0) return false;
@@ -168,7 +178,7 @@ bool json_admit(struct json_call *json, const struct json_effect *effect, uint64
                             splices * json_cost_of_lookup(json->root.size)))
         return false;
     uint64_t overhead = json->item == NULL ? 0 : json_document_overhead(item_value(json->item));
-    if (!admit_growth(json, totals, overhead)) return false;
+    if (!admit_growth(json, totals, overhead) || !admit_new_names(json)) return false;
     /* The new text, and the pages that are built from it before the old ones are freed. */
     uint64_t scratch = built + (rebuilds ? *size - totals.inserted : 0);
     scratch += held_with_new_text(json, *size);

@@ -41,6 +41,11 @@ void json_edits_add(struct json_edits *edits, struct json_edit edit) {
         buffer_append(&edits->list, &edit, sizeof(edit));
 }
 
+void json_edits_note_new_name(struct json_edits *edits, struct json_value object) {
+    const struct json_node *node = json_node_of(object);
+    if (node != NULL && node->count > edits->most_names) edits->most_names = node->count;
+}
+
 void json_edits_replace(struct json_edits *edits, struct json_value value, struct json_piece text) {
     json_edits_add(edits, (struct json_edit){value.offset, value.size, JSON_NO_CONTAINER, text});
 }

@@ -20,9 +20,10 @@ struct json_edit {
 
 struct json_edits { /* zeroed, except for `budget` */
     struct json_budget *budget;
-    struct bytes given; /* the command's values; borrowed */
-    struct buffer made; /* text that was put together for this plan */
-    struct buffer list; /* of struct json_edit */
+    struct bytes given;  /* the command's values; borrowed */
+    struct buffer made;  /* text that was put together for this plan */
+    struct buffer list;  /* of struct json_edit */
+    uint32_t most_names; /* of a large object that gets new members */
 };
 
 void json_edits_clear(struct json_edits *edits);
@@ -35,6 +36,9 @@ static inline size_t json_edits_count(const struct json_edits *edits) {
 
 void json_edits_add(struct json_edits *edits, struct json_edit edit);
 void json_edits_replace(struct json_edits *edits, struct json_value value, struct json_piece text);
+
+/* Call for each object that gets a new member. */
+void json_edits_note_new_name(struct json_edits *edits, struct json_value object);
 
 /* To make a piece, begin it, write its text, and end it. */
 struct json_piece json_edits_begin(const struct json_edits *edits);

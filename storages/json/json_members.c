@@ -127,6 +127,8 @@ void json_plan_member_changes(struct json_edits *edits, struct json_value object
         json_edits_settle(edits, first_inner);
     }
     if (budget->work > 0) {
+        for (uint32_t i = 0; i < count; i++)
+            if (changes[i].added.size > 0) json_edits_note_new_name(edits, object);
         play_changes(&row, changes, count);
         plan_row(&row);
     }

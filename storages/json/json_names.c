@@ -82,18 +82,36 @@ static void place(struct json_names *names, struct json_name name) {
     names->slots[at] = name;
 }
 
-static void resize(struct json_names *names) {
+static uint32_t capacity_for(uint32_t count) {
+    return count + count / 4 * 3 + 8;
+}
+
+static void grow(struct json_names *names) {
     struct json_name *old = names->slots;
     uint32_t old_capacity = names->capacity;
-    names->capacity = names->count + names->count / 4 * 3 + 8;
+    names->capacity = capacity_for(names->count);
     names->slots = memory_allocate_zeroed(names->capacity * sizeof(*names->slots));
     for (uint32_t i = 0; i < old_capacity; i++)
         if (old[i].page_id != 0) place(names, old[i]);
     memory_release(old);
 }
 
+/* In place, because a full node must be able to delete. The names wait at the end of the table. */
+static void shrink(struct json_names *names) {
+    struct json_name *slots = names->slots;
+    uint32_t old_capacity = names->capacity, first = old_capacity;
+    for (uint32_t i = old_capacity; i-- > 0;)
+        if (slots[i].page_id != 0) slots[--first] = slots[i];
+    names->capacity = capacity_for(names->count);
+    CHECK(names->capacity <= first);
+    memset(slots, 0, names->capacity * sizeof(*slots));
+    for (uint32_t i = first; i < old_capacity; i++)
+        place(names, slots[i]);
+    names->slots = memory_resize(slots, names->capacity * sizeof(*slots));
+}
+
 void json_names_add(struct json_names *names, struct json_name name) {
-    if (++names->count >= names->capacity - names->capacity / 8) resize(names);
+    if (++names->count >= names->capacity - names->capacity / 8) grow(names);
     place(names, name);
 }
 
@@ -111,7 +129,7 @@ void json_names_remove(struct json_names *names, struct json_name name) {
         hole = at;
     }
     slots[hole].page_id = 0;
-    if (--names->count + 8 < names->capacity / 8) resize(names);
+    if (--names->count + 8 < names->capacity / 8) shrink(names);
 }
 
 const struct json_page *json_names_next(const struct json_names *names, uint32_t hash,

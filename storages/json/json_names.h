@@ -8,6 +8,9 @@
 #include "base/defragment_step.h"
 
 struct json_names;
+
+/* Adding a name may allocate so many bytes for each name before it frees the old table. */
+enum { JSON_NAMES_RESIZE_BYTES = 14 };
 struct json_page;
 
 /* With room for `count` names. */

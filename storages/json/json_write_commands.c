@@ -42,6 +42,7 @@ static bool plan_new_member(struct json_call *json, struct json_given value) {
     json_edits_write_piece(edits, value.text);
     text = json_edits_end(edits, text);
     uint32_t closer = json_end_of(object) - 1;
+    json_edits_note_new_name(edits, object);
     json_edits_add(edits, (struct json_edit){closer, 0, object.offset, text});
     /* The touched value is the new one, which will end `text.size` bytes after this offset. */
     json_touch(json, (struct json_value){.offset = closer});

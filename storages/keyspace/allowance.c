@@ -205,6 +205,11 @@ bool allowance_require_scratch(struct command_call *call, uint64_t bytes) {
     return true;
 }
 
+bool allowance_require_temporary(struct command_call *call, uint64_t bytes) {
+    return LIKELY(bytes <= ALLOWANCE_MINIMUM_BYTES) ||
+           !command_has_level(call, LEVEL_OF_MEMORY_GATE) || allowance_require_scratch(call, bytes);
+}
+
 bool allowance_accept(struct command_call *call, uint64_t bytes) {
     uint64_t room = allowance_room(call);
     if (LIKELY(room == UINT64_MAX)) return true;
@@ -222,9 +227,12 @@ bool allowance_require(struct command_call *call, uint64_t bytes) {
     return true;
 }
 
-void allowance_note_element(struct command_call *call, size_t size) {
+bool allowance_has_room_for_element(struct command_call *call, uint64_t result_bytes, size_t size) {
     enum { OVERHEAD_BYTES = 64 };
-    growth_watch_note(&call->storages->meter.watch, size + OVERHEAD_BYTES);
+    if (result_bytes + size > allowance_room(call) && command_has_level(call, LEVEL_OF_MEMORY_GATE))
+        return false;
+    growth_watch_expect(&call->storages->meter.watch, size + OVERHEAD_BYTES);
+    return true;
 }
 
 void allowance_refuse(struct command_call *call) {

@@ -136,12 +136,16 @@ uint64_t allowance_scratch_room(const struct command_call *call);
 bool allowance_require(struct command_call *call, uint64_t bytes) MUST_USE;
 /* The same without telling the driver (growth_watch.h): for a result that is built already. */
 bool allowance_accept(struct command_call *call, uint64_t bytes) MUST_USE;
-/* Call for each element of such a result. */
-void allowance_note_element(struct command_call *call, size_t size);
+/* Call before each element of such a result, with the logical size so far. After false, stop and
+ * call allowance_refuse(). */
+bool allowance_has_room_for_element(struct command_call *call, uint64_t result_bytes,
+                                    size_t size) MUST_USE;
 /* Like allowance_require(), for memory that the command releases before it ends. Only the smallest
  * member's memory limits that. */
 bool allowance_require_scratch(struct command_call *call, uint64_t bytes) MUST_USE;
-/* The same for a copy that may not be needed. */
+/* The same where older versions had no limit: it refuses only from LEVEL_OF_MEMORY_GATE on. */
+bool allowance_require_temporary(struct command_call *call, uint64_t bytes) MUST_USE;
+/* Like allowance_require_scratch(), for a copy that may not be needed. */
 bool allowance_permits_copy(struct command_call *call, uint64_t bytes) MUST_USE;
 /* For a string that grows. It may be moved, and is then in memory twice. */
 static inline MUST_USE bool allowance_require_string(struct command_call *call, uint64_t old_size,

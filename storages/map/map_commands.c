@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "storages/command/sample.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/prefetch.h"
 #include "storages/keyspace/scan.h"
@@ -346,6 +347,7 @@ static void reply_repeated_picks(struct picks *picks, const struct map *map, str
 
 static void reply_distinct_picks(const struct picks *picks, const struct map *map,
                                  struct random *random, uint64_t count) {
+    if (!allowance_require_temporary(picks->call, sample_bytes(map_span(map), count))) return;
     size_t mark = reply_deferred_open(picks->reply);
     if (!picks->skips_due) reply_picks_header(picks, count);
     struct sample sample = sample_begin(random, map_span(map), count);

@@ -1,5 +1,6 @@
 /* queue_pops.c: the commands that take items from queues, and those that wait for them. */
 #include "base/hash.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -187,6 +188,7 @@ static void move(struct command_call *call, enum queue_end from, enum queue_end 
     struct bytes item;
     bool found = queue_peek(source.queue, from, &item);
     CHECK(found);
+    if (!allowance_require_temporary(call, item.size)) return;
     reply_bulk(call->reply, item);
     uint64_t hash = hash_bytes(item, 0);
     if (source.queue == target.queue) {

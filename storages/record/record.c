@@ -544,6 +544,7 @@ static void run_lcs(struct command_call *call) {
     }
     size_t cells = texts[0].size * texts[1].size;
     if (!work_try(call, COST_KEY + cells * COST_STEP + texts[0].size + texts[1].size)) return;
+    if (!allowance_require_temporary(call, cells / 8)) return;
     struct lcs lcs = {texts[0], texts[1], memory_allocate_zeroed(cells / 8 + 1)};
     lcs_fill(&lcs);
     reply_lcs(call->reply, &lcs, &request);

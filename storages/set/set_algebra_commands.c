@@ -42,6 +42,7 @@ struct outcome {
     int64_t integers_max;
     uint64_t count, limit; /* limit 0: none */
     uint64_t room;         /* the set stops growing once its logical size exceeds this */
+    bool is_too_large;     /* or would with a member that was left out */
 };
 
 /* False when no more members are wanted. */
@@ -50,9 +51,13 @@ static bool outcome_take(struct command_call *call, struct outcome *outcome, str
         !work_try(call, cost_of_set_change(outcome->set) + cost_of_new_bytes(member.size)))
         return false;
     if (outcome->reply != NULL) reply_bulk(outcome->reply, member);
-    if (outcome->set != NULL && set_class.logical_size(outcome->set) > outcome->room) return false;
-    if (outcome->set != NULL) allowance_note_element(call, member.size);
-    if (outcome->set != NULL && !set_add(outcome->set, member, outcome->integers_max)) return true;
+    if (outcome->set != NULL) {
+        uint64_t bytes = set_class.logical_size(outcome->set);
+        outcome->is_too_large = outcome->is_too_large || bytes > outcome->room ||
+                                !allowance_has_room_for_element(call, bytes, member.size);
+        if (outcome->is_too_large) return false;
+        if (!set_add(outcome->set, member, outcome->integers_max)) return true;
+    }
     outcome->count++;
     return outcome->count != outcome->limit;
 }
@@ -66,7 +71,10 @@ static struct outcome outcome_set(struct command_call *call) {
 
 /* False after an error reply; the incomplete set is destroyed then. */
 static bool outcome_fits(struct command_call *call, struct outcome *outcome) {
-    if (allowance_accept(call, set_class.logical_size(outcome->set))) return true;
+    if (outcome->is_too_large)
+        allowance_refuse(call);
+    else if (allowance_accept(call, set_class.logical_size(outcome->set)))
+        return true;
     set_destroy(outcome->set);
     return false;
 }

@@ -296,6 +296,7 @@ static void reply_repeated_picks(struct command_call *call, const struct set *se
 static void reply_distinct_picks(struct command_call *call, const struct set *set,
                                  struct random *random, uint64_t count) {
     struct reply *reply = call->reply;
+    if (!allowance_require_temporary(call, sample_bytes(set_span(set), count))) return;
     work_add(call->storages, cost_of_bytes(set_span(set) / 8));
     reply_array(reply, count);
     struct sample sample = sample_begin(random, set_span(set), count);

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "base/sort.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
@@ -47,6 +48,7 @@ struct search {
 
     struct found *found;
     uint32_t count, room;
+    bool is_refused; /* for lack of memory; the error is in the reply */
 };
 
 static bool refuse(const struct search *search, const char *text) {
@@ -286,6 +288,9 @@ static void take(struct search *search, const struct sorted_set_entry *entry) {
     }
     if (search->count == search->room) {
         search->room = search->room == 0 ? 16 : 2 * search->room;
+        uint64_t bytes = (uint64_t)(search->count + search->room) * sizeof(found);
+        search->is_refused = !allowance_require_temporary(search->call, bytes);
+        if (search->is_refused) return;
         search->found = memory_resize(search->found, search->room * sizeof(*search->found));
     }
     search->found[search->count++] = found;
@@ -298,7 +303,7 @@ static void look_through(struct search *search, struct geo_range range) {
     struct sorted_set_walk walk = sorted_set_walk(set, sorted_set_count_before(set, &bound), false);
     struct sorted_set_entry entry;
     uint64_t enough = search->takes_any ? (uint64_t)search->limit : UINT64_MAX;
-    while (search->count < enough && sorted_set_walk_next(&walk, &entry) &&
+    while (!search->is_refused && search->count < enough && sorted_set_walk_next(&walk, &entry) &&
            entry.score < (double)range.behind)
         take(search, &entry);
 }
@@ -334,6 +339,7 @@ static void look(struct search *search) {
     uint32_t cells = cover(search, ranges);
     for (uint32_t i = 0; i < cells; i++)
         look_through(search, ranges[i]);
+    if (search->is_refused) return;
     /* Of some that are wanted the nearest count. */
     if (search->limit > 0 && search->order == AS_FOUND && !search->takes_any)
         search->order = ASCENDING;
@@ -362,12 +368,11 @@ static void reply_found(const struct search *search) {
 
 static void store_found(const struct search *search) {
     struct command_call *call = search->call;
-    struct sorted_set *result = sorted_set_create_for(call);
-    struct sorted_set_limits limits = sorted_set_limits_for(call);
+    struct sorted_set_result result = sorted_set_result_for(call);
     for (uint32_t i = 0; i < search->count; i++) {
         const struct found *found = &search->found[i];
         double score = search->stores_distances ? found->distance / search->unit : found->score;
-        if (!sorted_set_build(call, result, member_of(found), score, &limits)) break;
+        if (!sorted_set_build(call, &result, member_of(found), score)) break;
     }
     sorted_set_store(call, call->args[search->store_at], result,
                      search->form == STORES ? "geosearchstore" : "georadiusstore", true);
@@ -388,10 +393,7 @@ static void search(struct command_call *call, enum form form, bool may_store) {
     if (!sorted_set_open(call, source, &search.source)) return;
     if (read_arguments(&search)) {
         if (search.source.set != NULL) look(&search);
-        if (search.store_at > 0)
-            store_found(&search);
-        else
-            reply_found(&search);
+        if (!search.is_refused) (search.store_at > 0 ? store_found : reply_found)(&search);
     }
     memory_release(search.polygon.vertices);
     memory_release(search.found);

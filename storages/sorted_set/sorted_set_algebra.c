@@ -202,24 +202,24 @@ static double aggregate_scores(enum aggregate aggregate, double a, double b) {
     return b > a ? b : a;
 }
 
-static bool is_too_large(const struct algebra *algebra, const struct sorted_set *result) {
-    return result != NULL && sorted_set_class.logical_size(result) > algebra->room;
+static bool is_too_large(const struct algebra *algebra, const struct sorted_set_result *result) {
+    return result != NULL &&
+           (result->is_too_large || sorted_set_class.logical_size(result->set) > algebra->room);
 }
 
-static void unite(const struct algebra *algebra, struct sorted_set *result,
-                  const struct sorted_set_limits *limits) {
+static void unite(const struct algebra *algebra, struct sorted_set_result *result) {
     for (uint32_t i = 0; i < algebra->count; i++) {
         const struct source *source = &algebra->sources[i];
         struct source_walk walk = source_walk(source);
         struct sorted_set_entry entry;
         while (!is_too_large(algebra, result) && source_walk_next(algebra->call, &walk, &entry)) {
             double score = zero_if_not_a_number(weigh(algebra, source, entry.score)), present;
-            if (i > 0 && sorted_set_find(result, entry.member, &present)) {
+            if (i > 0 && sorted_set_find(result->set, entry.member, &present)) {
                 score = aggregate_scores(algebra->aggregate, present, score);
                 /* Putting a 0 where a -0 is changes nothing, but here the sum counts. */
-                if (present == 0 && score == 0) sorted_set_remove(result, entry.member, false);
+                if (present == 0 && score == 0) sorted_set_remove(result->set, entry.member, false);
             }
-            sorted_set_build(algebra->call, result, entry.member, score, limits);
+            sorted_set_build(algebra->call, result, entry.member, score);
         }
     }
 }
@@ -236,8 +236,7 @@ static bool is_in_all(const struct algebra *algebra, struct bytes member, double
 }
 
 /* `result` may be NULL: then members are only counted, up to the limit. */
-static int64_t intersect(const struct algebra *algebra, struct sorted_set *result,
-                         const struct sorted_set_limits *limits) {
+static int64_t intersect(const struct algebra *algebra, struct sorted_set_result *result) {
     const struct source *first = &algebra->sources[0];
     struct source_walk walk = source_walk(first);
     struct sorted_set_entry entry;
@@ -246,14 +245,13 @@ static int64_t intersect(const struct algebra *algebra, struct sorted_set *resul
         double score = zero_if_not_a_number(weigh(algebra, first, entry.score));
         if (!is_in_all(algebra, entry.member, &score)) continue;
         count += 1;
-        if (result != NULL) sorted_set_build(algebra->call, result, entry.member, score, limits);
+        if (result != NULL) sorted_set_build(algebra->call, result, entry.member, score);
         if (count == algebra->limit) break;
     }
     return count;
 }
 
-static void subtract(const struct algebra *algebra, struct sorted_set *result,
-                     const struct sorted_set_limits *limits) {
+static void subtract(const struct algebra *algebra, struct sorted_set_result *result) {
     struct source_walk walk = source_walk(&algebra->sources[0]);
     struct sorted_set_entry entry;
     while (!is_too_large(algebra, result) && source_walk_next(algebra->call, &walk, &entry)) {
@@ -261,8 +259,7 @@ static void subtract(const struct algebra *algebra, struct sorted_set *result,
         double score;
         for (uint32_t i = 1; i < algebra->count && !is_in_another; i++)
             is_in_another = source_find(algebra->call, &algebra->sources[i], entry.member, &score);
-        if (!is_in_another)
-            sorted_set_build(algebra->call, result, entry.member, entry.score, limits);
+        if (!is_in_another) sorted_set_build(algebra->call, result, entry.member, entry.score);
     }
 }
 
@@ -288,32 +285,33 @@ static struct packed *pack_members(const struct sorted_set *set,
 
 /* A union finds and moves members of its result, which takes quadratic time in a packed list. So
  * the result is built as a table and packed afterwards. */
-static struct sorted_set *unite_then_pack(const struct algebra *algebra) {
+static struct sorted_set_result unite_then_pack(const struct algebra *algebra) {
     struct command_call *call = algebra->call;
     struct sorted_set_limits limits = sorted_set_limits_for(call);
-    struct sorted_set *result = sorted_set_create_for(call);
-    unite(algebra, result, &(struct sorted_set_limits){0, 0});
+    struct sorted_set_result result = {.set = sorted_set_create_for(call)};
+    unite(algebra, &result);
     /* An incomplete result must stay too large, so that storing it fails. */
-    struct packed *packed = is_too_large(algebra, result) ? NULL : pack_members(result, &limits);
+    struct packed *packed =
+        is_too_large(algebra, &result) ? NULL : pack_members(result.set, &limits);
     if (packed == NULL) return result;
-    work_add(call->storages, (uint64_t)sorted_set_size(result) * COST_INSERT);
-    sorted_set_destroy(result);
-    return sorted_set_of_packed(packed, storages_hash_seed(call->storages));
+    work_add(call->storages, (uint64_t)sorted_set_size(result.set) * COST_INSERT);
+    sorted_set_destroy(result.set);
+    result.set = sorted_set_of_packed(packed, storages_hash_seed(call->storages));
+    return result;
 }
 
-static struct sorted_set *compute(struct command_call *call, const struct algebra *algebra) {
+static struct sorted_set_result compute(struct command_call *call, const struct algebra *algebra) {
     if (algebra->operation == UNION && algebra->stores && command_has_level(call, LEVEL_OF_REDIS_8))
         return unite_then_pack(algebra);
     /* What is not stored is never packed: that would lose the sign of a -0, which Redis shows. */
-    struct sorted_set_limits limits = {0, 0};
-    if (algebra->stores) limits = sorted_set_limits_for(call);
-    struct sorted_set *result = sorted_set_create_for(call);
+    struct sorted_set_result result = sorted_set_result_for(call);
+    if (!algebra->stores) result.limits = (struct sorted_set_limits){0, 0};
     if (algebra->operation == UNION)
-        unite(algebra, result, &limits);
+        unite(algebra, &result);
     else if (algebra->operation == INTERSECTION)
-        intersect(algebra, result, &limits);
+        intersect(algebra, &result);
     else
-        subtract(algebra, result, &limits);
+        subtract(algebra, &result);
     return result;
 }
 
@@ -330,7 +328,7 @@ static void reply_result(struct command_call *call, const struct sorted_set *res
 
 static void store(struct command_call *call, struct algebra *algebra) {
     bool emits_result = algebra->aggregate == AGGREGATE_COUNT;
-    struct sorted_set *result = compute(call, algebra);
+    struct sorted_set_result result = compute(call, algebra);
     if (sorted_set_store(call, call->args[1], result, call->command->name, emits_result) &&
         !emits_result)
         score_effect(call, (struct score_arguments){3 + algebra->count, call->count, 1});
@@ -343,14 +341,14 @@ static void run_algebra(struct command_call *call, struct algebra algebra) {
         if (algebra.operation != DIFFERENCE)
             qsort(algebra.sources, algebra.count, sizeof(*algebra.sources), compare_sources);
         if (algebra.only_counts) {
-            reply_integer(call->reply, intersect(&algebra, NULL, NULL));
+            reply_integer(call->reply, intersect(&algebra, NULL));
         } else if (algebra.stores) {
             store(call, &algebra);
         } else {
-            struct sorted_set *result = compute(call, &algebra);
-            if (allowance_accept(call, sorted_set_class.logical_size(result)))
-                reply_result(call, result, algebra.with_scores);
-            sorted_set_destroy(result);
+            struct sorted_set_result result = compute(call, &algebra);
+            if (sorted_set_result_fits(call, &result))
+                reply_result(call, result.set, algebra.with_scores);
+            sorted_set_destroy(result.set);
         }
     }
     memory_release(algebra.sources);

@@ -91,9 +91,21 @@ void sorted_set_report(struct command_call *call, struct feeds *feeds, struct by
     feeds_add_element(feeds, element);
 }
 
-bool sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
+struct sorted_set_result sorted_set_result_for(struct command_call *call) {
+    return (struct sorted_set_result){sorted_set_create_for(call), sorted_set_limits_for(call)};
+}
+
+bool sorted_set_result_fits(struct command_call *call, const struct sorted_set_result *result) {
+    if (!result->is_too_large)
+        return allowance_accept(call, sorted_set_class.logical_size(result->set));
+    allowance_refuse(call);
+    return false;
+}
+
+bool sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set_result built,
                       const char *event, bool emits_result) {
-    if (work_is_refused(call) || !allowance_accept(call, sorted_set_class.logical_size(result))) {
+    struct sorted_set *result = built.set;
+    if (work_is_refused(call) || !sorted_set_result_fits(call, &built)) {
         sorted_set_destroy(result);
         return false;
     }
@@ -124,12 +136,16 @@ void sorted_set_reply_score(struct command_call *call, double score) {
     compatibility_reply_double(call, score);
 }
 
-bool sorted_set_build(struct command_call *call, struct sorted_set *result, struct bytes member,
-                      double score, const struct sorted_set_limits *limits) {
-    if (!work_try(call, cost_of_sorted_set_change(result) + cost_of_new_bytes(member.size)))
+bool sorted_set_build(struct command_call *call, struct sorted_set_result *result,
+                      struct bytes member, double score) {
+    if (!work_try(call, cost_of_sorted_set_change(result->set) + cost_of_new_bytes(member.size)))
         return false;
-    allowance_note_element(call, member.size);
-    sorted_set_put(result, member, &score, 0, limits);
+    uint64_t bytes = sorted_set_class.logical_size(result->set);
+    if (!allowance_has_room_for_element(call, bytes, member.size)) {
+        result->is_too_large = true;
+        return false;
+    }
+    sorted_set_put(result->set, member, &score, 0, &result->limits);
     return true;
 }
 
@@ -416,6 +432,7 @@ static void reply_random(struct command_call *call, const struct sorted_set *set
         return;
     }
     uint64_t wanted = count < 0 ? 0 - (uint64_t)count : (uint64_t)count;
+    if (count > 0 && !allowance_require_temporary(call, sample_bytes(size, wanted))) return;
     struct random random = command_random(call);
     sorted_set_reply_header(call, wanted, with_scores);
     if (count < 0) {

@@ -25,10 +25,21 @@ void sorted_set_run_zadd(struct command_call *call);
 void sorted_set_end_removal(struct command_call *call, const struct opened_sorted_set *opened,
                             const char *event, uint64_t detail);
 
+/* A sorted set that a command builds, and has not stored yet. */
+struct sorted_set_result {
+    struct sorted_set *set;
+    struct sorted_set_limits limits;
+    bool is_too_large; /* a member was left out for lack of memory */
+};
+
+struct sorted_set_result sorted_set_result_for(struct command_call *call);
+/* False after an -OOM reply. */
+bool sorted_set_result_fits(struct command_call *call, const struct sorted_set_result *result);
+
 /* Puts a result, which passes to the keyspace, under the key and replies with its size; an empty
  * one deletes the key instead. `emits_result`: a replica cannot be relied on to compute the same.
  * Returns whether the keyspace has changed. */
-bool sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
+bool sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set_result built,
                       const char *event, bool emits_result);
 
 /* Reports a member to the change feeds. A score is NULL where there is none. */
@@ -49,10 +60,10 @@ void sorted_set_reply_entry(struct command_call *call, const struct sorted_set_e
 void sorted_set_reply_score(struct command_call *call, double score);
 void sorted_set_remove_span(struct command_call *call, struct sorted_set *set, uint32_t rank,
                             uint32_t count);
-/* Puts a member into a result that is not stored yet. False if the command is refused; then
+/* Puts a member into a result. False if the command is refused; then
  * sorted_set_store() only destroys the result. */
-bool sorted_set_build(struct command_call *call, struct sorted_set *result, struct bytes member,
-                      double score, const struct sorted_set_limits *limits);
+bool sorted_set_build(struct command_call *call, struct sorted_set_result *result,
+                      struct bytes member, double score);
 
 extern const struct command_family sorted_set_range_family;
 extern const struct command_family sorted_set_algebra_family;

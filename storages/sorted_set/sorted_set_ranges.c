@@ -213,14 +213,13 @@ static void reply_span(struct command_call *call, const struct sorted_set *set,
 
 static void store_span(struct command_call *call, const struct opened_sorted_set *source,
                        const struct range_request *request) {
-    struct sorted_set *result = sorted_set_create_for(call);
-    struct sorted_set_limits limits = sorted_set_limits_for(call);
+    struct sorted_set_result result = sorted_set_result_for(call);
     if (source->item != NULL) {
         struct span span = requested_span(call, source->set, request);
         struct sorted_set_walk walk = walk_span(source->set, span, request->range.reverse);
         struct sorted_set_entry entry;
         for (; span.count > 0 && sorted_set_walk_next(&walk, &entry); span.count--)
-            if (!sorted_set_build(call, result, entry.member, entry.score, &limits)) break;
+            if (!sorted_set_build(call, &result, entry.member, entry.score)) break;
     }
     /* A range of names is unspecified if the scores differ. */
     bool emits_result = request->range.by == BY_MEMBER;

@@ -1,6 +1,7 @@
 /* stream_claims.c: see stream_claims.h. */
 #include "storages/stream/stream_claims.h"
 
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/delivery_index.h"
 #include "storages/stream/stream_commands.h"
@@ -89,9 +90,26 @@ void claim_search_clear(struct claim_search *search) {
     id_tree_clear(&search->searched);
 }
 
+/* Only some nodes may have the index already, so all require room for it. */
+bool stream_admit_claims(struct command_call *call, const struct stream_group *group) {
+    enum { INDEX_BYTES_PER_ENTRY = 64 };
+    uint64_t bytes = group->pending.size * INDEX_BYTES_PER_ENTRY;
+    if (call->serves != NULL || !command_has_level(call, LEVEL_OF_MEMORY_GATE)) return true;
+    return (group->deliveries == NULL ? allowance_require_scratch : allowance_permits_copy)(call,
+                                                                                            bytes);
+}
+
+/* The buffer of the entries that were found doubles. */
+static void limit_count(const struct command_call *call, struct claim_search *search) {
+    uint64_t most = 1 + allowance_scratch_room(call) / (4 * sizeof(struct stream_entry));
+    if (most < search->count_max && command_has_level(call, LEVEL_OF_MEMORY_GATE))
+        search->count_max = most;
+}
+
 void stream_find_claims(struct command_call *call, const struct stream *stream,
                         struct stream_group *group, struct claim_search *search) {
     search->found.size = 0;
+    limit_count(call, search);
     struct stream_id address = {.ms = (uintptr_t)group};
     if (id_tree_find(&search->searched, address) != NULL) return;
     (void)id_tree_add(&search->searched, address);

@@ -21,8 +21,12 @@ static inline struct claim_search claim_search_begin(void) {
 }
 void claim_search_clear(struct claim_search *search);
 
+/* Call before a command changes anything. False after an -OOM reply. */
+bool stream_admit_claims(struct command_call *call, const struct stream_group *group) MUST_USE;
+
 /* Replaces the contents of search->found: first NACKed entries in the order of XNACK, then the
  * others by delivery time and ID. Entries that were deleted from the stream are skipped.
+ * It finds fewer than count_max if there is little memory.
  * Finds nothing in a group that it has searched before: a blocked client cannot be refused, so
  * naming a stream many times must not multiply the work. */
 void stream_find_claims(struct command_call *call, const struct stream *stream,

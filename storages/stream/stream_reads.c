@@ -198,7 +198,8 @@ static bool open_source(struct command_call *call, const struct reading *reading
     source->stream = stream_open(call, at, &wrong_type);
     if (wrong_type) return false;
     if (reading->by_group && !open_group(call, reading, source)) return false;
-    return parse_after(call, at + reading->streams, reading, source);
+    return parse_after(call, at + reading->streams, reading, source) &&
+           (!reading->claims || !source->is_news || stream_admit_claims(call, source->group));
 }
 
 /* Puts the walk on the first entry to reply with; false if there is none. */

@@ -43,9 +43,8 @@ static inline void add_record(struct batch_unit *unit, struct demands *demands,
     if (limit < gate->limit) gate->limit = limit;
     gate->charge += intake_charge_of(record->size, record->count);
     gate->has_script |= (command->flags & COMMAND_SCRIPTED) != 0;
-    gate->may_be_large |=
-        gate->has_script || gate->charge > ALLOWANCE_MINIMUM_BYTES ||
-        (command->growth != GROWTH_BY_ARGUMENTS && command->growth != GROWTH_MOVES);
+    gate->may_be_large |= gate->has_script || gate->charge > ALLOWANCE_MINIMUM_BYTES ||
+                          command->growth != GROWTH_BY_ARGUMENTS;
 }
 
 enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) {

@@ -175,6 +175,23 @@ def test_pending_entries(kind, size):
 
 
 @pytest.mark.full
+def test_copies_of_large_values():
+    """Their arguments are small. tests/unit/storages/test_pieces.c has the other such commands."""
+    with limited("rlimit", [192]) as members:
+        client = Connection(members[0])
+        expect(client.do("RPUSH", "jobs", b"v" * 36 * MB), 1, "a large job")
+        script = "for i = 1, 1000 do redis.call('ZADD', 'scores', i, ARGV[1] .. i .. ARGV[2]) end return 1"
+        expect(pipeline(client, [["EVAL", script, 0, f"{n}:", "v" * 1000] for n in range(60)]), [1] * 60, "a large set")
+        fill_queue(client)
+        expect(client.ask("LTRIM queue 2000 -1"), "+OK", "a little room is made")
+        for line in ("LMOVE jobs active LEFT LEFT", "SORT jobs ALPHA STORE copy", "ZRANGESTORE copy scores 0 -1"):
+            check(is_refusal(client.ask(line)), f"{line} is refused")
+        expect(pipeline(client, [["DEL", "queue", "scores"], ["SORT", "jobs", "ALPHA", "STORE", "copy"]]), [2, 1],
+               "with room it runs")
+        restart(members)
+
+
+@pytest.mark.full
 def test_witness():
     with limited("rlimit", [1024, 1024, 64], witnesses=1) as members:
         witness = Connection(members[2]).info("raft_node_id")

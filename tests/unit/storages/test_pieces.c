@@ -1,5 +1,7 @@
 /* test_pieces.c: saving and loading need fixed memory beyond the data, whatever its shape.
  *
+ * A command stays within its room.
+ *
  * The linker routes malloc through this file, which counts blocks as jemalloc rounds them. A block
  * that grows into another size class counts twice while it moves. */
 #include <criterion/criterion.h>
@@ -9,6 +11,7 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "storages/generic/enabled_modules.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/rdb_encoder.h"
@@ -92,10 +95,13 @@ static struct bytes expand(struct bytes word) {
     return bytes_of(noise + word.data[1] - '0', size);
 }
 
+static struct buffer replies;
+static bool may_be_refused;
+static size_t argument_bytes; /* of all commands so far */
+
 /* Runs the commands, which are separated by ";". Each "#" is the number, and "%" a scrambled one.
  */
 static void run(const char *lines, unsigned number) {
-    static struct buffer out;
     char text[4000], *put = text;
     for (const char *at = lines; *at != '\0'; at++)
         if (*at == '#' || *at == '%')
@@ -108,17 +114,21 @@ static void run(const char *lines, unsigned number) {
         uint32_t count = 0;
         for (char *line = strsep(&rest, ";"); line != NULL;)
             args[count++] = expand(bytes_of_text(strsep(&line, " ")));
-        out.size = 0;
-        storages_run(&(struct command_call){.command = command_lookup(registry, args, count),
-                                            .storages = storages,
-                                            .args = args,
-                                            .count = count,
-                                            .now_ms = 1000,
-                                            .present_ms = 1000,
-                                            .origin = 1,
-                                            .client = 1,
-                                            .reply = &(struct reply){.out = &out, .protocol = 2}});
-        if (out.data[0] == '-') cr_assert_fail("%s: %.*s", lines, (int)out.size, out.data);
+        for (uint32_t i = 0; i < count; i++)
+            argument_bytes += memory_round_up(args[i].size + 1);
+        replies.size = 0;
+        storages_run(
+            &(struct command_call){.command = command_lookup(registry, args, count),
+                                   .storages = storages,
+                                   .args = args,
+                                   .count = count,
+                                   .now_ms = 1000,
+                                   .present_ms = 1000,
+                                   .origin = 1,
+                                   .client = 1,
+                                   .reply = &(struct reply){.out = &replies, .protocol = 2}});
+        if (replies.data[0] == '-' && !(may_be_refused && memcmp(replies.data, "-OOM", 4) == 0))
+            cr_assert_fail("%s: %.*s", lines, (int)replies.size, replies.data);
         (void)storages_free_some(storages, UINT64_MAX);
     }
 }
@@ -362,4 +372,125 @@ Test(pieces, other_state) {
     };
     for (size_t i = 0; i < COUNT_OF(shapes); i++)
         check_shape(&shapes[i]);
+}
+
+/* --- commands on large values ----------------------------------------------------------------- */
+
+static size_t announced; /* bytes */
+
+static void note_announcement(void *driver, uint64_t bytes) {
+    (void)driver;
+    announced += bytes > GROWTH_WATCH_STEP_BYTES ? bytes : GROWTH_WATCH_STEP_BYTES;
+}
+
+/* The apply admits and announces the arguments before a command starts, and a reply claims its own
+ * memory. Beyond that, a command stays within its room, and announces what it allocates. */
+static void check_command(const struct shape *shape, const char *line, int64_t room) {
+    struct meter *meter = storages_meter(storages);
+    meter->limit = (struct memory_limit){1, 1000 * MB, 900 * MB, meter->growth + 900 * MB};
+    meter->watch.make_room = note_announcement;
+    meter->gate = (struct gate_progress){.logged.node = 1, .unit_limit = meter->growth + room};
+    allowance_begin(storages, &(struct allowance){ALLOWANCE_BYTES_MAX});
+    may_be_refused = room < MB;
+    size_t before = peak = used;
+    announced = argument_bytes = 0;
+    run(line, 1);
+    allowance_end(storages);
+    size_t most = argument_bytes + (may_be_refused ? 3 * (size_t)room : announced / 2 * 3 + 2 * MB);
+    cr_expect_leq(peak, before + most, "%s, %s, with room for %zu KB: %zu KB allocated of %zu KB",
+                  shape->name, line, (size_t)room / 1024, (peak - before) / 1024, most / 1024);
+}
+
+/* Each command of `change` runs without room, and then with it. */
+static void check_commands(const struct shape *shapes, size_t count) {
+    (void)buffer_reserve(&replies, 8 * LONG);
+    for (const struct shape *shape = shapes; shape < shapes + count; shape++) {
+        for (int64_t room = 64 << 10; room < 1000 * MB; room *= 4096) {
+            fill(shape);
+            char lines[2000], *rest = lines;
+            snprintf(lines, sizeof(lines), "%s", shape->change);
+            while (rest != NULL)
+                check_command(shape, strsep(&rest, ";"), room);
+            storages_meter(storages)->limit = (struct memory_limit){0};
+            storages_destroy(storages);
+        }
+    }
+}
+
+Test(pieces, commands_on_long_elements) {
+    static const struct shape shapes[] = {
+        {"a string", "SET k L0;SET a S0;SET b S1", NULL, 0,
+         "APPEND k M0;SETRANGE k 7000000 x;SETBIT k 70000000 1;EXPIRE k 99;PERSIST k;RENAME k l;"
+         "MOVE l 1;SET k L0;GETEX k EX 99;GETSET k x;SET k L0;COPY k l;BITOP NOT m k;DUMP k;"
+         "GETRANGE k 1 -2;DIGEST k;SORT none;GETDEL k"},
+        {"a common subsequence", "SETRANGE a 2000 x;SETRANGE b 2000 y", NULL, 0, "LCS a b"},
+        {"a long name", "SET L0 v", NULL, 0,
+         "EXPIRE L0 99;APPEND L0 v;PERSIST L0;KEYS *;SCAN 0;RANDOMKEY;RENAME L0 k"},
+        {"long items", "RPUSH k L0;RPUSH l a L0;RPUSH m L0", NULL, 0,
+         "RPUSH k a;LPUSH k a;LINSERT k AFTER a b;LREM k 0 a;LPOP k;LMOVE k n LEFT LEFT;"
+         "LMOVE m m LEFT LEFT;LMOVE l l RIGHT LEFT;LSET l 0 L1;COPY l o;SORT l ALPHA;DUMP l;"
+         "SORT l ALPHA STORE p;BLPOP m 0;LTRIM l 1 0"},
+        {"long values", "HSET k a L0 L1 1", NULL, 0,
+         "HINCRBY k L1 1;HEXPIRE k 99 FIELDS 1 a;HPERSIST k FIELDS 1 a;HGETEX k EX 9 FIELDS 1 a;"
+         "HSCAN k 0;HRANDFIELD k -2;COPY k l;HGETDEL k FIELDS 1 a"},
+        {"long members", "SADD k L0 L1;ZADD z 1 L0 2 L1", NULL, 0,
+         "SMOVE k l L0;SUNION k l;SUNIONSTORE m k l;SINTERSTORE m k;SDIFFSTORE m k l;SSCAN k 0;"
+         "SPOP k 1;SPOP l;ZINCRBY z 5 L0;ZRANGESTORE y z 0 0;ZUNIONSTORE x 1 z;ZINTER 1 z;"
+         "ZDIFF 1 z;ZSCAN z 0;ZPOPMIN z;ZREMRANGEBYRANK z 0 0"},
+        {"a long entry", "XADD k 1-1 f v;XADD k 2-1 f L0;XGROUP CREATE k g 0", NULL, 0,
+         "XADD k 3-1 f v;XREADGROUP GROUP g c STREAMS k >;XDEL k 1-1;XADD k 4-1 f L1;COPY k l;"
+         "XREVRANGE k + -;XINFO STREAM k FULL;DUMP k;XACKDEL k g IDS 1 2-1;XTRIM k MAXLEN 0"},
+        {"a JSON string", "JSON.SET k $ {\"a\":1};JSON.SET k $.s Q", NULL, 0,
+         "JSON.STRAPPEND k $.s \"x\";JSON.SET k $.a 2;JSON.SET l $ Q;JSON.MERGE k $.t Q;"
+         "JSON.GET k;JSON.GET k $.s $.a;JSON.RESP k;JSON.DEL k $.a;COPY k m;JSON.DEL k $.s"},
+    };
+    check_commands(shapes, COUNT_OF(shapes));
+}
+
+#define CIRCLE "FROMLONLAT 1 1 BYRADIUS 9 km"
+
+/* pytest marks: heavy */
+Test(pieces, commands_on_many_elements) {
+    static const struct shape shapes[] = {
+        {"keys", NULL, "MSET " HUNDRED("#-"), 2000, "KEYS *;SCAN 0 COUNT 999999;FLUSHALL"},
+        {"a list", NULL, "RPUSH k " HUNDRED("#"), 1000,
+         "LRANGE k 0 -1;LPOS k 100 COUNT 0;SORT k;SORT k BY none STORE l;COPY k m;DUMP k;"
+         "LREM k 0 100;LPOP k 40000;LMPOP 1 k LEFT COUNT 40000;LTRIM k 1 1"},
+        {"a hash", NULL, "HSET k " HUNDRED("#-"), 2000,
+         "HGETALL k;HRANDFIELD k 90000;HRANDFIELD k -90000;HSCAN k 0 COUNT 999999;DUMP k;"
+         "HEXPIRE k 99 FIELDS 1 1-00;HRANDFIELD k 90000;COPY k l"},
+        {"a set", NULL, "SADD k " HUNDRED("#-"), 1000,
+         "SMEMBERS k;SRANDMEMBER k 90000;SRANDMEMBER k -90000;SSCAN k 0 COUNT 999999;SUNION k;"
+         "SINTERSTORE l k;SINTERCARD 1 k;ZUNION 1 k;SORT k ALPHA;SPOP k 60000;SPOP k 60000"},
+        {"a sorted set", NULL, "ZADD k " HUNDRED("337772#0000000"), 2000,
+         "ZRANGE k 0 -1;ZRANDMEMBER k 90000;ZSCAN k 0 COUNT 999999;ZRANGESTORE l k 0 -1;"
+         "ZUNIONSTORE l 1 k;ZINTER 1 k;ZDIFFSTORE l 1 k;ZPOPMIN k 30000;"
+         "ZMPOP 1 k MAX COUNT 30000;ZREMRANGEBYRANK k 0 30000"},
+        {"places", NULL, "GEOADD k 1 1 a# 1 1 b# 1 1 c# 1 1 d#", 10000,
+         "GEOSEARCH k " CIRCLE ";GEOSEARCH k " CIRCLE " COUNT 1;GEOSEARCHSTORE l k " CIRCLE},
+        {"a stream", GROUP ";XGROUP CREATE k h 0",
+         "XADD k #-1 f v;XREADGROUP GROUP g c STREAMS k >", 60000,
+         "XRANGE k - +;XREVRANGE k + -;XREAD STREAMS k 0;XPENDING k g - + 99999;"
+         "XINFO STREAM k FULL COUNT 0;XREADGROUP GROUP h c STREAMS k >;"
+         "XREADGROUP GROUP g c STREAMS k 0;XREADGROUP GROUP g d CLAIM 0 STREAMS k >;"
+         "COPY k l;XTRIM k MAXLEN 30000 DELREF;"
+         "XGROUP DELCONSUMER k g c;XGROUP DESTROY k h"},
+        {"a JSON array", "JSON.SET k $ []", "JSON.ARRAPPEND k $ " HUNDRED("#"), 2000,
+         "JSON.GET k $;JSON.ARRINSERT k $ 0 1;JSON.ARRPOP k $ 0;JSON.ARRTRIM k $ 1 -2;"
+         "JSON.ARRINDEX k $ 0;JSON.CLEAR k $"},
+    };
+    check_commands(shapes, COUNT_OF(shapes));
+}
+
+/* Every addition is tried, because only a few of them make the index of names grow. */
+Test(pieces, commands_on_a_growing_object) {
+    static const struct shape shape = {"a JSON object", "JSON.SET k $ {}"};
+    fill(&shape);
+    for (unsigned i = 0; i < 30000; i++) {
+        char line[64];
+        snprintf(line, sizeof(line), i % 2 ? "JSON.SET k $.m%u 1" : "JSON.MERGE k $ {\"m%u\":1}",
+                 i);
+        check_command(&shape, line, 64 << 10);
+    }
+    storages_destroy(storages);
 }

@@ -26,6 +26,7 @@ import families
 import following
 import fragmentation
 import growth
+import instructions
 import latency
 import limited
 import manual
@@ -260,6 +261,7 @@ PARTS = {
     "string-memory": string_memory.measure_string_memory,
     "field-memory": memory.measure_field_memory,
     "fragmentation": fragmentation.measure_fragmentation,
+    "instructions": instructions.measure_instructions,
     "growth": growth.measure_growth,
     "failover": operations.measure_failover,
     "transfer": operations.measure_transfer,
@@ -402,7 +404,8 @@ def parse_options(arguments):
     parser.add_argument("--parts", type=choices(PARTS),
                         help="what to measure, of " + ",".join(PARTS))
     parser.add_argument("--beside", metavar="SERVER",
-                        help="throughput: another build of hamok-server in Redis's place; search: one to compare writes with")
+                        help="throughput: another build of hamok-server in Redis's place; "
+                             "search, instructions: one to compare with")
     parser.add_argument("--redis-8", metavar="SERVER", help="the path of Redis 8's server")
     parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")

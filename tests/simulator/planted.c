@@ -21,7 +21,7 @@ const struct planted_bug planted_bugs[] = {
     {"commit-unverified", "rule 9", IN_RAFT(COMMIT_UNVERIFIED), .seeds_max = 60},
     {"lease-from-reply", "rule 5", IN_RAFT(LEASE_FROM_REPLY), .seeds_max = 150},
     {"keep-lease", "rule 5", IN_RAFT(KEEP_LEASE), .seeds_max = 200},
-    {"break-promise", "rule 5", IN_RAFT(BREAK_PROMISE), .seeds_max = 200},
+    {"break-promise", "rule 5", IN_RAFT(BREAK_PROMISE), .seeds_max = 200, .needs_sieges = true},
     {"read-unconfirmed", "Raft 6.4", IN_RAFT(READ_UNCONFIRMED), .seeds_max = 200},
     {"new-quorum-only", "thesis 4.3", IN_RAFT(NEW_QUORUM_ONLY), .seeds_max = 90},
     {"count-learners", "thesis 4.2", IN_RAFT(COUNT_LEARNERS), .seeds_max = 90},

@@ -51,7 +51,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct wire input = {.rest = bytes_of(data, size)};
     struct route *route = route_to(replica, 1);
     send_notices(replica, route, wire_take(&input, wire_u16(&input)));
-    listeners_take_results(replica, route, input.rest);
+    listeners_set_due(replica, route, input.rest);
+    listeners_deliver_due(replica);
+    listeners_take_changes(replica, route, input.rest);
     shard_box_run(&box, 10 * MS);
     shard_box_migrate(&box, 1, 0, range);
     send_text(&box, client, "SPUBLISH b y\r\n");

@@ -13,7 +13,14 @@ struct results {
     struct route *route;
     uint64_t index;
     struct flight *flight; /* whose units are being answered; or NULL */
+    struct bytes held;     /* from the first to the last notice or message since the last reply */
 };
+
+/* A unit's messages precede its reply in the results, but its client gets the reply first. */
+static void hold(struct results *results, struct bytes body) {
+    const char *first = results->held.size > 0 ? results->held.data : body.data - RESULT_HEAD;
+    results->held = bytes_of(first, (size_t)(body.data + body.size - first));
+}
 
 static struct unit *take_unit(struct results *results) {
     struct unit *unit = results->flight->units;
@@ -22,6 +29,16 @@ static struct unit *take_unit(struct results *results) {
     if (UNLIKELY(results->replica->gateway->listeners != NULL) && unit->client_id != 0)
         caches_note_result(results->replica, results->route, results->index);
     return unit;
+}
+
+/* rounds_finish() also writes the replies that were queued behind this one, so client_answer()
+ * delivers the messages in between. They remain due if it has not written the reply. */
+static void finish_with_reply(struct results *results) {
+    bool has_held = UNLIKELY(results->held.size > 0);
+    if (has_held) listeners_set_due(results->replica, results->route, results->held);
+    results->held.size = 0;
+    rounds_finish(results->replica, take_unit(results), OUTCOME_REPLY);
+    if (has_held) listeners_deliver_due(results->replica);
 }
 
 static bool take_returned(struct results *results, struct bytes body, bool is_rest) {
@@ -48,7 +65,7 @@ static bool take_unit_result(struct results *results, uint8_t kind, struct bytes
         return transactions_note_watched(unit, body);
     case RESULT_REPLY:
         buffer_append_bytes(&unit->reply, body);
-        rounds_finish(results->replica, take_unit(results), OUTCOME_REPLY);
+        finish_with_reply(results);
         return true;
     case RESULT_TOO_LARGE:
         unit->reply.size = unit->cuts.size = 0;
@@ -72,6 +89,8 @@ static bool take_letter(struct results *results, struct bytes body) {
         blocking_take_letter(results->replica, results->route, &letter);
     else if (letter.kind == LETTER_LINE && letter.channel.size == 1)
         replica_write_line(results->replica, &letter);
+    else if (letter.kind == LETTER_MESSAGE || letter.kind == LETTER_SHARDED_MESSAGE)
+        hold(results, body);
     return true;
 }
 
@@ -95,7 +114,9 @@ static bool take_results(struct results *results, struct bytes bytes) {
             wire_require(&wire, take_letter(results, body));
         else if (kind == RESULT_BATCH)
             wire_require(&wire, begin_batch(results, body));
-        else if (kind != RESULT_NOTICE)
+        else if (kind == RESULT_NOTICE)
+            hold(results, body);
+        else
             wire_require(&wire, take_unit_result(results, kind, body));
     }
     return !wire.is_malformed && (results->flight == NULL || results->flight->units == NULL);
@@ -109,8 +130,11 @@ static bool take_blocks(struct replica *replica, struct route *route, struct byt
         if (wire.is_malformed || results.index <= route->received) continue;
         route->result_index = results.index;
         if (!take_results(&results, block)) return false;
-        if (UNLIKELY(replica->gateway->listeners != NULL))
-            listeners_take_results(replica, route, block);
+        if (UNLIKELY(replica->gateway->listeners != NULL)) {
+            listeners_set_due(replica, route, results.held);
+            listeners_deliver_due(replica);
+            listeners_take_changes(replica, route, block);
+        }
         route->received = results.index;
         route->unacknowledged_bytes += block.size;
         if (results.flight == NULL) continue;

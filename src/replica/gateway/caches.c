@@ -93,7 +93,6 @@ bool caches_note_own_change(struct replica *replica, const struct letter *change
 
 void caches_take_change(struct replica *replica, const struct route *route,
                         const struct letter *change) {
-    if (replica->gateway->listeners->changes.by_key == NULL) return;
     struct slot_range range;
     if (change->kind == LETTER_CHANGED) {
         note_key(replica, change->channel);

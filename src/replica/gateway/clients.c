@@ -149,6 +149,7 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     observe(replica, session, unit, first->name_case, added);
     if (UNLIKELY(first->waits)) session_drop_own(session);
     replica->gateway->has_resumed |= session->paused || session->holds;
+    if (UNLIKELY(session->subscriptions > 0)) listeners_deliver_due(replica);
 
     bool ends = unit->ends_connection;
     unit_destroy(replica, unit);

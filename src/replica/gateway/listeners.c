@@ -187,24 +187,41 @@ static void take_notice(struct replica *replica, const struct route *route, stru
     replica->gateway->listeners->has_work = true;
 }
 
-static void take_letter(struct replica *replica, const struct route *route, struct bytes body) {
-    struct letter letter;
-    if (!letter_read(body, &letter) || replica_shard_is_removed(replica)) return;
-    if (letter.kind == LETTER_SHARDED_MESSAGE)
-        sharded_deliver(replica, &letter);
-    else if (letter.kind == LETTER_MESSAGE)
-        events_deliver(replica, &letter);
-    else if (letter.kind >= LETTER_CHANGED)
-        caches_take_change(replica, route, &letter);
+static bool read_letter(const struct replica *replica, struct bytes body, struct letter *letter) {
+    return letter_read(body, letter) && !replica_shard_is_removed(replica);
 }
 
-void listeners_take_results(struct replica *replica, const struct route *route,
+void listeners_set_due(struct replica *replica, const struct route *route, struct bytes results) {
+    struct listeners *listeners = listeners_of(replica);
+    listeners->due_route = route;
+    listeners->due_results = results;
+}
+
+void listeners_deliver_due(struct replica *replica) {
+    struct listeners *listeners = replica->gateway->listeners;
+    if (listeners == NULL) return;
+    struct wire wire = {.rest = listeners->due_results};
+    listeners->due_results = (struct bytes){0};
+    while (wire.rest.size > 0 && !wire.is_malformed) {
+        uint8_t kind = wire_u8(&wire);
+        struct bytes body = wire_sized(&wire);
+        if (kind == RESULT_NOTICE) take_notice(replica, listeners->due_route, body);
+        struct letter letter;
+        if (kind != RESULT_LETTER || !read_letter(replica, body, &letter)) continue;
+        if (letter.kind == LETTER_SHARDED_MESSAGE) sharded_deliver(replica, &letter);
+        if (letter.kind == LETTER_MESSAGE) events_deliver(replica, &letter);
+    }
+}
+
+void listeners_take_changes(struct replica *replica, const struct route *route,
                             struct bytes results) {
+    if (replica->gateway->listeners->changes.by_key == NULL) return;
     for (struct wire wire = {.rest = results}; wire.rest.size > 0 && !wire.is_malformed;) {
         uint8_t kind = wire_u8(&wire);
         struct bytes body = wire_sized(&wire);
-        if (kind == RESULT_NOTICE) take_notice(replica, route, body);
-        if (kind == RESULT_LETTER) take_letter(replica, route, body);
+        struct letter letter;
+        if (kind != RESULT_LETTER || !read_letter(replica, body, &letter)) continue;
+        if (letter.kind >= LETTER_CHANGED) caches_take_change(replica, route, &letter);
     }
 }
 

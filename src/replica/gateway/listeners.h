@@ -41,6 +41,10 @@ struct listeners {
     struct table *subscribers;      /* of sharded channels, by client id; owned */
     struct subscription *unsettled; /* a list of those whose shard has to be told something */
 
+    /* Borrowed, and only while a shard's message is being read: see listeners_set_due(). */
+    const struct route *due_route;
+    struct bytes due_results;
+
     struct recent_changes changes;
     bool has_moved_slots; /* and the BCAST clients have not been invalidated since */
     uint64_t invalidated_us;
@@ -64,9 +68,14 @@ static inline void listeners_wake_at(struct listeners *listeners, uint64_t at_us
     if (at_us < listeners->due_us) listeners->due_us = at_us;
 }
 
+/* The notices and messages among these well-formed results are due after the next reply. The caller
+ * has to call listeners_deliver_due() while the bytes are valid. */
+void listeners_set_due(struct replica *replica, const struct route *route, struct bytes results);
+void listeners_deliver_due(struct replica *replica);
+
 /* These require gateway->listeners. */
-/* The results of an entry, after its replies. They are well-formed. */
-void listeners_take_results(struct replica *replica, const struct route *route,
+/* The changes of keys among an entry's well-formed results, after all its replies. */
+void listeners_take_changes(struct replica *replica, const struct route *route,
                             struct bytes results);
 /* After the blocks of a status of the route's origin. */
 void listeners_note_status(struct replica *replica, const struct route *route,
@@ -87,6 +96,8 @@ void events_end_subscribers(struct replica *replica);
 
 /* --- sharded.c -------------------------------------------------------------------------------- */
 
+/* Whether the client has subscriptions under the gateway's origins. */
+bool sharded_has_subscriber(const struct replica *replica, const struct session *session);
 /* The client has left, or is reset. */
 void sharded_forget(struct replica *replica, const struct session *session);
 /* blocking_send_departure() to each shard at which it is subscribed. False if there is none. */
@@ -113,6 +124,7 @@ void caches_end_unit(struct replica *replica, struct session *session, const str
                      bool is_tracked);
 
 /* These require gateway->listeners. */
+/* Also requires the tables of recent changes. */
 void caches_take_change(struct replica *replica, const struct route *route,
                         const struct letter *change);
 /* The shard has answered a command at this index of its log. */

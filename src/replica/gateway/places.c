@@ -123,6 +123,14 @@ static bool is_refused_after_removal(const struct replica *replica, const struct
            replica_shard_is_removed(replica);
 }
 
+/* SPUBLISH has to take the same path as its client's subscriptions, or the reply and the client's
+ * own message would arrive separately. */
+static bool publishes_as_subscriber(const struct replica *replica, const struct session *session,
+                                    const struct command *command) {
+    return UNLIKELY(session->subscriptions > 0) && strcmp(command->name, "spublish") == 0 &&
+           sharded_has_subscriber(replica, session);
+}
+
 struct verdict gateway_admit(struct replica *replica, struct session *session,
                              const struct request *request) {
     const struct command *command = request->command;
@@ -149,7 +157,8 @@ struct verdict gateway_admit(struct replica *replica, struct session *session,
         !session->in_multi && session_is_outdated(replica, session))
         return verdict_wait(REASON_STALE_STATE);
     /* A group that has met no other one has every slot. */
-    if (storages_shards(replica->storages) != NULL || finding.place == PLACE_FANOUT)
+    if (storages_shards(replica->storages) != NULL || finding.place == PLACE_FANOUT ||
+        publishes_as_subscriber(replica, session, command))
         session->place = finding.place;
     return check_order(session, command);
 }

@@ -283,6 +283,13 @@ struct round {
     uint64_t logged[(SHARD_RECORDS_MAX + 63) / 64]; /* bits by shard: it gets a write */
 };
 
+/* The replies of several shards arrive in any order, so a subscriber's own sharded messages could
+ * not follow their commands. */
+static bool may_span_shards(const struct replica *replica, const struct session *session) {
+    return session == NULL || (replica->config.shards.gateway.orders_by_slot &&
+                               session_subscriptions(session, TOPIC_SHARDED) == 0);
+}
+
 static bool fits(const struct replica *replica, const struct round *round, const struct unit *unit,
                  const struct route *route) {
     if (round->count == 0) return true;
@@ -296,9 +303,7 @@ static bool fits(const struct replica *replica, const struct round *round, const
         !unit->may_block && !unit->is_watch)
         return true;
     /* A unit that blocks would keep its round open, and an earlier one could not be sent again. */
-    bool orders_by_slot =
-        replica->config.shards.gateway.orders_by_slot || unit->client->session == NULL;
-    return orders_by_slot && !unit->may_block && !unit->is_watch;
+    return may_span_shards(replica, unit->client->session) && !unit->may_block && !unit->is_watch;
 }
 
 static void add(struct round *round, struct unit *unit, struct route *route) {

@@ -149,6 +149,10 @@ static void drop_channels(struct replica *replica, uint64_t id, bool keeps_confi
     }
 }
 
+bool sharded_has_subscriber(const struct replica *replica, const struct session *session) {
+    return find_subscriber(replica, session->id) != NULL;
+}
+
 void sharded_forget(struct replica *replica, const struct session *session) {
     drop_channels(replica, session->id, false);
 }

@@ -81,6 +81,19 @@ def test_sharded_channels():
             expect([plain.ask("MULTI"), plain.ask("SUNSUBSCRIBE")[:10]], ["+OK", "-CROSSSLOT"], "inside MULTI")
 
 
+@pytest.mark.parametrize("order", ["connection", "slot"])
+def test_own_messages_precede_later_replies(order):
+    a, b = tags(2)
+    with sharded([1, 1], ["--standalone-pipeline-order", order]) as (first, _), Resp3(first[0].standalone) as client:
+        expect([client.ask(f"SSUBSCRIBE {a} {b}"), client.read()],
+               [["ssubscribe", a, 1], ["ssubscribe", b, 2]], "confirmations")
+        client.socket.sendall(f"SPUBLISH {b} 1\r\nGET {b}\r\nSPUBLISH {a} 2\r\nPING\r\n"
+                              f"SPUBLISH {b} 3\r\nRESET\r\n".encode())
+        for wanted in (1, ["smessage", b, "1"], None, 1, ["smessage", a, "2"], "+PONG",
+                       1, ["smessage", b, "3"], "+RESET"):
+            expect(client.read(), wanted, "the next reply or message")
+
+
 def test_permissions():
     _, b = tags(2)
     with sharded([1, 1]) as (first, _), Connection(first[0].standalone) as client:

@@ -1,4 +1,7 @@
-"""The instructions of one SET with default settings, counted by Callgrind, so that the machine's load does not matter."""
+"""The instructions of one SET with default settings, counted by Callgrind, so that the machine's load does not matter.
+
+Callgrind slows a server down about fifty times, so the count leaves out the timer that runs ten times a second, and the
+snapshots that a slow apply would cause."""
 import os
 import re
 import shutil
@@ -8,8 +11,10 @@ import servers
 from figures import Void, expect
 
 GOAL_RATIO = 1.03  # to the build that --beside names
-KEYS, VALUE = 10_000, b"x" * 32
-REQUESTS = {1: 10_000, 16: 64_000, 500: 100_000}  # by the depth of the pipeline
+KEYS, VALUE = 1_000, b"x" * 32
+REQUESTS = {1: 4_000, 16: 32_000, 500: 50_000}  # by the depth of the pipeline
+UNCOUNTED = ["--toggle-collect=on_cron*", "--toggle-collect=serverCron", "--collect-atstart=yes"]
+NO_SNAPSHOTS = ["--raft-snapshot-replay-time", "0"]
 
 
 def count_run(command, pipeline, requests):
@@ -17,8 +22,8 @@ def count_run(command, pipeline, requests):
     directory = tempfile.mkdtemp(prefix="bench-instructions-", dir=servers.DISK)
     (port,) = servers.free_ports(1)
     data, counts = os.path.join(directory, "data"), os.path.join(directory, "counts")
-    node = servers.Node(["valgrind", "--tool=callgrind", f"--callgrind-out-file={counts}", *command,
-                         "--port", str(port), "--dir", data], port, data)
+    node = servers.Node(["valgrind", "--tool=callgrind", f"--callgrind-out-file={counts}", *UNCOUNTED,
+                         *command, "--port", str(port), "--dir", data], port, data)
     try:
         servers.Cluster("callgrind", [node], directory)
         with node.connect() as connection:
@@ -41,9 +46,9 @@ def count_per_request(command, pipeline):
 
 
 def measure_instructions(options, report):
-    commands = {"Hamok": [options.server, *options.directive]}
+    commands = {"Hamok": [options.server, *NO_SNAPSHOTS, *options.directive]}
     if options.beside:
-        commands["other"] = [options.beside, *options.directive]
+        commands["other"] = [options.beside, *NO_SNAPSHOTS, *options.directive]
     if options.redis_8:
         commands["Redis 8"] = [options.redis_8, "--save", "", "--activedefrag", "yes"]
     rows = []

@@ -242,7 +242,7 @@ def is_compacted(node):
 
 def shape_cases():
     for shape in [*SHAPES, *LARGE_ELEMENTS]:
-        is_usual = shape in ("strings", "one_expiring_hash", "one_array", "consumers", "large_field")
+        is_usual = shape in ("strings", "one_expiring_hash", "one_array", "large_field")
         yield pytest.param("rlimit", 96, shape, marks=pytest.mark.full if is_usual else pytest.mark.long)
         yield pytest.param("cgroup", 128, shape, marks=pytest.mark.long)
 

@@ -6,7 +6,7 @@
 
 #include "src/lua/runner.h"
 #include "src/lua/vm/shebang.h"
-#include "storages/keyspace/intake.h"
+#include "storages/generic/intake.h"
 #include "storages/keyspace/storages.h"
 #include "storages/scripts/scripts.h"
 

@@ -13,7 +13,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
 #include "src/replica/state/request_record.h"
-#include "storages/keyspace/intake.h"
+#include "storages/generic/intake.h"
 #include "storages/snapshot/view.h"
 
 /* Limits of the background work of one entry: keys expired, and elements freed. */

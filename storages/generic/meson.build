@@ -9,6 +9,7 @@ storages_sources += files(
   'eviction.c',
   'feed_commands.c',
   'feed_entries.c',
+  'intake.c',
   'keys.c',
   'metadata_commands.c',
   'object_encoding.c',

@@ -11,7 +11,6 @@ storages_sources += files(
   'field_schedule.c',
   'forecast.c',
   'garbage.c',
-  'intake.c',
   'item.c',
   'key_change.c',
   'key_usage.c',

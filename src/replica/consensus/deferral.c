@@ -4,7 +4,7 @@
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/consensus/fullest_member.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/intake.h"
+#include "storages/generic/intake.h"
 
 enum { EXACT_ROOM_BYTES = 1 << 20 };
 enum { GATED_ARGUMENT_SIZE = ALLOWANCE_ARGUMENT_SIZE + MEMORY_GATE_SIZE };

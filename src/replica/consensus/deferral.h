@@ -1,7 +1,7 @@
 /* deferral.h: how maxmemory and the members' free memory reach the apply
  * (docs/internals/memory.md).
  *
- * A node begins each batch with an allowance and a gate (storages/keyspace/allowance.h, intake.h).
+ * A node begins each batch with an allowance and a gate (allowance.h and intake.h in storages/).
  * If a command finds either used up, every node stops the batch in front of that command, and skips
  * the batches that the same node had already sealed behind it. That node puts their commands back
  * into its open batch, in order, and proposes them again with a new allowance.

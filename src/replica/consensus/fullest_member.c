@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "src/replica/consensus/consensus_internal.h"
 #include "storages/keyspace/allowance.h"
 
@@ -109,7 +110,7 @@ static void find_fullest(struct replica *replica) {
         hosts[host_count++] = member;
     }
     if (host_count > data_nodes / 2) {
-        qsort(hosts, host_count, sizeof(*hosts), compare_rooms);
+        sort_least(hosts, host_count, sizeof(*hosts), host_count, compare_rooms);
         consider(&fullest, hosts[data_nodes / 2]);
     }
     fullest.state = fullest.exhausted_bytes < 0

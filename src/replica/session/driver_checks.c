@@ -7,7 +7,7 @@
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/state/request_record.h"
 #include "storages/cluster/shard_state.h"
-#include "storages/keyspace/intake.h"
+#include "storages/generic/intake.h"
 
 /* The default user may need no password by now. */
 static struct verdict confirm_no_login(struct replica *replica, struct session *session,

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
-#include "storages/keyspace/intake.h"
+#include "storages/generic/intake.h"
 
 /* NULL: the record is no command. */
 static const struct command *command_of(const struct replica *replica,

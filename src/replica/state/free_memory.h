@@ -5,8 +5,11 @@
  * bytes. Free memory may be negative. */
 #pragma once
 
-#include "src/replica/state/replica.h"
+#include "raft/types/members.h"
 #include "storages/structures/memory_gate.h"
+
+struct replica;
+struct replica_moment;
 
 /* What the driver has just measured. */
 struct free_memory_measurement {

@@ -4,7 +4,7 @@
 
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/consensus/fullest_member.h"
-#include "storages/keyspace/intake.h"
+#include "storages/generic/intake.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 

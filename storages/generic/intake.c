@@ -1,5 +1,5 @@
 /* intake.c: see intake.h. The intake may wrap around, so only its differences are compared. */
-#include "storages/keyspace/intake.h"
+#include "storages/generic/intake.h"
 
 static int64_t larger(int64_t one, int64_t other) {
     return one > other ? one : other;

@@ -36,6 +36,7 @@ static inline void ahead_begin(struct ahead *ahead, struct bytes body, uint32_t 
     ahead->next = 0;
     ahead->first_stage = 3;
     ahead->group = count > 0 && count < AHEAD_GROUP ? count : AHEAD_GROUP;
+    if (count == 2) ahead->group = 1; /* an allowance and one command */
 }
 
 /* Reads the next group, and takes each group before it one stage further. */

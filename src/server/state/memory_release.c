@@ -14,7 +14,8 @@
 #include "storages/generic/eviction.h"
 #include "storages/keyspace/allowance.h"
 
-enum { LOOK_INTERVAL_US = 1000 };
+/* No process fills memory faster than ROOM_PER_INTERVAL bytes in one interval. */
+enum { LOOK_INTERVAL_US = 1000, ROOM_PER_INTERVAL = 32 << 20 };
 
 static uint64_t difference(uint64_t from, uint64_t amount) {
     return from > amount ? from - amount : 0;
@@ -259,10 +260,10 @@ void server_tend_memory(struct server *server) {
 }
 
 /* A look costs tens of microseconds, because the allocator adds up all its statistics. Far from the
- * limits it can wait longer: no process fills memory at ROOM_PER_INTERVAL. A command that reserves
+ * limits it can wait longer. A command that reserves
  * much memory without filling it shows in the growth. */
 bool maxmemory_look_is_due(const struct server *server, uint64_t now_us) {
-    enum { INTERVALS_MAX = 8, ROOM_PER_INTERVAL = 32 << 20 };
+    enum { INTERVALS_MAX = 8 };
     uint64_t intervals = (now_us - server->memory_looked_us) / LOOK_INTERVAL_US;
     if (intervals == 0) return false;
     if (intervals >= INTERVALS_MAX || server->replica == NULL) return true;
@@ -288,16 +289,16 @@ bool free_memory_look_is_due(struct server *server, uint64_t now_us) {
     bool has_deleted = storages_free_some(storages_of(server), 0);
     if ((server->is_releasing && !has_deleted) || replica_awaits_free_memory(server->replica))
         return true;
-    if (now_us - last->checked_us < LOOK_INTERVAL_US &&
-        meter->intake - last->intake < ALLOWANCE_MINIMUM_BYTES)
-        return false;
+    uint64_t intervals = larger(spare_of(server) / ROOM_PER_INTERVAL / 2, 1);
+    bool is_early = now_us - last->checked_us < intervals * LOOK_INTERVAL_US;
+    if (is_early && meter->intake - last->intake < ALLOWANCE_MINIMUM_BYTES) return false;
     uint64_t change = large_change(server), index = replica_applied_index(server->replica);
     if (meter->intake - last->intake > change ||
         (uint64_t)llabs(meter->growth - last->growth) > change)
         return true;
     bool loads = replica_state(server->replica) == REPLICA_RECOVERING ||
                  replica_is_unloaded(server->replica);
-    if (now_us - last->checked_us < LOOK_INTERVAL_US) return false;
+    if (is_early) return false;
     last->checked_us = now_us;
     if (index == last->checked_index && !loads && !server->is_releasing) return false;
     last->checked_index = index;

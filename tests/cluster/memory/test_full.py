@@ -219,6 +219,7 @@ def test_what_operators_see():
         expect(client.do(*push), "-OOM command not allowed when the memory of node 1 (48 MB) is full: delete keys, "
                "or give that node more memory.", "the error")
         await_fact(lambda: shows(1, 1, "critical"), "the full node")
+        check(int(client.info("raft_memory_headroom_bytes")) < 0, "it has no headroom")
         check("is nearly full" in node.log() and "writes that add data are refused" in node.log(), "the server log")
         expect(client.ask("CONFIG SET memory-limit 64mb"), "+OK", "the node gets more memory")
         await_fact(lambda: client.ask("SET k 1") == "+OK", "writes resume")

@@ -15,6 +15,7 @@ raft_sources = files(
   'journal/journal_clearing.c',
   'journal/journal_creation.c',
   'journal/journal_fetch.c',
+  'journal/journal_pieces.c',
   'journal/journal_reader.c',
   'journal/journal_recovery.c',
   'journal/journal_requests.c',

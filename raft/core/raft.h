@@ -267,6 +267,7 @@ struct raft_fetch {
     uint32_t node;
     uint64_t from;
     size_t bytes_max;
+    bool only_verifies; /* large entries may be returned as stubs; never set by the core */
 };
 
 /* A snapshot that this node needs: `node`, the leader, has one that ends at `position`. */
@@ -312,7 +313,7 @@ struct raft *raft_create(const struct raft_config *config, const struct raft_har
 void raft_destroy(struct raft *raft); /* NULL is allowed. */
 /* A durable entry; the core holds the chunk for itself. `committed`: it is known to be committed
  * and the driver has applied it (or loaded a snapshot that covers it); then memory keeps it only
- * within tail_bytes_max. */
+ * within tail_bytes_max. It may be a stub (entry.h) if the driver will not need its body. */
 void raft_restore(struct raft *raft, struct entry entry, bool committed);
 /* Before raft_start(): what the journal has found out by then (SAFETY 11). `damaged`: it lost
  * entries that may have been acknowledged: no vote, no campaign until a current leader has supplied
@@ -356,6 +357,9 @@ size_t raft_tail_memory(const struct raft *raft);
 /* Gives back what is held of entries that are done here beyond so many bytes, once: who else needs
  * them is sent them from the disk. */
 void raft_shorten_tail(struct raft *raft, size_t bytes_max);
+/* Replaces the persisted data entries above this size with stubs (entry.h), also those that are not
+ * applied or committed. Peers get them from the disk. Only for a driver that applies no bodies. */
+void raft_drop_bodies(struct raft *raft, size_t size_max);
 /* Changes raft_config.window_bytes_max for the entries that are sent from now on. */
 void raft_set_window_bytes(struct raft *raft, size_t bytes_max);
 /* Leader whose own term's no-op is committed and whose lease covers `now_us` (a cluster of one:

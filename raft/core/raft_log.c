@@ -19,7 +19,7 @@ static struct bytes pin_key(const void *pin) {
 }
 
 static size_t held_bytes(struct entry entry) {
-    return entry_size(entry.image) + sizeof(struct entry);
+    return (entry_is_stub(entry) ? ENTRY_HEADER_SIZE : entry_size(entry.image)) + sizeof(entry);
 }
 
 static void add_entry(struct raft_log *log, struct entry entry) {
@@ -167,6 +167,19 @@ static bool exceeds(const struct raft_log *log, size_t bytes_max) {
 void raft_log_drop(struct raft_log *log, uint64_t index, size_t bytes_max) {
     while (exceeds(log, bytes_max) && log->count > 0 && log->first_index <= index)
         drop_first(log);
+}
+
+void raft_log_drop_bodies(struct raft_log *log, uint64_t index, size_t size_max) {
+    for (uint64_t at = log->first_index; at <= index; at++) {
+        struct entry *entry = &log->entries[log->start + (at - log->first_index)];
+        if (entry_type(entry->image) != ENTRY_DATA || entry_size(entry->image) <= size_max ||
+            entry_is_stub(*entry))
+            continue;
+        struct entry stub = entry_create_stub(entry->image);
+        release_entry(log, *entry);
+        add_entry(log, stub);
+        *entry = stub;
+    }
 }
 
 void raft_log_compact(struct raft_log *log, uint64_t index) {

@@ -49,7 +49,7 @@ uint64_t raft_log_term(const struct raft_log *log, uint64_t index);
 /* False where memory no longer knows it. */
 bool raft_log_hash(const struct raft_log *log, uint64_t index, uint64_t *hash);
 
-/* Whether entries from `index` on can be sent from memory: they and the hash before them. */
+/* Whether memory has the entries from `index` on, or their stubs, and the hash before them. */
 static inline bool raft_log_holds(const struct raft_log *log, uint64_t index) {
     return index >= log->first_index;
 }
@@ -66,6 +66,8 @@ void raft_log_cut_after(struct raft_log *log, uint64_t index);
 /* Drops entries from the front, none above `index`, while they have more than bytes_max or their
  * chunks exceed that by more than RAFT_LOG_SLACK_BYTES. */
 void raft_log_drop(struct raft_log *log, uint64_t index, size_t bytes_max);
+/* Replaces the data entries up to `index` that are larger than size_max with stubs. */
+void raft_log_drop_bodies(struct raft_log *log, uint64_t index, size_t size_max);
 
 /* The log begins behind `index` from now on: forgets the entries up to it, and their terms. */
 void raft_log_compact(struct raft_log *log, uint64_t index);

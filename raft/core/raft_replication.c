@@ -253,7 +253,7 @@ static struct run run_in_memory(const struct raft *raft, uint64_t from) {
     uint64_t available = last < from ? 0 : last - run.previous_index;
     if (available > RAFT_APPEND_ENTRIES_MAX) available = RAFT_APPEND_ENTRIES_MAX;
     size_t bytes = 0;
-    while (run.count < available) {
+    while (run.count < available && !entry_is_stub(run.entries[run.count])) {
         bytes += entry_size(run.entries[run.count].image);
         if (run.count > 0 && bytes > raft->config.append_bytes_max) break;
         run.count++;
@@ -280,9 +280,15 @@ static void fetch(struct raft *raft, struct raft_peer *peer) {
                                              .bytes_max = raft->config.append_bytes_max});
 }
 
+static bool needs_fetch(const struct raft *raft, const struct raft_peer *peer) {
+    if (!raft_log_holds(&raft->log, peer->next_index)) return true;
+    return peer->next_index <= raft_log_last_index(&raft->log) &&
+           entry_is_stub(*raft_log_at(&raft->log, peer->next_index));
+}
+
 static void feed(struct raft *raft, struct raft_peer *peer) {
     while (may_send(raft, peer)) {
-        if (!raft_log_holds(&raft->log, peer->next_index)) {
+        if (needs_fetch(raft, peer)) {
             fetch(raft, peer);
             return;
         }

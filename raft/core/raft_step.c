@@ -81,6 +81,10 @@ void raft_shorten_tail(struct raft *raft, size_t bytes_max) {
     raft_log_drop(&raft->log, limit, bytes_max);
 }
 
+void raft_drop_bodies(struct raft *raft, size_t size_max) {
+    raft_log_drop_bodies(&raft->log, raft->persisted_index, size_max);
+}
+
 void raft_set_window_bytes(struct raft *raft, size_t bytes_max) {
     raft->config.window_bytes_max = bytes_max;
 }

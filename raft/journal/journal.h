@@ -58,6 +58,9 @@ struct journal_config {
     uint32_t planted; /* bits of enum journal_planted; tests only */
     /* The newest durable snapshot ends here: a log that begins behind it is damage. 0: none. */
     uint64_t snapshot_index;
+    /* Up to this index, the recovery verifies large entries and returns stubs (entry.h). */
+    uint64_t stubs_up_to;
+    bool asks_for_memory; /* before it assembles a large entry: journal_demand() */
 };
 
 enum journal_state {
@@ -243,7 +246,8 @@ void journal_fetch(struct journal *journal, const struct raft_fetch *fetch);
 struct journal_fetched {
     uint32_t node;
     uint64_t from;
-    enum error error;                      /* NOT_FOUND: not in the log (any more); DAMAGED, IO */
+    /* NOT_FOUND: not in the log (any more); FULL: no memory for entry `from`; DAMAGED, IO */
+    enum error error;
     uint64_t previous_term, previous_hash; /* of entry from - 1 */
     const struct entry *entries;
     uint32_t entry_count;
@@ -251,6 +255,19 @@ struct journal_fetched {
 };
 /* The next finished fetch; lent until the next call. */
 bool journal_fetched(struct journal *journal, struct journal_fetched *fetched);
+
+/* --- memory for large entries --------------------------------------------------------------- */
+
+/* A data entry is large if it exceeds fragment_size. With asks_for_memory, the recovery or a fetch
+ * stops before it assembles one. The recovery asks only after journal_recovered() has returned all
+ * entries that it can, so that the driver has applied them. */
+struct journal_demand {
+    size_t bytes;  /* 0: none */
+    uint32_t node; /* of the fetch; 0 during the recovery */
+};
+struct journal_demand journal_demand(const struct journal *journal);
+/* Answers that demand. A fetch that is refused ends with ERROR_FULL. The recovery cannot be. */
+void journal_answer_demand(struct journal *journal, bool is_granted);
 
 /* Figures for INFO and tests. */
 struct journal_figures {

@@ -2,7 +2,7 @@
  *
  * Each fetch has its own reader: it starts at the nearest point before the entry that precedes the
  * first one asked for, walks the records up to what is written, skips what was cut, and ends when
- * enough is gathered. */
+ * enough is gathered. It assembles a large entry only if it returns that entry. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -19,9 +19,9 @@ struct journal_fetch {
 
     struct log_position previous;
     uint64_t next_index; /* of the entry that comes next: from - 1 at first */
-    struct chunk *partial;
-    struct log_place partial_place;
-    bool has_partial;
+    struct journal_pieces pieces;
+    size_t demand_bytes; /* of the large entry before which the reader has stopped */
+    bool is_granted;
 
     struct chunk *store;
     struct entry *entries;
@@ -42,7 +42,7 @@ static void fetch_destroy(struct journal_fetch *fetch) {
     fetch_clear_entries(fetch);
     chunk_release(fetch->store);
     memory_release(fetch->entries);
-    journal_drop_partial(&fetch->partial);
+    pieces_clear(&fetch->pieces);
     reader_clear(&fetch->reader);
     memory_release(fetch);
 }
@@ -53,32 +53,41 @@ static void fetch_finish(struct journal_fetch *fetch, enum error error) {
     if (error != ERROR_NONE) fetch_clear_entries(fetch);
 }
 
-static void fetch_add(struct journal_fetch *fetch, struct bytes image) {
+static void fetch_add(struct journal_fetch *fetch, const char *image) {
     if (fetch->entry_count == fetch->entry_capacity) {
         fetch->entry_capacity = fetch->entry_capacity * 2 + 16;
         fetch->entries =
             memory_resize(fetch->entries, fetch->entry_capacity * sizeof(*fetch->entries));
     }
-    fetch->entries[fetch->entry_count++] = journal_store(&fetch->store, fetch->partial, image);
-    fetch->entry_bytes += image.size;
+    fetch->entries[fetch->entry_count++] = journal_store(&fetch->store, &fetch->pieces, image);
+    fetch->entry_bytes += entry_size(image);
 }
 
-/* False: the fetch is finished. */
-static bool fetch_image(struct journal *journal, struct journal_fetch *fetch, struct bytes image,
-                        uint64_t number) {
-    uint64_t index = entry_index(image.data);
-    if (index < fetch->next_index || log_shape_is_void(&journal->shape, number, index)) return true;
-    if (entry_validate(image) != ERROR_NONE || index != fetch->next_index) {
+static bool is_passed_over(const struct journal *journal, const struct journal_fetch *fetch,
+                           const char *image, uint64_t number) {
+    uint64_t index = entry_index(image);
+    return index < fetch->next_index || log_shape_is_void(&journal->shape, number, index);
+}
+
+static bool is_too_much(const struct journal_fetch *fetch, const char *image) {
+    return fetch->entry_count > 0 &&
+           fetch->entry_bytes + entry_size(image) > fetch->asked.bytes_max;
+}
+
+/* The next entry, with the result of its validation. False: the fetch is finished. */
+static bool fetch_image(struct journal_fetch *fetch, const char *image, enum error error) {
+    uint64_t index = entry_index(image);
+    if (error != ERROR_NONE || index != fetch->next_index) {
         fetch_finish(fetch, ERROR_DAMAGED);
         return false;
     }
     fetch->next_index++;
     if (index < fetch->asked.from) {
         fetch->previous =
-            (struct log_position){.term = entry_term(image.data), .hash = entry_hash(image.data)};
+            (struct log_position){.term = entry_term(image), .hash = entry_hash(image)};
         return true;
     }
-    if (fetch->entry_count > 0 && fetch->entry_bytes + image.size > fetch->asked.bytes_max) {
+    if (is_too_much(fetch, image)) {
         fetch_finish(fetch, ERROR_NONE);
         return false;
     }
@@ -88,35 +97,63 @@ static bool fetch_image(struct journal *journal, struct journal_fetch *fetch, st
     return false;
 }
 
+/* False: the fetch is finished, or waits for memory. */
+static bool fetch_first_piece(struct journal *journal, struct journal_fetch *fetch,
+                              const struct record *record) {
+    const char *header = record->payload.data;
+    enum pieces_mode mode = PIECES_GROW;
+    if (pieces_begin_large(journal, record)) {
+        if (entry_index(header) < fetch->asked.from || fetch->asked.only_verifies) {
+            mode = PIECES_SKIM;
+        } else if (is_too_much(fetch, header)) {
+            fetch_finish(fetch, ERROR_NONE);
+            return false;
+        } else if (fetch->is_granted) {
+            fetch->is_granted = false;
+            mode = PIECES_RESERVE; /* so that the next demand finds the memory taken */
+        } else if (journal->config.asks_for_memory) {
+            fetch->demand_bytes = entry_size(header);
+            reader_step_back(&fetch->reader, record);
+            return false;
+        }
+    }
+    pieces_begin(&fetch->pieces, record->payload, (struct log_place){.number = record->number},
+                 mode);
+    return true;
+}
+
+/* False: likewise. */
 static bool fetch_record(struct journal *journal, struct journal_fetch *fetch,
                          const struct record *record) {
+    struct journal_pieces *pieces = &fetch->pieces;
+    const char *payload = record->payload.data;
     switch (record->type) {
     case RECORD_MARK:
         return true;
     case RECORD_CUT:
-        fetch->has_partial = false;
+        pieces_clear(pieces);
         return true;
     case RECORD_ENTRY:
-        fetch->has_partial = false;
-        return fetch_image(journal, fetch, record->payload, record->number);
+        pieces_clear(pieces);
+        return is_passed_over(journal, fetch, payload, record->number) ||
+               fetch_image(fetch, payload, entry_validate(record->payload));
     case RECORD_FIRST:
-        journal_drop_partial(&fetch->partial);
-        fetch->partial_place.number = record->number;
-        fetch->has_partial = true;
+        pieces_clear(pieces);
+        if (is_passed_over(journal, fetch, payload, record->number)) return true;
+        if (!fetch_first_piece(journal, fetch, record)) return false;
         break;
     default:
         break;
     }
-    if (!fetch->has_partial) return true; /* The walk began in the middle of an entry. */
-    if (!journal_add_fragment(&fetch->partial, record->payload)) {
+    if (pieces->chunk == NULL)
+        return true; /* The entry is passed over, or began before the walk. */
+    if (!pieces_add(pieces, record->payload)) {
         fetch_finish(fetch, ERROR_DAMAGED);
         return false;
     }
     if (record->type != RECORD_LAST) return true;
-    fetch->has_partial = false;
-    struct bytes image = bytes_of(fetch->partial->data, fetch->partial->used);
-    bool goes_on = fetch_image(journal, fetch, image, fetch->partial_place.number);
-    journal_drop_partial(&fetch->partial);
+    bool goes_on = fetch_image(fetch, pieces->chunk->data, pieces_end(pieces));
+    pieces_clear(pieces);
     return goes_on;
 }
 
@@ -164,7 +201,8 @@ static void fetch_start(struct journal *journal, struct journal_fetch *fetch) {
     uint64_t before = fetch->asked.from - 1;
     struct log_point point;
     fetch_clear_entries(fetch);
-    fetch->is_done = fetch->begins_again = fetch->has_partial = false;
+    pieces_clear(&fetch->pieces);
+    fetch->is_done = fetch->begins_again = fetch->is_granted = false;
     fetch->last_number = journal->writer.written_number;
     fetch->previous =
         (struct log_position){.term = journal->start.term, .hash = journal->start.hash};
@@ -195,7 +233,7 @@ void fetches_cut(struct journal *journal) {
     for (struct journal_fetch *fetch = journal->fetches.open; fetch != NULL; fetch = fetch->next) {
         if (fetch->is_dropped) continue;
         if (!fetch->is_done) {
-            fetch->begins_again = true; /* when its READ comes */
+            fetch->begins_again = true; /* when its READ or its memory comes */
         } else if (fetch->error == ERROR_NONE) {
             fetch_start(journal, fetch);
         }
@@ -234,6 +272,32 @@ void fetches_completed(struct journal *journal, const struct disk_completion *co
     } else {
         fetch_walk(journal, fetch);
     }
+}
+
+static struct journal_fetch *demanding_fetch(const struct journal *journal) {
+    struct journal_fetch *fetch = journal->fetches.open;
+    while (fetch != NULL && (fetch->demand_bytes == 0 || fetch->is_dropped))
+        fetch = fetch->next;
+    return fetch;
+}
+
+struct journal_demand fetches_demand(const struct journal *journal) {
+    const struct journal_fetch *fetch = demanding_fetch(journal);
+    if (fetch == NULL) return (struct journal_demand){0};
+    return (struct journal_demand){.bytes = fetch->demand_bytes, .node = fetch->asked.node};
+}
+
+void fetches_answer_demand(struct journal *journal, bool is_granted) {
+    struct journal_fetch *fetch = demanding_fetch(journal);
+    CHECK(fetch != NULL);
+    fetch->demand_bytes = 0;
+    fetch->is_granted = is_granted;
+    if (fetch->begins_again)
+        fetch_start(journal, fetch);
+    else if (is_granted)
+        fetch_walk(journal, fetch);
+    else
+        fetch_finish(fetch, ERROR_FULL);
 }
 
 static bool can_go(const struct journal_fetch *fetch) {

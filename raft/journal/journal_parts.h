@@ -5,6 +5,7 @@
  *   journal_shrinking.c limits on the log's files; oversized spares are replaced
  *   journal_writer.c    persist requests to records, records to APPENDs, marks
  *   journal_reader.c    records out of segments, through a window that READs fill
+ *   journal_pieces.c    an entry out of its pieces, whole or as a stub
  *   journal_recovery.c  the start: replay, torn tail or damage
  *   journal_fetch.c     old entries for slow peers
  *   journal_clearing.c  compaction; segments that are void leave the directory */
@@ -119,6 +120,37 @@ bool reader_finds_blank_sector(const struct journal_segment *segment, struct byt
 /* Takes what the READ brought; an error if it failed or came short. */
 enum error reader_completed(struct journal_reader *reader,
                             const struct disk_completion *completion);
+
+/* --- pieces --------------------------------------------------------------------------------- */
+
+/* An entry that is being read in pieces; zeroed: none. It is assembled in the chunk in which it
+ * stays, so that it is in memory only once. Or it is skimmed: verified, and kept as a stub. */
+struct journal_pieces {
+    struct chunk *chunk;
+    struct hash_stream *skimmed; /* of the body; NULL: it is assembled */
+    size_t size;                 /* so far */
+    struct log_place place;      /* of the first piece */
+};
+
+enum pieces_mode {
+    PIECES_GROW,    /* its size is not verified, so the chunk grows towards it in steps */
+    PIECES_RESERVE, /* the whole chunk is allocated at once */
+    PIECES_SKIM,
+};
+
+/* Whether this record begins a large entry (journal.h). */
+bool pieces_begin_large(const struct journal *journal, const struct record *record);
+/* `first` is the payload of a FIRST record. pieces_add() has to get it too. */
+void pieces_begin(struct journal_pieces *pieces, struct bytes first, struct log_place place,
+                  enum pieces_mode mode);
+/* False: the pieces exceed the entry's size. */
+bool pieces_add(struct journal_pieces *pieces, struct bytes piece) MUST_USE;
+/* After the last piece: validates the entry. */
+enum error pieces_end(struct journal_pieces *pieces) MUST_USE;
+void pieces_clear(struct journal_pieces *pieces);
+/* Copies an image to *store or to a new chunk put there. One in `pieces` stays where it is. */
+struct entry journal_store(struct chunk **store, const struct journal_pieces *pieces,
+                           const char *image);
 
 /* --- writer --------------------------------------------------------------------------------- */
 
@@ -243,9 +275,9 @@ struct journal_recovery {
     struct journal_way way;
 
     struct journal_reader reader;
-    struct chunk *partial; /* pieces of a large entry */
-    struct log_place partial_place;
-    bool has_partial;
+    struct journal_pieces pieces;
+    size_t demand_bytes; /* of the large entry before which the reader has stopped */
+    bool is_granted;
     struct chunk *store;
 
     /* Entries read and not yet pulled: a ring; the first `sure` of them are never cut. */
@@ -274,6 +306,8 @@ void recovery_completed(struct journal *journal, const struct disk_completion *c
 void recovery_vote_completed(struct journal *journal);
 void recovery_segment_completed(struct journal *journal, enum error error);
 void recovery_tick(struct journal *journal);
+size_t recovery_demand(const struct journal *journal);
+void recovery_grant(struct journal *journal);
 
 /* --- fetch ---------------------------------------------------------------------------------- */
 
@@ -285,6 +319,8 @@ struct journal_fetches {
 };
 
 void fetches_clear(struct journal *journal);
+struct journal_demand fetches_demand(const struct journal *journal);
+void fetches_answer_demand(struct journal *journal, bool is_granted);
 const struct disk_request *fetches_next_request(struct journal *journal);
 void fetches_completed(struct journal *journal, const struct disk_completion *completion);
 /* Entries above `after` are void from now on: begin again. */
@@ -434,11 +470,3 @@ void journal_write_vote(struct journal *journal);
 struct journal_segment *journal_plan_segment(struct journal *journal);
 /* Adds one that is there. */
 struct journal_segment *journal_add_segment(struct journal *journal);
-
-/* A large entry is assembled in the chunk in which it stays, so that it is in memory only once.
- * *partial is NULL before the first fragment. False: the fragments exceed the entry's size. */
-bool journal_add_fragment(struct chunk **partial, struct bytes fragment) MUST_USE;
-void journal_drop_partial(struct chunk **partial);
-/* Copies an image to *chunk or to a new chunk put there. An image in `partial` stays where it is.
- */
-struct entry journal_store(struct chunk **chunk, struct chunk *partial, struct bytes image);

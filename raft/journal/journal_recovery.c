@@ -75,7 +75,7 @@ static void end_in_damage(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     release_up_to(recovery, UINT64_MAX);
     reader_clear(&recovery->reader);
-    journal_drop_partial(&recovery->partial);
+    pieces_clear(&recovery->pieces);
     recovery->phase = JOURNAL_PHASE_DAMAGED;
     recovery->is_closed = false;
     recovery->torn_bytes = 0;
@@ -549,7 +549,7 @@ static const char *replay_mark(struct journal *journal, const struct record *rec
     if (mark.commit_index < recovery->mark.commit_index) return "the commit index decreases";
     if (place.offset == SEGMENT_HEADER_SIZE) {
         struct journal_segment *segment = &journal->segments[place.segment];
-        if (mark.flags & RECORD_MARK_SALVAGE) recovery->has_partial = false;
+        if (mark.flags & RECORD_MARK_SALVAGE) pieces_clear(&recovery->pieces);
         segment->before = (struct raft_position){
             .index = mark.last_index, .term = mark.last_term, .hash = mark.last_hash};
         segment->can_start = !(mark.flags & RECORD_MARK_WITHIN);
@@ -603,19 +603,19 @@ static const char *replay_cut(struct journal *journal, const struct record *reco
     return problem;
 }
 
-/* A whole image, from one record or from all its pieces. */
-static const char *replay_image(struct journal *journal, struct bytes image,
+/* A valid image, from one record or from all its pieces. It may be a stub's. */
+static const char *replay_image(struct journal *journal, const char *image,
                                 struct log_place place) {
     struct journal_recovery *recovery = &journal->recovery;
     struct log_shape *shape = &journal->shape;
-    struct log_position position = {.term = entry_term(image.data), .hash = entry_hash(image.data)};
-    if (entry_index(image.data) != shape->last_index + 1) return "the index is out of order";
+    struct log_position position = {.term = entry_term(image), .hash = entry_hash(image)};
+    if (entry_index(image) != shape->last_index + 1) return "the index is out of order";
     if (position.term < shape->last.term) return "the term decreases";
-    if (position.hash != entry_hash_after(image.data, shape->last.hash))
+    if (position.hash != entry_hash_after(image, shape->last.hash))
         return "the entry breaks the hash chain";
     note_term(journal, position.term);
     log_shape_add(shape, shape->last_index + 1, position, place);
-    held_push(recovery, journal_store(&recovery->store, recovery->partial, image));
+    held_push(recovery, journal_store(&recovery->store, &recovery->pieces, image));
     return NULL;
 }
 
@@ -624,24 +624,24 @@ static enum error image_error(struct bytes image) {
     return image.size < ENTRY_HEADER_SIZE ? ERROR_TRUNCATED : entry_validate(image);
 }
 
+static bool is_skimmed(const struct journal *journal, const struct record *record) {
+    return pieces_begin_large(journal, record) &&
+           entry_index(record->payload.data) <= journal->config.stubs_up_to;
+}
+
 static const char *replay_piece(struct journal *journal, const struct record *record,
                                 struct log_place place) {
-    struct journal_recovery *recovery = &journal->recovery;
-    if (record->type == RECORD_FIRST) {
-        journal_drop_partial(&recovery->partial);
-        recovery->partial_place = place;
-        recovery->has_partial = true;
-    }
-    if (!recovery->has_partial) return "the first fragment of an entry is missing";
-    if (!journal_add_fragment(&recovery->partial, record->payload))
-        return "the fragments of an entry exceed its size";
+    struct journal_pieces *pieces = &journal->recovery.pieces;
+    if (record->type == RECORD_FIRST)
+        pieces_begin(pieces, record->payload, place,
+                     is_skimmed(journal, record) ? PIECES_SKIM : PIECES_GROW);
+    if (pieces->chunk == NULL) return "the first fragment of an entry is missing";
+    if (!pieces_add(pieces, record->payload)) return "the fragments of an entry exceed its size";
     if (record->type != RECORD_LAST) return NULL;
-    recovery->has_partial = false;
-    struct bytes image = bytes_of(recovery->partial->data, recovery->partial->used);
-    enum error error = image_error(image);
+    enum error error = pieces_end(pieces);
     if (error != ERROR_NONE) return error_text(error);
-    const char *problem = replay_image(journal, image, recovery->partial_place);
-    journal_drop_partial(&recovery->partial);
+    const char *problem = replay_image(journal, pieces->chunk->data, pieces->place);
+    pieces_clear(pieces);
     return problem;
 }
 
@@ -654,11 +654,11 @@ static const char *replay_record(struct journal *journal, const struct record *r
     recovery->is_closed = false;
     switch (record->type) {
     case RECORD_CUT:
-        recovery->has_partial = false;
+        pieces_clear(&recovery->pieces);
         return replay_cut(journal, record);
     case RECORD_ENTRY:
-        recovery->has_partial = false;
-        return replay_image(journal, record->payload, place);
+        pieces_clear(&recovery->pieces);
+        return replay_image(journal, record->payload.data, place);
     default:
         return replay_piece(journal, record, place);
     }
@@ -702,10 +702,26 @@ static enum error check_body(const struct record *record) {
     return record->type == RECORD_ENTRY ? image_error(record->payload) : ERROR_NONE;
 }
 
+/* The entries before a large one may have freed the memory in which it was first received. */
+static bool stops_for_memory(struct journal *journal, const struct record *record) {
+    struct journal_recovery *recovery = &journal->recovery;
+    if (!journal->config.asks_for_memory || !pieces_begin_large(journal, record) ||
+        is_skimmed(journal, record))
+        return false;
+    if (recovery->is_granted) {
+        recovery->is_granted = false;
+        return false;
+    }
+    pieces_clear(&recovery->pieces);
+    recovery->demand_bytes = entry_size(record->payload.data);
+    reader_step_back(&recovery->reader, record);
+    return true;
+}
+
 static void replay(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     struct journal_reader *reader = &recovery->reader;
-    while (recovery->sure_bytes < SURE_BYTES_MAX) {
+    while (recovery->sure_bytes < SURE_BYTES_MAX && recovery->demand_bytes == 0) {
         struct record record;
         struct journal_reader_end end;
         enum journal_reader_status status = reader_next(journal, reader, &record, &end);
@@ -714,6 +730,7 @@ static void replay(struct journal *journal) {
             replay_ended(journal, end);
             return;
         }
+        if (stops_for_memory(journal, &record)) return;
         struct log_place place = {.segment = reader->segment,
                                   .offset = reader_offset(reader) - record.size,
                                   .number = record.number};
@@ -969,7 +986,7 @@ static void finish(struct journal *journal) {
     release_up_to(recovery, UINT64_MAX);
     recovery->phase = JOURNAL_PHASE_DONE;
     reader_clear(&recovery->reader);
-    journal_drop_partial(&recovery->partial);
+    pieces_clear(&recovery->pieces);
     if (recovery->held_count == 0) journal->state = JOURNAL_READY;
 }
 
@@ -1037,7 +1054,7 @@ void recovery_clear(struct journal_recovery *recovery) {
     chunk_release(recovery->lent.chunk);
     chunk_release(recovery->store);
     memory_release(recovery->held);
-    journal_drop_partial(&recovery->partial);
+    pieces_clear(&recovery->pieces);
     reader_clear(&recovery->reader);
     *recovery = (struct journal_recovery){0};
 }
@@ -1120,6 +1137,18 @@ bool journal_recovered(struct journal *journal, struct entry *entry, bool *commi
     if (recovery->phase == JOURNAL_PHASE_DAMAGED && recovery->held_count == 0)
         journal->state = JOURNAL_DAMAGED;
     return true;
+}
+
+size_t recovery_demand(const struct journal *journal) {
+    const struct journal_recovery *recovery = &journal->recovery;
+    return recovery->sure_count == 0 && recovery->lent.chunk == NULL ? recovery->demand_bytes : 0;
+}
+
+void recovery_grant(struct journal *journal) {
+    CHECK(recovery_demand(journal) > 0);
+    journal->recovery.demand_bytes = 0;
+    journal->recovery.is_granted = true;
+    replay(journal);
 }
 
 struct journal_progress journal_progress(const struct journal *journal) {

@@ -64,41 +64,18 @@ void journal_note(struct journal *journal, const char *format, ...) {
     va_end(arguments);
 }
 
-struct entry journal_store(struct chunk **chunk, struct chunk *partial, struct bytes image) {
-    if (partial != NULL && image.data == partial->data)
-        return (struct entry){.chunk = chunk_hold(partial), .image = partial->data};
-    if (*chunk == NULL || (*chunk)->capacity - (*chunk)->used < image.size) {
-        chunk_release(*chunk);
-        *chunk = chunk_create(image.size > CHUNK_CAPACITY ? image.size : CHUNK_CAPACITY);
-    }
-    char *at = (*chunk)->data + (*chunk)->used;
-    memcpy(at, image.data, image.size);
-    (*chunk)->used += image.size;
-    return (struct entry){.chunk = chunk_hold(*chunk), .image = at};
+struct journal_demand journal_demand(const struct journal *journal) {
+    if (journal->state != JOURNAL_RECOVERING) return fetches_demand(journal);
+    return (struct journal_demand){.bytes = recovery_demand(journal)};
 }
 
-/* The size in the header is not verified yet, so the chunk grows towards it in steps. */
-bool journal_add_fragment(struct chunk **partial, struct bytes fragment) {
-    enum { GROWTH = 16 };
-    struct chunk *old = *partial;
-    size_t used = old == NULL ? 0 : old->used, needed = used + fragment.size;
-    size_t capacity = entry_size(old == NULL ? fragment.data : old->data);
-    if (needed > capacity) return false;
-    if (old == NULL || needed > old->capacity) {
-        while (capacity / GROWTH >= needed)
-            capacity /= GROWTH;
-        *partial = chunk_create(capacity);
-        if (old != NULL) memcpy((*partial)->data, old->data, used);
-        chunk_release(old);
+void journal_answer_demand(struct journal *journal, bool is_granted) {
+    if (journal->state != JOURNAL_RECOVERING) {
+        fetches_answer_demand(journal, is_granted);
+        return;
     }
-    memcpy((*partial)->data + used, fragment.data, fragment.size);
-    (*partial)->used = needed;
-    return true;
-}
-
-void journal_drop_partial(struct chunk **partial) {
-    chunk_release(*partial);
-    *partial = NULL;
+    CHECK(is_granted);
+    recovery_grant(journal);
 }
 
 /* --- requests ------------------------------------------------------------------------------- */

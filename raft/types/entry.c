@@ -41,17 +41,35 @@ void entry_header_read(const char *image, struct entry_header *header) {
     };
 }
 
+static enum error validate_fields(const char *header, size_t size) {
+    if ((uint8_t)header[0] > ENTRY_FORMAT) return ERROR_VERSION;
+    if ((uint8_t)header[0] != ENTRY_FORMAT) return ERROR_MALFORMED;
+    uint8_t type = entry_type(header);
+    if (type < ENTRY_NOOP || type > ENTRY_CONFIG) return ERROR_MALFORMED;
+    return entry_size(header) == size ? ERROR_NONE : ERROR_MALFORMED;
+}
+
 enum error entry_validate(struct bytes image) {
     if (image.size < ENTRY_HEADER_SIZE) return ERROR_TRUNCATED;
-    if ((uint8_t)image.data[0] > ENTRY_FORMAT) return ERROR_VERSION;
-    if ((uint8_t)image.data[0] != ENTRY_FORMAT) return ERROR_MALFORMED;
-    uint8_t type = entry_type(image.data);
-    if (type < ENTRY_NOOP || type > ENTRY_CONFIG) return ERROR_MALFORMED;
-    if (entry_size(image.data) != image.size) return ERROR_MALFORMED;
+    enum error error = validate_fields(image.data, image.size);
+    if (error != ERROR_NONE) return error;
     if (hash_bytes(entry_body(image.data), 0) != load_u64(image.data + 72)) return ERROR_CHECKSUM;
-    if (type != ENTRY_CONFIG) return ERROR_NONE;
+    if (entry_type(image.data) != ENTRY_CONFIG) return ERROR_NONE;
     struct members members;
     return members_decode(entry_body(image.data), &members);
+}
+
+enum error entry_validate_header(const char *header, size_t size, uint64_t body_hash) {
+    enum error error = validate_fields(header, size);
+    if (error != ERROR_NONE) return error;
+    return body_hash == load_u64(header + 72) ? ERROR_NONE : ERROR_CHECKSUM;
+}
+
+struct entry entry_create_stub(const char *header) {
+    struct chunk *chunk = chunk_create(ENTRY_HEADER_SIZE);
+    memcpy(chunk->data, header, ENTRY_HEADER_SIZE);
+    chunk->used = ENTRY_HEADER_SIZE;
+    return (struct entry){.chunk = chunk, .image = chunk->data};
 }
 
 uint64_t entry_hash_after(const char *image, uint64_t previous_hash) {

@@ -59,6 +59,12 @@ void entry_header_read(const char *image, struct entry_header *header);
 /* Validates foreign bytes: known format and type, the exact size, the body's hash; a configuration
  * has to be one. */
 enum error entry_validate(struct bytes image) MUST_USE;
+/* The same without the body, for an image of `size` bytes. It does not decode a configuration. */
+enum error entry_validate_header(const char *header, size_t size, uint64_t body_hash) MUST_USE;
+
+/* A stub is the header of a large entry whose body is only on the disk. The caller owns the
+ * reference on its chunk. */
+struct entry entry_create_stub(const char *header);
 
 /* The leader's last step: writes term, index, stamp and the chained hash into the image. The hash
  * is H(previous hash, term, index, type, stamp, all other header fields, body hash). */
@@ -90,4 +96,7 @@ static inline size_t entry_size(const char *image) {
 }
 static inline struct bytes entry_body(const char *image) {
     return bytes_of(image + ENTRY_HEADER_SIZE, entry_body_size(image));
+}
+static inline bool entry_is_stub(struct entry entry) {
+    return entry.chunk->capacity < entry_size(entry.image);
 }

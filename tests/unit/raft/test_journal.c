@@ -1393,6 +1393,113 @@ static uint32_t node_fetch(struct node *node, uint64_t from, size_t bytes_max) {
     return count;
 }
 
+/* Entries 2, 4 and 5 are large. */
+static struct node *node_with_large_entries(void) {
+    static const uint32_t sizes[] = {100, 5000, 100, 6000, 7000, 100};
+    struct node *node = node_create(12);
+    cr_assert_eq(node_recover(node), JOURNAL_READY);
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
+        node_append(node, 1, sizes[i]);
+        node_run(node);
+        journal_commit(node->journal, node->last_index);
+    }
+    node_rest(node);
+    return node;
+}
+
+/* Recovers, and describes the events: s for a stub, e for a whole entry and ? for a demand. */
+static void expect_recovery(struct node *node, enum journal_state state, const char *expected) {
+    char events[32] = "", *next = events;
+    uint64_t index = 0;
+    node_drop(node);
+    node->config.asks_for_memory = true;
+    node_start(node);
+    while (journal_state(node->journal) == JOURNAL_RECOVERING) {
+        struct entry entry;
+        bool committed;
+        node_run(node);
+        if (journal_demand(node->journal).bytes > 0) {
+            *next++ = '?';
+            journal_answer_demand(node->journal, true);
+        } else if (journal_recovered(node->journal, &entry, &committed)) {
+            cr_assert_eq(entry_hash(entry.image), expected_at(node, ++index)->hash);
+            if (!entry_is_stub(entry)) node_verify(node, &entry, index);
+            *next++ = entry_is_stub(entry) ? 's' : 'e';
+        }
+    }
+    cr_expect_eq(journal_state(node->journal), state);
+    cr_expect_str_eq(events, expected);
+}
+
+Test(journal, recovers_a_large_entry_as_a_stub_or_after_all_earlier_entries) {
+    struct node *node = node_with_large_entries();
+    expect_recovery(node, JOURNAL_READY, "e?ee?e?ee");
+    node->config.stubs_up_to = 4;
+    expect_recovery(node, JOURNAL_READY, "eses?ee");
+    simulated_disk_flip(node->disk, "log-0000000002", 2000, 4);
+    expect_recovery(node, JOURNAL_DAMAGED, "e");
+    node_destroy(node);
+}
+
+/* Answers each demand with `is_granted`, and counts them. */
+static uint32_t fetch_on_demand(struct node *node, struct raft_fetch fetch, bool is_granted,
+                                struct journal_fetched *fetched) {
+    uint32_t demands = 0;
+    journal_fetch(node->journal, &fetch);
+    while (!journal_fetched(node->journal, fetched)) {
+        if (node_step(node)) continue;
+        struct journal_demand demand = journal_demand(node->journal);
+        cr_assert_eq(demand.node, fetch.node);
+        cr_assert_eq(demand.bytes, ENTRY_HEADER_SIZE + expected_at(node, fetch.from)->body_size);
+        journal_answer_demand(node->journal, is_granted);
+        demands++;
+    }
+    return demands;
+}
+
+Test(journal, a_fetch_demands_memory_only_for_a_large_entry_that_it_returns) {
+    struct node *node = node_with_large_entries();
+    expect_recovery(node, JOURNAL_READY, "e?ee?e?ee");
+    struct journal_fetched fetched;
+    struct raft_fetch fetch = {.node = 2, .from = 3, .bytes_max = 1000};
+    cr_expect_eq(fetch_on_demand(node, fetch, false, &fetched), 0, "between two large entries");
+    cr_expect_eq(fetched.entry_count, 1);
+    cr_expect_eq(fetched.previous_hash, hash_before(node, 3));
+
+    fetch.from = 5;
+    cr_expect_eq(fetch_on_demand(node, fetch, false, &fetched), 1);
+    cr_expect(fetched.error == ERROR_FULL && fetched.reached == 5);
+    cr_expect_eq(fetch_on_demand(node, fetch, true, &fetched), 1);
+    cr_assert_eq(fetched.entry_count, 1);
+    node_verify(node, &fetched.entries[0], 5);
+    fetch.only_verifies = true;
+    cr_expect_eq(fetch_on_demand(node, fetch, false, &fetched), 0);
+    cr_expect(fetched.entry_count == 1 && entry_is_stub(fetched.entries[0]));
+    node_destroy(node);
+}
+
+Test(journal, a_fetch_that_waits_for_memory_notices_a_truncation) {
+    struct node *node = node_with_large_entries();
+    expect_recovery(node, JOURNAL_READY, "e?ee?e?ee");
+    node_append(node, 1, 5000);
+    node_run(node);
+    struct raft_fetch fetch = {.node = 2, .from = 7, .bytes_max = 1000};
+    for (int i = 0; i < 2; i++) { /* The second one replaces the first. */
+        journal_fetch(node->journal, &fetch);
+        node_run(node);
+        cr_assert_gt(journal_demand(node->journal).bytes, 0);
+    }
+    node_cut(node, 2, 6, 1);
+    node_run(node);
+    journal_answer_demand(node->journal, true);
+    node_run(node);
+    struct journal_fetched fetched;
+    cr_assert(journal_fetched(node->journal, &fetched));
+    cr_assert_eq(fetched.entry_count, 1);
+    node_verify(node, &fetched.entries[0], 7);
+    node_destroy(node);
+}
+
 Test(journal, fetches_any_entries_past_cuts_and_in_pieces) {
     struct random random;
     random_init(&random, 11);

@@ -3,6 +3,7 @@
  *
  * Two things wait for the end of the event-loop iteration: sealing, so that its commands share one
  * entry, and, on a follower, applying what a packet committed. */
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/shards/cuts.h"
 
@@ -26,6 +27,14 @@ static bool drain_persisted(struct replica *replica) {
     return true;
 }
 
+/* There is no memory for the entry at `index`. The core offers the snapshot once that covers it,
+ * and until then repeats the fetch. */
+static void replace_by_snapshot(struct replica *replica, struct raft_event *event, uint64_t index) {
+    event->unreadable = index;
+    if (replica->snapshots.position.index < index && !replica->config.is_witness)
+        replica_snapshots_want(replica);
+}
+
 static bool drain_fetched(struct replica *replica) {
     struct journal_fetched fetched;
     if (!journal_fetched(replica->journal, &fetched)) return false;
@@ -41,11 +50,12 @@ static bool drain_fetched(struct replica *replica) {
     };
     /* What was cut meanwhile is no damage: the peer needs a snapshot. */
     replica->statistics.fetches_failed +=
-        fetched.error != ERROR_NONE && fetched.error != ERROR_NOT_FOUND;
+        fetched.error == ERROR_DAMAGED || fetched.error == ERROR_IO;
     /* A fetch also reads the entry before `from`, and cannot supply `from` without it. */
     replica_note_fetch(replica, fetched.error,
                        fetched.reached > fetched.from ? fetched.reached : fetched.from);
     if (fetched.error != ERROR_NONE) event.unreadable = replica->unreadable_index;
+    if (fetched.error == ERROR_FULL) replace_by_snapshot(replica, &event, fetched.reached);
     if (fetched.node != replica->config.raft.id)
         replica_raft_step(replica, &event);
     else if (replica->config.is_witness)
@@ -135,6 +145,7 @@ static void drain(struct replica *replica, size_t budget) {
     bool moved = true;
     while (moved && replica->state == REPLICA_RUNNING) {
         moved = drain_persisted(replica);
+        moved |= large_entries_answer_journal(replica);
         moved |= drain_fetched(replica);
         moved |= replica_reload_tend(replica);
         moved |= drain_committed(replica, &budget);

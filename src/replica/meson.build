@@ -19,6 +19,7 @@ replica_sources = files(
   'consensus/durability.c',
   'consensus/forward.c',
   'consensus/fullest_member.c',
+  'consensus/large_entries.c',
   'consensus/leader.c',
   'consensus/level.c',
   'consensus/presence.c',

@@ -1,4 +1,5 @@
 /* recovery.c: replays the log after the snapshot at start-up, and then starts the Raft core. */
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/node_internal.h"
 
 enum {
@@ -108,7 +109,8 @@ void replica_continue_recovery(struct replica *replica) {
         is_long = ++count == RECOVERED_PER_CALL ||
                   observe_begin(replica) - began_ns > RECOVERY_NS_PER_CALL;
     }
-    replica->more_recovered = is_long;
+    replica->more_recovered =
+        is_long || (replica->state == REPLICA_RECOVERING && large_entries_answer_journal(replica));
     if (replica->more_recovered || replica->state != REPLICA_RECOVERING) return;
     switch (journal_state(replica->journal)) {
     case JOURNAL_READY:

@@ -285,6 +285,7 @@ server_sources = files(
   'startup_check.c',
   'startup_identity.c',
   'state/defragmenter.c',
+  'state/entry_room.c',
   'state/memory_release.c',
   'state/output_limits.c',
   'state/process_memory.c',

@@ -62,6 +62,7 @@
 #include "src/server/shards/member_list.h"
 #include "src/server/shards/shard_view.h"
 #include "src/server/startup_identity.h"
+#include "src/server/state/entry_room.h"
 #include "src/server/state/memory_release.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
@@ -171,6 +172,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.clients_grew = server_note_client_growth;
     wanted.make_room = server_make_room;
     wanted.expect_room = server_expect_room;
+    wanted.measure_room = server_measure_room;
     wanted.search = search_setup(config);
     wanted.driver = server;
     wanted.admit = commands_admit;

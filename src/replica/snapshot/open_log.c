@@ -17,6 +17,8 @@ void replica_create_journal(struct replica *replica) {
         .segment_size_max = config->journal_segment_size_max,
         .has_log = config->has_log,
         .snapshot_index = replica->snapshots.position.index,
+        .stubs_up_to = config->is_witness ? UINT64_MAX : replica->snapshots.position.index,
+        .asks_for_memory = true,
         .planted = config->planted,
     };
     memcpy(journal.cluster, config->cluster, sizeof(journal.cluster));

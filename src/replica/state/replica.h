@@ -246,6 +246,8 @@ struct replica_config {
     /* growth_watch.make_room, for every state that the replica holds. Or NULL. */
     void (*make_room)(void *driver, uint64_t bytes);
     void (*expect_room)(void *driver, int64_t bytes); /* likewise */
+    /* Measures how much a large entry of `bytes` may take now (large_entries.h). NULL: any. */
+    uint64_t (*measure_room)(void *driver, uint64_t bytes);
     void *driver;
     /* redis.log() of a client's script; the level as Redis has it. NULL: nobody reads it. */
     void (*write_line)(const struct session *session, int level, struct bytes text);

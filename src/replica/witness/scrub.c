@@ -49,7 +49,8 @@ static void read_log(struct replica *replica) {
     }
     struct raft_fetch fetch = {.node = replica->config.raft.id,
                                .from = scrub->next,
-                               .bytes_max = replica->config.snapshot_part_size};
+                               .bytes_max = replica->config.snapshot_part_size,
+                               .only_verifies = true};
     scrub->is_reading = true;
     journal_fetch(replica->journal, &fetch);
 }

@@ -85,6 +85,12 @@ static void on_packet(void *context, uint32_t from, struct bytes packet, struct 
              error_text(error));
 }
 
+static enum large_packet on_large_packet(void *context, size_t bytes) {
+    struct server *server = context;
+    if (server->replica == NULL) return LARGE_PACKET_DISCARD;
+    return replica_expect_large_packet(server->replica, bytes);
+}
+
 static void on_link(void *context, uint32_t peer, bool up) {
     struct server *server = context;
     log_line(&server->log, LOG_LEVEL_NOTICE, "The link to node %u is %s", peer, up ? "up" : "down");
@@ -226,6 +232,7 @@ static const struct peers_handlers *handlers_of(struct server *server,
     *handlers = (struct peers_handlers){
         .context = server,
         .packet = on_packet,
+        .large_packet = on_large_packet,
         .link = on_link,
         .founded = on_founded,
         .planned = on_planned,

@@ -27,9 +27,11 @@ enum {
     GREETINGS_MAX = 128, /* TLS handshakes under way, also of links that were closed meanwhile */
     UNPROVED_FRAME_MAX = 8192, /* bytes */
     SHARD_INPUT_BYTES = 32 << 10,
-    JOINED_FRAME_MAX = 65536, /* an identity of all members there can be */
+    MEMORY_WAIT_US = 1000 * 1000, /* of a large frame */
+    JOINED_FRAME_MAX = 65536,     /* an identity of all members there can be */
 };
 static const double handshake_seconds = 3;
+static const double memory_poll_seconds = 0.002;
 static const double backoff_first = 0.02, backoff_max = 1.0;
 static const uint64_t frame_size_max = 2ull << 30;
 static const uint64_t shard_ticket_bit = 1ull << 63; /* in the resolver's tickets */
@@ -110,7 +112,7 @@ void link_reset(struct link *link) {
     frame_queue_clear(&link->out);
     chunk_release(link->in);
     link->in = NULL;
-    link->in_start = 0;
+    link->in_start = link->discarded = link->waits_us = 0;
     link->closing = false;
 }
 
@@ -160,13 +162,9 @@ void link_close(struct link *link) {
 
 /* --- frames in -------------------------------------------------------------------------------- */
 
-/* The chunk has room for `size` bytes from in_start on afterwards. */
-static void input_reserve(struct link *link, size_t size) {
+/* Moves the unread bytes into a new chunk with room for `size`. */
+static void input_move(struct link *link, size_t size) {
     size_t rest = link->in == NULL ? 0 : link->in->used - link->in_start;
-    if (link->in != NULL && link->in->capacity - link->in_start >= size &&
-        link->in->capacity > link->in->used) {
-        return;
-    }
     size_t wanted = link->state != LINK_READY ? UNPROVED_FRAME_MAX
                     : link->purpose == LINK_SHARD
                         ? SHARD_INPUT_BYTES
@@ -178,6 +176,13 @@ static void input_reserve(struct link *link, size_t size) {
     chunk_release(link->in);
     link->in = chunk;
     link->in_start = 0;
+}
+
+/* The chunk has room for `size` bytes from in_start on afterwards. */
+static void input_reserve(struct link *link, size_t size) {
+    if (link->in == NULL || link->in->capacity - link->in_start < size ||
+        link->in->capacity == link->in->used)
+        input_move(link, size);
 }
 
 static uint64_t frame_max(const struct link *link) {
@@ -195,9 +200,53 @@ static size_t input_wanted(const struct link *link, size_t received, size_t fram
     return wanted < frame_size ? wanted : frame_size;
 }
 
-/* Takes in all whole frames; false when the link is gone. */
+/* While a frame waits, the link is not read. The wait is short, because the packets behind it may
+ * be what frees the memory, such as the parts of a snapshot. */
+static enum large_packet expect_large_frame(struct link *link, size_t size) {
+    struct peers *peers = link->peers;
+    enum large_packet verdict = peers->handlers.large_packet(peers->handlers.context, size);
+    uint64_t now_us = clock_us(), waits_us = link->waits_us == 0 ? now_us : link->waits_us;
+    link->waits_us = 0;
+    if (verdict != LARGE_PACKET_WAIT) return verdict;
+    if (now_us - waits_us >= MEMORY_WAIT_US) {
+        char text[FOUNDING_TEXT_SIZE];
+        snprintf(text, sizeof(text),
+                 "No memory for a log entry of %zu MB from node %u, which will send it again: if "
+                 "this repeats, give this node more memory",
+                 size >> 20, link->position);
+        complain(peers, &peers->not_read, text);
+        return LARGE_PACKET_DISCARD;
+    }
+    link->waits_us = waits_us;
+    ev_io_stop(peers->config.loop, &link->reader);
+    ev_timer_set(&link->timer, memory_poll_seconds, 0);
+    ev_timer_start(peers->config.loop, &link->timer);
+    return LARGE_PACKET_WAIT;
+}
+
+/* Prepares the input for the rest of a frame. */
+static enum large_packet expect_frame(struct link *link, size_t received, size_t size) {
+    /* The link must not keep the chunk of a large frame that it has passed on. */
+    if (link->in_start > 0 && link->in->capacity > CHUNK_SIZE) input_move(link, received);
+    bool is_new = size > LARGE_PACKET_BYTES && size > link->in->capacity;
+    enum large_packet verdict =
+        is_new && is_between_members(link) ? expect_large_frame(link, size) : LARGE_PACKET_READ;
+    if (verdict == LARGE_PACKET_READ) input_reserve(link, input_wanted(link, received, size));
+    if (verdict == LARGE_PACKET_DISCARD) link->discarded = size;
+    return verdict;
+}
+
+static void skip_discarded(struct link *link) {
+    size_t received = link->in->used - link->in_start;
+    size_t skipped = link->discarded < received ? link->discarded : received;
+    link->in_start += skipped;
+    link->discarded -= skipped;
+}
+
+/* Takes in all whole frames; false when the link is gone or waits for memory. */
 static bool take_frames(struct link *link) {
     for (;;) {
+        if (UNLIKELY(link->discarded > 0)) skip_discarded(link);
         struct bytes rest =
             bytes_of(link->in->data + link->in_start, link->in->used - link->in_start);
         struct frame frame;
@@ -205,9 +254,11 @@ static bool take_frames(struct link *link) {
         case FRAME_MALFORMED:
             link_close(link);
             return false;
-        case FRAME_PARTIAL:
-            input_reserve(link, input_wanted(link, rest.size, frame.size));
-            return true;
+        case FRAME_PARTIAL: {
+            enum large_packet verdict = expect_frame(link, rest.size, frame.size);
+            if (verdict == LARGE_PACKET_DISCARD) continue;
+            return verdict == LARGE_PACKET_READ;
+        }
         case FRAME_WHOLE:
             break;
         }
@@ -478,9 +529,12 @@ void link_dial(struct link *link) {
 }
 
 static void on_timer(struct ev_loop *loop, ev_timer *watcher, int events) {
-    (void)loop, (void)events;
+    (void)events;
     struct link *link = watcher->data;
-    if (!link->accepted && link->state == LINK_CLOSED) {
+    if (link->waits_us != 0) {
+        ev_io_start(loop, &link->reader);
+        if (take_frames(link)) on_readable(loop, &link->reader, EV_READ); /* TLS may have more. */
+    } else if (!link->accepted && link->state == LINK_CLOSED) {
         if (link->destination == NULL || link->destination->waiting.first != NULL) link_dial(link);
     } else if (link->state == LINK_READY && is_guest(link) && !link->accepted) {
         ask_as_guest(link);

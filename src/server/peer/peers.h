@@ -22,6 +22,7 @@
 
 #include <ev.h>
 
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/state/replica.h"
 #include "src/server/peer/founding.h"
 #include "src/server/peer/handshake.h"
@@ -52,6 +53,8 @@ struct peers_handlers {
     void *context;
     /* A packet from a member; the chunk may be kept by taking a reference. */
     void (*packet)(void *context, uint32_t from, struct bytes packet, struct chunk *chunk);
+    /* Precedes the allocation for a packet above LARGE_PACKET_BYTES. */
+    enum large_packet (*large_packet)(void *context, size_t bytes);
     /* What this node sends to `peer` on the bulk connection now arrives (or no longer). */
     void (*link)(void *context, uint32_t peer, bool up);
     /* Make *identity durable and this node's: the promise to a cluster (phase PREPARED), or the

@@ -47,7 +47,9 @@ struct link {
     struct frame_queue out;
     struct chunk *in; /* bytes in_start .. in->used are not yet taken in */
     size_t in_start;
-    bool closing; /* after what is queued has been written */
+    size_t discarded;  /* bytes of a large frame that are still to be skipped */
+    uint64_t waits_us; /* since when a large frame has waited for memory; 0: none does */
+    bool closing;      /* after what is queued has been written */
 };
 
 /* A line of the log that would come again and again. */
@@ -90,7 +92,7 @@ struct peers {
     struct link *accepted;
     struct link *gone; /* accepted and closed: freed when nobody can be inside of them */
     ev_timer look;     /* while founding */
-    struct complaint refused, not_accepted;
+    struct complaint refused, not_accepted, not_read;
     uint32_t unproved;
     struct peer_port *port;
     struct tls_worker *worker; /* NULL: no link was encrypted yet */

@@ -1,0 +1,85 @@
+/* large_entries.c: see large_entries.h. */
+#include "src/replica/consensus/large_entries.h"
+
+#include "base/memory.h"
+#include "src/replica/consensus/consensus_internal.h"
+
+enum {
+    /* An entry within this share of the room is no more than the entries of a lagging follower. */
+    SMALL_SHARE = 8,
+    /* The gate has granted the other two thirds to new writes. */
+    FETCH_SHARE = 3,
+    /* What a fetch holds besides the entry. The reserve is for that. */
+    FETCH_BUFFER_BYTES = 4 * CHUNK_SIZE,
+};
+
+static uint64_t measure_room(const struct replica *replica, uint64_t bytes) {
+    const struct replica_config *config = &replica->config;
+    return config->measure_room == NULL ? UINT64_MAX : config->measure_room(config->driver, bytes);
+}
+
+/* For an entry that this node cannot do without. A witness reads the bodies of small entries only.
+ */
+static void make_room(struct replica *replica, uint64_t bytes) {
+    const struct replica_config *config = &replica->config;
+    if (measure_room(replica, bytes) >= bytes) return;
+    if (replica->raft != NULL) {
+        raft_shorten_tail(replica->raft, 0);
+        if (config->is_witness) raft_drop_bodies(replica->raft, CHUNK_SIZE);
+    }
+    if (config->make_room != NULL) config->make_room(config->driver, bytes);
+    if (config->expect_room != NULL) config->expect_room(config->driver, (int64_t)bytes / 5 * 6);
+}
+
+static uint64_t allocated_for(size_t bytes) {
+    return memory_round_up(sizeof(struct chunk) + bytes);
+}
+
+/* The apply copies an entry's arguments before it frees the entry. */
+static uint64_t largest_unapplied(const struct replica *replica) {
+    size_t largest = 0;
+    struct entry entry;
+    for (uint64_t index = replica->applied_index + 1; raft_entry_at(replica->raft, index, &entry);
+         index++)
+        if (entry_size(entry.image) > largest) largest = entry_size(entry.image);
+    return allocated_for(largest);
+}
+
+enum large_packet replica_expect_large_packet(struct replica *replica, size_t bytes) {
+    if (replica->state != REPLICA_RUNNING) return LARGE_PACKET_DISCARD;
+    /* The memory that is free now is for the data that it loads. */
+    if (replica->is_unloaded && bytes > replica->config.raft.tail_bytes_max)
+        return LARGE_PACKET_DISCARD;
+    uint64_t needed = allocated_for(bytes);
+    if (needed <= measure_room(replica, needed) / SMALL_SHARE) return LARGE_PACKET_READ;
+    if (!replica->config.is_witness) {
+        /* The entry was admitted for the state after those entries. A halted node needs the
+         * decision, which comes later. */
+        bool lags = !replica->leading && !replica_is_halted(replica) &&
+                    replica->applied_index < raft_commit_index(replica->raft);
+        if (lags) return LARGE_PACKET_WAIT;
+        needed += largest_unapplied(replica);
+    }
+    make_room(replica, needed);
+    return needed <= measure_room(replica, needed) ? LARGE_PACKET_READ : LARGE_PACKET_WAIT;
+}
+
+/* A data node can send a snapshot instead, but a witness cannot write one. So a witness must be
+ * able to read back whatever it had the room to receive. */
+static bool may_fetch_for_peer(struct replica *replica, uint64_t bytes) {
+    if (!replica->config.is_witness) return bytes <= measure_room(replica, bytes) / FETCH_SHARE;
+    make_room(replica, bytes);
+    uint64_t room = measure_room(replica, bytes);
+    return bytes <= room || bytes - room <= FETCH_BUFFER_BYTES;
+}
+
+bool large_entries_answer_journal(struct replica *replica) {
+    struct journal_demand demand = journal_demand(replica->journal);
+    if (LIKELY(demand.bytes == 0)) return false;
+    uint64_t bytes = allocated_for(demand.bytes);
+    /* A replay has the state for which the entry was admitted. */
+    bool replays = demand.node == 0 || demand.node == replica->config.raft.id;
+    if (replays) make_room(replica, bytes);
+    journal_answer_demand(replica->journal, replays || may_fetch_for_peer(replica, bytes));
+    return true;
+}

@@ -274,6 +274,11 @@ int64_t fullest_member_room(const struct replica *replica) {
     return fullest_member_headroom(fullest);
 }
 
+uint64_t fullest_member_own_free(const struct replica *replica) {
+    const struct free_memory_report *own = own_report(replica);
+    return own->process_bytes == 0 ? UINT64_MAX : (uint64_t)larger(own->free_bytes, 0);
+}
+
 bool fullest_member_awaits_release(const struct replica *replica) {
     return storages_level(replica->storages) >= LEVEL_OF_MEMORY_GATE &&
            (own_report(replica)->is_releasing || !replica_fullest_is_confirmed(replica, 0));

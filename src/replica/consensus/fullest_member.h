@@ -13,6 +13,8 @@ enum error fullest_member_receive_report(struct replica *replica, uint32_t from,
 struct memory_gate fullest_member_gate(const struct replica *replica);
 /* What the fullest member has left until it is full; INT64_MAX / 2 if that is unknown. */
 int64_t fullest_member_room(const struct replica *replica);
+/* This node's own free memory at its last measurement; UINT64_MAX if that is unknown. */
+uint64_t fullest_member_own_free(const struct replica *replica);
 /* Whether that member or this node is still releasing memory. False without a gate in the log. */
 bool fullest_member_awaits_release(const struct replica *replica);
 /* Whether commands that were deferred at `index` may be proposed again, to run or be refused. */

@@ -102,6 +102,13 @@ static struct unit_return check_unit(struct apply *apply, const struct remote_un
     return unit_check(replica, unit, true, &apply->has_valid_slots);
 }
 
+/* A refusal waits for reports that include this entry. Retries that come earlier are deferred
+ * again, and must not keep raising the index that they wait for. */
+static void note_deferral(struct replica *replica, uint64_t index) {
+    if (replica_fullest_is_confirmed(replica, replica->deferral.remote_index))
+        replica->deferral.remote_index = index;
+}
+
 static void apply_unit_of(struct apply *apply, struct ahead *ahead,
                           const struct remote_unit *unit) {
     struct apply_remote *remote = apply->remote;
@@ -119,7 +126,7 @@ static void apply_unit_of(struct apply *apply, struct ahead *ahead,
         apply->apply_records(apply, ahead, unit->records);
         if (apply->admission == ADMISSION_DEFER) {
             returned.reason = RETURN_NO_MEMORY;
-            apply->replica->deferral.remote_index = apply->header.index;
+            note_deferral(apply->replica, apply->header.index);
         }
         apply->admission = ADMISSION_RUN;
     }

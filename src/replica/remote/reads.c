@@ -7,7 +7,7 @@
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/request_record.h"
 
-/* The reads that follow so many bytes of results are returned. */
+/* The reads that follow so many bytes of results are returned. A full node has a lower limit. */
 enum { RESULTS_BYTES = 4 << 20 };
 
 struct reading {
@@ -146,7 +146,9 @@ static bool run_reads(struct replica *replica, const struct remote_peer *from,
     buffer_append_u64(message.out, request->number);
     buffer_append_u64(message.out, replica->applied_index);
     struct remote_unit unit;
-    while (message.out->size < RESULTS_BYTES && unit_reader_next(replica, &reading.reader, &unit)) {
+    size_t bytes_max = results_read_limit(replica) / 2;
+    if (bytes_max > RESULTS_BYTES) bytes_max = RESULTS_BYTES;
+    while (message.out->size < bytes_max && unit_reader_next(replica, &reading.reader, &unit)) {
         if (unit.first.id == RECORD_GUARD)
             take_guard(&reading, &unit.first);
         else

@@ -4,10 +4,12 @@
  * They are not in snapshots, and each node limits their memory by itself. A node therefore knows up
  * to which index it lacks some, and as the leader tells a gateway that needs those. */
 #include "base/memory.h"
+#include "src/replica/consensus/fullest_member.h"
 #include "src/replica/remote/remote_internal.h"
 
 enum {
-    LIMIT_MIN_BYTES = 32 << 20,
+    LIMIT_MIN_BYTES = 32 << 20, /* unless the node lacks the memory */
+    FULL_LIMIT_MIN_BYTES = 1 << 20,
     LIMIT_MAX_BYTES = 1 << 30,
     REPLY_MIN_BYTES = 64 << 10, /* a client's replies in one entry may have this size anyway */
     ANSWER_MIN_BYTES = 1 << 10, /* the same for each blocked client */
@@ -16,6 +18,15 @@ enum {
 
 static size_t kept_bytes(const struct remote_origin *origin) {
     return origin->blocks.size - origin->start;
+}
+
+/* The results that are kept are part of the used memory, and must not lower their own limit. */
+static uint64_t least_limit_of(const struct replica *replica) {
+    enum { FREE_SHARE = 6 };
+    uint64_t least =
+        fullest_member_own_free(replica) / FREE_SHARE + replica->remote_bytes / FREE_SHARE;
+    if (least < FULL_LIMIT_MIN_BYTES) return FULL_LIMIT_MIN_BYTES;
+    return least < LIMIT_MIN_BYTES ? least : LIMIT_MIN_BYTES;
 }
 
 /* A reply is copied from a buffer that grows by doubling into the results, and then into a message,
@@ -27,7 +38,9 @@ static uint64_t limit_of(const struct replica *replica) {
     uint64_t share = (clients->tracked_bytes + clients->largest_bytes) / COPIES;
     if (share != 0 && share < limit) limit = share;
     if (limit == 0 || limit > LIMIT_MAX_BYTES) return LIMIT_MAX_BYTES;
-    return limit < LIMIT_MIN_BYTES ? LIMIT_MIN_BYTES : limit;
+    if (LIKELY(limit >= LIMIT_MIN_BYTES)) return limit;
+    uint64_t least = least_limit_of(replica);
+    return limit < least ? least : limit;
 }
 
 /* A part of what is free stays for the other clients. */

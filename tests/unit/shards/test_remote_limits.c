@@ -7,6 +7,7 @@
 enum { MB = 1 << 20 };
 
 TestSuite(memory, .init = begin_peer, .fini = end_peer, .timeout = 120);
+TestSuite(full_follower, .fini = end_peer, .timeout = 120);
 TestSuite(replies, .fini = end_peer, .timeout = 120);
 TestSuite(disk, .init = begin_peer, .fini = end_peer, .timeout = 120);
 
@@ -143,6 +144,31 @@ Test(memory, the_number_of_origins_is_limited) {
     cr_expect_eq(peer.status.origin, 0);
 }
 
+static void report_free_memory(uint32_t node, int64_t bytes) {
+    replica_report_free_memory(box.groups[B].replicas[node],
+                               &(struct free_memory_measurement){256 * MB, bytes},
+                               replica_box_moment(&box.groups[B], node));
+    shard_box_run(&box, MS);
+}
+
+/* With many clients, another command is deferred before each round of reports is complete. */
+Test(full_follower, later_deferrals_do_not_put_off_a_refusal) {
+    begin(3);
+    open_origin(B);
+    uint32_t leader = shard_box_leader(&box, B), follower = leader % 3 + 1;
+    report_free_memory(leader, 200 * MB);
+    report_free_memory(follower, 20 * MB);
+    put(1, "SET b 1");
+    EXPECT(exchange(REMOTE_BATCH), "no-memory");
+    report_free_memory(follower, 20 * MB);
+    peer.request.flags = REQUEST_RETRIES;
+    put(2, "SET b 1");
+    EXPECT(exchange(REMOTE_BATCH), "no-memory");
+    report_free_memory(leader, 200 * MB);
+    put(1, "SET b 1");
+    cr_expect_not_null(strstr(exchange(REMOTE_BATCH), "(256 MB) is full"), "%s", peer.text.data);
+}
+
 /* --- replies ---------------------------------------------------------------------------------- */
 
 Test(replies, may_take_three_quarters_of_the_memory_for_results, .init = begin_peer) {
@@ -160,6 +186,14 @@ Test(replies, may_take_three_quarters_of_the_memory_for_results, .init = begin_p
         replica_set_client_memory_limit(target(), cases[i].limit);
         cr_expect_eq(results_read_limit(target()), cases[i].reply_mb * MB, "row %zu", i);
     }
+}
+
+Test(replies, take_less_on_a_full_node, .init = begin_peer) {
+    replica_set_client_memory_limit(target(), (struct client_memory_limit){.total_bytes = MB});
+    report_free_memory(1, 24 * MB);
+    cr_expect_eq(results_read_limit(target()), 3 * MB);
+    report_free_memory(1, -1);
+    cr_expect_eq(results_read_limit(target()), MB / 4 * 3);
 }
 
 /* Results get their least limit of 32 MiB, and one client's replies 24 MiB. */

@@ -186,7 +186,12 @@ static void reserve_whole_string(struct rdb_input *input, size_t more, size_t sp
     if (arrived <= gathered->capacity || declared <= KEPT_BUFFER ||
         (input->string.size > input->file_size && arrived < declared / RDB_RESERVE_RATIO))
         return;
+    /* A Redis may send any size, and the process must live on until the sync is stopped. */
+    enum { HEADROOM_BYTES = 8 << 20 };
+    void *headroom = input->file_size == 0 ? memory_try_resize(NULL, HEADROOM_BYTES) : NULL;
+    if (input->file_size == 0 && headroom == NULL) return;
     char *data = memory_try_resize(gathered->data, declared + spare);
+    memory_release(headroom);
     if (data == NULL) return;
     gathered->data = data;
     gathered->capacity = declared + spare;

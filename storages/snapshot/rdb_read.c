@@ -1034,3 +1034,9 @@ bool rdb_reader_find_pair(const struct rdb_reader *reader, struct bytes name, st
 struct rdb_read_statistics rdb_reader_statistics(const struct rdb_reader *reader) {
     return reader->statistics;
 }
+
+uint64_t rdb_reader_pending_bytes(const struct rdb_reader *reader) {
+    const struct rdb_input *input = &reader->input;
+    uint64_t size = input->in_string ? rdb_string_size(&input->string) : 0;
+    return size > input->gathered.capacity ? size : 0;
+}

@@ -115,3 +115,5 @@ struct rdb_read_statistics {
     uint8_t modules;                     /* bits of enum module: the file has data of these */
 };
 struct rdb_read_statistics rdb_reader_statistics(const struct rdb_reader *reader);
+/* The size of a string that is arriving, unless its memory is allocated already. Otherwise 0. */
+uint64_t rdb_reader_pending_bytes(const struct rdb_reader *reader);

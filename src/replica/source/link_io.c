@@ -8,6 +8,9 @@ enum {
     /* Enough to keep the disks busy, and little enough to apply between two heartbeats. */
     IN_FLIGHT_BYTES_MAX = 4 << 20,
     FILE_IN_FLIGHT_BYTES_MAX = 1 << 20, /* An RDB file is much denser than commands. */
+    /* A compressed byte can become 88, in a buffer that doubles. */
+    FILE_MEMORY_SHARE = 512,
+    FILE_IN_FLIGHT_BYTES_MIN = 16 << 10,
     /* Smaller entries wait while this many are in flight, so that they grow. */
     SMALL_ENTRY_SIZE = 64 << 10,
     SMALL_IN_FLIGHT_MAX = 2,
@@ -31,6 +34,7 @@ struct source_connection *source_link_connection(struct source_link *link,
 bool source_link_may_read(const struct source_link *link, enum source_channel channel) {
     const struct source_connection *connection = &link->connections[channel];
     if (connection->number == 0 || connection->failure.size > 0) return false;
+    if (channel == SOURCE_REPLICATION && link->session.lacks_room) return false;
     return source_link_input(link, channel).size < INPUT_MAX ||
            (channel == SOURCE_REPLICATION && link->session.is_starved);
 }
@@ -68,6 +72,7 @@ void source_link_close(struct source_link *link, enum source_channel channel) {
     if (channel == SOURCE_PROBE) return;
     source_stream_clear(&link->stream);
     link->session.step = LINK_IDLE;
+    link->session.lacks_room = false;
     link->session.has_sent_failover = link->session.has_acked = link->session.is_starved = false;
 }
 
@@ -167,11 +172,17 @@ bool source_link_load_lacks_space(const struct source_link *link) {
     return journal_is_full(replica->journal);
 }
 
+size_t source_link_file_window(const struct source_link *link) {
+    uint64_t bytes = replica_entry_room(link->replica) / FILE_MEMORY_SHARE;
+    if (bytes < FILE_IN_FLIGHT_BYTES_MIN) return FILE_IN_FLIGHT_BYTES_MIN;
+    return bytes < FILE_IN_FLIGHT_BYTES_MAX ? bytes : FILE_IN_FLIGHT_BYTES_MAX;
+}
+
 bool source_link_has_room(struct source_link *link, size_t size) {
     const struct replica *replica = link->replica;
     forget_applied(link);
     size_t bytes_max =
-        link->session.step == LINK_FILE ? FILE_IN_FLIGHT_BYTES_MAX : IN_FLIGHT_BYTES_MAX;
+        link->session.step == LINK_FILE ? source_link_file_window(link) : IN_FLIGHT_BYTES_MAX;
     uint32_t count_max = size < SMALL_ENTRY_SIZE ? SMALL_IN_FLIGHT_MAX : IN_FLIGHT_MAX;
     return link->in_flight_count < count_max && link->in_flight_bytes < bytes_max &&
            link->in_flight_bytes < replica->config.inflight_bytes_max &&

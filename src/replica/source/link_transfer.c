@@ -12,12 +12,14 @@ enum {
 static void transfer_file(struct source_link *link) {
     struct link_session *session = &link->session;
     struct bytes input = source_link_input(link, SOURCE_REPLICATION);
+    size_t half = source_link_file_window(link) / 2;
+    size_t piece_size = half < ENTRY_SIZE_GOAL ? half : ENTRY_SIZE_GOAL;
     bool is_last = false;
     while (!is_last && source_link_has_room(link, input.size)) {
         struct source_entry entry = {.step = SOURCE_PIECE,
                                      .from = session->file.position,
                                      .source_offset = source_link_source_offset(link, 0)};
-        entry.data = source_take_piece(&session->file, &input, ENTRY_SIZE_GOAL, &is_last);
+        entry.data = source_take_piece(&session->file, &input, piece_size, &is_last);
         if (entry.data.size == 0 && !is_last) {
             session->is_starved = true;
             break;
@@ -112,10 +114,10 @@ static void report_offset(struct source_link *link) {
 
 void source_link_transfer(struct source_link *link) {
     struct link_session *session = &link->session;
-    if (session->step == LINK_FILE) transfer_file(link);
+    if (session->step == LINK_FILE && !session->lacks_room) transfer_file(link);
     if (session->step == LINK_FILE_APPLYING && link_is_settled(link))
         source_link_begin_stream(link);
-    if (session->step == LINK_STREAM) transfer_stream(link);
+    if (session->step == LINK_STREAM && !session->lacks_room) transfer_stream(link);
     if (session->step == LINK_STREAM) report_offset(link);
 }
 

@@ -3,7 +3,10 @@
  * A connection is opened only when all of the link's entries are applied, and with them those of
  * earlier leaders. The source state then says exactly where the stream must resume. */
 #include "base/memory.h"
+#include "src/replica/consensus/smallest_member.h"
 #include "src/replica/source/source_link_internal.h"
+#include "storages/keyspace/state.h"
+#include "storages/snapshot/rdb_read.h"
 
 enum {
     TEND_US = 20 * 1000,
@@ -146,15 +149,37 @@ static bool has_lasted(const struct source_link *link, bool holds, uint64_t *sin
     return holds && link_now_us(link) - *since_us >= SHORTAGE_US;
 }
 
+/* What a large string, command or transaction that is arriving has yet to allocate. A command is
+ * copied into its record, the log entry and the value. */
+static uint64_t pending_bytes(const struct source_link *link) {
+    enum { LARGE_BYTES = 2 << 20, COPIES = 3, BYTES_PER_ARGUMENT = 64 };
+    const struct rdb_reader *reader = link->replica->storages->source_reader;
+    if (reader != NULL) return memory_round_up(rdb_reader_pending_bytes(reader));
+    uint64_t bytes = source_link_input(link, SOURCE_REPLICATION).size + link->stream.records.size;
+    if (bytes < LARGE_BYTES) return 0;
+    return COPIES * bytes + (uint64_t)BYTES_PER_ARGUMENT * link->stream.parser.count;
+}
+
+/* The growth counts neither an RDB file nor the link's buffers, so those need a measurement. */
+static bool lacks_room(struct source_link *link) {
+    struct replica *replica = link->replica;
+    if (link->session.step < LINK_FILE || link->session.start_index > replica->applied_index)
+        return false;
+    uint64_t pending = pending_bytes(link);
+    if (pending > 0 || link->session.step == LINK_FILE) (void)smallest_member_measure(replica, 0);
+    return replica_entry_room(replica) <= pending;
+}
+
 /* Nothing may be evicted, and during a full sync the log cannot be compacted. */
 static void watch_resources(struct source_link *link) {
     struct replica *replica = link->replica;
     struct link_session *session = &link->session;
     bool is_loading = session->step == LINK_FILE;
     bool exceeds_maxmemory = link->settings->is_out_of_memory;
-    bool lacks_memory =
-        session->step >= LINK_FILE && (exceeds_maxmemory || replica_entry_room(replica) == 0) &&
-        session->start_index <= replica->applied_index && !storages_free_some(replica->storages, 0);
+    session->lacks_room = lacks_room(link);
+    bool lacks_memory = session->step >= LINK_FILE && (exceeds_maxmemory || session->lacks_room) &&
+                        session->start_index <= replica->applied_index &&
+                        !storages_free_some(replica->storages, 0);
     if (has_lasted(link, lacks_memory, &session->out_of_memory_us))
         source_link_stop(
             link, SOURCE_STOP_RESUMABLE,

@@ -53,6 +53,7 @@ struct link_session {
     uint64_t acked_offset, acked_us;
     bool has_acked;
     bool is_starved; /* everything in the input that can be processed has been */
+    bool lacks_room; /* in the smallest member's memory, so nothing is read or proposed */
     uint64_t out_of_memory_us, disk_full_us; /* since when; 0: it is not */
 
     bool may_be_promoted;        /* HANDING_OVER: some leader may have sent PSYNC … FAILOVER */
@@ -121,6 +122,8 @@ void source_link_send(struct source_link *link, enum source_channel channel,
 void source_link_propose(struct source_link *link, struct source_entry entry);
 /* Whether a full sync is in progress and the disk of a reachable node is full. */
 bool source_link_load_lacks_space(const struct source_link *link);
+/* How many bytes of the RDB file may be in flight. */
+size_t source_link_file_window(const struct source_link *link);
 /* Whether an entry with this much data may be proposed now. */
 bool source_link_has_room(struct source_link *link, size_t size);
 

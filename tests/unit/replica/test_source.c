@@ -378,6 +378,22 @@ Test(source, stops_at_an_entry_that_exceeds_a_members_memory) {
 }
 
 Test(source, stops_after_a_value_that_exceeds_a_members_memory) {
+    enum { MEMBERS = 80000 };
+    synchronize();
+    report_memory(11);
+    struct buffer stream = {0};
+    buffer_append_format(&stream, "*%d\r\n$4\r\nZADD\r\n$1\r\na\r\n", 2 + 2 * MEMBERS);
+    for (int i = 0; i < MEMBERS; i++)
+        buffer_append_format(&stream, "$1\r\n1\r\n$5\r\n%05d\r\n", i);
+    buffer_append_bytes(&stream, BYTES("SET b 1\r\n"));
+    source_box_receive(&box, SOURCE_REPLICATION, buffer_bytes(&stream));
+    buffer_clear(&stream);
+    source_box_run(&box, second_us);
+    expect_state(SOURCE_STOPPED, "the source's commands exceed the memory limit of node 1");
+    EXPECT("EXISTS b", ":0\r\n");
+}
+
+Test(source, stops_before_a_command_whose_copies_do_not_fit) {
     enum { SIZE = 10000000 };
     synchronize();
     report_memory(0);
@@ -386,9 +402,9 @@ Test(source, stops_after_a_value_that_exceeds_a_members_memory) {
                          SIZE, "");
     source_box_receive(&box, SOURCE_REPLICATION, buffer_bytes(&stream));
     buffer_clear(&stream);
-    source_box_run(&box, second_us);
-    expect_state(SOURCE_STOPPED, "the source's commands exceed the memory limit of node 1");
-    EXPECT("EXISTS b", ":0\r\n");
+    source_box_run(&box, 3 * second_us);
+    expect_state(SOURCE_STOPPED, "no memory left");
+    EXPECT("EXISTS a b", ":0\r\n");
 }
 
 Test(source, keeps_its_copy_if_the_source_restarts_empty_during_a_stop) {

@@ -8,6 +8,7 @@
 #include "base/number.h"
 #include "storages/cluster/cut_state.h"
 #include "storages/cluster/shard_state.h"
+#include "storages/cluster/staged_keys.h"
 #include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/allowance.h"
@@ -413,8 +414,20 @@ static const struct state_part emitter_part = {.name = RDB_AUX_EMITTER,
 
 /* --- shards ----------------------------------------------------------------------------------- */
 
+/* The output borrows the staged keys, and copies the rest. */
 static void save_shards(const struct storages *storages, struct part_writer *writer) {
-    if (storages->shards != NULL) shard_state_save(storages->shards, &writer->value);
+    if (storages->shards == NULL) return;
+    struct shard_state_parts parts;
+    shard_state_get_parts(storages->shards, &parts);
+    rdb_put_byte(writer->output, RDB_AUX);
+    rdb_put_string(writer->output, BYTES(RDB_AUX_SHARDS));
+    rdb_begin_blob(writer->output, parts.size);
+    for (uint32_t i = 0; i < parts.count; i++) {
+        size_t size_max = i % 2 == 1 ? parts.at[i].size : RDB_PIECE;
+        for (size_t at = 0; at < parts.at[i].size; at += size_max)
+            rdb_put_text(writer->output, bytes_slice(parts.at[i], at, size_max));
+    }
+    buffer_clear(&parts.rest);
 }
 
 static bool load_shards(struct storages *storages, struct aux_field field) {

@@ -6,7 +6,9 @@
  * the step's giver, and is written only while that is in use. Format 4 also appends sections, each
  * with a tag (1 byte) and a size (4), and is written only if one of them is in use. */
 #include "base/hash.h"
+#include "base/memory.h"
 #include "storages/cluster/shard_state.h"
+#include "storages/cluster/staged_keys.h"
 
 enum {
     STATE_FORMAT = 1,
@@ -105,6 +107,20 @@ static void take_runs(struct wire *wire, struct shard_state *state) {
 
 /* --- records ---------------------------------------------------------------------------------- */
 
+/* Doubling the buffer would need up to three times the step's size while it is copied. The
+ * announced size is trusted only in proportion to the bytes that have arrived. */
+void shard_import_stage(struct shard_import *import, struct bytes piece) {
+    const uint64_t growth_factor = 256;
+    struct buffer *keys = &import->keys;
+    uint64_t size = keys->size + piece.size;
+    if (size > keys->capacity) {
+        keys->capacity = size * growth_factor < import->size ? size * growth_factor : import->size;
+        keys->data = memory_resize(keys->data, keys->capacity);
+    }
+    buffer_append_bytes(keys, piece);
+}
+
+/* Without the staged keys, which follow. */
 static void put_record(const struct shard_record *record, struct buffer *out) {
     buffer_append(out, &record->id, sizeof(record->id));
     buffer_append_u32(out, record->standing);
@@ -119,7 +135,7 @@ static void put_record(const struct shard_record *record, struct buffer *out) {
     buffer_append_u64(out, record->import.step);
     slot_range_put(record->import.range, out);
     buffer_append_u64(out, record->import.size);
-    wire_put_sized(out, buffer_bytes(&record->import.keys));
+    buffer_append_u32(out, (uint32_t)record->import.keys.size);
 }
 
 static void take_record(struct wire *wire, struct shard_record *record) {
@@ -139,8 +155,9 @@ static void take_record(struct wire *wire, struct shard_record *record) {
     import->step = wire_u64(wire);
     import->range = slot_range_take(wire);
     import->size = wire_u64(wire);
-    buffer_append_bytes(&import->keys, wire_sized(wire));
-    wire_require(wire, import->keys.size <= import->size && import->size <= SHARD_STEP_BYTES_MAX);
+    struct bytes keys = wire_sized(wire);
+    wire_require(wire, keys.size <= import->size && import->size <= SHARD_STEP_BYTES_MAX);
+    if (!wire->is_malformed) shard_import_stage(import, keys);
 }
 
 /* --- jobs and the step ------------------------------------------------------------------------ */
@@ -365,13 +382,18 @@ static uint8_t format_of(const struct shard_state *state) {
 
 _Static_assert(sizeof(struct shard_counters) == 7 * sizeof(uint64_t), "it is stored as it is");
 
-void shard_state_save(const struct shard_state *state, struct buffer *out) {
+void shard_state_get_parts(const struct shard_state *state, struct shard_state_parts *parts) {
+    *parts = (struct shard_state_parts){0};
+    struct buffer *out = &parts->rest;
+    size_t starts[SHARD_RECORDS_MAX + 1] = {0};
     uint8_t format = format_of(state);
     wire_put_u8(out, format);
     buffer_append(out, &state->cluster, sizeof(state->cluster));
     wire_put_u8(out, (uint8_t)state->record_count);
-    for (uint32_t i = 0; i < state->record_count; i++)
+    for (uint32_t i = 0; i < state->record_count; i++) {
         put_record(&state->records[i], out);
+        starts[i + 1] = out->size;
+    }
     slot_runs_put(state, NULL, out);
     wire_put_u8(out, (uint8_t)state->job_count);
     for (uint32_t i = 0; i < state->job_count; i++)
@@ -382,6 +404,22 @@ void shard_state_save(const struct shard_state *state, struct buffer *out) {
     if (format >= STATE_FORMAT_WITH_PORTIONS) put_portions(state, out);
     if (format >= STATE_FORMAT_WITH_GIVER) wire_put_u8(out, state->step.giver);
     put_sections(state, out);
+    parts->size = out->size;
+    for (uint32_t i = 0; i < state->record_count; i++) {
+        parts->at[parts->count++] = bytes_of(out->data + starts[i], starts[i + 1] - starts[i]);
+        parts->at[parts->count++] = buffer_bytes(&state->records[i].import.keys);
+        parts->size += state->records[i].import.keys.size;
+    }
+    parts->at[parts->count++] =
+        bytes_slice(buffer_bytes(out), starts[state->record_count], SIZE_MAX);
+}
+
+void shard_state_save(const struct shard_state *state, struct buffer *out) {
+    struct shard_state_parts parts;
+    shard_state_get_parts(state, &parts);
+    for (uint32_t i = 0; i < parts.count; i++)
+        buffer_append_bytes(out, parts.at[i]);
+    buffer_clear(&parts.rest);
 }
 
 struct shard_state *shard_state_load(struct bytes bytes) {
@@ -416,9 +454,12 @@ struct shard_state *shard_state_load(struct bytes bytes) {
 
 uint64_t shard_state_digest(const struct shard_state *state, uint64_t digest) {
     if (state == NULL) return digest;
-    struct buffer saved = {0};
-    shard_state_save(state, &saved);
-    digest = hash_chain(digest, hash_bytes(buffer_bytes(&saved), 0));
-    buffer_clear(&saved);
+    struct shard_state_parts parts;
+    shard_state_get_parts(state, &parts);
+    struct hash_stream *hash = hash_stream_begin(0);
+    for (uint32_t i = 0; i < parts.count; i++)
+        hash_stream_add(hash, parts.at[i]);
+    buffer_clear(&parts.rest);
+    digest = hash_chain(digest, hash_stream_end(hash));
     return digest;
 }

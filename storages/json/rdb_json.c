@@ -112,14 +112,16 @@ static enum rdb_progress read_pieces(struct rdb_loader *loader) {
     return progress;
 }
 
-/* A payload is in memory already, and its limits apply to the whole text. */
+/* The limits of a payload apply to the whole text. A moving slot has none, but must not be
+ * compressed. */
 static enum rdb_progress read_text(struct rdb_loader *loader) {
     struct rdb_look look = rdb_look_ahead(loader->input);
     struct rdb_string_head head;
     uint64_t size = rdb_module_look_string(&look, &head) ? rdb_string_size(&head) : 0;
     if (look.short_of) return RDB_NEED_MORE;
     loader->step = read_whole_text;
-    if (loader->input->is_limited || size < 2 * JSON_LOADER_CHUNK || size > JSON_SIZE_MAX)
+    if (size < 2 * JSON_LOADER_CHUNK || size > JSON_SIZE_MAX ||
+        (loader->input->is_limited && (!loader->literal || head.is_compressed)))
         return RDB_GO_ON;
     rdb_take(loader->input, &look);
     rdb_begin_pieces(loader->input, &head);

@@ -10,7 +10,8 @@
 /* The first byte of an entry's body, and what follows it. The numbers are stored.
  *
  * From LEVEL_OF_PORTIONS on, GIVE and TAKE may end with the size of a portion (4). They then do
- * only that much of their work, and the leader repeats them. */
+ * only that much of their work, and the leader repeats them. From LEVEL_OF_MEMORY_GATE on, TAKE may
+ * then end with an intake (8), above which it has no effect. */
 enum shard_entry_kind {
     SHARD_ENTRY_FOUND = 1, /* the id of the new cluster of shards, and that of this shard */
     SHARD_ENTRY_REPORT,    /* shard_report.h */

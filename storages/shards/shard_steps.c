@@ -1,8 +1,8 @@
 /* shard_steps.c: see shard_steps.h. */
 #include "storages/shards/shard_steps.h"
 
-#include "base/memory.h"
 #include "storages/cluster/shard_planted.h"
+#include "storages/cluster/staged_keys.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/whole_databases.h"
@@ -62,6 +62,18 @@ static uint64_t read_portion_bytes(const struct shard_apply *apply, struct wire 
     uint32_t portion_bytes = wire_u32(wire);
     wire_require(wire, portion_bytes > 0);
     return portion_bytes;
+}
+
+/* The optional field behind it in TAKE. The leader has not seen what the entries before this one
+ * would add, so it names how much they may. */
+static bool exceeds_intake(const struct shard_apply *apply, struct wire *wire) {
+    if (wire->rest.size == 0 || apply->storages->level < LEVEL_OF_MEMORY_GATE) return false;
+    return (int64_t)(apply->storages->meter.intake - wire_u64(wire)) > 0;
+}
+
+/* The gates of batches in flight have promised the same memory to clients. */
+static void add_intake(struct storages *storages, uint64_t bytes) {
+    if (storages->level >= LEVEL_OF_MEMORY_GATE) storages->meter.intake += bytes;
 }
 
 /* --- the source ------------------------------------------------------------------------------- */
@@ -204,19 +216,6 @@ static bool has_staging_room(const struct shard_state *state, const struct shard
     return size <= SHARD_STEP_BYTES_MAX;
 }
 
-/* Doubling the buffer would need up to three times the step's size while it is copied. The
- * announced size is trusted only in proportion to the bytes that have arrived. */
-static void stage(struct shard_import *import, struct bytes piece) {
-    const uint64_t growth_factor = 256;
-    struct buffer *keys = &import->keys;
-    uint64_t size = keys->size + piece.size;
-    if (size > keys->capacity) {
-        keys->capacity = size * growth_factor < import->size ? size * growth_factor : import->size;
-        keys->data = memory_resize(keys->data, keys->capacity);
-    }
-    buffer_append_bytes(keys, piece);
-}
-
 /* A source begins a step only after it has finished the one before, so a newer step replaces what
  * is staged. */
 void shard_step_piece(const struct shard_apply *apply, struct wire *wire) {
@@ -231,10 +230,11 @@ void shard_step_piece(const struct shard_apply *apply, struct wire *wire) {
         shards_drop_import(apply->storages, source);
         *import =
             (struct shard_import){.step = piece.step, .range = piece.range, .size = piece.size};
+        add_intake(apply->storages, piece.size);
     }
     if (piece.step == import->step && piece.size == import->size &&
         piece.offset == import->keys.size)
-        stage(import, piece.keys);
+        shard_import_stage(import, piece.keys);
 }
 
 static bool is_newer(const struct shard_state *state, const struct shard_take *take) {
@@ -258,6 +258,7 @@ static bool take_keys(struct storages *storages, struct shard_import *import,
     struct slot_portion portion =
         slot_transfer_insert(storages, take->range, buffer_bytes(&import->keys), take->given,
                              &import->taken_size, portion_bytes);
+    add_intake(storages, portion.load.bytes);
     import->taken.keys += portion.load.keys;
     import->taken.bytes += portion.load.bytes;
     counters->keys_imported += portion.load.keys;
@@ -272,7 +273,8 @@ void shard_step_take(const struct shard_apply *apply, struct wire *wire) {
     struct shard_take take;
     bool is_well_formed = shard_take_read(wire, &take);
     uint64_t portion_bytes = read_portion_bytes(apply, wire);
-    if (!is_well_formed || !wire_is_complete(wire) || source == NULL) return;
+    bool lacks_memory = exceeds_intake(apply, wire);
+    if (!is_well_formed || !wire_is_complete(wire) || source == NULL || lacks_memory) return;
     if (is_closed(apply, source, take.step) || take.step < source->import.step) return;
     if (take.step != source->import.step) shards_drop_import(storages, source);
     if (is_newer(state, &take) || is_planted(apply, SHARD_PLANTED_FORGET_CLOSED)) {

@@ -6,6 +6,7 @@
 #include "storages/rdb/rdb_format.h"
 
 enum { FORMAT_VERSION = 1, END_MARK = 0xff, USAGE_SIZE = 3 };
+_Static_assert(SLOT_KEY_LOCAL_BYTES == 1 + USAGE_SIZE, "flags and usage");
 
 enum key_flag {
     KEY_EXPIRES = 1 << 0,
@@ -18,11 +19,16 @@ enum key_flag {
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-struct slot_writer slot_writer_begin(const struct storages *storages, struct buffer *out) {
-    struct slot_writer writer = {storages, rdb_output_create(false)};
-    writer.output->out = out;
-    if (out->size == 0) wire_put_u8(out, FORMAT_VERSION);
-    return writer;
+void slot_format_put_start(struct buffer *out) {
+    wire_put_u8(out, FORMAT_VERSION);
+}
+
+void slot_format_put_end(struct buffer *out) {
+    wire_put_u8(out, END_MARK);
+}
+
+struct slot_writer slot_writer_begin(const struct storages *storages) {
+    return (struct slot_writer){.storages = storages, .output = rdb_output_create(false)};
 }
 
 static uint8_t flags_of(const struct storages *storages, const struct item *item) {
@@ -37,25 +43,37 @@ static uint32_t usage_of(const struct key_usage *usage, const struct item *item)
     return usage->by_frequency ? key_usage_frequency(usage, item) : key_usage_idle_s(usage, item);
 }
 
-void slot_writer_put(struct slot_writer *writer, const struct item *item) {
-    const struct rdb_codec *codec = rdb_codec_of(writer->storages, item_type_of(item));
-    const void *value = rdb_value_of(item);
-    struct buffer *out = writer->output->out;
-    uint32_t usage = usage_of(&writer->storages->access, item);
-    wire_put_u8(out, flags_of(writer->storages, item));
+static void put_head(const struct storages *storages, const struct item *item, struct buffer *out) {
+    uint32_t usage = usage_of(&storages->access, item);
+    wire_put_u8(out, flags_of(storages, item));
     buffer_append(out, &usage, USAGE_SIZE);
     if (item->flags & ITEM_DEADLINE) buffer_append_u64(out, (uint64_t)item_deadline(item).at_ms);
     wire_put_sized(out, item_key_span(item));
-    wire_put_u8(out, (uint8_t)codec->form_of(value));
-    struct rdb_walk walk = {0};
-    for (bool is_last = false; !is_last;) {
-        is_last = codec->write(writer->output, value, &walk);
-        rdb_output_drain(writer->output);
-    }
 }
 
-void slot_writer_end(struct slot_writer *writer, bool is_last) {
-    if (is_last) wire_put_u8(writer->output->out, END_MARK);
+bool slot_writer_put_part(struct slot_writer *writer, const struct item *item, struct buffer *out) {
+    const struct rdb_codec *codec = rdb_codec_of(writer->storages, item_type_of(item));
+    const void *value = rdb_value_of(item);
+    size_t end = out->size + RDB_PIECE;
+    writer->output->out = out;
+    if (!writer->is_in_key) {
+        put_head(writer->storages, item, out);
+        wire_put_u8(out, (uint8_t)codec->form_of(value));
+        writer->walk = (struct rdb_walk){0};
+        writer->is_in_key = true;
+        writer->has_last_element = false;
+    }
+    while (writer->is_in_key && out->size < end) {
+        if (rdb_output_rest(writer->output)) continue;
+        if (writer->has_last_element)
+            writer->is_in_key = false;
+        else
+            writer->has_last_element = codec->write(writer->output, value, &writer->walk);
+    }
+    return !writer->is_in_key;
+}
+
+void slot_writer_end(struct slot_writer *writer) {
     rdb_output_destroy(writer->output);
     writer->output = NULL;
 }

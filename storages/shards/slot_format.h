@@ -17,16 +17,25 @@
 
 #include "storages/rdb/rdb_codec.h"
 
+/* A key's first bytes, its flags and usage, can change while its value does not. */
+enum { SLOT_KEY_LOCAL_BYTES = 4 };
+
 struct slot_writer {
     const struct storages *storages;
     struct rdb_output *output;
+    struct rdb_walk walk;
+    bool is_in_key, has_last_element;
 };
 
-/* Begins the bytes if `out` is empty, and continues them otherwise. */
-struct slot_writer slot_writer_begin(const struct storages *storages, struct buffer *out);
-void slot_writer_put(struct slot_writer *writer, const struct item *item);
-/* Without `is_last`, another writer has to continue. */
-void slot_writer_end(struct slot_writer *writer, bool is_last);
+void slot_format_put_start(struct buffer *out);
+void slot_format_put_end(struct buffer *out);
+
+struct slot_writer slot_writer_begin(const struct storages *storages);
+/* Appends the next part of the item, about RDB_PIECE bytes, and returns true after the last one.
+ * Nothing may change or move between the parts. The same value always has the same parts. */
+bool slot_writer_put_part(struct slot_writer *writer, const struct item *item, struct buffer *out);
+/* Also allowed between two parts. */
+void slot_writer_end(struct slot_writer *writer);
 
 struct slot_reader { /* must not move */
     struct rdb_input input;

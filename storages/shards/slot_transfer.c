@@ -1,6 +1,7 @@
 /* slot_transfer.c: see slot_transfer.h. The bytes are in slot_format.c. */
 #include "storages/shards/slot_transfer.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/cluster/slot_clocks.h"
@@ -94,28 +95,135 @@ uint32_t slot_transfer_find_outside(const struct storages *storages,
     return slot;
 }
 
-static void list_names(struct storages *storages, struct slot_range range, struct buffer *names) {
+static uint64_t memory_of(const struct slot_copy *copy) {
+    return copy->memory_bytes == 0 ? UINT64_MAX : copy->memory_bytes;
+}
+
+/* Lists all names if they fit, and otherwise only decides on the number of groups. */
+static void begin_names(struct storages *storages, struct slot_range range,
+                        struct slot_copy *copy) {
+    uint64_t bytes = 0, bytes_max = memory_of(copy) / 4;
+    struct range_walk walk = walk_range(storages, range);
+    for (const struct item *item; (item = next_item(&walk)) != NULL;) {
+        bytes += sizeof(uint32_t) + item_key_span(item).size;
+        if (bytes <= bytes_max) wire_put_sized(&copy->names, item_key_span(item));
+    }
+    copy->groups = 1 + bytes / (bytes_max + 1);
+    if (copy->groups == 1)
+        copy->next_group = 1;
+    else
+        copy->names.size = 0;
+}
+
+static void list_next_group(struct storages *storages, struct slot_range range,
+                            struct slot_copy *copy) {
+    copy->names.size = copy->next = 0;
     struct range_walk walk = walk_range(storages, range);
     for (const struct item *item; (item = next_item(&walk)) != NULL;)
-        wire_put_sized(names, item_key_span(item));
+        if (storages_key_hash(storages, item_key_span(item)) % copy->groups == copy->next_group)
+            wire_put_sized(&copy->names, item_key_span(item));
+    copy->next_group++;
+}
+
+static void pass_name(struct slot_copy *copy) {
+    copy->next += sizeof(uint32_t) + load_u32(copy->names.data + copy->next);
+}
+
+/* The next key that still exists, or NULL. It stays the next one until pass_name(). */
+static const struct item *next_listed(struct storages *storages, struct slot_range range,
+                                      struct slot_copy *copy) {
+    for (;; pass_name(copy)) {
+        while (copy->next == copy->names.size && copy->next_group < copy->groups)
+            list_next_group(storages, range, copy);
+        if (copy->next == copy->names.size) return NULL;
+        struct wire wire = {.rest = bytes_slice(buffer_bytes(&copy->names), copy->next, SIZE_MAX)};
+        const struct item *item = keyspace_physical(storages, 0, wire_sized(&wire));
+        if (item != NULL) return item;
+    }
+}
+
+static void measure_item(struct slot_copy *copy, struct slot_writer *writer,
+                         const struct item *item) {
+    for (bool is_last = false; !is_last;) {
+        is_last = slot_writer_put_part(writer, item, &copy->keys);
+        if (copy->keys.size <= memory_of(copy) / 2) continue;
+        copy->offset += copy->keys.size;
+        copy->keys.size = 0;
+    }
 }
 
 void slot_transfer_encode(struct storages *storages, struct slot_range range,
                           struct slot_copy *copy, uint64_t portion_bytes) {
-    if (copy->keys.size == 0) list_names(storages, range, &copy->names);
-    struct slot_writer writer = slot_writer_begin(storages, &copy->keys);
-    uint64_t bytes_before = copy->load.bytes;
-    while (copy->next < copy->names.size && copy->load.bytes - bytes_before < portion_bytes) {
-        struct wire wire = {.rest = bytes_slice(buffer_bytes(&copy->names), copy->next, SIZE_MAX)};
-        const struct item *item = keyspace_physical(storages, 0, wire_sized(&wire));
-        copy->next = copy->names.size - wire.rest.size;
-        if (item == NULL) continue;
-        add_to_load(&copy->load, storages, item);
-        slot_writer_put(&writer, item);
+    if (copy->size == 0) {
+        begin_names(storages, range, copy);
+        slot_format_put_start(&copy->keys);
     }
-    copy->is_complete = copy->next == copy->names.size;
-    slot_writer_end(&writer, copy->is_complete);
-    if (copy->is_complete) buffer_clear(&copy->names);
+    struct slot_writer writer = slot_writer_begin(storages);
+    uint64_t bytes_before = copy->load.bytes;
+    const struct item *item;
+    while ((item = next_listed(storages, range, copy)) != NULL &&
+           copy->load.bytes - bytes_before < portion_bytes) {
+        add_to_load(&copy->load, storages, item);
+        measure_item(copy, &writer, item);
+        pass_name(copy);
+    }
+    slot_writer_end(&writer);
+    copy->is_complete = item == NULL;
+    if (copy->is_complete) slot_format_put_end(&copy->keys);
+    copy->size = copy->offset + copy->keys.size;
+    if (!copy->is_complete) return;
+    buffer_clear(&copy->names);
+    copy->next = copy->next_group = 0;
+    if (copy->offset > 0) buffer_clear(&copy->keys);
+    copy->offset = 0;
+}
+
+/* Adds the item's next parts while they fit the window. A value can move between two windows, so no
+ * place in it is kept: its earlier parts are encoded again. False if those have changed. */
+static bool continue_item(struct slot_copy *copy, struct slot_writer *writer,
+                          const struct item *item, struct buffer *part) {
+    uint64_t parts = 0, hash = 0;
+    for (bool is_last = false; !is_last;) {
+        part->size = 0;
+        is_last = slot_writer_put_part(writer, item, part);
+        struct bytes bytes = buffer_bytes(part);
+        hash =
+            hash_bytes(bytes_slice(bytes, parts == 0 ? SLOT_KEY_LOCAL_BYTES : 0, SIZE_MAX), hash);
+        if (++parts <= copy->parts) {
+            if (is_last || (parts == copy->parts && hash != copy->parts_hash)) return false;
+            continue;
+        }
+        buffer_append_bytes(&copy->keys, bytes);
+        copy->parts = is_last ? 0 : parts;
+        copy->parts_hash = hash;
+        if (copy->keys.size >= copy->memory_bytes) break;
+    }
+    return true;
+}
+
+bool slot_transfer_advance(struct storages *storages, struct slot_range range,
+                           struct slot_copy *copy, uint64_t portion_bytes) {
+    copy->offset += copy->keys.size;
+    copy->keys.size = 0;
+    CHECK(copy->is_complete && copy->offset < copy->size);
+    /* With room for a last part, the buffer never doubles. */
+    (void)buffer_reserve(&copy->keys, copy->memory_bytes + RDB_PIECE + 2 * (size_t)RDB_LONG);
+    if (copy->offset == 0) slot_format_put_start(&copy->keys);
+    struct slot_writer writer = slot_writer_begin(storages);
+    struct buffer part = {0};
+    bool is_intact = true;
+    const struct item *item;
+    while ((item = next_listed(storages, range, copy)) != NULL) {
+        is_intact = continue_item(copy, &writer, item, &part);
+        if (!is_intact || copy->parts > 0) break;
+        pass_name(copy);
+        if (copy->keys.size >= portion_bytes || copy->keys.size >= copy->memory_bytes) break;
+    }
+    slot_writer_end(&writer);
+    buffer_clear(&part);
+    if (item != NULL) return is_intact && copy->offset + copy->keys.size < copy->size;
+    slot_format_put_end(&copy->keys);
+    return copy->parts == 0 && copy->offset + copy->keys.size == copy->size;
 }
 
 void slot_copy_clear(struct slot_copy *copy) {
@@ -161,6 +269,8 @@ void slot_transfer_validate(struct storages *storages, struct slot_range range, 
     for (struct slot_key key; is_in_range &&
                               validation->load.bytes - bytes_before < portion_bytes &&
                               (has_more = slot_reader_next(&reader, &key));) {
+        uint64_t bytes = keyspace_logical_size(storages, key.item);
+        if (bytes > validation->largest_bytes) validation->largest_bytes = bytes;
         add_to_load(&validation->load, storages, key.item);
         slot_item_destroy(storages, key.item);
         is_in_range = slot_range_has(range, key_slot(key.name));

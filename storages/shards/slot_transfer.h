@@ -31,24 +31,40 @@ struct slot_selection slot_transfer_select(struct storages *storages, struct slo
 uint32_t slot_transfer_find_outside(const struct storages *storages,
                                     const bool set[static SLOT_COUNT]);
 
-struct slot_copy {      /* zeroed: not begun */
-    struct buffer keys; /* with all of their replicated state; at least one byte */
+/* The encoded keys, with all of their replicated state. If they exceed half of `memory_bytes`, they
+ * are only measured at first, and are then encoded again, one window at a time. */
+struct slot_copy {         /* zeroed: not begun */
+    uint64_t memory_bytes; /* set by the caller before it begins; 0: no limit */
+    uint64_t size;         /* of all bytes so far; at least one */
     struct slot_load load;
-    bool is_complete;
-    struct buffer names; /* of the keys to copy, because their positions change meanwhile */
-    size_t next;         /* in `names` */
+    bool is_complete;   /* `size` and `load` are final */
+    struct buffer keys; /* the window: the bytes from `offset` on */
+    uint64_t offset;
+
+    /* The names are listed because their positions change meanwhile. If they need too much memory,
+     * they are divided into groups by their hash. */
+    struct buffer names;
+    size_t next; /* in `names` */
+    uint64_t groups, next_group;
+    /* Of the next key: the parts that were in earlier windows. */
+    uint64_t parts, parts_hash;
 };
 
 /* Encodes the next portion. Between the calls, keys of the range may expire. After any other change
  * the copy is of no use. */
 void slot_transfer_encode(struct storages *storages, struct slot_range range,
                           struct slot_copy *copy, uint64_t portion_bytes);
+/* Replaces the window of a complete copy with the next one, which must exist. False if keys or
+ * fields have expired since they were measured. */
+bool slot_transfer_advance(struct storages *storages, struct slot_range range,
+                           struct slot_copy *copy, uint64_t portion_bytes) MUST_USE;
 void slot_copy_clear(struct slot_copy *copy);
 
 struct slot_validation { /* zeroed: not begun */
     bool is_complete;
     bool is_valid; /* slot_transfer_insert() will accept all bytes, at any time and settings */
     struct slot_load load;
+    uint64_t largest_bytes; /* the logical size of one key */
     uint64_t offset;
     struct table *seen;  /* the names so far, which point into the bytes */
     struct buffer names; /* of struct buffer, one for each portion: the entries of `seen` */

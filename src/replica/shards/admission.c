@@ -1,11 +1,13 @@
 /* admission.c: decides on the target's leader whether a step may come. After GIVE the source has no
  * keys left, so every reason to decline a step has to be found before READY. */
+#include "src/replica/consensus/fullest_member.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 
 static const struct import_finding go_on = {IMPORT_GO_ON, ""};
 static const struct import_finding flushed = {IMPORT_REFUSED, "the target ran FLUSHALL or FLUSHDB"};
+static const char too_little[] = "the target has too little memory on its smallest node";
 
 /* --- flushes ---------------------------------------------------------------------------------- */
 
@@ -41,7 +43,8 @@ static bool may_precede_flush(struct replica *replica, uint8_t shard) {
 struct need {
     uint64_t staged;  /* encoded keys that have not arrived */
     uint64_t decoded; /* keys that have not been inserted */
-    uint64_t copy;    /* all encoded keys once more, for a snapshot or for Redis replicas */
+    uint64_t copy;    /* all encoded keys once more, to load a snapshot or for Redis replicas */
+    uint64_t largest; /* the largest key, once that is known */
 };
 
 /* A logical size omits the allocator's rounding and a part of the keyspace's tables. */
@@ -66,25 +69,28 @@ static struct need need_of(struct replica *replica, uint8_t shard) {
     /* A new leader knows only the encoded size, until it gets a piece or has validated the keys. */
     struct slot_load load = {.bytes = link->offer.step == import->step ? link->offer.memory
                                                                        : import->size};
-    if (link->validated_step == import->step && link->validation.is_complete)
-        load = link->validation.load;
+    bool is_validated = link->validated_step == import->step && link->validation.is_complete;
+    if (is_validated) load = link->validation.load;
     uint64_t whole = memory_of(load), taken = memory_of(import->taken);
     return (struct need){.staged = import->size - import->keys.size,
                          .decoded = whole > taken ? whole - taken : 0,
-                         .copy = import->size};
+                         .copy = import->size,
+                         .largest = is_validated ? link->validation.largest_bytes : 0};
 }
 
-/* Staged bytes are also in the log's tail. */
+/* Staged bytes are also in the log's tail. The payload of a RESTORE for Redis replicas is made from
+ * a copy of the value, in a buffer that doubles. */
 static uint64_t peak_of(const struct replica *replica, struct need need) {
+    enum { PAYLOAD_COPIES = 3 };
     uint64_t larger = need.decoded > need.copy ? need.decoded : need.copy;
-    return 2 * need.staged + larger + (effects_are_on(replica->storages) ? need.copy : 0);
+    uint64_t effects = need.copy + PAYLOAD_COPIES * need.largest;
+    return 2 * need.staged + larger + (effects_are_on(replica->storages) ? effects : 0);
 }
 
 /* NULL if there is memory for this. */
 static const char *shortage_of(const struct replica *replica, struct need need) {
     const struct deferral *memory = &replica->deferral;
-    if (peak_of(replica, need) > replica_entry_room(replica))
-        return "the target has too little memory on its smallest node";
+    if (peak_of(replica, need) > replica_entry_room(replica)) return too_little;
     if (!memory->is_limited) return NULL;
     int64_t room = memory->ceiling - storages_meter(replica->storages)->growth;
     int64_t bytes = (int64_t)(need.staged + need.decoded);
@@ -106,6 +112,7 @@ static struct import_finding examine_memory(struct replica *replica, uint8_t sha
         all.staged += other.staged;
         all.decoded += other.decoded;
         all.copy += other.copy;
+        all.largest += other.largest;
     }
     const char *shortage = shortage_of(replica, all);
     if (shortage == NULL) return go_on;
@@ -114,7 +121,7 @@ static struct import_finding examine_memory(struct replica *replica, uint8_t sha
     return (struct import_finding){may_pass ? IMPORT_LATER : IMPORT_REFUSED, shortage};
 }
 
-/* --- the three decisions ---------------------------------------------------------------------- */
+/* --- the decisions ---------------------------------------------------------------------------- */
 
 struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
                                          const struct shard_piece *piece) {
@@ -142,6 +149,16 @@ struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
     return finding;
 }
 
+/* The buffer of a very large step grows once more, when clients may have taken its memory. */
+struct import_finding admission_of_piece(struct replica *replica, uint8_t shard,
+                                         const struct shard_piece *piece) {
+    const struct shard_import *import = &storages_shards(replica->storages)->records[shard].import;
+    bool grows =
+        piece->step == import->step && piece->offset + piece->keys.size > import->keys.capacity;
+    if (!grows || import->size <= replica_entry_room(replica)) return go_on;
+    return (struct import_finding){IMPORT_LATER, too_little};
+}
+
 struct import_finding admission_of_staged(struct replica *replica, uint8_t shard) {
     struct import_finding finding = examine_flushes(replica, shard);
     if (finding.verdict != IMPORT_GO_ON) return finding;
@@ -150,14 +167,33 @@ struct import_finding admission_of_staged(struct replica *replica, uint8_t shard
     return examine_memory(replica, shard, need_of(replica, shard));
 }
 
+static uint64_t peak_of_take(struct replica *replica, uint8_t shard) {
+    struct need need = need_of(replica, shard);
+    if (need.copy == CLAIM_STEP_SIZE || need.staged > 0) return 0;
+    need.copy = need.copy < need.decoded ? need.copy : need.decoded;
+    need.largest = need.largest < need.decoded ? need.largest : need.decoded;
+    return peak_of(replica, need);
+}
+
+/* The slots are down until TAKE, so it may use the memory up to the state `exhausted`. */
+bool admission_limit_take(struct replica *replica, uint8_t shard, uint64_t *intake_max) {
+    uint64_t peak = peak_of_take(replica, shard);
+    if (peak == 0 || storages_level(replica->storages) < LEVEL_OF_MEMORY_GATE ||
+        replica_fullest_member(replica)->node == 0)
+        return false;
+    struct memory_gate gate = fullest_member_gate(replica);
+    *intake_max = gate.intake + (uint64_t)gate.exhausted_room - peak / 3 * 2;
+    return true;
+}
+
 /* Clients may have filled the memory since READY. The slots then stay down until there is room,
  * because a TAKE that does not fit would end every node, also at each restart. */
 struct import_finding admission_of_take(struct replica *replica, uint8_t shard) {
-    struct need need = need_of(replica, shard);
-    if (need.copy == CLAIM_STEP_SIZE) return go_on;
-    need.copy = need.copy < need.decoded ? need.copy : need.decoded;
-    if (shards_are_planted(replica, SHARD_PLANTED_TAKE_WITHOUT_ROOM)) return go_on;
-    if (need.staged > 0 || peak_of(replica, need) <= replica_entry_room(replica)) return go_on;
+    uint64_t intake = storages_meter(replica->storages)->intake, intake_max;
+    bool fits = admission_limit_take(replica, shard, &intake_max)
+                    ? (int64_t)(intake - intake_max) <= 0
+                    : peak_of_take(replica, shard) <= replica_entry_room(replica);
+    if (fits || shards_are_planted(replica, SHARD_PLANTED_TAKE_WITHOUT_ROOM)) return go_on;
     return (struct import_finding){
         IMPORT_LATER, "the target has too little memory to take the slots: delete keys there"};
 }

@@ -99,6 +99,7 @@ bool claiming_make_copy(struct replica *replica, const struct shard_step *step,
                         struct slot_copy *copy) {
     if (!storages_shards(replica->storages)->claims.vacant[step->range.first]) return false;
     buffer_append_byte(&copy->keys, 0);
+    copy->size = copy->keys.size;
     copy->is_complete = true;
     return true;
 }

@@ -3,6 +3,7 @@
  * applied state, so a new leader continues from whatever the log holds. */
 #include <stdio.h>
 
+#include "src/replica/consensus/fullest_member.h"
 #include "src/replica/shards/shards_internal.h"
 
 enum {
@@ -11,6 +12,7 @@ enum {
     FAILED_REST_FACTOR = 4, /* times as long as the failed step held its slots */
     NARROWINGS_MAX = 12,
     FULL_STEP_PACE = 60, /* percent: at a lower pace, steps are smaller in proportion */
+    COPY_SHARE = 4,      /* of this node's free memory */
 };
 
 const char export_disk_full_text[] = "this shard's disk is full";
@@ -52,6 +54,9 @@ static void propose_give(struct replica *replica, uint64_t number) {
 static void begin_step(struct replica *replica, uint64_t number) {
     struct shard_export *export = export_of(replica);
     slot_copy_clear(&export->copy);
+    uint64_t share = fullest_member_own_free(replica) / COPY_SHARE;
+    uint64_t least = PIECES_IN_FLIGHT * (uint64_t)replica->config.shards.piece_bytes;
+    export->copy.memory_bytes = share > least ? share : least;
     export->step = number;
     export->began_us = export->progress_us = replica->now.now_us;
     export->sent_us = export->sent_bytes = export->staged_bytes = 0;
@@ -140,25 +145,46 @@ static bool make_copy(struct replica *replica, const struct shard_step *step) {
     export->progress_us = 0; /* The clock has not moved during the copy. */
     export->obstacle[0] = '\0';
     if (!export->copy.is_complete) shards_wake_at(replica, 0);
-    if (export->copy.keys.size <= SHARD_STEP_BYTES_MAX) return export->copy.is_complete;
+    if (export->copy.size <= SHARD_STEP_BYTES_MAX) return export->copy.is_complete;
     note_obstacle(replica, "slot %u is too large to be moved", step->range.first);
     propose_with_obstacle(replica, SHARD_ENTRY_FAIL, step->job);
     return false;
 }
 
+/* A window of the copy is kept until the target has staged it. False if the step has been ended. */
+static bool advance_copy(struct replica *replica, const struct shard_step *step) {
+    struct shard_export *export = export_of(replica);
+    struct slot_copy *copy = &export->copy;
+    uint64_t end = copy->offset + copy->keys.size;
+    if (export->staged_bytes < end || end == copy->size) return true;
+    export->progress_us = 0;
+    if (slot_transfer_advance(replica->storages, step->range, copy,
+                              replica->config.shards.portion_bytes))
+        return true;
+    note_obstacle(replica,
+                  "keys of slot %u expired while they were sent, and the leader has too little "
+                  "memory to copy them at once: delete keys, or give it more memory",
+                  step->range.first);
+    propose_with_obstacle(replica, SHARD_ENTRY_ABORT, step->number);
+    return false;
+}
+
 static void send_pieces(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
-    uint64_t piece_bytes = replica->config.shards.piece_bytes, size = export->copy.keys.size;
+    const struct slot_copy *copy = &export->copy;
+    if (!advance_copy(replica, step)) return;
+    uint64_t piece_bytes = replica->config.shards.piece_bytes;
     if (is_due(replica, step->target)) export->sent_bytes = export->staged_bytes;
-    while (export->sent_bytes < size &&
+    while (export->sent_bytes < copy->offset + copy->keys.size &&
            export->sent_bytes < export->staged_bytes + PIECES_IN_FLIGHT * piece_bytes) {
-        struct shard_piece piece = {
-            .step = step->number,
-            .range = step->range,
-            .size = size,
-            .offset = export->sent_bytes,
-            .memory = export->copy.load.bytes,
-            .keys = bytes_slice(buffer_bytes(&export->copy.keys), export->sent_bytes, piece_bytes)};
+        struct shard_piece piece = {.step = step->number,
+                                    .range = step->range,
+                                    .size = copy->size,
+                                    .offset = export->sent_bytes,
+                                    .memory = copy->load.bytes,
+                                    .keys = bytes_slice(buffer_bytes(&copy->keys),
+                                                        export->sent_bytes - copy->offset,
+                                                        piece_bytes)};
         shard_piece_write(&piece, shards_send(replica, step->target, MESSAGE_PIECE));
         export->sent_bytes += piece.keys.size;
     }
@@ -186,8 +212,8 @@ static void tend_frozen(struct replica *replica, const struct shard_step *step) 
     }
     if (export->progress_us == 0) export->progress_us = replica->now.now_us;
     uint64_t limit_us =
-        replica->config.shards.step_timeout_us + export->copy.keys.size / SLOW_BYTES_PER_US;
-    bool has_copy = export->copy.keys.size > 0;
+        replica->config.shards.step_timeout_us + export->copy.size / SLOW_BYTES_PER_US;
+    bool has_copy = export->copy.size > 0;
     if (journal_is_full(replica->journal)) { /* Only ABORT can be logged. */
         note_obstacle(replica, "%s", export_disk_full_text);
         propose_with_obstacle(replica, SHARD_ENTRY_ABORT, step->number);
@@ -360,7 +386,7 @@ static void note_staged(struct replica *replica, const struct progress *progress
     struct shard_export *export = export_of(replica);
     if (!export->copy.is_complete || export->verdict != IMPORT_GO_ON) return;
     if (progress->staged_bytes > export->staged_bytes &&
-        progress->staged_bytes <= export->copy.keys.size) {
+        progress->staged_bytes <= export->copy.offset + export->copy.keys.size) {
         export->staged_bytes = progress->staged_bytes;
         export->progress_us = export->sent_us = replica->now.now_us;
         export->obstacle[0] = '\0';

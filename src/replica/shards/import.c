@@ -110,8 +110,9 @@ bool import_receive_piece(struct replica *replica, const struct shard_envelope *
     note_question(link, envelope, piece.step);
     bool begins = piece.step > link->proposed_step && piece.offset == 0;
     bool follows = piece.step == link->proposed_step && piece.offset == link->proposed_offset;
-    struct import_finding finding =
-        begins || piece.step == 0 ? admission_of_offer(replica, shard, &piece) : go_on;
+    struct import_finding finding = begins || piece.step == 0
+                                        ? admission_of_offer(replica, shard, &piece)
+                                        : admission_of_piece(replica, shard, &piece);
     if (piece.step != 0 && finding.verdict == IMPORT_GO_ON)
         link->offer =
             (struct shard_piece){.step = piece.step, .size = piece.size, .memory = piece.memory};
@@ -175,6 +176,8 @@ static void tend_take(struct replica *replica, uint8_t shard) {
     struct buffer entry = begin_entry(SHARD_ENTRY_TAKE, link);
     shard_take_write(&link->take, &entry);
     shards_append_portion(replica, &entry);
+    uint64_t intake_max;
+    if (admission_limit_take(replica, shard, &intake_max)) buffer_append_u64(&entry, intake_max);
     propose(replica, link, &entry);
     link->take_index = link->import_index;
 }

@@ -348,11 +348,16 @@ extern const char export_disk_full_text[];
 void export_tend(struct replica *replica);
 bool export_receive_progress(struct replica *replica, const struct shard_envelope *envelope);
 
-/* admission.c: for a probe or the first piece of a step; before READY; before each TAKE */
+/* admission.c: for a probe or the first piece of a step; for a later piece; before READY; before
+ * each TAKE */
 struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
+                                         const struct shard_piece *piece);
+struct import_finding admission_of_piece(struct replica *replica, uint8_t shard,
                                          const struct shard_piece *piece);
 struct import_finding admission_of_staged(struct replica *replica, uint8_t shard);
 struct import_finding admission_of_take(struct replica *replica, uint8_t shard);
+/* The highest intake at which a TAKE still fits. False if it needs no memory, or without a gate. */
+bool admission_limit_take(struct replica *replica, uint8_t shard, uint64_t *intake_max);
 
 /* import.c */
 void import_tend(struct replica *replica);

@@ -56,8 +56,8 @@ static bool replay_exceeds(const struct replica *replica, double share) {
     return replay_ns > limit_ns * share;
 }
 
-/* A snapshot copies the staged keys of a migration all at once, and every key that is deleted
- * while it runs. So it waits for the end of a large step, unless that takes too long. */
+/* A snapshot pauses the apply for the staged keys of a migration, and copies every key that is
+ * deleted while it runs. So it waits for the end of a large step, unless that takes too long. */
 static bool waits_for_migration(const struct replica *replica) {
     const double share_max = 8;
     const struct snapshots *snapshots = &replica->snapshots;

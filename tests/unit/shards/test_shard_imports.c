@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "src/replica/shards/shards_internal.h"
+#include "src/replica/state/free_memory.h"
 #include "storages/generic/eviction.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/fixtures/shard_box.h"
@@ -446,6 +448,107 @@ Test(shard_imports, take_waits_for_memory, .init = begin, .fini = end) {
            "the target has too little memory to take the slots: delete keys there");
     set_room(1, 100000);
     expect_moved();
+}
+
+enum { PROCESS_BYTES = 1 << 30 };
+
+static void set_free_memory(uint32_t group, int64_t bytes) {
+    struct free_memory_measurement measurement = {PROCESS_BYTES, bytes};
+    replica_report_free_memory(
+        shard_box_replica(&box, group), &measurement,
+        replica_box_moment(&box.groups[group], shard_box_leader(&box, group)));
+}
+
+Test(shard_imports, take_waits_only_while_the_target_is_exhausted, .init = begin, .fini = end) {
+    stall_before_take();
+    set_room(1, 1000);
+    set_free_memory(B, memory_threshold(PROCESS_BYTES, MEMORY_EXHAUSTED) + 1000);
+    box.is_cut[B] = false;
+    shard_box_run(&box, SECOND);
+    cr_expect_eq(keys_of(B), 0);
+    set_free_memory(B, memory_threshold(PROCESS_BYTES, MEMORY_FULL) - 1);
+    expect_moved();
+}
+
+/* The intake is raised as if a client's batch were in the log before the first TAKE. */
+Test(shard_imports, take_has_no_effect_if_earlier_entries_have_used_its_memory,
+     .init = begin_with_followers, .fini = end) {
+    stall_before_take();
+    set_free_memory(B, PROCESS_BYTES / 2);
+    box.is_cut[B] = false;
+    for (uint32_t node = 1; node <= 3; node++)
+        box.groups[B].starved[node] = node != shard_box_leader(&box, B);
+    AWAIT(shards_link(shard_box_replica(&box, B), 1)->take_index != 0);
+    for (uint32_t node = 1; node <= 3; node++) {
+        storages_meter(box.groups[B].replicas[node]->storages)->intake += PROCESS_BYTES;
+        box.groups[B].starved[node] = false;
+    }
+    shard_box_run(&box, SECOND);
+    cr_expect_eq(keys_of(B), 0);
+    set_free_memory(B, PROCESS_BYTES / 2);
+    expect_moved();
+    cr_expect_gt(storages_meter(shard_box_replica(&box, B)->storages)->intake, PROCESS_BYTES);
+}
+
+static void fill_memory_while_staging(uint32_t group, struct bytes message) {
+    if (group == A && message.data[1] == MESSAGE_PROGRESS && import_of(B)->step != 0)
+        set_room(1, 50000);
+}
+
+Test(shard_imports, the_staged_bytes_do_not_grow_without_memory, .init = begin, .fini = end) {
+    EXPECT(call(A, "SETRANGE {b}large 99999 x"), ":100000");
+    shard_box_replica(&box, A)->config.shards.piece_bytes = 100;
+    box.observe = fill_memory_while_staging;
+    start(moving);
+    AWAIT(shard_box_state(&box, A)->counters.steps_aborted > 0);
+    cr_expect_lt(import_of(B)->keys.capacity, 50000);
+    EXPECT(outcome(A), too_little);
+}
+
+/* The copy gets 4,000 bytes. */
+static void start_without_memory(void) {
+    shard_box_replica(&box, A)->config.shards.piece_bytes = 1000;
+    set_free_memory(A, 0);
+    start(moving);
+}
+
+Test(shard_imports, a_full_source_sends_one_window_at_a_time, .init = begin, .fini = end) {
+    repeat(A, "redis.call('RPUSH', '{b}list', string.rep('x', 2000) .. i)");
+    start_without_memory();
+    const struct slot_copy *copy = &shard_box_replica(&box, A)->shard_links->export.copy;
+    while (shard_state_open_job(shard_box_state(&box, A)) != NULL) {
+        cr_assert_lt(copy->keys.size, 100000);
+        cr_assert_lt(copy->names.size, 2000);
+        shard_box_run(&box, MS);
+    }
+    EXPECT(outcome(A), "success");
+    cr_expect_eq(shard_box_state(&box, A)->counters.steps_aborted, 0);
+    cr_expect_eq(keys_of(B), KEYS + 1);
+    EXPECT(call(B, "LLEN {b}list"), ":400");
+}
+
+static void expire_between_windows(const char *command) {
+    repeat(A, "redis.call('HSET', '{b}hash', i, string.rep('x', 2000))");
+    cr_assert_neq(call(A, command)[0], '-');
+    start_without_memory();
+    const struct slot_copy *copy = &shard_box_replica(&box, A)->shard_links->export.copy;
+    AWAIT(copy->parts > 0);
+    box.is_cut[B] = true;
+    shard_box_run(&box, SECOND);
+    box.is_cut[B] = false;
+    AWAIT(shard_box_state(&box, A)->counters.steps_aborted == 1);
+    cr_expect_not_null(strstr(shard_box_state(&box, A)->jobs[0].reason, "expired while"));
+    EXPECT(outcome(A), "success");
+}
+
+Test(shard_imports, a_step_is_repeated_if_a_partly_sent_key_expires, .init = begin, .fini = end) {
+    expire_between_windows("PEXPIRE {b}hash 700");
+    cr_expect_eq(keys_of(B), KEYS);
+}
+
+Test(shard_imports, a_step_is_repeated_if_a_sent_field_expires, .init = begin, .fini = end) {
+    expire_between_windows("HPEXPIRE {b}hash 700 FIELDS 1 1");
+    EXPECT(call(B, "HLEN {b}hash"), ":399");
 }
 
 Test(shard_imports, two_sources_do_not_get_the_same_memory, .fini = end) {

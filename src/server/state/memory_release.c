@@ -171,11 +171,17 @@ static bool limit_snapshot(struct server *server, uint64_t bytes) {
     return false;
 }
 
+/* Deletions and messages fill the backlog, and a full node does not refuse those. */
 static bool drop_lagging_replicas(struct server *server, uint64_t bytes) {
     struct backlog *backlog = effects_backlog(storages_effects(storages_of(server)));
-    if (backlog != NULL && bytes > 0)
+    if (backlog == NULL) return false;
+    uint64_t held = backlog_memory(backlog);
+    uint64_t size = (uint64_t)CONFIG_NUMBER(&server->config, REPL_BACKLOG_SIZE);
+    backlog_set_size(backlog,
+                     smaller(larger(size, BACKLOG_SIZE_MIN), (held + spare_of(server)) / 4));
+    if (bytes > 0)
         backlog_lower_lag_max(backlog, 1 + difference(server_backlog_share(server), 1 + bytes / 3));
-    return false;
+    return backlog_memory(backlog) < held;
 }
 
 /* An I/O thread's buffer may be twice the output that its client is charged for. So it also counts

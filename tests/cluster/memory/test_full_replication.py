@@ -111,6 +111,8 @@ def test_replica_of_an_exhausted_node():
         with Replica(node) as replica:
             await_fact(replica.is_linked, "the full sync")
             expect(replica.connection.ask("LLEN queue"), length, "the replica has the queue")
+            for _ in range(300):  # Messages pass the gate, and enter the backlog.
+                expect(client.do("PUBLISH", "channel", "m" * 60000), 0, "PUBLISH")
             expect(client.ask("LTRIM queue 0 9"), "+OK", "a deletion")
             await_fact(lambda: replica.connection.ask("LLEN queue") == 10, "it is replicated")
 

@@ -24,8 +24,11 @@ static void run_dump(struct command_call *call) {
         return;
     }
     if (!work_try(call, cost_of_dump(call->storages, item))) return;
-    /* Its buffer doubles as it grows. */
-    if (!allowance_require_scratch(call, 2 * keyspace_logical_size(call->storages, item))) return;
+    /* Its buffer doubles as it grows, and a string is compressed into another one. */
+    uint64_t size = keyspace_logical_size(call->storages, item), bytes = 2 * size;
+    if (command_has_level(call, LEVEL_OF_MEMORY_GATE))
+        bytes += size < RDB_PAYLOAD_COMPRESS_MAX ? size : RDB_PAYLOAD_COMPRESS_MAX;
+    if (!allowance_require_scratch(call, bytes)) return;
     struct buffer dump = {0};
     rdb_write_value(call->storages, item, &dump);
     dump_seal(&dump);

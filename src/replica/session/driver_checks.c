@@ -103,7 +103,8 @@ static struct memory_limit find_exceeded_limit(struct replica *replica, struct r
                                                uint64_t own_bytes) {
     static const struct memory_limit none;
     if (replica->raft == NULL) return none; /* A node that is loading has no members yet. */
-    uint64_t entry = memory_round_up(size.entry_bytes);
+    /* The headers and other commands of its batch can take it into the next size class. */
+    uint64_t entry = memory_round_up(size.entry_bytes + ALLOWANCE_MINIMUM_BYTES);
     uint64_t entries = raft_members(replica->raft)->count == 1 ? 1 : 2;
     uint64_t peak = entries * entry + memory_round_up(size.applied_bytes);
     struct memory_limit limit =

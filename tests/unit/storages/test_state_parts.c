@@ -201,7 +201,7 @@ static void expect_order(const struct state_parts *parts, const char *expected) 
 
 Test(state_parts, keep_their_file_order) {
     expect_order(&parts_in_file_order,
-                 "*time-ms *level *offset-ms *pause *growth *deferred *memory-limit "
+                 "*time-ms *level *offset-ms *pause *growth *deferred *memory-limit *intake "
                  "*script-time-us *rolling-digest *setting- effects source touches users feeds "
                  "waiters emitter shards cuts script eval-script (libraries) indexes edits");
 }

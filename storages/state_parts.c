@@ -167,18 +167,18 @@ static const struct state_part memory_limit_part = {.name = RDB_AUX_MEMORY_LIMIT
                                                     .save = save_memory_limit,
                                                     .load = load_memory_limit};
 
+/* As text, because redis-check-rdb prints it. */
 static void save_intake(const struct storages *storages, struct part_writer *writer) {
     const struct meter *meter = &storages->meter;
     if (!has_raised_level(storages) || (meter->intake == 0 && !meter->has_flushed)) return;
-    buffer_append_u64(&writer->value, meter->intake);
-    buffer_append_byte(&writer->value, (char)meter->has_flushed);
+    buffer_append_format(&writer->value, "%s%llu", meter->has_flushed ? "f" : "",
+                         (unsigned long long)meter->intake);
 }
 
 static bool load_intake(struct storages *storages, struct aux_field field) {
-    if (field.value.size != sizeof(uint64_t) + 1) return false;
-    storages->meter.intake = load_u64(field.value.data);
-    storages->meter.has_flushed = field.value.data[sizeof(uint64_t)] != 0;
-    return true;
+    struct meter *meter = &storages->meter;
+    meter->has_flushed = field.value.size > 0 && field.value.data[0] == 'f';
+    return number_parse_u64(bytes_slice(field.value, meter->has_flushed, SIZE_MAX), &meter->intake);
 }
 
 static const struct state_part intake_part = {

@@ -52,7 +52,7 @@ static bool read_text(struct bytes text, struct source *source, struct reply *re
 
 /* What can't be compiled is not remembered: false after an error reply. A read finds the text gone
  * only if it was flushed or evicted just now: then it runs in the log once more; *script is NULL.
- * So it is after EVAL_RO on an exhausted member. */
+ * So it is after EVAL_RO on a full member. */
 static bool remember(struct command_call *call, const struct source *source, bool is_evictable,
                      const struct script **script) {
     *script = storages_find_script(call->storages, bytes_of(source->name, sizeof(source->name)));

@@ -64,7 +64,7 @@ uint64_t replay_digest(const struct replay *replay) {
     return replica_digest(replay->replica);
 }
 
-const struct storages *replay_storages(const struct replay *replay) {
+struct storages *replay_storages(const struct replay *replay) {
     return replay->replica->storages;
 }
 

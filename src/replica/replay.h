@@ -26,7 +26,7 @@ struct raft_position replay_position(const struct replay *replay);
 /* As replica_digest(). */
 uint64_t replay_digest(const struct replay *replay);
 /* Lent until the replay ends. */
-const struct storages *replay_storages(const struct replay *replay);
+struct storages *replay_storages(const struct replay *replay);
 void replay_destroy(struct replay *replay); /* NULL is allowed. */
 /* Destroys the replay and returns its state. */
 struct applied_state replay_end(struct replay *replay);

@@ -81,7 +81,11 @@ static bool is_confirmed(const struct meter *meter, int64_t room) {
 
 static enum unit_admission decide(struct meter *meter, const struct intake_demand *demand) {
     const struct memory_gate *gate = &meter->gate.logged;
-    if (demand->limit == MEMORY_UNREACHABLE) return ADMISSION_RUN;
+    if (demand->limit == MEMORY_UNREACHABLE) {
+        if (!demand->may_block || room_left(meter, gate->exhausted_room) >= 0) return ADMISSION_RUN;
+        meter->gate.is_exhausted = is_confirmed(meter, gate->exhausted_room);
+        return meter->gate.is_exhausted ? ADMISSION_RUN : ADMISSION_DEFER;
+    }
     int64_t room = demand->limit == MEMORY_FULL ? gate->full_room : gate->exhausted_room;
     if (room_left(meter, room) < 0)
         return is_confirmed(meter, room) ? ADMISSION_REFUSE_FULL : ADMISSION_DEFER;
@@ -96,7 +100,7 @@ enum unit_admission intake_admit(struct meter *meter, const struct intake_demand
     if (meter->gate.logged.node == 0) return ADMISSION_RUN;
     settle(meter);
     meter->is_active = true;
-    meter->gate.is_full = false;
+    meter->gate.is_full = meter->gate.is_exhausted = false;
     enum unit_admission admission = decide(meter, demand);
     meter->gate.unit_limit = meter->growth + unit_room(meter);
     if (admission == ADMISSION_RUN) meter->intake += demand->charge;
@@ -105,7 +109,7 @@ enum unit_admission intake_admit(struct meter *meter, const struct intake_demand
 
 bool intake_admit_optional(struct meter *meter, uint64_t bytes) {
     if (meter->gate.logged.node == 0) return true;
-    if (room_left(meter, meter->gate.logged.exhausted_room) < 0) return false;
+    if (room_left(meter, meter->gate.logged.full_room) < 0) return false;
     meter->intake += bytes;
     return true;
 }

@@ -67,12 +67,13 @@ struct intake_demand {
     enum memory_state limit; /* the least intake_limit_of() */
     uint64_t charge;
     bool has_script;
+    bool may_block;    /* a pop is never refused, but a blocked client takes memory on every node */
     bool may_be_large; /* its result, or its arguments */
 };
 /* Never ADMISSION_RUN_OUT_OF_MEMORY: a script on a full member learns that from the meter. */
 enum unit_admission intake_admit(struct meter *meter, const struct intake_demand *demand) MUST_USE;
 
-/* For what a command with COMMAND_NEVER_GROWS would like to cache. False if a member is exhausted;
+/* For what a command with COMMAND_NEVER_GROWS would like to cache. False if a member is full;
  * otherwise the bytes are charged. */
 bool intake_admit_optional(struct meter *meter, uint64_t bytes) MUST_USE;
 

@@ -252,6 +252,38 @@ bool allowance_permits_conversion(struct command_call *call) {
     return false;
 }
 
+bool allowance_admit_waiter(struct command_call *call, uint64_t bytes) {
+    struct meter *meter = &call->storages->meter;
+    if (!is_measured(call) || meter->gate.logged.node == 0) return true;
+    if (meter->gate.is_exhausted) {
+        const struct memory_gate *gate = &meter->gate.logged;
+        reply_error(call->reply, memory_refusal_of(gate->node, gate->process_bytes).text);
+        return false;
+    }
+    if (!allowance_require_temporary(call, bytes)) return false;
+    meter->intake += bytes;
+    return true;
+}
+
+/* A client may take what is free above the reserve, or nearly half of what is free. The gate lags
+ * behind deletions and the limit behind writes, so the larger of the two counts. */
+uint64_t allowance_pop_room(const struct command_call *call) {
+    const struct meter *meter = &call->storages->meter;
+    const struct memory_gate *gate = &meter->gate.logged;
+    if (!is_measured(call) || gate->node == 0 || call->in_script) return UINT64_MAX;
+    uint64_t room = meter_possible_room(meter), reserve = memory_reserve(gate->process_bytes);
+    if (gate->exhausted_room > (int64_t)room) room = (uint64_t)gate->exhausted_room;
+    uint64_t free_bytes = room / 2 * 3 + reserve / 3 * 2, least = free_bytes / 5 * 2;
+    return free_bytes > reserve + least ? free_bytes - reserve : least;
+}
+
+bool allowance_permits_pop(struct command_call *call, uint64_t reply_bytes) {
+    if (LIKELY(reply_bytes <= ALLOWANCE_MINIMUM_BYTES) || reply_bytes <= allowance_pop_room(call))
+        return true;
+    meter_reply_too_large(&call->storages->meter, true, "", call->reply);
+    return false;
+}
+
 void allowance_charge(struct command_call *call, uint64_t bytes) {
     if (is_measured(call)) call->storages->meter.growth += (int64_t)bytes;
 }

@@ -316,6 +316,9 @@ static void park(struct command_call *call, uint32_t first, uint32_t keys, int64
     size_t size = (size_t)4 * fields.count;
     for (uint32_t i = 1; i < call->count; i++)
         size += call->args[i].size;
+    enum { BYTES_PER_KEY = 96 }; /* its link, its struct wait_key and its slot in a table */
+    if (!allowance_admit_waiter(call, sizeof(fields) + 2 * size + (uint64_t)keys * BYTES_PER_KEY))
+        return;
     struct waiter *waiter = create_waiter(&fields, size);
     char *sizes = waiter_arguments(waiter), *bytes = sizes + (size_t)4 * fields.count;
     for (uint32_t i = 1; i < call->count; i++) {

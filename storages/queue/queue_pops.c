@@ -33,6 +33,21 @@ static void undo_pops(struct command_call *call, const struct opened_queue *open
     }
 }
 
+/* False after an -OOM reply. Requires count > 0. */
+static bool may_pop(struct command_call *call, const struct queue *queue, enum queue_end end,
+                    uint64_t count) {
+    enum { FRAMING_BYTES = 6 };
+    uint64_t size = queue_size(queue), bytes = 0, copies = count > 1 && size > 1 ? 2 : 1;
+    uint64_t most = copies * (queue_bytes(queue) + FRAMING_BYTES * size);
+    if (LIKELY(most <= ALLOWANCE_MINIMUM_BYTES) || most <= allowance_pop_room(call)) return true;
+    struct queue_cursor cursor = queue_seek(queue, end == QUEUE_HEAD ? 0 : size - 1);
+    for (uint64_t i = 0; i < count && i < size; i++) {
+        bytes += FRAMING_BYTES + queue_cursor_item(&cursor).size;
+        queue_cursor_step(&cursor, end == QUEUE_HEAD ? QUEUE_TAIL : QUEUE_HEAD);
+    }
+    return allowance_permits_pop(call, copies * bytes);
+}
+
 static void pop_one(struct command_call *call, const struct opened_queue *opened,
                     enum queue_end end) {
     struct bytes item;
@@ -94,12 +109,13 @@ static void pop(struct command_call *call, enum queue_end end) {
             reply_null_array(call->reply);
         else
             reply_null(call->reply);
-    } else if (!has_count) {
-        pop_one(call, &opened, end);
     } else if (count == 0) {
         reply_array(call->reply, 0);
-    } else {
-        pop_many(call, &opened, end, count);
+    } else if (may_pop(call, opened.queue, end, (uint64_t)count)) {
+        if (has_count)
+            pop_many(call, &opened, end, count);
+        else
+            pop_one(call, &opened, end);
     }
 }
 
@@ -148,6 +164,8 @@ static bool pop_first(struct command_call *call, const struct pop_wish *wish) {
         if (!waiters_may_take(call, call->args[i])) continue;
         if (!queue_open(call, call->args[i], &opened)) return true;
         if (opened.item == NULL) continue;
+        if (!may_pop(call, opened.queue, wish->end, wish->count < 0 ? 1 : (uint64_t)wish->count))
+            return true;
         reply_array(call->reply, 2);
         reply_bulk(call->reply, call->args[i]);
         if (wish->count < 0)

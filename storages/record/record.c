@@ -169,6 +169,7 @@ static void run_getdel(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
+    if (!allowance_permits_pop(call, keyspace_logical_size(call->storages, item))) return;
     reply_record(call->reply, item);
     keyspace_delete_item(call, item);
     keyspace_changed(call, call->args[1], "del", 0);

@@ -228,9 +228,17 @@ static void report_all_members(struct feeds *feeds, const struct set *set) {
 }
 
 /* Pops `count` members of an existing set, or all if it has fewer. */
+/* False after an -OOM reply. The members are not drawn yet, so their average size counts. */
+static bool may_pop(struct command_call *call, const struct set *set, uint64_t count) {
+    if (count > set_size(set)) count = set_size(set);
+    uint64_t bytes = set_class.logical_size(set) / set_size(set) * count;
+    return allowance_permits_pop(call, count > 1 ? 2 * bytes : bytes);
+}
+
 static void pop_some(struct command_call *call, struct item *item, int64_t count) {
     struct set *set = item_value(item);
     uint32_t size = set_size(set);
+    if (!may_pop(call, set, (uint64_t)count)) return;
     if (count >= size) {
         reply_set(call->reply, size);
         reply_members(call, set);
@@ -277,7 +285,7 @@ static void run_spop(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
-    pop_members(call, item, 1);
+    if (may_pop(call, item_value(item), 1)) pop_members(call, item, 1);
 }
 
 static void reply_repeated_picks(struct command_call *call, const struct set *set,

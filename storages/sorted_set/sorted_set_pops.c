@@ -2,6 +2,7 @@
  * that wait for them. */
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -56,6 +57,20 @@ static uint32_t count_within(int64_t count, const struct sorted_set *set) {
     return count < size ? (uint32_t)count : size;
 }
 
+/* False after an -OOM reply. Requires count > 0. */
+static bool may_pop(struct command_call *call, const struct sorted_set *set, bool from_max,
+                    int64_t wanted) {
+    enum { FRAMING_BYTES = 10 };
+    uint32_t size = sorted_set_size(set), count = count_within(wanted, set);
+    uint64_t bytes = 0, copies = count > 1 ? 2 : 1;
+    uint64_t most = copies * sorted_set_class.logical_size(set);
+    if (LIKELY(most <= ALLOWANCE_MINIMUM_BYTES) || most <= allowance_pop_room(call)) return true;
+    struct sorted_set_walk walk = sorted_set_walk(set, from_max ? size - 1 : 0, from_max);
+    for (struct sorted_set_entry entry; count > 0 && sorted_set_walk_next(&walk, &entry); count--)
+        bytes += FRAMING_BYTES + entry.member.size;
+    return allowance_permits_pop(call, copies * bytes);
+}
+
 static void pop(struct command_call *call, bool from_max) {
     int64_t count = 1;
     bool has_count = call->count == 3;
@@ -73,6 +88,7 @@ static void pop(struct command_call *call, bool from_max) {
         reply_array(call->reply, 0);
         return;
     }
+    if (!may_pop(call, opened.set, from_max, count)) return;
     bool nested = has_count && call->reply->protocol > 2;
     pop_members(call, &opened, from_max, count_within(count, opened.set), nested);
 }
@@ -121,7 +137,7 @@ static bool open_first(struct command_call *call, const struct pop_wish *wish,
     for (uint32_t i = wish->first; i < wish->first + wish->keys && opened->item == NULL; i++)
         if (waiters_may_take(call, call->args[i]) && !sorted_set_open(call, call->args[i], opened))
             return false;
-    return true;
+    return opened->item == NULL || may_pop(call, opened->set, wish->from_max, wish->count);
 }
 
 static struct bytes pop_name(bool from_max) {

@@ -472,7 +472,7 @@ static void wait(struct command_call *call, const struct reading *reading,
         waiters_park_retrying(&waiting, reading->first, reading->streams, reading->block_ms);
     else
         waiters_park(&waiting, reading->first, reading->streams, reading->block_ms);
-    call->is_parked = true;
+    call->is_parked = waiting.is_parked;
     memory_release(texts);
     memory_release(args);
 }

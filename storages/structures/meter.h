@@ -23,7 +23,8 @@ struct gate_progress {
     int64_t accepted_gap; /* to the member's limit, as a retry has confirmed it */
     uint64_t turnover;    /* bytes added and deleted since the last call of watch.expect_room */
     bool may_refuse;      /* false after a flush, which frees an unknown amount */
-    bool is_full;         /* the running script has started on a full member */
+    bool is_exhausted; /* the running command has started on an exhausted member, and may block */
+    bool is_full;      /* the running script has started on a full member */
 };
 
 /* Part of struct storages. */

@@ -194,6 +194,13 @@ static bool is_over_limit(const struct replica *replica) {
     return limit != 0 && evictable + (exempt < exempt_max ? exempt : exempt_max) > limit + largest;
 }
 
+/* If all clients are small, the largest is one that has just connected or sent a command. Evicting
+ * that one would lock everybody out of a full node, so an idle one goes: a leaf of the heap. */
+static struct session *choose_victim(const struct client_memory *memory) {
+    bool are_small = memory->heap[0]->memory.bytes <= SMALL_CLIENT_BYTES / 2;
+    return memory->heap[are_small && !memory->limit.is_configured ? memory->heap_count / 2 : 0];
+}
+
 static void enforce_limit(struct replica *replica) {
     struct client_memory *memory = &replica->client_memory;
     uint64_t part = memory->limit.total_bytes / LIMIT_PARTS;
@@ -206,7 +213,7 @@ static void enforce_limit(struct replica *replica) {
         struct session *largest = memory->heap[0];
         count(largest);
         if (memory->heap_count > 0 && memory->heap[0] == largest && is_over_limit(replica))
-            evict(replica, largest);
+            evict(replica, choose_victim(memory));
     }
 }
 

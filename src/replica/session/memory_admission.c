@@ -39,6 +39,7 @@ static inline void add_record(struct batch_unit *unit, struct demands *demands,
 
     struct intake_demand *gate = &demands->of_gate;
     enum memory_state limit = intake_limit_of(command);
+    gate->may_block |= command->blocks_on != 0 && record == unit->first;
     if (limit == MEMORY_UNREACHABLE || (record->flags & RECORD_OWED) != 0) return;
     if (limit < gate->limit) gate->limit = limit;
     gate->charge += intake_charge_of(record->size, record->count);

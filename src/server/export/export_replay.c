@@ -11,8 +11,11 @@
 #include "src/lua/probe.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/export/export_units.h"
+#include "src/server/os/clock.h"
 #include "src/server/os/crash.h"
+#include "src/server/os/memory_usage.h"
 #include "src/server/persistence/probe_file.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/structures/source_state.h"
 
 enum { PIECE_SIZE = 1 << 20 };
@@ -147,7 +150,25 @@ static bool loads_source(const struct export_replay *replay) {
     return storages_source(replay_storages(replay->replay))->phase == SOURCE_LOADING;
 }
 
+/* The node that wrote the log has defragmented its data whenever it was short of memory. This
+ * process does not know its limit, and keeps the waste below half of any node's reserve. */
+static void defragment(void *driver, int64_t expected_bytes) {
+    (void)expected_bytes;
+    enum { INTERVAL_US = 1000, WASTE_MIN_BYTES = 4 << 20, WASTE_SHARE = 64 };
+    struct export_replay *replay = driver;
+    struct storages *storages = replay_storages(replay->replay);
+    if (clock_us() - replay->defragmenter.last_step_us < INTERVAL_US) return;
+    for (bool goes_on = true; goes_on;) {
+        uint64_t used = memory_used(), waste = WASTE_MIN_BYTES + used / WASTE_SHARE;
+        if (memory_free_pages() > waste) memory_give_back();
+        goes_on = defragmenter_step(&replay->defragmenter, storages,
+                                    (struct defragmenter_input){clock_us(), used, waste});
+    }
+}
+
 static bool apply_image(struct export_replay *replay, const char *image) {
+    storages_meter(replay_storages(replay->replay))->watch =
+        (struct growth_watch){.expect_room = defragment, .driver = replay};
     if (replay->first_script_index == 0 && batch_has_script(image, replay->config->registry))
         replay->first_script_index = entry_index(image);
     crash_note_applied(entry_index(image) - 1);

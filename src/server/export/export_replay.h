@@ -6,6 +6,7 @@
 
 #include "src/server/export/export_skips.h"
 #include "src/server/export/export_source.h"
+#include "src/server/state/defragmenter.h"
 
 struct export_replay {
     /* Set by the caller, and lent. The rest starts zeroed. */
@@ -18,6 +19,7 @@ struct export_replay {
     /* An entry between shards has been applied. May be NULL. */
     void (*on_shard_entry)(struct export_replay *replay);
 
+    struct defragmenter defragmenter;
     struct buffer problem; /* why a function returned false */
     struct replay *replay; /* the state, after export_replay_prepare() */
     const char *image;     /* the entry that is being applied, or NULL */

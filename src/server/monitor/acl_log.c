@@ -25,6 +25,9 @@ struct acl_log {
 /* Redis's own bounds of what it takes for the same. */
 enum { LOOKED_AT = 10, SAME_WITHIN_MS = 60000 };
 
+/* Any client chooses these texts, and they outlive its connection. */
+enum { TEXT_SIZE_MAX = 2048 };
+
 static void refusal_clear(struct refusal *refusal) {
     buffer_clear(&refusal->object);
     buffer_clear(&refusal->user);
@@ -85,9 +88,12 @@ static void note(struct session *session, struct refusal refusal, struct bytes o
     if (session->owner == NULL) return;
     refusal.count = 1;
     refusal.time_ms = wall_clock_ms();
-    buffer_append_bytes(&refusal.object, object);
-    buffer_append_bytes(&refusal.user, user);
-    client_describe(session->owner, &refusal.client);
+    struct buffer client = {0};
+    client_describe(session->owner, &client);
+    buffer_append_bytes(&refusal.object, bytes_slice(object, 0, TEXT_SIZE_MAX));
+    buffer_append_bytes(&refusal.user, bytes_slice(user, 0, TEXT_SIZE_MAX));
+    buffer_append_bytes(&refusal.client, bytes_slice(buffer_bytes(&client), 0, TEXT_SIZE_MAX));
+    buffer_clear(&client);
     server->statistics.refusals[refusal.reason]++;
     add(server->acl_log, &refusal, (uint64_t)CONFIG_NUMBER(&server->config, ACLLOG_MAX_LEN));
 }

@@ -193,7 +193,8 @@ static void log_command(const struct session *session, const struct replica_obse
     copy_arguments(server, entry, observed);
     client_peer_address(session->owner, address);
     buffer_append_bytes(&entry->address, bytes_of_text(address));
-    buffer_append_bytes(&entry->name, buffer_bytes(&session->name));
+    enum { NAME_SIZE_MAX = 2048 };
+    buffer_append_bytes(&entry->name, bytes_slice(buffer_bytes(&session->name), 0, NAME_SIZE_MAX));
     command_log_trim(log, (uint64_t)length_max(&server->config, kind));
 }
 

@@ -128,9 +128,7 @@ void status_log_disk(struct status_log *logged, const struct server *server) {
 }
 
 /* The line has to reach the file before the kernel ends the process. */
-static void log_loading_memory(struct status_log *logged, const struct server *server) {
-    bool loads = replica_state(server->replica) == REPLICA_RECOVERING ||
-                 replica_is_unloaded(server->replica);
+void status_log_loading_memory(struct status_log *logged, const struct server *server, bool loads) {
     bool is_full =
         loads && memory_state_of(server->process_memory, server->free_memory) != MEMORY_OPEN;
     if (is_full && !logged->has_loaded_to_reserve) {
@@ -165,7 +163,9 @@ static void log_fullest_member(const struct server *server, enum memory_conditio
  * the host, wait until the last line is old. */
 void status_log_memory(struct status_log *logged, const struct server *server) {
     enum { QUIET_US = 10 * 1000 * 1000 };
-    log_loading_memory(logged, server);
+    status_log_loading_memory(logged, server,
+                              replica_state(server->replica) == REPLICA_RECOVERING ||
+                                  replica_is_unloaded(server->replica));
     enum memory_condition condition = server_memory_condition(server);
     bool is_quiet = logged->memory_us == 0 || server->turn_began_us - logged->memory_us >= QUIET_US;
     if (condition > logged->memory || (condition < logged->memory && is_quiet)) {

@@ -13,6 +13,7 @@
 #include "src/server/config/claim_directives.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/disk/known_dumps.h"
+#include "src/server/monitor/status_log.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
@@ -22,6 +23,7 @@
 #include "src/server/persistence/former_role.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/restore.h"
+#include "src/server/state/process_memory.h"
 #include "storages/cluster/cut_state.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/enabled_modules.h"
@@ -50,6 +52,7 @@ struct import {
     int fd;
     uint64_t size, done;
     uint64_t told_us;
+    struct status_log logged;
     char *piece;
     struct storages *storages;
     struct rdb_reader *reader;
@@ -143,6 +146,8 @@ static bool fail_to_read(struct import *import, const char *path) {
 }
 
 static void tell_progress(struct import *import, const char *doing) {
+    process_memory_measure(import->server);
+    status_log_loading_memory(&import->logged, import->server, true);
     uint64_t now_us = clock_us();
     if (now_us - import->told_us < progress_every_us) return;
     import->told_us = now_us;

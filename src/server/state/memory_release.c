@@ -186,13 +186,18 @@ static bool drop_lagging_replicas(struct server *server, uint64_t bytes) {
 }
 
 /* An I/O thread's buffer may be twice the output that its client is charged for. So it also counts
- * among the other memory here. A full node must still serve the clients that delete keys. */
+ * among the other memory here. A full node must still serve the clients that delete keys, so
+ * its connections and one large reply may take half of what is free. */
 static struct client_memory_limit limit_for_clients(struct server *server, uint64_t bytes) {
+    enum { BYTES_PER_CONNECTION = 4 << 10 };
     struct memory_plan plan = process_memory_plan(server);
     uint64_t half = difference(server->clients_memory + spare_of(server), bytes) / 2;
+    uint64_t least = plan.process_bytes / 64 + server->client_count * BYTES_PER_CONNECTION;
     struct client_memory_limit limit = client_memory_limit_of(
         &server->config, &plan, difference(server->footprint + bytes, server->clients_memory),
-        smaller(plan.process_bytes / 64, larger(half, BUFFER_MINIMUM_BYTES)));
+        smaller(least, larger(half, BUFFER_MINIMUM_BYTES)));
+    if (!limit.is_configured)
+        limit.largest_bytes = larger(limit.largest_bytes, difference(half, limit.total_bytes));
     server->clients_memory_max = limit.total_bytes;
     return limit;
 }

@@ -178,6 +178,8 @@ void process_memory_measure_indexes(struct server *server) {
     if (replica_search_has_keys(server->replica))
         report = indexes_report(replica_storages(server->replica), NULL);
     server->indexes.bytes = report.memory;
+    if (server->indexes.reclaimable_bytes != report.reclaimable_memory)
+        server->indexes.reclaimed_us = server->turn_began_us;
     server->indexes.reclaimable_bytes = report.reclaimable_memory;
     server->indexes.expected_bytes = report.backlog_memory;
 }
@@ -220,6 +222,13 @@ static struct replica_process describe_process(const struct server *server) {
     return process;
 }
 
+/* Some of that memory can stay for long, so writes wait for it only while it changes. */
+static bool reclaims_indexes(const struct server *server) {
+    enum { LARGE_BYTES = 1 << 20, STALLED_US = 500 * 1000 };
+    return server->indexes.reclaimable_bytes > LARGE_BYTES &&
+           server->turn_began_us - server->indexes.reclaimed_us < STALLED_US;
+}
+
 /* A witness gives up its earlier entries. The backlog of the search indexes will take its memory
  * without any entry. */
 static struct free_memory_measurement describe_free_memory(const struct server *server) {
@@ -232,8 +241,8 @@ static struct free_memory_measurement describe_free_memory(const struct server *
         .free_bytes = server->free_memory + (int64_t)kept - (int64_t)server->indexes.expected_bytes,
         .host_shortfall = server->host_shortfall,
         .buffer_bytes = view.is_partial ? 0 : difference(buffers, server->arriving_memory + kept),
-        .is_releasing =
-            server->is_releasing || view.is_partial || server->indexes.expected_bytes > 0,
+        .is_releasing = server->is_releasing || view.is_partial ||
+                        server->indexes.expected_bytes > 0 || reclaims_indexes(server),
         .evicts = server->room_is_made && maxmemory_of(server) != 0};
 }
 

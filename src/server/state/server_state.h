@@ -158,6 +158,7 @@ struct cluster_setup {
 struct index_memory {
     uint64_t bytes;
     uint64_t reclaimable_bytes; /* of those: they belong to deleted keys and dropped indexes */
+    uint64_t reclaimed_us;      /* when that last changed */
     uint64_t expected_bytes;    /* for written keys that are not indexed yet */
     bool were_current;          /* once since the data was loaded: cluster/readiness.c */
     bool awaits_graphs;         /* their files are not restored since then: search/graph_files.c */

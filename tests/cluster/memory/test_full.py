@@ -1,14 +1,16 @@
 """A full cluster refuses writes and stays up: the incidents that users have, and what they see of them."""
 import os
+import shutil
 import signal
+import subprocess
 
 import pytest
 
-from harness import build, web
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.client_loads import MB
 from harness.connection import Connection
-from harness.memory_limits import KINDS, exhaust, fill, is_refusal, limited, pipeline, restart
+from harness.memory_limits import KINDS, exhaust, fill, is_refusal, limited, pipeline, prefix, restart
 from harness.process import suspend
 from harness.waits import await_fact
 
@@ -87,6 +89,11 @@ def test_values_of_another_size(kind, size, maxmemory):
             client.do("DEL", *(f"small:{n}" for n in range(start, start + 1000) if n % 5 != 0))
         fill_with("large", 3000)
         check(client.counted_memory() > 0.9 * full, f"{client.counted_memory()} of {full} bytes are in use again")
+        restart(members)
+        members[0].kill()
+        export = subprocess.run([*prefix(kind, size), build.SERVER, "--dir", members[0].directory, "--export",
+                                 members[0].directory + ".rdb"], capture_output=True, check=False)
+        expect(export.returncode, 0, f"an export within the same limit: {export.stderr[-300:]}")
         restart(members)
 
 
@@ -198,6 +205,18 @@ def test_witness():
         for node in members[:2]:
             check(f"node {witness} (64 MB)" in node.do("SET", "k", b"v" * 66 * MB), "the error names the witness")
         expect(pipeline(Connection(members[0]), [["SET", "k", b"v" * 14 * MB]] * 6), ["+OK"] * 6, "less is accepted")
+
+
+@pytest.mark.full
+def test_import_names_the_remedy(tmp_path):
+    with limited("rlimit", [128]) as (node,):
+        client = Connection(node)
+        fill_queue(client)
+        expect(client.ask("SAVE"), "+OK", "a dump")
+        shutil.copy(f"{node.directory}/dump.rdb", tmp_path)
+    done = subprocess.run([*prefix("rlimit", 64), build.SERVER, "--dir", tmp_path, "--port", str(nodes.free_port([]))],
+                          capture_output=True, text=True, errors="replace", timeout=120, check=False)
+    check("start it with more memory" in done.stdout, f"the log of a smaller node: {done.stdout[-1000:]}")
 
 
 @pytest.mark.http

@@ -22,6 +22,8 @@ DEBUG = ["--enable-debug-command", "yes"]
 LIMITED = ["prlimit", f"--data={300 << 20}"]
 # Each value fits into the memory of a LIMITED node, and their sum does not.
 TOO_MUCH = f"for i = 1, 8 do redis.call('SETRANGE', 'large' .. i, {50 << 20}, 'x') end"
+# From feature level 22 on, the memory gate stops that script.
+NO_GATE = ["--raft-peer-protocol", "21"]
 HALTED = "-CLUSTERDOWN this node is halted"
 CRASH = (["MULTI"], ["SET", "poisoned", 1], ["RAFT", "CRASH"], ["EXEC"])
 
@@ -309,7 +311,7 @@ def test_less_memory_takes_a_snapshot():
 @pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
 def test_out_of_memory_is_skipped(count):
     """No maxmemory protects these nodes."""
-    with nodes.Cluster(build.SERVER, count) as cluster:
+    with nodes.Cluster(build.SERVER, count, NO_GATE) as cluster:
         node = cluster[0]
         expect(ask(node, "SET", "precious", 1), "+OK", "acknowledged")
         for each in cluster:
@@ -340,9 +342,9 @@ def test_late_record_is_skipped():
     with nodes.Cluster(build.SERVER, 1, DEBUG) as cluster:
         node = cluster[0]
         connection = Connection(node)
-        connection.socket.sendall(b"INCR n\r\n" * 511 + b"RAFT CRASH\r\n")
+        connection.socket.sendall(b"INCR n\r\n" * 510 + b"RAFT CRASH\r\n")  # Record 0 is the allowance.
         with Supervisor(cluster):
-            await_fact(lambda: ask(node, "GET", "n") == "511", "only the last command is skipped")
+            await_fact(lambda: ask(node, "GET", "n") == "510", "only the last command is skipped")
         check("record 511" in node.log(), "the commands were in one batch")
 
 
@@ -358,7 +360,7 @@ def export(node, *arguments):
 
 @pytest.mark.no_sanitizers
 def test_export_skips():
-    with nodes.Cluster(build.SERVER, 1) as cluster:
+    with nodes.Cluster(build.SERVER, 1, NO_GATE) as cluster:
         node = cluster[0]
         node.kill()
         node.command = [*LIMITED, *node.command]

@@ -84,6 +84,8 @@ static const struct {
     {"SET k 1\r\nGET k\r\n", "-!$-1\r\n", "-!$-1\r\n"},
     {"LPOP list\r\nDEL list\r\nPUBLISH c m\r\n", "$1\r\na\r\n:1\r\n:0\r\n",
      "$1\r\na\r\n:1\r\n:0\r\n"},
+    {"BLPOP list 0\r\n", "*2\r\n$4\r\nlist\r\n$1\r\na\r\n", "*2\r\n$4\r\nlist\r\n$1\r\na\r\n"},
+    {"BLPOP none 0.1\r\n", "*-1\r\n", "-!"},
     {"EXPIRE list 100\r\n", ":1\r\n", "-!"},
     {"LMOVE list l LEFT LEFT\r\n", "$1\r\na\r\n", "-!"},
     {"SORT list ALPHA LIMIT 0 1\r\n", "*1\r\n$1\r\na\r\n", "*1\r\n$1\r\na\r\n"},

@@ -101,6 +101,7 @@ Test(system_memory, follows_the_control_groups) {
         cr_expect_eq(memory.swap, cases[i].swap_mb * MB, "%s", cases[i].name);
         cr_expect_eq(memory.others, cases[i].others_mb * MB, "%s", cases[i].name);
         cr_expect_eq(memory.host_available, 250ull * MB);
+        // NOLINTNEXTLINE(concurrency-mt-unsafe): the test has one thread
         cr_assert_eq(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
     }
 }

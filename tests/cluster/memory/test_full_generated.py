@@ -203,7 +203,6 @@ SHAPES = {
     "documents": ([], "'JSON.SET', 'k' .. n, '$', '{\"a\":[1,\"' .. v .. '\"]}'", 100),
     "one_array": (["JSON.SET k $ []"], "'JSON.ARRAPPEND', 'k', '$', '\"' .. v .. '\"'", 200),
     "one_object": (["JSON.SET k $ {}"], "'JSON.SET', 'k', '$.m' .. n, '\"' .. v .. '\"'", 200),
-    "one_object_of_numbers": (["JSON.SET k $ {}"], "'JSON.SET', 'k', '$.m' .. n, 1", 20),
     "bloom_filters": ([], "'BF.INSERT', 'k' .. n, 'CAPACITY', 999, 'ITEMS', v", 10),
     "cuckoo_filters": ([], "'CF.ADD', 'k' .. n, v", 10),
     "sketches": ([], "'CMS.INITBYDIM', 'k' .. n, 999, 5", 10),

@@ -150,6 +150,12 @@ static bool loads_source(const struct export_replay *replay) {
     return storages_source(replay_storages(replay->replay))->phase == SOURCE_LOADING;
 }
 
+static void free_garbage(void *driver, uint64_t bytes) {
+    (void)bytes;
+    const struct export_replay *replay = driver;
+    (void)storages_free_some(replay_storages(replay->replay), UINT64_MAX);
+}
+
 /* The node that wrote the log has defragmented its data whenever it was short of memory. This
  * process does not know its limit, and keeps the waste below half of any node's reserve. */
 static void defragment(void *driver, int64_t expected_bytes) {
@@ -167,8 +173,8 @@ static void defragment(void *driver, int64_t expected_bytes) {
 }
 
 static bool apply_image(struct export_replay *replay, const char *image) {
-    storages_meter(replay_storages(replay->replay))->watch =
-        (struct growth_watch){.expect_room = defragment, .driver = replay};
+    storages_meter(replay_storages(replay->replay))->watch = (struct growth_watch){
+        .make_room = free_garbage, .expect_room = defragment, .driver = replay};
     if (replay->first_script_index == 0 && batch_has_script(image, replay->config->registry))
         replay->first_script_index = entry_index(image);
     crash_note_applied(entry_index(image) - 1);

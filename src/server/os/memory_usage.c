@@ -33,6 +33,7 @@ static uint64_t read_resident_set(void) {
 #ifdef HAMOK_JEMALLOC
 #include <jemalloc/jemalloc.h>
 #include <pthread.h>
+#include <sys/mman.h>
 
 #include "src/server/os/slabs.h"
 
@@ -41,10 +42,32 @@ static uint64_t read_resident_set(void) {
  * So do the 2 MB of metadata that each thread's arena begins with. */
 const char *malloc_conf;
 
+/* jemalloc maps 6 MB more metadata when its memory crosses a multiple of 1 GiB. Addresses are
+ * random, so a small node could lose that much of its reserve in one start and not in another.
+ * Filling the address space down to such a multiple lets the first GiB do without a crossing. */
+static void start_below_boundary(void) {
+    enum { SPAN = 1 << 30, PAGE = 4096, GAPS_MAX = 32 };
+    const int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
+    void *probe = mmap(NULL, SPAN, PROT_NONE, flags, -1, 0);
+    if (probe == MAP_FAILED) return;
+    munmap(probe, SPAN);
+    uintptr_t boundary = ((uintptr_t)probe + SPAN) / SPAN * SPAN;
+    for (size_t size = SPAN / 2; size >= PAGE; size /= 2) {
+        for (int i = 0; i < GAPS_MAX; i++) {
+            void *filler = mmap(NULL, size, PROT_NONE, flags, -1, 0);
+            if (filler == MAP_FAILED) return;
+            if ((uintptr_t)filler >= boundary) continue;
+            munmap(filler, size);
+            break;
+        }
+    }
+}
+
 static void configure_allocator(void) {
     struct rlimit limit;
-    if (getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        malloc_conf = "retain:false,narenas:1";
+    if (getrlimit(RLIMIT_DATA, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return;
+    malloc_conf = "retain:false,narenas:1";
+    start_below_boundary();
 }
 
 /* jemalloc reads its options in a constructor of its library; this section runs before those. */

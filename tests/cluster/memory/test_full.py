@@ -208,6 +208,18 @@ def test_witness():
 
 
 @pytest.mark.full
+def test_free_memory_does_not_depend_on_addresses():
+    """They are random, and the allocator's metadata counts against RLIMIT_DATA."""
+    free = []
+    for _ in range(12):
+        with limited("rlimit", [800]) as (node,), Connection(node) as client:
+            expect(client.do("SETRANGE", "untouched", 400 * MB, "x"), 400 * MB + 1, "a large value")
+            await_fact(lambda client=client: int(client.info("mem_free")) < 400 * MB, "it is measured")
+            free.append(int(client.info("mem_free")))
+    check(max(free) - min(free) < 4 * MB, f"the free memory of each start: {free}")
+
+
+@pytest.mark.full
 def test_import_names_the_remedy(tmp_path):
     with limited("rlimit", [128]) as (node,):
         client = Connection(node)

@@ -127,20 +127,6 @@ void status_log_disk(struct status_log *logged, const struct server *server) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "Disk space is available again: writes resume");
 }
 
-/* The line has to reach the file before the kernel ends the process. */
-void status_log_loading_memory(struct status_log *logged, const struct server *server, bool loads) {
-    bool is_full =
-        loads && memory_state_of(server->process_memory, server->free_memory) != MEMORY_OPEN;
-    if (is_full && !logged->has_loaded_to_reserve) {
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "Loading has used nearly all of this node's %llu MB. If the node ends now, start "
-                 "it with more memory or with swap",
-                 (unsigned long long)(server->process_memory >> 20));
-        log_flush();
-    }
-    logged->has_loaded_to_reserve = loads && (is_full || logged->has_loaded_to_reserve);
-}
-
 static void log_fullest_member(const struct server *server, enum memory_condition condition) {
     static const char *const consequences[] = {
         [MEMORY_IS_LOW] = "is nearly full: delete keys, or give that node more memory",
@@ -163,9 +149,11 @@ static void log_fullest_member(const struct server *server, enum memory_conditio
  * the host, wait until the last line is old. */
 void status_log_memory(struct status_log *logged, const struct server *server) {
     enum { QUIET_US = 10 * 1000 * 1000 };
-    status_log_loading_memory(logged, server,
-                              replica_state(server->replica) == REPLICA_RECOVERING ||
-                                  replica_is_unloaded(server->replica));
+    if (replica_state(server->replica) == REPLICA_RECOVERING ||
+        replica_is_unloaded(server->replica))
+        process_memory_warn_of_loading(server, &logged->has_loaded_to_reserve);
+    else
+        logged->has_loaded_to_reserve = false;
     enum memory_condition condition = server_memory_condition(server);
     bool is_quiet = logged->memory_us == 0 || server->turn_began_us - logged->memory_us >= QUIET_US;
     if (condition > logged->memory || (condition < logged->memory && is_quiet)) {

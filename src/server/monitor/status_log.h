@@ -28,8 +28,6 @@ void status_log_progress(struct status_log *logged, const struct server *server)
 void status_log_recovery(const struct server *server);
 /* The disk is full, or has space again. */
 void status_log_disk(struct status_log *logged, const struct server *server);
-/* After a measurement: loading or importing has reached the reserve. */
-void status_log_loading_memory(struct status_log *logged, const struct server *server, bool loads);
 /* After a look at memory: a member is nearly full, full, or has room again. */
 void status_log_memory(struct status_log *logged, const struct server *server);
 /* Entries that a peer needs cannot be read from this node's Raft log. */

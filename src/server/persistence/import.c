@@ -13,7 +13,6 @@
 #include "src/server/config/claim_directives.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/disk/known_dumps.h"
-#include "src/server/monitor/status_log.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
@@ -52,7 +51,7 @@ struct import {
     int fd;
     uint64_t size, done;
     uint64_t told_us;
-    struct status_log logged;
+    bool has_warned_of_memory;
     char *piece;
     struct storages *storages;
     struct rdb_reader *reader;
@@ -147,7 +146,7 @@ static bool fail_to_read(struct import *import, const char *path) {
 
 static void tell_progress(struct import *import, const char *doing) {
     process_memory_measure(import->server);
-    status_log_loading_memory(&import->logged, import->server, true);
+    process_memory_warn_of_loading(import->server, &import->has_warned_of_memory);
     uint64_t now_us = clock_us();
     if (now_us - import->told_us < progress_every_us) return;
     import->told_us = now_us;

@@ -196,6 +196,18 @@ enum memory_condition server_memory_condition(const struct server *server) {
     return fullest->state == MEMORY_FULL ? MEMORY_IS_FULL : MEMORY_IS_EXHAUSTED;
 }
 
+/* The line has to reach the file before the kernel ends the process. */
+void process_memory_warn_of_loading(const struct server *server, bool *has_warned) {
+    if (*has_warned || memory_state_of(server->process_memory, server->free_memory) == MEMORY_OPEN)
+        return;
+    *has_warned = true;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Loading has used nearly all of this node's %llu MB. If the node ends now, start it "
+             "with more memory or with swap",
+             (unsigned long long)(server->process_memory >> 20));
+    log_flush();
+}
+
 const char *memory_condition_name(enum memory_condition condition) {
     static const char *const names[] = {"ok", "low", "evicting", "full", "exhausted"};
     return names[condition];

@@ -58,6 +58,8 @@ enum memory_condition {
 };
 enum memory_condition server_memory_condition(const struct server *server);
 const char *memory_condition_name(enum memory_condition condition);
+/* After a measurement while data are loaded or imported: logs once that they reach the reserve. */
+void process_memory_warn_of_loading(const struct server *server, bool *has_warned);
 
 /* Passes the last look on to the replica (smallest_member.h and free_memory.h). Call it outside the
  * replica's work. */

@@ -352,6 +352,8 @@ Test(pieces, streams) {
         check_shape(&shapes[i]);
 }
 
+/* With tiny limits, these documents take minutes. test_json_loader.c loads smaller ones. */
+/* pytest marks: no_sanitizers */
 Test(pieces, json) {
     static const struct shape shapes[] = {
         {"a JSON array", "JSON.SET k $ []", "JSON.ARRAPPEND k $ " HUNDRED("#") " {\"a\":[#]}", 6000,
@@ -440,9 +442,11 @@ Test(pieces, commands_on_long_elements) {
         {"a long entry", "XADD k 1-1 f v;XADD k 2-1 f L0;XGROUP CREATE k g 0", NULL, 0,
          "XADD k 3-1 f v;XREADGROUP GROUP g c STREAMS k >;XDEL k 1-1;XADD k 4-1 f L1;COPY k l;"
          "XREVRANGE k + -;XINFO STREAM k FULL;DUMP k;XACKDEL k g IDS 1 2-1;XTRIM k MAXLEN 0"},
+#ifndef HAMOK_TINY_LIMITS /* whose pages of 48 bytes have another overhead, and are too slow */
         {"a JSON string", "JSON.SET k $ {\"a\":1};JSON.SET k $.s Q", NULL, 0,
          "JSON.STRAPPEND k $.s \"x\";JSON.SET k $.a 2;JSON.SET l $ Q;JSON.MERGE k $.t Q;"
          "JSON.GET k;JSON.GET k $.s $.a;JSON.RESP k;JSON.DEL k $.a;COPY k m;JSON.DEL k $.s"},
+#endif
     };
     check_commands(shapes, COUNT_OF(shapes));
 }

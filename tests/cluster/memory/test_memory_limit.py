@@ -147,9 +147,11 @@ def feeds_of_long_names(client):
 
     def run():
         create_feeds(client, "long:*")
-        pipeline(client, [["EXPIRE", key, 1000] for key in keys])
+        # A key that kept its expiry could be evicted before its DEL.
+        pipeline(client, [command for key in keys
+                          for command in (["MULTI"], ["EXPIRE", key, 1000], ["PERSIST", key], ["EXEC"])])
         expect(set(pipeline(client, [["DEL", key] for key in keys])), {1}, "every key is deleted")
-        check_and_delete_feeds(client, 2 * len(keys), "event")
+        check_and_delete_feeds(client, 3 * len(keys), "event")
     return run
 
 

@@ -241,6 +241,20 @@ static bool reclaims_indexes(const struct server *server) {
            server->turn_began_us - server->indexes.reclaimed_us < STALLED_US;
 }
 
+/* The allocator's own thread may still be returning freed pages, which then count neither as free
+ * nor as its pages. Other uses of memory look the same, so a full node waits only briefly. */
+static bool awaits_freed_pages(struct server *server) {
+    enum { MISSING_BYTES = 2 << 20, WAIT_US = 1000 * 1000 };
+    struct last_look *last = &server->last_look;
+    int64_t bytes = server->free_memory + (int64_t)memory_footprint();
+    bool is_missing = bytes < last->settled_bytes - MISSING_BYTES;
+    bool is_full = memory_state_of(server->process_memory, server->free_memory) != MEMORY_OPEN;
+    if (is_full && is_missing && server->turn_began_us - last->settled_us < WAIT_US) return true;
+    if (!is_full || is_missing || bytes > last->settled_bytes) last->settled_bytes = bytes;
+    last->settled_us = server->turn_began_us;
+    return false;
+}
+
 /* A witness gives up its earlier entries. The backlog of the search indexes will take its memory
  * without any entry. */
 static struct free_memory_measurement describe_free_memory(const struct server *server) {
@@ -261,6 +275,7 @@ static struct free_memory_measurement describe_free_memory(const struct server *
 void process_memory_report(struct server *server) {
     struct replica_moment moment = server_moment(server);
     struct free_memory_measurement measurement = describe_free_memory(server);
+    measurement.is_releasing |= awaits_freed_pages(server);
     replica_report_free_memory(server->replica, &measurement, moment);
     struct replica_process process = describe_process(server);
     replica_report_process(server->replica, &process, moment);

@@ -176,6 +176,8 @@ struct last_look {
     uint64_t expected_us;     /* when server_expect_room() last measured, and for how much */
     int64_t expected_bytes;
     uint64_t checked_us, checked_index; /* when the kernel's figure was last compared with it */
+    int64_t settled_bytes; /* free memory plus the allocator's pages, with no page being returned */
+    uint64_t settled_us;
 };
 
 struct server {

@@ -72,11 +72,9 @@ def try_configured_limit(node, control):
 
 def try_implied_limit(node, control):
     """At most 100 MB, by the limit of the process. A buffer that grows is copied."""
-    expect(control.ask("CONFIG SET maxmemory 100mb"), "+OK", "maxmemory")
-    limits = resource.prlimit(node.process.pid, resource.RLIMIT_DATA)
-    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (400 * MB, limits[1]))
-    expect(control.ask("CONFIG SET maxmemory 0"), "+OK", "the limit is computed again")
-    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, limits)
+    _, hard_limit = resource.prlimit(node.process.pid, resource.RLIMIT_DATA)
+    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (400 * MB, hard_limit))
+    await_fact(lambda: control.info("raft_memory_limit_bytes") == str(400 * MB), "the node has read its limit")
     expect_disconnection(node, MGET, 300)
 
 

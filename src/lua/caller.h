@@ -3,8 +3,8 @@
 #pragma once
 
 #include "src/lua/vm/engine.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/command/command.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/command/command.h"
 
 struct caller {
     struct engine_host host;

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/region.h"
 #include "src/lua/vm/library.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum {
     BASE_TOP = 40 << 10,    /* offset */

@@ -4,11 +4,11 @@
 #include "src/lua/runner.h"
 #include "src/lua/script_commands.h"
 #include "src/lua/vm/shebang.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_dump.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_dump.h"
+#include "storages/core/scripts/scripts.h"
 
 /* --- FCALL --------------------------------------------------------------------------------------
  */

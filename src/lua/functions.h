@@ -5,8 +5,8 @@
 #pragma once
 
 #include "src/lua/vm/engine.h"
-#include "storages/scripts/libraries.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/scripts/libraries.h"
+#include "storages/core/scripts/scripts.h"
 
 struct function {
     struct bytes library, name, description; /* description.data NULL: none */

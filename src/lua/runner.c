@@ -4,12 +4,12 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/core/keyspace/compatibility.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/scripts/scripts.h"
+#include "storages/core/structures/source_state.h"
 #include "storages/generic/intake.h"
-#include "storages/keyspace/compatibility.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
-#include "storages/scripts/scripts.h"
-#include "storages/structures/source_state.h"
 
 static void destroy(void *object) {
     struct runner *runner = object;

@@ -4,7 +4,7 @@
  * table, its changes do not survive until the next run. */
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 
 /* Valkey's `server` is another name for `redis`. It is resolved only after a lookup has failed, so
  * that pairs(_G) and the memory of existing scripts stay as they are. */

@@ -6,9 +6,9 @@
 
 #include "src/lua/runner.h"
 #include "src/lua/vm/shebang.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/scripts/scripts.h"
 #include "storages/generic/intake.h"
-#include "storages/keyspace/storages.h"
-#include "storages/scripts/scripts.h"
 
 /* --- running ------------------------------------------------------------------------------------
  */

@@ -1,7 +1,7 @@
 /* script_commands.h: EVAL, EVALSHA and SCRIPT; FCALL and FUNCTION. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 extern const struct command_family script_family, function_family;
 

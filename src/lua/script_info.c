@@ -1,11 +1,11 @@
 /* script_info.c: see script_info.h. */
 #include "src/lua/script_info.h"
 
+#include "storages/core/keyspace/compatibility.h"
+#include "storages/core/keyspace/key_usage.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/generic/size_estimate.h"
-#include "storages/keyspace/compatibility.h"
-#include "storages/keyspace/key_usage.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
 
 enum {
     COST_LINE = 100,

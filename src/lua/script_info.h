@@ -5,7 +5,8 @@
  * server's INFO, which may change in every release. See docs/reference/scripts.md. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
-/* Replies to INFO with the call's arguments, and counts the work (storages/keyspace/work.h). */
+/* Replies to INFO with the call's arguments, and counts the work (storages/core/keyspace/work.h).
+ */
 void script_info_reply(struct command_call *call);

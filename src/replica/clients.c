@@ -4,8 +4,8 @@
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/session/client_memory.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/waiters.h"
 
 /* No two nodes' clients have one id, so that CLIENT UNBLOCK finds them all; they fit a double, as
  * some libraries keep them. */

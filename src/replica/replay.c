@@ -6,8 +6,8 @@
 
 #include "base/memory.h"
 #include "src/replica/node_internal.h"
-#include "storages/effects/effects.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/effects/effects.h"
+#include "storages/core/scripts/scripts.h"
 #include "storages/shards/shard_recovery.h"
 
 struct replay {

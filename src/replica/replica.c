@@ -7,7 +7,7 @@
 #include "src/replica/search/search_internal.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/state/task.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/scripts/scripts.h"
 
 void replica_config_defaults(struct replica_config *config) {
     *config = (struct replica_config){

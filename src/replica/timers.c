@@ -3,8 +3,8 @@
 #include "src/replica/node_internal.h"
 #include "src/replica/remote/listening.h"
 #include "src/replica/search/search.h"
-#include "storages/keyspace/field_schedule.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/field_schedule.h"
+#include "storages/core/keyspace/waiters.h"
 
 enum {
     TICK_RETRY_US = 50 * 1000,

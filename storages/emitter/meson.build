@@ -1,8 +1,4 @@
 storages_sources += files(
-  'channel_slots.c',
-  'emitter.c',
-  'emitter_saved.c',
-  'forwarding.c',
-  'metadata.c',
-  'outbox.c',
+  'emitter_commands.c',
+  'metadata_commands.c',
 )

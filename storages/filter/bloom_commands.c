@@ -5,13 +5,13 @@
 #include <inttypes.h>
 
 #include "base/shortest_double.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/filter/bloom.h"
 #include "storages/filter/filter_access.h"
 #include "storages/filter/filter_chunks.h"
 #include "storages/filter/filter_types.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
 
 #define ERROR_RATE_MAX 0.25 /* Higher rates are accepted, and lowered to this. */
 enum { COST_HASHING = 8 };

@@ -1,12 +1,12 @@
 /* count_min_commands.c: the CMS commands. Replies and error texts are those of the RedisBloom
  * module. */
 #include "base/memory.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/filter/count_min.h"
 #include "storages/filter/filter_access.h"
 #include "storages/filter/filter_types.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
 
 static struct filter *open_sketch(struct command_call *call, struct bytes key) {
     return filter_open(call, key, ITEM_COUNT_MIN, "CMS: key does not exist");

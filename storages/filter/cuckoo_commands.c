@@ -8,14 +8,14 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/filter/cuckoo.h"
 #include "storages/filter/filter_access.h"
 #include "storages/filter/filter_chunks.h"
 #include "storages/filter/filter_types.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
 
 /* --- arguments -------------------------------------------------------------------------------- */
 

@@ -9,8 +9,8 @@
  * the start, because no limit is checked when they are allocated. */
 #pragma once
 
-#include "storages/keyspace/keyspace.h"
-#include "storages/structures/block_view.h"
+#include "storages/core/keyspace/keyspace.h"
+#include "storages/core/structures/block_view.h"
 
 enum { FILTER_BLOCK_SIZE = 64 << 10, FILTER_LAYERS_MAX = UINT16_MAX };
 /* The bytes of all layers of one value. A snapshot and a digest have to read them all. */

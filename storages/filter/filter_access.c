@@ -1,10 +1,10 @@
 /* filter_access.c: see filter_access.h. */
 #include "storages/filter/filter_access.h"
 
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
 
 bool filter_refuse(struct command_call *call, const char *text) {
     reply_error(call->reply, text);

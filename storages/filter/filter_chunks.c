@@ -2,11 +2,11 @@
 #include "storages/filter/filter_chunks.h"
 
 #include "base/number.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/filter/bloom.h"
 #include "storages/filter/filter_access.h"
 #include "storages/filter/filter_format.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
 
 enum { HEADER_CURSOR = 1, CHUNK_SIZE_MAX = 1 << 20 };
 enum { COST_HEADER_LAYER = 100 };

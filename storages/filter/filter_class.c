@@ -1,10 +1,10 @@
 /* filter_class.c: the item classes of filters and sketches, which differ only in their names. */
 #include "base/hash.h"
 #include "base/prefetch.h"
+#include "storages/core/keyspace/costs.h"
 #include "storages/filter/bloom.h"
 #include "storages/filter/filter_format.h"
 #include "storages/filter/filter_types.h"
-#include "storages/keyspace/costs.h"
 
 static void destroy(void *value) {
     filter_destroy(value);

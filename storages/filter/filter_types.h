@@ -1,7 +1,7 @@
 /* filter_types.h: the rows of this folder for types.c. */
 #pragma once
 
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/keyspace.h"
 
 struct rdb_codec;
 

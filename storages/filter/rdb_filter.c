@@ -2,11 +2,11 @@
  * filter_format.h for the fields. */
 #include <stddef.h>
 
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/filter/bloom.h"
 #include "storages/filter/filter_format.h"
 #include "storages/filter/filter_types.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
 
 static rdb_step begin_reading;
 

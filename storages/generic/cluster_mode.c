@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "storages/cluster/shard_state.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 
 const char *cluster_mode_obstacle(const struct storages *storages, bool keeps_databases,
                                   char room[static CLUSTER_OBSTACLE_SIZE]) {

@@ -1,7 +1,7 @@
 /* cluster_mode.h: the conditions for turning `cluster-enabled` on and off. */
 #pragma once
 
-#include "storages/structures/settings.h"
+#include "storages/core/structures/settings.h"
 
 enum { CLUSTER_OBSTACLE_SIZE = 128 };
 

@@ -3,8 +3,8 @@
 #include "storages/generic/defragment.h"
 
 #include "base/prefetch.h"
-#include "storages/keyspace/field_schedule.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/field_schedule.h"
+#include "storages/core/keyspace/state.h"
 
 enum { PREFETCH_DISTANCE = 8 };
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/defragment_step.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 /* A zeroed one begins a pass. Like SCAN, it reaches every key that stays in its database. */
 struct defragment_pass {

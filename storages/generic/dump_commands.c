@@ -2,20 +2,20 @@
  * sealed (rdb_dump.h). */
 #include "storages/generic/dump_commands.h"
 
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/events.h"
+#include "storages/core/keyspace/expiry.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_dump.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/filter/filter_access.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/restore_effect.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/events.h"
-#include "storages/keyspace/expiry.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_dump.h"
-#include "storages/rdb/rdb_format.h"
 
 static void run_dump(struct command_call *call) {
     const struct item *item = keyspace_find(call, call->args[1]);

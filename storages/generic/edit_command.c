@@ -2,10 +2,10 @@
 #include "storages/generic/edit_command.h"
 
 #include "base/hash.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/user_commands.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
 
 const struct edit_history *storages_edits(const struct storages *storages, enum edit_scope scope) {
     return &storages->edits[scope];

@@ -5,8 +5,8 @@
  * The five numbers are a struct edit and a struct edit_position. */
 #pragma once
 
-#include "storages/command/command.h"
-#include "storages/structures/edit_history.h"
+#include "storages/core/command/command.h"
+#include "storages/core/structures/edit_history.h"
 
 enum { COMMAND_ID_RAFT_EDIT = 665 };
 enum { EDIT_COMMAND_AT = 7 }; /* the index of COMMAND */

@@ -1,9 +1,9 @@
 /* effects_commands.c: see effects_commands.h. */
 #include "storages/generic/effects_commands.h"
 
-#include "storages/effects/effects.h"
-#include "storages/keyspace/storages.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/structures/source_state.h"
 
 static void turn_on(struct command_call *call) {
     struct effects_timing timing;

@@ -1,6 +1,6 @@
-/* effects_commands.h: RAFT EFFECTS; see storages/effects/effects.h. */
+/* effects_commands.h: RAFT EFFECTS; see storages/core/effects/effects.h. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 extern const struct command_family effects_family;

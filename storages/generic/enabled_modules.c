@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "storages/command/module_table.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 
 uint8_t storages_disabled_modules(const struct storages *storages, uint8_t modules) {
     return (uint8_t)(modules & ~storages->settings.enabled_modules);

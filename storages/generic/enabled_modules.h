@@ -5,7 +5,7 @@
  * replica and scripts. Sets of modules are bits of enum module. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 /* Those of `modules` that are off. */
 uint8_t storages_disabled_modules(const struct storages *storages, uint8_t modules);

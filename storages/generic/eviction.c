@@ -5,14 +5,14 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/cluster/shard_state.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/key_usage.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/whole_databases.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/key_usage.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/whole_databases.h"
 
 enum {
     LEFT_OVER_MAX = 1024,

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "base/buffer.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum { COMMAND_ID_RAFT_EVICT = 689, EVICTION_VICTIMS_MAX = 1000 };
 

@@ -1,9 +1,9 @@
 /* feed_commands.c: RAFT FEED CREATE, DROP and LIST. */
 #include "storages/generic/feed_commands.h"
 
-#include "storages/cluster/slot_rules.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 
 struct definition {
     struct bytes key, pattern;

@@ -1,7 +1,7 @@
 /* feed_commands.h: RAFT FEED, and the entries of change feeds (docs/reference/change-feed.md). */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum { COMMAND_ID_RAFT_FEED = 687 };
 

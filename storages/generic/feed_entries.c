@@ -1,11 +1,11 @@
 /* feed_entries.c: turns the changes of a command into entries of the feeds' streams. */
 #include "base/hash.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/generic/feed_commands.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
 #include "storages/stream/stream_commands.h"
 
 enum { PAIRS_MAX = 8, ENTRY_OVERHEAD_BYTES = 16 };

@@ -14,8 +14,8 @@
  *     allowance_end(storages); */
 #pragma once
 
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/forecast.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/forecast.h"
 
 /* The state from which the command is refused. A move only needs memory for a moment, and workers
  * use it to take jobs from a full queue. */

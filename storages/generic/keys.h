@@ -1,7 +1,7 @@
 /* keys.h: the commands on keys of any type: DEL, EXPIRE, SCAN, RENAME, OBJECT and the like. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 struct scan_request;
 

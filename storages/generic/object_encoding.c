@@ -1,9 +1,9 @@
 /* object_encoding.c: see object_encoding.h. */
 #include "storages/generic/object_encoding.h"
 
-#include "storages/keyspace/item.h"
-#include "storages/keyspace/state.h"
-#include "storages/structures/settings.h"
+#include "storages/core/keyspace/item.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/structures/settings.h"
 
 static const char *string_encoding(const struct storages *storages, const struct item *item) {
     enum { EMBEDDED_WITH_KEY_MAX = 41 }; /* Redis 8 keeps the key in the same allocation */

@@ -5,6 +5,6 @@
  * The setting never changes how a value is stored. */
 #pragma once
 
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/keyspace.h"
 
 const char *object_encoding(struct storages *storages, const struct item *item);

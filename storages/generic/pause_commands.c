@@ -1,9 +1,9 @@
 /* pause_commands.c: CLIENT PAUSE and UNPAUSE: what they do to the state. They are independent of
  * the pause that a cut imposes (cut_state.h). */
 #include "base/number.h"
-#include "storages/cluster/cut_state.h"
-#include "storages/keyspace/state.h"
-#include "storages/structures/pause.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/structures/pause.h"
 
 /* A pause under way gets neither shorter nor weaker. */
 static void extend(struct pause *pause, int64_t until_ms, uint8_t mode) {

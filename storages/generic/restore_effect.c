@@ -1,10 +1,10 @@
 /* restore_effect.c: see restore_effect.h. */
 #include "storages/generic/restore_effect.h"
 
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
-#include "storages/rdb/rdb_effect.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/rdb/rdb_effect.h"
 
 uint64_t restore_effect_commands(const struct storages *storages, const struct item *item) {
     if (item_type(item) == ITEM_RECORD) return 0;

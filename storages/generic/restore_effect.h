@@ -1,7 +1,7 @@
 /* restore_effect.h: the effect of RESTORE. */
 #pragma once
 
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/keyspace.h"
 
 /* item_class.rebuild_commands for this item: 0 if its effect is a single RESTORE. */
 uint64_t restore_effect_commands(const struct storages *storages, const struct item *item);

@@ -6,14 +6,14 @@
 
 #include "base/hash.h"
 #include "base/number.h"
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/events.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/keyspace/whole_databases.h"
+#include "storages/core/structures/event_classes.h"
 #include "storages/generic/cluster_mode.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/events.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/keyspace/whole_databases.h"
-#include "storages/structures/event_classes.h"
 
 static bool is_databases(const struct setting *setting) {
     return setting->offset == offsetof(struct storages_settings, databases);

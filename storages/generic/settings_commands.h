@@ -1,8 +1,8 @@
 /* settings_commands.h: RAFT SET: the settings that are the same on every node, as log entries. */
 #pragma once
 
-#include "storages/command/command.h"
-#include "storages/keyspace/settings_table.h"
+#include "storages/core/command/command.h"
+#include "storages/core/keyspace/settings_table.h"
 
 enum { COMMAND_ID_RAFT_SET = 671 };
 

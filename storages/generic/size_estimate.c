@@ -2,9 +2,9 @@
  * spaced positions give the same sample everywhere. */
 #include "storages/generic/size_estimate.h"
 
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
 
 enum { SAMPLES_MAX = 1024 };
 

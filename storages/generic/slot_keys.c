@@ -1,10 +1,10 @@
 /* slot_keys.c: see slot_keys.h. */
 #include "storages/generic/slot_keys.h"
 
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
-#include "storages/slots/slot_index.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/slots/slot_index.h"
 
 /* A command indexes up to this many keys itself, which takes a few milliseconds. */
 enum { BACKLOG_MAX = 1 << 18 };

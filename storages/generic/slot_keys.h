@@ -4,8 +4,8 @@
  * SLOT_COUNT. */
 #pragma once
 
-#include "storages/keyspace/keyspace.h"
-#include "storages/slots/key_slot.h"
+#include "storages/core/keyspace/keyspace.h"
+#include "storages/core/slots/key_slot.h"
 
 struct slot_query {
     uint16_t slot;

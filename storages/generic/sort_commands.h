@@ -1,7 +1,7 @@
 /* sort_commands.h: SORT and SORT_RO. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 /* Working memory that SORT must have room for (allowance.h). A constant, since sizeof may differ
  * between nodes. */

@@ -1,9 +1,9 @@
 /* user_commands.c: see user_commands.h. */
 #include "storages/generic/user_commands.h"
 
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
 
 /* The word at args[3] is acl-pubsub-default of the client's node. */
 static bool take_word(struct command_call *call, struct user_rules *by) {

@@ -2,7 +2,7 @@
  * server, which turns passwords into digests first. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum { COMMAND_ID_RAFT_USER = 695, COMMAND_ID_RAFT_PASSWORD, COMMAND_ID_RAFT_USERS };
 

@@ -1,7 +1,7 @@
 /* value_digest.c: see value_digest.h. */
 #include "storages/generic/value_digest.h"
 
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/record/record.h"
 
 static void add_type(struct content_digest *digest, enum content_type type) {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/sha1.h"
-#include "storages/keyspace/item.h"
+#include "storages/core/keyspace/item.h"
 
 void value_digest(const struct storages *storages, const struct item *item,
                   char digest[static SHA1_SIZE]);

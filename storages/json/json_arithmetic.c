@@ -1,8 +1,8 @@
 /* json_arithmetic.c: the comparisons and arithmetic of json_number.h. */
 #include <math.h>
 
+#include "storages/core/structures/power.h"
 #include "storages/json/json_number.h"
-#include "storages/structures/power.h"
 
 double json_number_as_double(struct json_number number) {
     if (number.kind == JSON_DOUBLE) return number.real;

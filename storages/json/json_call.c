@@ -7,12 +7,12 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/sort.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
 
 enum {
     PATH_LIMIT_BASE = 40 * 1000 * 1000, /* about 0.1 s */

@@ -2,14 +2,14 @@
 #include "storages/json/json_commit.h"
 
 #include "base/memory.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/item.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/json/json_names.h"
 #include "storages/json/json_parse.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/item.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
 
 void json_touch(struct json_call *json, struct json_value value) {
     if (!json->is_touched || value.offset < json->touched_from) json->touched_from = value.offset;

@@ -5,9 +5,9 @@
 #include "base/memory.h"
 #include "base/memory_sized.h"
 #include "base/prefetch.h"
+#include "storages/core/keyspace/costs.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
-#include "storages/keyspace/costs.h"
 
 /* Bytes. Exactly the larger documents are trees, so that the overhead depends on the text alone. */
 enum { PLAIN_MAX = 4 * JSON_PAGE_FILL };

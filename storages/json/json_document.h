@@ -3,8 +3,8 @@
  * A small document is its canonical text in one block, and a large one is a tree (json_tree.h). */
 #pragma once
 
+#include "storages/core/keyspace/keyspace.h"
 #include "storages/json/json_value.h"
-#include "storages/keyspace/keyspace.h"
 
 struct json_document;
 struct rdb_codec;

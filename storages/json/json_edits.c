@@ -2,8 +2,8 @@
 #include "storages/json/json_edits.h"
 
 #include "base/sort.h"
+#include "storages/core/keyspace/costs.h"
 #include "storages/json/json_text.h"
-#include "storages/keyspace/costs.h"
 
 enum { COST_OF_EDIT = 8, COST_OF_SEEK = 30 };
 

@@ -4,14 +4,14 @@
  * error. The errors differ from command to command, as they do in RedisJSON. */
 #include "base/memory.h"
 #include "base/table.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/item.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/json/json_compare.h"
 #include "storages/json/json_number.h"
 #include "storages/json/json_reply.h"
 #include "storages/json/json_text.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/item.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
 
 /* --- JSON.GET and JSON.MGET ------------------------------------------------------------------- */
 

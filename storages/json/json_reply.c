@@ -2,8 +2,8 @@
 #include "storages/json/json_reply.h"
 
 #include "base/number.h"
+#include "storages/core/keyspace/costs.h"
 #include "storages/json/json_number.h"
-#include "storages/keyspace/costs.h"
 
 /* Bytes. It leaves room for the largest document in an array. */
 #define REPLY_SIZE_MAX (UINT64_C(3) << 29)

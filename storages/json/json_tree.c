@@ -2,8 +2,8 @@
 #include "storages/json/json_tree.h"
 
 #include "base/memory.h"
+#include "storages/core/structures/value_view.h"
 #include "storages/json/json_text.h"
-#include "storages/structures/value_view.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
 

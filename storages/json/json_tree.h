@@ -4,8 +4,8 @@
  * removes. An open snapshot copies only the pages that change. */
 #pragma once
 
+#include "storages/core/structures/block_view.h"
 #include "storages/json/json_node.h"
-#include "storages/structures/block_view.h"
 
 struct json_tree {
     struct json_node *root;

@@ -2,14 +2,14 @@
 #include "base/memory.h"
 #include "base/sort.h"
 #include "base/table.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/json/json_commit.h"
 #include "storages/json/json_members.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
 
 /* --- setting ---------------------------------------------------------------------------------- */
 

@@ -3,15 +3,15 @@
  * Encoding 3 is one string with the text. Every version of RedisJSON 2 and valkey-json loads it.
  * Encoding 2 has an integer after that, and two more strings unless the integer is 0. Encoding 4 is
  * one string of CBOR. */
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/json/json_cbor.h"
 #include "storages/json/json_document.h"
 #include "storages/json/json_loader.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
 

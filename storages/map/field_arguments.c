@@ -1,7 +1,7 @@
 /* field_arguments.c: see field_arguments.h. */
 #include "storages/map/field_arguments.h"
 
-#include "storages/keyspace/field_schedule.h"
+#include "storages/core/keyspace/field_schedule.h"
 
 #define WRONG_COUNT "ERR wrong number of arguments"
 #define FIELDS_TWICE "ERR FIELDS keyword specified multiple times"

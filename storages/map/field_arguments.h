@@ -4,7 +4,7 @@
  * function returns false after an error reply. */
 #pragma once
 
-#include "storages/keyspace/expiry.h"
+#include "storages/core/keyspace/expiry.h"
 #include "storages/map/map_access.h"
 
 enum field_condition {

@@ -9,10 +9,10 @@
 #include "base/memory.h"
 #include "base/packed.h"
 #include "base/table.h"
-#include "storages/keyspace/costs.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/structures/field_names.h"
+#include "storages/core/structures/value_view.h"
 #include "storages/map/map_internal.h"
-#include "storages/structures/field_names.h"
-#include "storages/structures/value_view.h"
 
 static struct bytes entry_value(const struct map_entry *entry) {
     return bytes_of(entry->bytes + entry->field_size, entry->value_size);

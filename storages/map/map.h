@@ -12,8 +12,8 @@
 #pragma once
 
 #include "base/packed.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/keyspace.h"
 
 struct field_names;
 struct field_names_pool;
@@ -119,7 +119,7 @@ extern const struct rdb_codec map_codec; /* rdb_codec.h */
 
 extern const struct command_family map_family, field_expiry_family;
 
-/* --- map_costs.c: what operations cost (storages/keyspace/costs.h) --- */
+/* --- map_costs.c: what operations cost (storages/core/keyspace/costs.h) --- */
 
 /* Finding one element by its name. The value may be NULL. */
 uint64_t cost_of_map_lookup(const struct map *map);

@@ -2,9 +2,9 @@
 #include "storages/map/map_access.h"
 
 #include "base/hash.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
 

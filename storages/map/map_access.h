@@ -5,7 +5,7 @@
  * the due fields that it names, and then works as if none were due. */
 #pragma once
 
-#include "storages/keyspace/subkey_events.h"
+#include "storages/core/keyspace/subkey_events.h"
 #include "storages/map/map_internal.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */

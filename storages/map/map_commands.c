@@ -2,15 +2,15 @@
 #include <math.h>
 
 #include "base/hash.h"
-#include "storages/command/sample.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/prefetch.h"
-#include "storages/keyspace/scan.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/command/sample.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/prefetch.h"
+#include "storages/core/keyspace/scan.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/structures/settings.h"
 #include "storages/map/map_access.h"
 #include "storages/map/map_effects.h"
-#include "storages/structures/settings.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 

@@ -5,9 +5,9 @@
  * move. An open snapshot reads an entry's deadline when the entry is touched, so the table changes
  * or is touched before the tree changes. */
 #include "base/table.h"
-#include "storages/cluster/slot_clocks.h"
-#include "storages/effects/feeds.h"
-#include "storages/keyspace/subkey_events.h"
+#include "storages/core/cluster/slot_clocks.h"
+#include "storages/core/effects/feeds.h"
+#include "storages/core/keyspace/subkey_events.h"
 #include "storages/map/map_internal.h"
 
 /* Logical sizes in bytes (item_class.logical_size). */

@@ -1,8 +1,8 @@
 /* map_effects.c: see map_effects.h. */
 #include "storages/map/map_effects.h"
 
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/field_schedule.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/field_schedule.h"
 #include "storages/map/map_internal.h"
 
 /* "NAME key option FIELDS count", to which the caller adds `words` arguments. */

@@ -7,10 +7,10 @@
 
 #include "base/memory.h"
 #include "base/memory_sized.h"
-#include "storages/keyspace/field_schedule.h"
+#include "storages/core/keyspace/field_schedule.h"
+#include "storages/core/structures/deadline_tree.h"
+#include "storages/core/structures/field_names.h"
 #include "storages/map/map.h"
-#include "storages/structures/deadline_tree.h"
-#include "storages/structures/field_names.h"
 
 struct map {
     union {

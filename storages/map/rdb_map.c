@@ -1,10 +1,10 @@
 /* rdb_map.c: maps in RDB files: pair by pair from tables, else as a packed list. */
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/listpack.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_validate.h"
+#include "storages/core/structures/field_names.h"
 #include "storages/map/rdb_map_deadlines.h"
-#include "storages/rdb/listpack.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_validate.h"
-#include "storages/structures/field_names.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */
 

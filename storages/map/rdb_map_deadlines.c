@@ -2,9 +2,9 @@
  * modulo 2^64, as for keys, so that a snapshot restores each deadline exactly. */
 #include "storages/map/rdb_map_deadlines.h"
 
-#include "storages/keyspace/field_schedule.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/field_schedule.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_format.h"
 
 enum { BOTH_KINDS = RDB_MAP_HAS_TTLS | RDB_MAP_HAS_DATES };
 

@@ -5,8 +5,8 @@
  * and, if the hash has both kinds of deadline, one bit for each deadline that is set for a date. */
 #pragma once
 
+#include "storages/core/rdb/rdb_codec.h"
 #include "storages/map/map.h"
-#include "storages/rdb/rdb_codec.h"
 
 enum rdb_map_trait { RDB_MAP_PACKED = 1, RDB_MAP_HAS_TTLS = 2, RDB_MAP_HAS_DATES = 4 };
 

@@ -16,7 +16,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/prefetch.h"
-#include "storages/structures/value_view.h"
+#include "storages/core/structures/value_view.h"
 
 enum {
     LONG_SIZE = 0xff,    /* the byte that announces a size of four bytes */

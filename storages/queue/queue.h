@@ -12,7 +12,7 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/keyspace.h"
 
 enum { QUEUE_ITEM_MAX = 1 << 30 };
 

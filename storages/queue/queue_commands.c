@@ -5,12 +5,12 @@
 #include "storages/queue/queue_commands.h"
 #include "base/hash.h"
 #include "base/number.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/structures/settings.h"
 #include "storages/queue/queue_costs.h"
-#include "storages/structures/settings.h"
 
 /* --- shared with queue_pops.c
  * -------------------------------------------------------------------------- */

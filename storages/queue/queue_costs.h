@@ -1,7 +1,7 @@
-/* queue_costs.h: what operations on lists cost (storages/keyspace/costs.h). */
+/* queue_costs.h: what operations on lists cost (storages/core/keyspace/costs.h). */
 #pragma once
 
-#include "storages/keyspace/costs.h"
+#include "storages/core/keyspace/costs.h"
 #include "storages/queue/queue.h"
 
 /* Finding an element by its position. `limit`: list-max-listpack-size. */

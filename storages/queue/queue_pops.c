@@ -1,9 +1,9 @@
 /* queue_pops.c: the commands that take items from queues, and those that wait for them. */
 #include "base/hash.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
 #include "storages/queue/queue_commands.h"
 
 static const char *pop_event(enum queue_end end) {

@@ -1,10 +1,10 @@
 /* rdb_queue.c: lists in RDB files: quicklists, with a node for each block of the queue. */
 #include "base/hash.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/listpack.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_validate.h"
 #include "storages/queue/queue.h"
-#include "storages/rdb/listpack.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_validate.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */
 

@@ -7,14 +7,14 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/structures/settings.h"
 #include "storages/record/bit_operation.h"
 #include "storages/record/record.h"
-#include "storages/structures/settings.h"
 
 /* The string under the key, empty if absent; false after WRONGTYPE. */
 static bool read_text(struct command_call *call, struct bytes key,

@@ -3,14 +3,14 @@
  * PFCOUNT of one key keeps its result in the value until something is added. So it is a read that
  * may find something to be stored (command_call.to_be_logged). */
 #include "storages/record/hyperloglog_commands.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 #include "base/hash.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/whole_databases.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/whole_databases.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/record/hyperloglog.h"
 #include "storages/record/record.h"
 

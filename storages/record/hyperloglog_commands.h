@@ -1,6 +1,6 @@
 /* hyperloglog_commands.h: the commands on estimates of how many there are. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 extern const struct command_family hyperloglog_family;

@@ -8,10 +8,10 @@
 #include <math.h>
 
 #include "base/number.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/expiry.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/expiry.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/record/record_value.h"
 #include "storages/record/set_options.h"
 

@@ -1,6 +1,6 @@
 /* rdb_record.c: strings in RDB files: the bytes themselves, or an integer. */
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/record/record.h"
 
 static enum rdb_type form_of(const void *item) {

@@ -3,8 +3,8 @@
 
 #include "base/hash.h"
 #include "base/number.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/state.h"
 
 struct bytes record_bytes(const struct item *item, char scratch[RECORD_SCRATCH_SIZE]) {
     if (!(item->flags & ITEM_INTEGER)) return item_text(item);

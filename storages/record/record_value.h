@@ -1,7 +1,7 @@
 /* record_value.h: reading and changing the value of a string key, for the commands on strings. */
 #pragma once
 
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/keyspace.h"
 
 /* The value as bytes: a compact integer is printed into `scratch`. */
 enum { RECORD_SCRATCH_SIZE = 32 };

@@ -1,7 +1,7 @@
 /* set_options.c: see set_options.h. */
 #include "storages/record/set_options.h"
 
-#include "storages/keyspace/expiry.h"
+#include "storages/core/keyspace/expiry.h"
 
 unsigned set_options_find(const struct command_call *call, uint32_t at, unsigned allowed) {
     static const struct {

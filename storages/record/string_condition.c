@@ -2,8 +2,8 @@
 #include "storages/record/string_condition.h"
 
 #include "base/hash.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/record/record_value.h"
 
 struct bytes string_digest(struct storages *storages, const struct item *item,

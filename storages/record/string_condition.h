@@ -1,8 +1,8 @@
 /* string_condition.h: evaluates a compare-and-set condition on a string key. */
 #pragma once
 
-#include "storages/command/comparison.h"
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/command/comparison.h"
+#include "storages/core/keyspace/keyspace.h"
 
 struct string_condition {
     enum comparison comparison;

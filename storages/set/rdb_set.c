@@ -1,8 +1,8 @@
 /* rdb_set.c: sets in RDB files: member by member from tables, else as an intset. */
 #include "base/integers.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_validate.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_validate.h"
 #include "storages/set/set.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */

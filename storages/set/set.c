@@ -6,11 +6,11 @@
 #include "base/integers.h"
 #include "base/memory.h"
 #include "base/table.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
-#include "storages/structures/settings.h"
-#include "storages/structures/value_view.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/structures/settings.h"
+#include "storages/core/structures/value_view.h"
 
 struct set {
     struct integers *integers; /* NULL once it is a table */

@@ -11,8 +11,8 @@
 
 #include "base/bytes.h"
 #include "base/number.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/keyspace.h"
 
 struct set; /* Opaque: its fields live in set.c. */
 
@@ -60,7 +60,7 @@ extern const struct rdb_codec set_codec; /* rdb_codec.h */
 
 extern const struct command_family set_family, set_algebra_family;
 
-/* --- set_costs.c: what operations cost (storages/keyspace/costs.h) --- */
+/* --- set_costs.c: what operations cost (storages/core/keyspace/costs.h) --- */
 
 /* Finding one element by its name. The value may be NULL. */
 uint64_t cost_of_set_lookup(const struct set *set);

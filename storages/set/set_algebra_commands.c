@@ -1,11 +1,11 @@
 /* set_algebra_commands.c: the commands that combine sets. Each has a step that hands the members
  * of the result, one by one, to an outcome: a reply, a new set or a count. */
 #include "base/memory.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/structures/settings.h"
 #include "storages/set/set.h"
-#include "storages/structures/settings.h"
 
 /* --- operands and outcomes ----------------------------------------------------------------- */
 

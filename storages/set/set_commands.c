@@ -1,15 +1,15 @@
 /* set_commands.c: the commands on one set; those that combine sets are in set_algebra_commands.c.
  */
 #include "base/hash.h"
-#include "storages/command/sample.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/prefetch.h"
-#include "storages/keyspace/scan.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/command/sample.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/prefetch.h"
+#include "storages/core/keyspace/scan.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/structures/settings.h"
 #include "storages/set/set.h"
-#include "storages/structures/settings.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 

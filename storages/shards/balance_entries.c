@@ -2,11 +2,11 @@
 #include "storages/shards/balance_entries.h"
 
 #include "base/hash.h"
-#include "storages/balancing/balance_requests.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/whole_databases.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/whole_databases.h"
+#include "storages/shards/balancing/balance_requests.h"
 
 static void read_goal(const struct shard_state *state, struct balance_goal *goal) {
     (void)goal_read(buffer_bytes(&state->catalog.head.goal), goal);

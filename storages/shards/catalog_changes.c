@@ -1,11 +1,11 @@
 /* catalog_changes.c: see catalog_changes.h. */
 #include "storages/shards/catalog_changes.h"
 
-#include "storages/cluster/shard_planted.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/catalog_repeats.h"

@@ -8,7 +8,7 @@
  * serial of its oldest request that is still wanted (8), this one's serial (8), and the request. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum catalog_outcome {
     CATALOG_REPLIED, /* the reply is final */

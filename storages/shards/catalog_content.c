@@ -3,13 +3,13 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/acl/users.h"
-#include "storages/command/module_table.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/scripts/libraries.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/scripts/libraries.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */
 

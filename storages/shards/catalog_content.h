@@ -11,8 +11,8 @@
  * User numbers are not part of it: each shard keeps its own. */
 #pragma once
 
-#include "storages/cluster/wire.h"
-#include "storages/command/command.h"
+#include "storages/core/cluster/wire.h"
+#include "storages/core/command/command.h"
 
 void catalog_content_write(struct storages *storages, const struct command_registry *registry,
                            struct buffer *out);

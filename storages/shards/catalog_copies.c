@@ -1,8 +1,8 @@
 /* catalog_copies.c: see catalog_copies.h. */
 #include "storages/shards/catalog_copies.h"
 
-#include "storages/acl/users.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/catalog_invitations.h"
 #include "storages/shards/cluster_flush.h"

@@ -5,8 +5,8 @@
  * (4). The size is 0 if the receiver has that content already. */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
-#include "storages/command/command.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/command/command.h"
 
 /* Requires a shared catalog. `known` is the content's version that the receiver has. */
 void catalog_copy_write(struct storages *storages, const struct command_registry *registry,

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 /* An invitation is for one content of the invited shard, and this is its value. It is never 0. */
 static inline uint64_t catalog_invitation_for(const struct shard_status *status) {

@@ -5,7 +5,7 @@
 #include "storages/shards/catalog_repeats.h"
 
 #include "base/hash.h"
-#include "storages/rdb/rdb_dump.h"
+#include "storages/core/rdb/rdb_dump.h"
 
 enum { REPEATS_BYTES_MAX = 32 << 10 }; /* Changing it needs a feature level. */
 

@@ -5,8 +5,8 @@
  * it gives its reply once to each other shard. */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
-#include "storages/command/command.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/command/command.h"
 
 /* Call on the home after `call` has run for the shard `sender` and has written `reply`, which this
  * may replace. Returns whether the catalog's head has changed. */

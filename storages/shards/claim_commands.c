@@ -2,11 +2,11 @@
 #include "storages/shards/claim_commands.h"
 
 #include "base/hash.h"
-#include "storages/cluster/shard_planted.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/whole_databases.h"
 #include "storages/generic/cluster_mode.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/whole_databases.h"
 #include "storages/shards/claim_steps.h"
 #include "storages/shards/shard_entries.h"
 

@@ -1,9 +1,9 @@
 /* claim_steps.c: see claim_steps.h. */
 #include "storages/shards/claim_steps.h"
 
-#include "storages/cluster/shard_planted.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/shard_recovery.h"
 
 /* --- the holder ------------------------------------------------------------------------------- */

@@ -4,10 +4,10 @@
  * LEVEL_OF_CATALOG store and copy such a receipt, so they can still join and become the home. */
 #include "storages/shards/cluster_flush.h"
 
-#include "storages/cluster/cut_state.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/slot_transfer.h"
 
 /* --- the last flush --------------------------------------------------------------------------- */

@@ -5,8 +5,8 @@
  * shard flushes when it logs a catalog whose last flush is newer than its own version. */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
-#include "storages/command/command.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/command/command.h"
 
 /* Whether the command deletes the keys of database 0 when it is sent in database `db`. */
 bool cluster_flush_is_command(const struct command *command, uint8_t db);

@@ -2,9 +2,9 @@
 #include "storages/shards/cut_entry.h"
 
 #include "base/memory.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 
 void cut_entry_write(const struct cut_entry *entry, struct buffer *out) {
     wire_put_u8(out, entry->action);

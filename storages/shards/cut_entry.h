@@ -2,7 +2,7 @@
  * docs/internals/cuts.md. */
 #pragma once
 
-#include "storages/cluster/cut_state.h"
+#include "storages/core/cluster/cut_state.h"
 #include "storages/shards/shard_changes.h"
 
 /* The numbers are stored. */

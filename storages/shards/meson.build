@@ -1,3 +1,4 @@
+subdir('balancing')
 storages_sources += files(
   'balance_entries.c',
   'catalog_changes.c',

@@ -1,7 +1,7 @@
 /* relay_entry.c: see relay_entry.h. */
 #include "storages/shards/relay_entry.h"
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 void relay_message_put(struct relay_message message, struct buffer *out) {
     wire_put_sized(out, message.channel);

@@ -1,12 +1,12 @@
 /* shard_changes.c: see shard_changes.h. */
 #include "storages/shards/shard_changes.h"
 
-#include "storages/cluster/shard_planted.h"
-#include "storages/emitter/emitter.h"
-#include "storages/keyspace/key_change.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/key_change.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/subscribers/emitter.h"
 #include "storages/shards/slot_transfer.h"
 
 void shards_assign(struct shard_state *state, struct slot_range range, uint8_t owner,

@@ -2,8 +2,8 @@
  * Call shard_state_update_statuses() after any of them. */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
-#include "storages/command/command.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/command/command.h"
 
 /* A move adds 2 to the epoch and the inheritance from a lost shard adds 1, so a move that the heir
  * has not heard of still wins. */

@@ -16,7 +16,7 @@
  * slot_range, in any order. A MIGRATE starts all of its jobs or none. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum { COMMAND_ID_RAFT_SHARDS = 666 };
 

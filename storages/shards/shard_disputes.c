@@ -1,7 +1,7 @@
 /* shard_disputes.c: see shard_disputes.h. */
 #include "storages/shards/shard_disputes.h"
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 static bool is_remaining(uint32_t standing) {
     return standing % 2 == 0;

@@ -3,9 +3,9 @@
 #include "storages/shards/balance_entries.h"
 
 #include "base/hash.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/search/schema/schema_set.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/catalog_invitations.h"
 #include "storages/shards/claim_steps.h"

@@ -1,7 +1,7 @@
 /* shard_recovery.c: see shard_recovery.h. */
 #include "storages/shards/shard_recovery.h"
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/slot_transfer.h"
 
 enum { FOREIGN_PORTION_BYTES = 512 << 10 }; /* Changing it needs a feature level. */

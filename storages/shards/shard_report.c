@@ -1,8 +1,8 @@
 /* shard_report.c: see shard_report.h. */
 #include "storages/shards/shard_report.h"
 
-#include "storages/command/levels.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/command/levels.h"
+#include "storages/core/keyspace/storages.h"
 
 /* The first half of an alias's heir. The second is shard_claims.backup. */
 static const char alias_tag[8] = "vacant";

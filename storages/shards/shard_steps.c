@@ -1,11 +1,11 @@
 /* shard_steps.c: see shard_steps.h. */
 #include "storages/shards/shard_steps.h"
 
-#include "storages/cluster/shard_planted.h"
-#include "storages/cluster/staged_keys.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/whole_databases.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/cluster/staged_keys.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/whole_databases.h"
 #include "storages/shards/claim_steps.h"
 
 static bool is_planted(const struct shard_apply *apply, enum shard_planted bug) {

@@ -2,10 +2,10 @@
 #include "storages/shards/slot_census.h"
 
 #include "base/memory.h"
-#include "storages/keyspace/keyspace.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/whole_databases.h"
+#include "storages/core/keyspace/keyspace.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/whole_databases.h"
 
 void slot_census_begin(struct slot_census *census, const struct storages *storages) {
     slot_census_clear(census);

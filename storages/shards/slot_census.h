@@ -6,7 +6,7 @@
  * on all nodes. */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 struct slot_census { /* zeroed: not begun */
     uint64_t *bytes; /* of each slot; 0 for those that this shard does not own */

@@ -1,9 +1,9 @@
 /* slot_format.c: see slot_format.h. */
 #include "storages/shards/slot_format.h"
 
-#include "storages/cluster/wire.h"
-#include "storages/keyspace/state.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/cluster/wire.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/rdb/rdb_format.h"
 
 enum { FORMAT_VERSION = 1, END_MARK = 0xff, USAGE_SIZE = 3 };
 _Static_assert(SLOT_KEY_LOCAL_BYTES == 1 + USAGE_SIZE, "flags and usage");

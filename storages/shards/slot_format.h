@@ -15,7 +15,7 @@
  * clocks do not decide whether the bytes are valid. */
 #pragma once
 
-#include "storages/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_codec.h"
 
 /* A key's first bytes, its flags and usage, can change while its value does not. */
 enum { SLOT_KEY_LOCAL_BYTES = 4 };

@@ -3,16 +3,16 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/cluster/slot_clocks.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/cluster/slot_clocks.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/field_schedule.h"
+#include "storages/core/keyspace/key_change.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/whole_databases.h"
+#include "storages/core/slots/slot_index.h"
 #include "storages/generic/restore_effect.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/field_schedule.h"
-#include "storages/keyspace/key_change.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/whole_databases.h"
 #include "storages/shards/slot_format.h"
-#include "storages/slots/slot_index.h"
 
 /* --- walking a range -------------------------------------------------------------------------- */
 

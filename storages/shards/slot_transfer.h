@@ -8,7 +8,7 @@
  * the key that brings its logical size to `portion_bytes`, which must not be 0. */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 struct table;
 
@@ -94,7 +94,7 @@ struct slot_portion {
 struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_range range,
                                          uint64_t portion_bytes);
 /* The same for slots that this shard does not serve. With slot 0, it also deletes the keys of the
- * whole databases (storages/keyspace/whole_databases.h). */
+ * whole databases (storages/core/keyspace/whole_databases.h). */
 struct slot_portion slot_transfer_discard(struct storages *storages, struct slot_range range,
                                           uint64_t portion_bytes);
 

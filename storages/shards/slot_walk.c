@@ -2,14 +2,14 @@
 #include "storages/shards/slot_walk.h"
 
 #include "base/number.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/scan.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/slots/slot_index.h"
 #include "storages/generic/slot_keys.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/scan.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
-#include "storages/slots/slot_index.h"
 
 /* --- cursors ---------------------------------------------------------------------------------- */
 

@@ -13,8 +13,8 @@
  * If the shard does not own the first slot, `next` is where the part began. */
 #pragma once
 
+#include "storages/core/slots/key_slot.h"
 #include "storages/generic/keys.h"
-#include "storages/slots/key_slot.h"
 
 static inline bool slot_walk_is_command(const struct command *command) {
     return command->id == COMMAND_ID_KEYS || command->id == COMMAND_ID_SCAN ||

@@ -6,10 +6,10 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/request.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
 #include "storages/snapshot/aof_rewrite.h"
 
 enum { REPLY_BYTES_MAX = 4096 }; /* replies are kept only for the text of an error */

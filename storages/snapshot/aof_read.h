@@ -18,7 +18,7 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 #include "storages/snapshot/rdb_read.h"
 
 struct aof_reader; /* Opaque. */

@@ -4,7 +4,7 @@
  * Pure. */
 #pragma once
 
-#include "storages/rdb/rdb_module.h"
+#include "storages/core/rdb/rdb_module.h"
 
 struct storages;
 

@@ -1,9 +1,9 @@
 /* index_record_read.c: reads the record of index_record.h. Its fields are collected first, so that
  * the rest need not stop between pieces of the file. Each index then becomes the arguments of an
  * FT.CREATE, which schema_parse() validates. */
-#include "storages/search_schema/schema_internal.h"
-#include "storages/search_schema/schema_set.h"
-#include "storages/search_schema/word_list.h"
+#include "storages/search/schema/schema_internal.h"
+#include "storages/search/schema/schema_set.h"
+#include "storages/search/schema/word_list.h"
 #include "storages/snapshot/index_record.h"
 
 /* A collected field is its tag and a number, which for a string is the size of what follows. */

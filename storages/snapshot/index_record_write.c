@@ -1,7 +1,7 @@
 /* index_record_write.c: writes the record of index_record.h, as Redis 8.0 does. */
-#include "storages/rdb/rdb_format.h"
-#include "storages/search_schema/schema_set.h"
-#include "storages/search_schema/word_list.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/search/schema/schema_set.h"
+#include "storages/search/schema/word_list.h"
 #include "storages/snapshot/index_record.h"
 
 enum {

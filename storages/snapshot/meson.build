@@ -12,5 +12,7 @@ storages_sources += files(
   'rdb_reorder.c',
   'rdb_transcode.c',
   'rdb_write.c',
+  'source.c',
+  'source_commands.c',
   'view.c',
 )

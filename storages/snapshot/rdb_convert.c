@@ -3,12 +3,12 @@
 #include "storages/snapshot/rdb_convert.h"
 
 #include "base/memory.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_dump.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_dump.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/search/schema/schema_set.h"
 #include "storages/snapshot/index_record.h"
 #include "storages/snapshot/rdb_file.h"
 

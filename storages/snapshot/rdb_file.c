@@ -3,12 +3,12 @@
 #include "storages/snapshot/rdb_file.h"
 
 #include "base/hash.h"
-#include "storages/emitter/emitter_internal.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/subscribers/emitter_internal.h"
 
 /* The value put out last is complete: it enters the file's digest. */
 static void end_value(struct rdb_output *output) {

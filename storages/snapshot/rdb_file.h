@@ -2,8 +2,8 @@
  * the full digest over all of it. Put out by the walk of rdb_write.h, and recorded by view.h's. */
 #pragma once
 
-#include "storages/keyspace/item.h"
-#include "storages/rdb/rdb_output.h"
+#include "storages/core/keyspace/item.h"
+#include "storages/core/rdb/rdb_output.h"
 #include "storages/snapshot/rdb_options.h"
 
 /* --- the head: all that is not in a database -------------------------------------------------- */

@@ -4,13 +4,13 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/structures/state_part.h"
 #include "storages/snapshot/index_record.h"
 #include "storages/snapshot/rdb_file.h"
-#include "storages/structures/state_part.h"
 
 struct rdb_head {
     const struct storages *storages;

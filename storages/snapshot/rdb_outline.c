@@ -1,9 +1,9 @@
 /* rdb_outline.c: see rdb_outline.h. */
 #include "storages/snapshot/rdb_outline.h"
 
-#include "storages/keyspace/state.h"
-#include "storages/rdb/rdb_dump.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/rdb/rdb_dump.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_file.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */

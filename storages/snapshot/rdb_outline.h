@@ -7,8 +7,8 @@
  * Pure. */
 #pragma once
 
-#include "storages/effects/effects_state.h"
-#include "storages/rdb/rdb_input.h"
+#include "storages/core/effects/effects_state.h"
+#include "storages/core/rdb/rdb_input.h"
 
 struct rdb_output;
 struct storages;

@@ -22,7 +22,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
-#include "storages/structures/module_names.h"
+#include "storages/core/structures/module_names.h"
 
 struct item;
 struct storages;

@@ -2,9 +2,9 @@
  * it to the output, unless `drops` is set. After an error they do nothing and return 0. */
 #include "storages/snapshot/rdb_transcode.h"
 
-#include "storages/rdb/rdb_dump.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_module.h"
+#include "storages/core/rdb/rdb_dump.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_module.h"
 #include "storages/snapshot/rdb_file.h"
 #include "storages/snapshot/rdb_outline.h"
 

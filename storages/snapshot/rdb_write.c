@@ -6,10 +6,10 @@
 #include "storages/snapshot/rdb_write.h"
 
 #include "base/memory.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_file.h"
 
 struct rdb_writer {

@@ -6,13 +6,13 @@
 
 #include "base/memory.h"
 #include "base/prefetch.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/structures/value_view.h"
 #include "storages/snapshot/rdb_encoder.h"
 #include "storages/snapshot/rdb_file.h"
-#include "storages/structures/value_view.h"
 
 /* Values with more than so many elements, or blocks, are large. */
 enum { SMALL_ELEMENTS = 128, SMALL_BLOCKS = 8 };

@@ -2,7 +2,7 @@
  * and replies. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 #include "storages/sorted_set/geo.h"
 
 /* Arguments `at` and the next one; false after an error reply. */

@@ -4,14 +4,14 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/structures/settings.h"
 #include "storages/sorted_set/geo_arguments.h"
 #include "storages/sorted_set/sorted_set.h"
 #include "storages/sorted_set/sorted_set_commands.h"
-#include "storages/structures/settings.h"
 
 /* --- arguments that several commands have ---------------------------------------------------- */
 

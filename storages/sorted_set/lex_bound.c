@@ -4,7 +4,7 @@
  * scripts, so they can change only with a feature level. */
 #include "storages/sorted_set/lex_bound.h"
 
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/work.h"
 
 enum {
     /* Up to this size, a tree is scanned like a packed list. It is the default of

@@ -1,8 +1,8 @@
 /* rdb_sorted_set.c: sorted sets in RDB files: member by member from tables, else as a packed list.
  */
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_validate.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_validate.h"
 #include "storages/sorted_set/sorted_set.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */

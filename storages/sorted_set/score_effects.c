@@ -1,10 +1,10 @@
 /* score_effects.c: see score_effects.h. */
 #include "storages/sorted_set/score_effects.h"
 
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 
 static size_t skip_digits(struct bytes text, size_t at) {
     while (at < text.size && text.data[at] >= '0' && text.data[at] <= '9')

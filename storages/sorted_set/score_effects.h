@@ -4,7 +4,7 @@
  * and leading spaces, and would then skip the command. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 /* Every `step`th argument from `first` on, before `end`. */
 struct score_arguments {

@@ -10,8 +10,8 @@
 #include "base/packed.h"
 #include "base/prefetch.h"
 #include "base/table.h"
-#include "storages/keyspace/costs.h"
-#include "storages/structures/value_view.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/structures/value_view.h"
 
 struct sorted_set {
     struct packed *packed;   /* NULL once it is large */

@@ -15,8 +15,8 @@
 
 #include "base/bytes.h"
 #include "base/number.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/keyspace.h"
 #include "storages/sorted_set/score_tree.h"
 
 struct sorted_set; /* Opaque: its fields live in sorted_set.c. */
@@ -118,7 +118,7 @@ extern const struct rdb_codec sorted_set_codec; /* rdb_codec.h */
 
 extern const struct command_family sorted_set_family;
 
-/* --- sorted_set_costs.c: what operations cost (storages/keyspace/costs.h) --- */
+/* --- sorted_set_costs.c: what operations cost (storages/core/keyspace/costs.h) --- */
 
 /* Finding one element by its name. The value may be NULL. */
 uint64_t cost_of_sorted_set_lookup(const struct sorted_set *set);

@@ -10,10 +10,10 @@
 #include "base/packed.h"
 #include <stdlib.h>
 
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/set/set.h"
 #include "storages/sorted_set/sorted_set.h"
 

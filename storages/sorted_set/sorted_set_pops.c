@@ -2,10 +2,10 @@
  * that wait for them. */
 #include "base/hash.h"
 #include "base/number.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
 #include "storages/sorted_set/sorted_set_commands.h"
 
 static bool refuse(struct command_call *call, const char *text) {

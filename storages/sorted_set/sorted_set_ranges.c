@@ -6,9 +6,9 @@
 #include "storages/sorted_set/sorted_set_commands.h"
 
 #include "base/hash.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/sorted_set/lex_bound.h"
 #include "storages/sorted_set/sorted_set.h"
 

@@ -6,8 +6,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/table.h"
+#include "storages/core/structures/settings.h"
 #include "storages/stream/stream_view.h"
-#include "storages/structures/settings.h"
 
 /* Logical sizes in bytes (keyspace.h), without names. */
 enum { IDMP_BYTES = 96, TABLES_BYTES = 512, PRODUCER_BYTES = 64, RECORD_BYTES = 72 };

@@ -1,7 +1,7 @@
 /* idmp_commands.c: idempotent producers: the IDMP and IDMPAUTO options of XADD (stream_commands.h),
  * XCFGSET and XIDMPRECORD. The records are in idmp.h. */
 #include "base/hash.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/stream/stream_commands.h"
 #include "storages/stream/stream_view.h"
 

@@ -8,9 +8,9 @@
  *
  * Files are always written as RDB_STREAM_2, with the rest in AUX fields (rdb_stream_extras.h).
  */
-#include "storages/keyspace/state.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/stream/rdb_stream_extras.h"
 #include "storages/stream/rdb_stream_groups.h"
 #include "storages/stream/stream.h"

@@ -4,7 +4,7 @@
  * is its size in 8 bytes and its bytes. Groups are given by their position in the stream. */
 #include "storages/stream/rdb_stream_extras.h"
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream_groups.h"
 

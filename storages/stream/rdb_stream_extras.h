@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "storages/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_codec.h"
 #include "storages/stream/stream.h"
 
 struct idmp_producer;

@@ -6,7 +6,7 @@
 #include "storages/stream/rdb_stream_groups.h"
 
 #include "base/memory.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/rdb_stream_extras.h"
 #include "storages/stream/stream_groups.h"

@@ -2,7 +2,7 @@
  * that are gone, its groups and its extras (rdb_stream_extras.h). */
 #pragma once
 
-#include "storages/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_codec.h"
 #include "storages/stream/stream.h"
 
 enum { STREAM_RAW_ID_SIZE = 16 };

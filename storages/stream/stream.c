@@ -6,10 +6,10 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/keyspace/costs.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/structures/value_view.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream_groups.h"
-#include "storages/structures/value_view.h"
 
 static struct block_record *record_of(struct id_cursor cursor) {
     return id_cursor_record(cursor);

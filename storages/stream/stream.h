@@ -7,8 +7,8 @@
  * entry handed out is valid until the stream next changes. */
 #pragma once
 
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/keyspace.h"
 #include "storages/stream/stream_block.h"
 
 struct idmp;
@@ -114,7 +114,7 @@ void *stream_defragment(void *value, struct defragment_step *step);
 extern const struct item_class stream_class;
 extern const struct rdb_codec stream_codec;
 
-/* --- stream_costs.c: what operations cost (storages/keyspace/costs.h) --- */
+/* --- stream_costs.c: what operations cost (storages/core/keyspace/costs.h) --- */
 
 /* Finding an entry by its ID. The stream may be NULL. */
 uint64_t cost_of_stream_seek(const struct stream *stream, struct stream_id id);

@@ -1,7 +1,7 @@
 /* stream_ack_commands.c: XDELEX, XACKDEL and XNACK, which take a counted list of IDs. */
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/stream/stream_commands.h"
 #include "storages/stream/stream_effects.h"
 #include "storages/stream/stream_references.h"

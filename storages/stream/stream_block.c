@@ -14,8 +14,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/rdb/listpack.h"
-#include "storages/rdb/rdb_packed.h"
+#include "storages/core/rdb/listpack.h"
+#include "storages/core/rdb/rdb_packed.h"
 
 enum flag { IS_DELETED = 1, HAS_NAMES = 2, HAS_MS = 4, HAS_SEQUENCE = 8 };
 

@@ -1,8 +1,8 @@
 /* stream_claims.c: see stream_claims.h. */
 #include "storages/stream/stream_claims.h"
 
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/stream/delivery_index.h"
 #include "storages/stream/stream_commands.h"
 

@@ -3,9 +3,9 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
-#include "storages/rdb/rdb_effect.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/rdb/rdb_effect.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_effects.h"
 #include "storages/stream/stream_references.h"

@@ -3,7 +3,7 @@
  * XDELEX, XACKDEL and XNACK (stream_ack_commands.c). */
 #pragma once
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"

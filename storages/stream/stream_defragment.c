@@ -2,9 +2,9 @@
  *
  * The step's cursor counts parts: the blocks, and each consumer group. A group's delivery index and
  * the records of XADD IDMP stay in place. */
+#include "storages/core/structures/block_view.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
-#include "storages/structures/block_view.h"
 
 struct stream_cursor {
     uint64_t trees_left;   /* of the current group; 0 at its beginning */

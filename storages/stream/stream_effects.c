@@ -1,6 +1,6 @@
 /* stream_effects.c: see stream_effects.h. */
 #include "storages/stream/stream_effects.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 struct words {
     const struct bytes *at;

@@ -4,7 +4,7 @@
  * them together, so that long names are not repeated for each entry. */
 #pragma once
 
-#include "storages/keyspace/changes.h"
+#include "storages/core/keyspace/changes.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
 

@@ -1,9 +1,9 @@
 /* stream_group_commands.c: XGROUP, XACK, XPENDING, XCLAIM, XAUTOCLAIM. */
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
 #include "storages/stream/stream_effects.h"

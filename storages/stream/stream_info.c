@@ -1,6 +1,6 @@
 /* stream_info.c: XINFO. */
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"

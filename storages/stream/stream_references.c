@@ -3,7 +3,7 @@
 #include "storages/stream/stream_references.h"
 
 #include "base/memory.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/stream/stream_effects.h"
 #include "storages/stream/stream_groups.h"
 

@@ -1,5 +1,5 @@
 /* stream_times.c: converts the log times in a stream that arrives from another shard. */
-#include "storages/cluster/slot_clocks.h"
+#include "storages/core/cluster/slot_clocks.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"

@@ -13,8 +13,8 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/keyspace/changes.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/storages.h"
 
 enum { BATCH = 32, KEYS = 10000000, MEMBERS = 200000, VALUE_SIZE = 256, ARGS_MAX = 22 };
 

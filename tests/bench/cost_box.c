@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "src/lua/script_commands.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/work.h"
 
 /* The variables of the cases. A script builds only those that it mentions. Members, positions and
  * IDs come in a scattered order. */

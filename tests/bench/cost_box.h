@@ -2,7 +2,7 @@
  * returns what they were charged. For bench_costs.c and the unit test `costs`. */
 #pragma once
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 struct cost_case {
     const char *body;    /* what is repeated */

@@ -16,7 +16,7 @@
 #include <sys/timerfd.h>
 
 #include "base/random.h"
-#include "storages/slots/key_slot.h"
+#include "storages/core/slots/key_slot.h"
 #include "tests/bench/load_protocol.h"
 #include "tests/bench/tool.h"
 

@@ -2,8 +2,8 @@
  * each: "NAME RULE …", or "!NAME" deletes; behind "=" all lines are those of an ACL file. What
  * comes of it is the same in the next snapshot. */
 #include "base/memory.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
  * The input is a command's id (2) and its arguments, each with a size (1). */
 #include "src/lua/script_commands.h"
 #include "src/replica/remote/all_keys.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/cluster_flush.h"
 #include "storages/shards/shard_entries.h"

@@ -9,9 +9,9 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/request.h"
-#include "storages/emitter/emitter.h"
-#include "storages/keyspace/storages.h"
-#include "storages/search_index/indexes.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/subscribers/emitter.h"
+#include "storages/search/index/indexes.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

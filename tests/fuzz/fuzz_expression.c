@@ -1,7 +1,7 @@
 /* fuzz_expression.c: the input is an expression, and after a line feed the value of every property
  * whose name begins with `s`. An evaluation can be repeated with exactly the work that it counted.
  */
-#include "storages/search_schema/expression.h"
+#include "storages/search/schema/expression.h"
 
 enum { BUDGET = 500000 };
 

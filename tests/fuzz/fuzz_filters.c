@@ -4,11 +4,11 @@
  * An input starts with 'b' or 'c' for the chunks of a Bloom or Cuckoo filter. Each chunk is two
  * bytes for its cursor, one for its size, and its data. Any other input is a payload without
  * version and checksum. */
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_dump.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_dump.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
  *
  * The input is the file without its checksum, which is appended. */
 #include "base/hash.h"
-#include "storages/vector/graph_file.h"
+#include "storages/search/vector/graph_file.h"
 
 enum { VECTORS = 24, DISTINCT = 20, WANTED = 3 };
 

@@ -4,16 +4,16 @@
  * An input that starts with the RDB type of module values is a payload without version and
  * checksum. In any other, the first line is the document and each further line a path. The document
  * is also loaded in pieces, with what stands between each two "~" repeated until it is large. */
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_dump.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/json/json_loader.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_dump.h"
-#include "storages/rdb/rdb_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* fuzz_libraries: what FUNCTION RESTORE is given, without version and checksum. The libraries that
  * are taken stand in our own dump, which gives them back. */
-#include "storages/command/levels.h"
-#include "storages/rdb/rdb_dump.h"
+#include "storages/core/command/levels.h"
+#include "storages/core/rdb/rdb_dump.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

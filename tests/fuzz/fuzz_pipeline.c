@@ -6,10 +6,10 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/parse_reply.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/search_index/indexes.h"
-#include "storages/search_query/cursors.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/search/index/indexes.h"
+#include "storages/search/query/cursors.h"
 
 enum { ARGUMENTS_MAX = 96, TIMEOUT_MS = 20, MEMORY_MAX = 1 << 20 };
 

@@ -1,7 +1,7 @@
 /* fuzz_psync.c: the input as the arguments of REPLCONF, separated by spaces, and as the head of a
  * snapshot. */
 #include "src/replica/psync/replconf.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_outline.h"
 
 enum { ARGS_MAX = 32, PIECE_SIZE = 32 };

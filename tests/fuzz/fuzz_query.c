@@ -2,8 +2,8 @@
  * is a sound tree or a printable error, also when the guard stops the parser. The input is also
  * split into words and tags, and its words are stemmed. */
 #include "base/memory.h"
-#include "storages/search_query/query.h"
-#include "storages/structures/settings.h"
+#include "storages/core/structures/settings.h"
+#include "storages/search/query/query.h"
 
 enum { ARGUMENTS_MAX = 64 };
 

@@ -1,7 +1,7 @@
 /* fuzz_rdb_transcode.c: a snapshot that is rewritten for a Valkey replica. The result must not
  * depend on how the file is split into pieces. */
 #include "base/buffer.h"
-#include "storages/effects/effects_state.h"
+#include "storages/core/effects/effects_state.h"
 #include "storages/snapshot/rdb_transcode.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,9 +1,9 @@
 /* fuzz_schema.c: each line is an argument of FT.CREATE, or after the line "ALTER" one of FT.ALTER.
  * A schema must survive printing and parsing, also as the state part. The whole input is tried as
  * that part too. */
-#include "storages/keyspace/storages.h"
-#include "storages/search_schema/schema_set.h"
-#include "storages/search_schema/word_list.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/search/schema/schema_set.h"
+#include "storages/search/schema/word_list.h"
 
 /* Takes the lines up to "ALTER" or the end. */
 static void take_arguments(struct bytes *rest, struct buffer *words) {

@@ -2,7 +2,7 @@
  * within its bounds, and gives the same again after a program that breaks what it can. */
 #include "base/memory.h"
 #include "src/lua/functions.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

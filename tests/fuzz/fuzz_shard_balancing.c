@@ -2,10 +2,10 @@
  * home with two other shards. Whatever it plans from them must be an entry that it accepts.
  *
  * The input is a sequence of actions: a type, a size (2 bytes) and a body. */
-#include "storages/balancing/balance_plan.h"
-#include "storages/balancing/balance_selection.h"
-#include "storages/balancing/balance_view.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/shards/balancing/balance_plan.h"
+#include "storages/shards/balancing/balance_selection.h"
+#include "storages/shards/balancing/balance_view.h"
 #include "storages/shards/shard_entries.h"
 
 enum { ACTION_ENTRY, ACTION_STATUS, ACTION_REBALANCE, ACTION_DRAIN, ACTION_PLAN, ACTIONS };

@@ -3,8 +3,8 @@
  *
  * The input is a sequence of actions: a type, a size (2 bytes) and a body. */
 #include "src/lua/script_commands.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/shard_entries.h"

@@ -3,8 +3,8 @@
  *
  * The input is a sequence of actions: a type, a size (2 bytes) and a body. The body of a command is
  * its arguments, each with such a size. */
-#include "storages/cluster/cut_state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/relay_entry.h"
 #include "storages/shards/shard_report.h"
 

@@ -5,7 +5,7 @@
  * input: a sequence of a byte that selects the group and the time that passes, a size (2 bytes) and
  * a message. No node may fail, and each must start again from its log. */
 #include "src/replica/shards/cuts.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/shard_box.h"
 
 enum { GROUPS = 3, MESSAGES_MAX = 32, MS = 1000 };

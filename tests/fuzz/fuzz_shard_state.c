@@ -1,7 +1,7 @@
 /* fuzz_shard_state.c: the stored form of the shard state. What loads must save and load again to
  * the same bytes, and be good for a report. The input is also read as the state of the cuts, and as
  * the id of one. */
-#include "storages/cluster/cut_state.h"
+#include "storages/core/cluster/cut_state.h"
 #include "storages/shards/shard_report.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,9 +1,9 @@
 /* fuzz_slot_transfer: the keys of a step, as another shard sends them. The first byte chooses the
  * clocks and the settings. Whatever the bytes are, two nodes must insert the same, and what they
  * have inserted must be fit to move on. */
-#include "storages/effects/effects.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/shards/whole_slots.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

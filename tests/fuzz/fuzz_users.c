@@ -1,8 +1,8 @@
 /* fuzz_users: rules of ACL SETUSER, a line each; behind an empty line a command that the user is
  * judged by. What was taken is shown and saved, and both make the same user. */
 #include "base/memory.h"
-#include "storages/acl/acl_check.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/acl_check.h"
+#include "storages/core/keyspace/storages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

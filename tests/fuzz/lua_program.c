@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "src/lua/vm/library.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum { UNITS_MAX = 3000000, MEMORY_MAX = 64 << 20 };
 

@@ -1,5 +1,5 @@
 /* calls.c: see calls.h. The notation of argument trees is described in
- * storages/command/command_docs.c. */
+ * storages/core/command/command_docs.c. */
 #include "tests/generator/calls.h"
 
 #include "tests/generator/samples.h"

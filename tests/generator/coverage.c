@@ -2,7 +2,7 @@
 #include "tests/generator/coverage.h"
 
 #include "base/memory.h"
-#include "storages/search_aggregate/aggregate_commands.h"
+#include "storages/search/aggregate/aggregate_commands.h"
 #include "storages/shards/shard_commands.h"
 #include "tests/generator/samples.h"
 

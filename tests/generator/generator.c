@@ -3,8 +3,8 @@
 
 #include "base/memory.h"
 #include "resp/parse_reply.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/storages.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/templates.h"
 

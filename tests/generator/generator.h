@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/random.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 #include "tests/generator/words.h"
 
 struct generator {

@@ -2,9 +2,9 @@
 #include "tests/generator/index_checks.h"
 
 #include "resp/parse_reply.h"
-#include "storages/keyspace/state.h"
-#include "storages/search_index/indexes.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/search/index/indexes.h"
+#include "storages/search/schema/schema_set.h"
 #include "tests/generator/limits.h"
 
 enum { ROUNDS_MAX = 1000, ROUND_US = 1000, COMPARED_INDEXES_MAX = 4 };

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "storages/keyspace/key_change.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/key_change.h"
+#include "storages/core/keyspace/state.h"
 
 enum { FAILURE_SIZE = 200, SHOWN_KEY_MAX = 60 };
 

@@ -5,8 +5,8 @@
 
 #include "raft/core/raft_log.h"
 #include "resp/parse_reply.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/state.h"
 #include "tests/generator/limits.h"
 
 enum { SEGMENT_SIZE = 256 << 10, TAIL_SIZE = 1 << 20, ROUND_US = 1000, ROUNDS_MAX = 5000 };

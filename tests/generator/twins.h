@@ -35,7 +35,7 @@ struct twins {
     struct defragment_pass passes[TWIN_NODES];
     bool has_memory_limit;
     bool is_cache; /* at that limit, writes wait for eviction and must not be refused */
-    int64_t growth_max, overshoot_bytes; /* of that limit: storages/keyspace/allowance.h */
+    int64_t growth_max, overshoot_bytes; /* of that limit: storages/core/keyspace/allowance.h */
     bool has_full_member;                /* the nodes reach `threshold` at `growth_max` */
     enum memory_state threshold;
     bool prints_replies;

@@ -8,7 +8,7 @@
 
 struct argument_name {
     const struct command *command;
-    char type; /* the letter of storages/command/command_docs.c */
+    char type; /* the letter of storages/core/command/command_docs.c */
     struct bytes name;
 };
 

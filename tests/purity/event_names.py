@@ -1,4 +1,4 @@
-"""Every keyspace event that a command tells has a row in storages/keyspace/events.c: a node that came upon
+"""Every keyspace event that a command tells has a row in storages/core/keyspace/events.c: a node that came upon
 one without would stop, as soon as somebody listens.
 
 An event's name is a literal: an argument of a function that takes a `const char *event`, the member
@@ -47,13 +47,13 @@ def names_told(sources):
 
 def complaints():
     sources = {os.path.relpath(path, ROOT): read(path) for path in (ROOT / "storages").rglob("*.[ch]")}
-    rows = re.findall(r'^    \{"([a-z_-]+)", EVENT_\w+\},$', sources["storages/keyspace/events.c"], re.M)
+    rows = re.findall(r'^    \{"([a-z_-]+)", EVENT_\w+\},$', sources["storages/core/keyspace/events.c"], re.M)
     told = set(names_told(sources))
     missing = sorted((name, path) for name, path in told if name not in rows)
     for name, path in missing:
-        yield f'{path}: the event "{name}" has no row in storages/keyspace/events.c'
+        yield f'{path}: the event "{name}" has no row in storages/core/keyspace/events.c'
     if rows != sorted(rows):
-        yield "storages/keyspace/events.c: the rows are not sorted by name"
+        yield "storages/core/keyspace/events.c: the rows are not sorted by name"
     known = len({name for name, _ in told}) > 40  # else this test has lost sight of them
     if not known:
         yield "hardly any events were found: do functions still call them `event`?"

@@ -1,8 +1,8 @@
-"""Checks the order of the sub-folders, on includes and on the symbols of compiled objects.
+"""Checks the dependencies between sub-folders, on includes and on the symbols of compiled objects.
 
-A file may use only its own sub-folder and those listed before it in the table of its top-level
-folder's README. Files directly in the top-level folder come last. purity.py checks the order of the
-top-level folders.
+The table in a folder's README declares them. If it has the column "Uses", a sub-folder may use only
+those that its row names. Otherwise it may use all that are listed before it. Files directly in the
+folder may use every sub-folder. purity.py checks the order of the top-level folders.
 """
 import collections
 import json
@@ -11,45 +11,61 @@ import re
 
 from purity import purity
 
-TOPS = ["raft", "storages", "src/lua", "src/replica", "src/server"]
+TOPS = ["raft", "storages", "storages/core", "storages/search", "storages/shards", "src/lua", "src/replica", "src/server"]
 FILES_MAX = 55
-ROW = re.compile(r"^\| `(\w+)/` \|", re.M)
+ROW = re.compile(r"^\| `(\w+)/` \|([^|\n]*)\|", re.M)
+HAS_USES = "| Folder | Uses |"
 
 
-def read_ranks(root):
-    """{folder: (top-level folder, position in its order)}"""
-    ranks = {}
-    for top in TOPS:
-        readme = os.path.join(top, "README.md")
-        names = ROW.findall(purity.read(root, readme)) if os.path.exists(os.path.join(root, readme)) else []
-        for rank, folder in enumerate([f"{top}/{name}" for name in names] + [top]):
-            ranks[folder] = top, rank
-    return ranks
+class Layers:
+    def __init__(self, root):
+        self.allowed = {}  # {sub-folder: the siblings that it may use}
+        self.declared = set()  # (sub-folder, sibling) for each name in a column "Uses"
+        self.used = set()
+        self.complaints = []
+        for top in TOPS:
+            if os.path.exists(os.path.join(root, top, "README.md")):
+                self.read_table(top, purity.read(root, f"{top}/README.md"))
+
+    def read_table(self, top, readme):
+        earlier = set()
+        for name, uses in ROW.findall(readme):
+            folder = f"{top}/{name}"
+            self.allowed[folder] = set(earlier)
+            if HAS_USES in readme:
+                self.allowed[folder] = {f"{top}/{used}" for used in uses.split()}
+                self.declared |= {(folder, used) for used in self.allowed[folder]}
+                for used in sorted(self.allowed[folder] - earlier):
+                    self.complaints.append(f"{folder}/ uses {used}/, which is not listed before it")
+            earlier.add(folder)
+
+    def forbids(self, path, target):
+        """Notes the dependency too."""
+        parts, target_parts = path.split("/"), target.split("/")
+        depth = len(os.path.commonprefix([parts, target_parts])) + 1
+        own, other = "/".join(parts[:depth]), "/".join(target_parts[:depth])
+        self.used.add((own, other))
+        return own in self.allowed and other not in self.allowed[own]
 
 
-def points_upward(ranks, path, target):
-    own, other = ranks.get(os.path.dirname(path)), ranks.get(os.path.dirname(target))
-    return own is not None and other is not None and own[0] == other[0] and own[1] < other[1]
-
-
-def check_folders(ranks, paths):
+def check_folders(layers, paths):
     sizes = collections.Counter(os.path.dirname(path) for path in paths)
     for folder, size in sorted(sizes.items()):
-        if folder not in ranks:
-            yield f"{folder}/ has no row in the README of its top-level folder"
+        if folder not in layers.allowed and folder not in TOPS:
+            yield f"{folder}/ has no row in the README of the folder above it"
         if size > FILES_MAX:
             yield f"{folder}/ has {size} files: split it"
-    for folder in ranks:
+    for folder in layers.allowed:
         if folder not in sizes and folder not in TOPS:
             yield f"{folder}/ has a row in a README, but no sources"
 
 
-def check_includes(root, ranks, paths):
+def check_includes(root, layers, paths):
     for path in paths:
         for _, included in purity.INCLUDE.findall(purity.read(root, path)):
             target = purity.resolve(root, path, included)
-            if target is not None and points_upward(ranks, path, target):
-                yield f"{path} includes {target}, which is in a later folder"
+            if target is not None and layers.forbids(path, target):
+                yield f"{path} includes {target}, which its folder may not use"
 
 
 def objects_of(root, build, paths):
@@ -65,7 +81,7 @@ def objects_of(root, build, paths):
     return objects
 
 
-def check_symbols(ranks, objects):
+def check_symbols(layers, objects):
     definers, users = {}, []
     sources = {path: source for source, path in sorted(objects.items())}
     # One process for all, because nm loads the compilers' plugins at each start.
@@ -78,15 +94,18 @@ def check_symbols(ranks, objects):
             definers[name] = sources[path]
     upward = collections.defaultdict(list)
     for source, name in users:
-        if points_upward(ranks, source, definers.get(name, "")):
+        if name in definers and layers.forbids(source, definers[name]):
             upward[source, definers[name]].append(name)
     for (source, target), names in upward.items():
-        yield f"{source} refers to {target}, which is in a later folder: {', '.join(names)}"
+        yield f"{source} refers to {target}, which its folder may not use: {', '.join(names)}"
 
 
 def complaints(root, build):
-    ranks = read_ranks(root)
+    layers = Layers(root)
     paths = [path for path in purity.source_paths(root) if path.startswith(tuple(top + "/" for top in TOPS))]
     objects = objects_of(root, build, set(paths))
     assert objects, f"{build} is not a build of {root}"
-    return [*check_folders(ranks, paths), *check_includes(root, ranks, paths), *check_symbols(ranks, objects)]
+    found = [*layers.complaints, *check_folders(layers, paths), *check_includes(root, layers, paths),
+             *check_symbols(layers, objects)]
+    return found + [f"{own}/ does not use {other}/: remove it from its row"
+                    for own, other in sorted(layers.declared - layers.used)]

@@ -33,7 +33,7 @@ PURE_HEADERS = set(
 PURE_HEADERS_OF = {
     "base/memory.c": {"malloc.h", "jemalloc/jemalloc.h"},
     "base/region.c": {"sys/mman.h"},
-    "storages/search_index/text.c": {"libstemmer.h", "utf8proc.h"},
+    "storages/search/index/text.c": {"libstemmer.h", "utf8proc.h"},
 }
 # What a whole folder may have besides.
 PURE_HEADERS_IN = {"src/lua": {"lua.h", "lauxlib.h", "setjmp.h"}}
@@ -67,11 +67,11 @@ PURE_FUNCTIONS_OF = {
     "storages/generic/eviction.c": {"qsort"},
     "src/replica/state/broadcasts.c": {"qsort"},
     # Only to find duplicates among numbers: equal ones cannot be told apart.
-    "storages/keyspace/allowance.c": {"qsort"},
+    "storages/core/keyspace/allowance.c": {"qsort"},
     # The sorted sources are combined by commutative operations, so their order cannot show.
     "storages/record/bit_operation.c": {"qsort"},
     # Their results may differ between versions, but stay in the node-local search indexes.
-    "storages/search_index/text.c": set(
+    "storages/search/index/text.c": set(
         """sb_stemmer_new sb_stemmer_delete sb_stemmer_stem sb_stemmer_length
         utf8proc_iterate utf8proc_tolower utf8proc_toupper utf8proc_encode_char""".split()
     ),

@@ -17,6 +17,13 @@ CLEAN = {
     "raft/high/high.h": '#include "raft/low/low.h"\n',
     "raft/high/high.c": '#include "raft/high/high.h"\nint high(void) { return low(); }\n',
     "raft/top.c": '#include "raft/high/high.h"\nint top(void) { return high(); }\n',
+    "storages/README.md": "| Folder | Uses |\n| `core/` | |\n| `map/` | core |\n| `queue/` | core |\n",
+    "storages/core/README.md": "| `first/` | values |\n| `second/` | logic |\n",
+    "storages/core/first/first.h": "",
+    "storages/core/second/second.h": '#include "storages/core/first/first.h"\n',
+    "storages/map/map.h": '#include "storages/core/second/second.h"\n',
+    "storages/map/map.c": "int map(void) { return 1; }\n",
+    "storages/queue/queue.h": '#include "storages/core/first/first.h"\n',
 }
 
 # Added files, and the one complaint that they cause.
@@ -24,11 +31,18 @@ CASES = [
     ({}, None),
     ({"raft/low/a.h": '#include "raft/high/high.h"\n'}, "raft/low/a.h includes raft/high/high.h"),
     ({"raft/low/a.c": '#include "raft/low/low.h"\nint a(void) { return high(); }\n'},
-     "raft/low/a.c refers to raft/high/high.c, which is in a later folder: high"),
+     "raft/low/a.c refers to raft/high/high.c, which its folder may not use: high"),
     ({"raft/high/a.c": "int top(void);\nint a(void) { return top(); }\n"}, "refers to raft/top.c"),
     ({"raft/new/a.h": ""}, "raft/new/ has no row"),
     ({"raft/README.md": CLEAN["raft/README.md"] + "| `gone/` | nothing |\n"}, "raft/gone/ has a row"),
     ({f"raft/low/{n}.h": "" for n in range(layers.FILES_MAX)}, "split it"),
+    ({"storages/queue/a.h": '#include "storages/map/map.h"\n'}, "storages/queue/a.h includes storages/map/map.h"),
+    ({"storages/queue/a.c": "int map(void);\nint a(void) { return map(); }\n"}, "refers to storages/map/map.c"),
+    ({"storages/core/first/a.h": '#include "storages/core/second/second.h"\n'}, "includes storages/core/second/"),
+    ({"storages/core/second/a.h": '#include "storages/map/map.h"\n'}, "storages/core/second/a.h includes"),
+    ({"storages/queue/queue.h": ""}, "storages/queue/ does not use storages/core/"),
+    ({"storages/README.md": CLEAN["storages/README.md"].replace("`map/` | core", "`map/` | core queue"),
+      "storages/map/a.h": '#include "storages/queue/queue.h"\n'}, "which is not listed before it"),
 ]
 
 

@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/state/availability.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/witnesses.h"

@@ -3,8 +3,8 @@
  * The keys of an object get a hash tag, so its commands succeed in both modes. The transactions of
  * appending.c and the blocking commands of jobs.c use several slots: while the mode is on they are
  * refused or unblocked, and their checkers verify that they had no effect. */
-#include "storages/keyspace/state.h"
-#include "storages/slots/slot_index.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/slots/slot_index.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 

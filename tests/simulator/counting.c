@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 

@@ -3,7 +3,7 @@
  * it alike, and those who judge the other keys would miss one that goes. */
 #include "base/hash.h"
 #include "base/table.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "tests/simulator/world.h"
 
 enum { VICTIMS_MAX = 4 };

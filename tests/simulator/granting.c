@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/user_commands.h"
-#include "storages/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/world.h"

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/world.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/structures/pause.h"
+#include "storages/core/structures/pause.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 

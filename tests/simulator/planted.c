@@ -1,8 +1,8 @@
 /* planted.c: see planted.h. */
 #include "tests/simulator/planted.h"
 
-#include "storages/cluster/shard_planted.h"
-#include "storages/search_index/host.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/search/index/host.h"
 
 #define IN_RAFT(BIT) .raft = RAFT_PLANTED_##BIT
 #define IN_REPLICA(BIT) .replica = REPLICA_PLANTED_##BIT

@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/search/search.h"
-#include "storages/search_index/indexes.h"
+#include "storages/search/index/indexes.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 

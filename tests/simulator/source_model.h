@@ -7,7 +7,7 @@
 
 #include "base/random.h"
 #include "resp/request.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/structures/source_state.h"
 
 enum { MODEL_DATABASES = 3 };
 

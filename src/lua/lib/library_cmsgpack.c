@@ -11,7 +11,7 @@
 #include "src/lua/vm/library_arguments.h"
 #include "src/lua/vm/library_functions.h"
 #include "src/lua/vm/library_text.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum {
     PACKED_DEPTH_MAX = 16,     /* deeper tables are packed as nil */

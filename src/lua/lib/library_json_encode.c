@@ -7,7 +7,7 @@
 #include "src/lua/lib/library_json.h"
 #include "src/lua/vm/library.h"
 #include "src/lua/vm/library_text.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum {
     UNITS_PER_VALUE = 10,

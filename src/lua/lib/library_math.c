@@ -10,7 +10,7 @@
 #include "src/lua/vm/library.h"
 #include "src/lua/vm/library_arguments.h"
 #include "src/lua/vm/library_functions.h"
-#include "storages/structures/power.h"
+#include "storages/core/structures/power.h"
 
 static const double PI = 0x1.921fb54442d18p+1;
 

@@ -5,12 +5,12 @@
 #include "base/shortest_double.h"
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
-#include "storages/keyspace/compatibility.h"
-#include "storages/keyspace/costs.h"
+#include "storages/core/keyspace/compatibility.h"
+#include "storages/core/keyspace/costs.h"
 
 _Static_assert(NUMBER_DOUBLE_TEXT_MAX <= 32, "NUMBER_SIZE");
 enum { CALL_UNITS = 100, BYTES_PER_UNIT = 8, NUMBER_SIZE = 32 };
-/* From LEVEL_OF_LIMITS on. The command adds its own work (storages/keyspace/work.h). */
+/* From LEVEL_OF_LIMITS on. The command adds its own work (storages/core/keyspace/work.h). */
 enum {
     COUNTED_CALL_UNITS = 50,
     ARGUMENT_UNITS = 10,

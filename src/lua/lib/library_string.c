@@ -8,7 +8,7 @@
 #include "src/lua/vm/library_arguments.h"
 #include "src/lua/vm/library_functions.h"
 #include "src/lua/vm/library_text.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum {
     BYTES_PER_UNIT = 16,

@@ -7,7 +7,7 @@
 #include "src/lua/vm/library_arguments.h"
 #include "src/lua/vm/library_functions.h"
 #include "src/lua/vm/library_text.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum {
     INTEGER_SIZE_MAX = 32,

@@ -9,7 +9,7 @@
 #include "src/lua/vm/library_arguments.h"
 #include "src/lua/vm/library_functions.h"
 #include "src/lua/vm/library_text.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum {
     UNITS_PER_VALUE = 4,

@@ -14,7 +14,7 @@
 #include "src/lua/vm/interning.h"
 #include "src/lua/vm/library.h"
 #include "src/lua/vm/lookups.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum { SHORT_LIST = 8, BYTES_PER_UNIT = 64 };
 

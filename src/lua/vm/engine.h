@@ -16,9 +16,9 @@
 
 #include "base/sha1.h"
 #include "resp/reply.h"
-#include "storages/command/levels.h"
-#include "storages/structures/growth_watch.h"
-#include "storages/structures/memory_limit.h"
+#include "storages/core/command/levels.h"
+#include "storages/core/structures/growth_watch.h"
+#include "storages/core/structures/memory_limit.h"
 
 struct engine; /* Opaque. */
 

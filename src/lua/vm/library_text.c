@@ -1,7 +1,7 @@
 #include "src/lua/vm/library_text.h"
 
 #include "src/lua/vm/library.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum { FIRST_ROOM = 256, BYTES_PER_UNIT = 16 };
 

@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "src/replica/shards/shards_internal.h"
-#include "storages/keyspace/allowance.h"
+#include "storages/core/keyspace/allowance.h"
 
 /* A transaction is a group of records: EXEC, an optional guard, and one record for each command. */
 struct apply_transaction {

@@ -2,7 +2,7 @@
  * this node's own batches. */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/consensus/deferral.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 
 /* A batch expires at most this many keys before it runs. */
 enum { EXPIRED_BY_BATCH = 64 };

@@ -5,8 +5,8 @@
  * client's node therefore records the popped elements, and proposes to put them back. */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/session/client_memory.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/waiters.h"
 
 bool apply_prepare_blocking(struct apply *apply, struct session *session, struct command_call *call,
                             struct buffer *undo) {

@@ -6,7 +6,7 @@
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/apply/lookahead.h"
 #include "src/replica/remote/listening.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 
 struct apply_remote {
     struct reply_guard guard; /* first: the guard is cast to this struct */

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "src/replica/cluster/cluster_internal.h"
-#include "storages/keyspace/publish.h"
+#include "storages/core/keyspace/publish.h"
 
 void replica_announce_leader(struct replica *replica, const struct entry_header *first_entry) {
     struct buffer text = {0};

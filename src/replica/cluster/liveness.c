@@ -13,8 +13,8 @@
  * released only while a majority with working disks could serve them. */
 #include "base/table.h"
 #include "src/replica/cluster/cluster_internal.h"
-#include "storages/emitter/emitter.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/subscribers/emitter.h"
 
 /* A leader is in touch with each node once a heartbeat. */
 enum { SILENT_HEARTBEATS = 3, HEARD_SIZE = 4, RELEASE_SIZE = 8 };

@@ -4,7 +4,7 @@
  * says so when a link comes up, and again before each periodic clock packet, because packets may be
  * lost. Other nodes send nothing. */
 #include "src/replica/consensus/consensus_internal.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 
 /* A peer that sends its clock this long after its last notice was restarted with syncs. */
 enum { NOTICE_LIFETIME_US = 10 * 1000 * 1000 };

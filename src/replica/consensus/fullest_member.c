@@ -9,7 +9,7 @@
 
 #include "base/sort.h"
 #include "src/replica/consensus/consensus_internal.h"
-#include "storages/keyspace/allowance.h"
+#include "storages/core/keyspace/allowance.h"
 
 enum { REPORT_SIZE = 42, LAG_US = 1000 * 1000, TOLERANCE_MIN_BYTES = 256 << 10 };
 

@@ -11,7 +11,7 @@
  *
  * All numbers are little-endian. */
 #include "src/replica/consensus/consensus_internal.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 enum { WITNESS_BODY_SIZE = 8, REPORT_HEAD_SIZE = 28 };
 enum { REPORT_CAN_SAVE = 1, REPORT_HAS_DIVERGED = 2, REPORT_IS_OPEN = 4, REPORT_LACKS_USERS = 8 };

@@ -5,7 +5,7 @@
 
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/consensus/fullest_member.h"
-#include "storages/keyspace/allowance.h"
+#include "storages/core/keyspace/allowance.h"
 
 enum { CAPACITY_BODY_SIZE = 32, TOLERANCE_MIN_BYTES = 1 << 20, TOLERANCE_SHARE = 8 };
 

@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
-#include "storages/structures/memory_limit.h"
+#include "storages/core/structures/memory_limit.h"
 
 struct replica;
 

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/gateway/gateway_internal.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 
 /* The commands that the gateway sends for itself, and those that a shard hands back. */
 struct decoded {

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/session/tracking.h"
-#include "storages/cluster/slot_rules.h"
+#include "storages/core/cluster/slot_rules.h"
 
 enum { KEY_BUCKETS = 1 << 16, MISSED_HELLOS_MIN = 3 };
 

@@ -2,8 +2,8 @@
  * also brings it published messages and the events of this node's shard. */
 #include "base/table.h"
 #include "src/replica/gateway/listeners.h"
-#include "storages/emitter/forwarding.h"
-#include "storages/structures/settings.h"
+#include "storages/core/structures/settings.h"
+#include "storages/core/subscribers/forwarding.h"
 
 bool events_are_requested(const struct request *request) {
     if (!command_begins_subscription(request->command)) return false;

@@ -2,7 +2,7 @@
 #include "src/replica/gateway/fanout.h"
 
 #include "src/replica/session/rights.h"
-#include "storages/cluster/split_commands.h"
+#include "storages/core/cluster/split_commands.h"
 
 struct fanout_row {
     /* `has_several_slots`: the command has keys of different slots in database 0. */

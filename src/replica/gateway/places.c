@@ -6,7 +6,7 @@
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/slot_checks.h"
-#include "storages/cluster/slot_rules.h"
+#include "storages/core/cluster/slot_rules.h"
 #include "storages/shards/cluster_flush.h"
 
 static const char several_slots[] =

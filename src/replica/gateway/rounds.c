@@ -8,8 +8,8 @@
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/slot_checks.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/keyspace/allowance.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/keyspace/allowance.h"
 
 enum {
     ROUND_UNITS_MAX = 4096,

@@ -6,7 +6,7 @@
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/remote/all_keys.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 enum {
     MISSED_HELLOS = 3, /* after which no batch is sealed */

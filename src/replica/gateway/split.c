@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/gateway/fanout.h"
-#include "storages/cluster/split_commands.h"
+#include "storages/core/cluster/split_commands.h"
 
 struct split_key {
     size_t offset, size; /* of its value in `values` */

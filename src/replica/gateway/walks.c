@@ -4,7 +4,7 @@
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/output.h"
-#include "storages/keyspace/scan.h"
+#include "storages/core/keyspace/scan.h"
 #include "storages/shards/cluster_flush.h"
 #include "storages/shards/slot_walk.h"
 

@@ -5,7 +5,7 @@
  * includes a command that the log has skipped. */
 #include "base/hash.h"
 #include "src/replica/halt/halt_internal.h"
-#include "storages/effects/effects.h"
+#include "storages/core/effects/effects.h"
 
 enum {
     WRITE_RETRY_US = 1000 * 1000,

@@ -2,8 +2,8 @@
 #include "src/replica/psync/replconf.h"
 
 #include "base/number.h"
-#include "storages/command/command.h"
-#include "storages/effects/effects_state.h"
+#include "storages/core/command/command.h"
+#include "storages/core/effects/effects_state.h"
 
 enum { VALKEY_MAJOR_OF_FIELD_EXPIRY = 9, SHOWN_MAX = 128 };
 

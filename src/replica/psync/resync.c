@@ -1,7 +1,7 @@
 /* resync.c: see resync.h. */
 #include "src/replica/psync/resync.h"
 
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_format.h"
 
 enum { RENEWAL_MAX_MS = 60 * 1000 };
 

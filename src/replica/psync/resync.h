@@ -1,10 +1,10 @@
 /* resync.h: decides how a Redis replica joins the replication stream, and how long it may stay.
  *
  * Pure, so that the simulator's replicas follow the same rules as real ones. Offsets count the
- * bytes before a position (storages/effects/backlog.h). */
+ * bytes before a position (storages/core/effects/backlog.h). */
 #pragma once
 
-#include "storages/effects/effects.h"
+#include "storages/core/effects/effects.h"
 
 /* The position in PSYNC's arguments. */
 struct resync_request {

@@ -2,7 +2,7 @@
 #include "src/replica/remote/all_keys.h"
 
 #include "src/replica/state/request_record.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/scripts/scripts.h"
 #include "storages/shards/cluster_flush.h"
 #include "storages/shards/slot_walk.h"
 

@@ -1,7 +1,7 @@
 /* entries.c: the entries of the kind REPLICA_ENTRY_REMOTE. The body is an operation (1) and its
  * numbers (8 each). */
 #include "src/replica/remote/listening.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 
 enum remote_operation {
     OPERATION_OPEN = 1,    /* the gateway's nonce */

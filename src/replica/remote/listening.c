@@ -2,7 +2,7 @@
  * backlog are not, so nothing that the apply decides may depend on them. */
 #include "src/replica/remote/listening.h"
 
-#include "storages/emitter/forwarding.h"
+#include "storages/core/subscribers/forwarding.h"
 
 /* --- notices ---------------------------------------------------------------------------------- */
 

@@ -1,7 +1,7 @@
 /* requests.c: the leader's contact with gateways. It opens their origins, sends their results, and
  * notices when they fall silent. */
 #include "src/replica/remote/remote_internal.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 
 enum {
     SILENT_HELLOS = 3, /* that are missed before an origin's blocked clients are skipped */

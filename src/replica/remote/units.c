@@ -5,9 +5,9 @@
 #include "src/replica/session/exec_conditions.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/request_record.h"
-#include "storages/acl/users.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/cluster/split_commands.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/cluster/split_commands.h"
 #include "storages/shards/cluster_flush.h"
 
 /* No account has this number, so all its commands are refused. */

@@ -4,7 +4,7 @@
  * client waits, or while the backlog is large, the keys that an iteration marks become a debt. It
  * is paid in longer slices, and the apply pauses until it is, or until that has taken too long. */
 #include "src/replica/search/search_internal.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/search/schema/schema_set.h"
 
 enum {
     SLICE_US = 1000,

@@ -5,8 +5,8 @@
  * on all vector graphs counts as one more index, because the indexes can do without them. */
 #include "base/hash.h"
 #include "src/replica/search/search_internal.h"
-#include "storages/search_index/graphs.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/search/index/graphs.h"
+#include "storages/search/schema/schema_set.h"
 
 enum { HASH_OF_GRAPHS = 1 };
 

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/search/search_internal.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/search/schema/schema_set.h"
 
 static uint64_t now_us(struct search_host *host) {
     return replica_work_clock_us(search_of_host(host)->replica);

@@ -1,7 +1,7 @@
 /* linking.c: links vectors into their graphs, with a quarter of a busy node's time and all of an
  * idle one's. The node counts as busy if it has run a command since the last slice. */
 #include "src/replica/search/search_internal.h"
-#include "storages/search_index/graphs.h"
+#include "storages/search/index/graphs.h"
 
 enum {
     STEP_US = 100, /* between two looks at the clock */

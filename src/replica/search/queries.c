@@ -9,8 +9,8 @@
 #include "base/memory.h"
 #include "src/replica/search/search_internal.h"
 #include "src/replica/session/output.h"
-#include "storages/search_query/query_access.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/search/query/query_access.h"
+#include "storages/search/schema/schema_set.h"
 
 enum {
     /* New reads get this much of an iteration, and so do those that were deferred. */

@@ -5,8 +5,8 @@
  * its client's earlier queries, because its apply would force them to run. */
 #include "src/replica/search/search_internal.h"
 #include "src/replica/state/request_record.h"
-#include "storages/search_aggregate/aggregate_commands.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/search/aggregate/aggregate_commands.h"
+#include "storages/search/schema/schema_set.h"
 
 static bool may_query(struct replica *replica, const struct request *request) {
     uint64_t flags = request->command->flags;

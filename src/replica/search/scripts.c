@@ -2,10 +2,10 @@
  *
  * The guess decides only whether the script waits before it enters the log. A query that was not
  * foreseen still gets a correct result, or an error if its index has too large a backlog. */
-#include "storages/scripts/scripts.h"
+#include "storages/core/scripts/scripts.h"
 #include "src/replica/search/search_internal.h"
-#include "storages/scripts/libraries.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/core/scripts/libraries.h"
+#include "storages/search/schema/schema_set.h"
 
 static bool names_search_command(struct bytes text) {
     return bytes_equal_ignoring_case(bytes_slice(text, 0, 3), BYTES("ft."));

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "src/replica/state/replica.h"
-#include "storages/search_index/indexes.h"
+#include "storages/search/index/indexes.h"
 
 /* Ends an event-loop iteration: indexes for one slice, and runs the queries that have waited.
  * replica_turn_end() does this unless search_config.ends_iterations is set. */

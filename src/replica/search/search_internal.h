@@ -1,4 +1,4 @@
-/* search_internal.h: connects the search indexes (storages/search_index) to the node.
+/* search_internal.h: connects the search indexes (storages/search/index) to the node.
  *
  * Nothing here affects the replicated state. It decides when the node indexes, and when a query
  * runs. */

@@ -12,8 +12,8 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/request_record.h"
-#include "storages/acl/users.h"
-#include "storages/command/exec_condition.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/command/exec_condition.h"
 
 static inline bool passes(struct verdict verdict) {
     return LIKELY(verdict.kind == VERDICT_RUN);

@@ -1,6 +1,6 @@
 /* blocked.c: this node's clients that wait for keys (BLPOP and its kin).
  *
- * The log says who waits and who is served (storages/keyspace/waiters.h). Here is the client's
+ * The log says who waits and who is served (storages/core/keyspace/waiters.h). Here is the client's
  * side: its command stands first in its queue until the answer comes, nothing that it sent behind
  * is done, and no turn looks at it. If it goes away meanwhile its node tells the cluster so; what
  * it is served before that is applied is given back, by a record of this node's own. */
@@ -12,8 +12,8 @@
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/speculation.h"
 #include "src/replica/state/task.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/slots/key_slot.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/slots/key_slot.h"
 
 void session_park(struct replica *replica, struct session *session, bool silent) {
     session_withdraw_speculative(replica, session);

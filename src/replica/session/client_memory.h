@@ -14,8 +14,8 @@
 #pragma once
 
 #include "src/replica/session/session_internal.h"
-#include "storages/search_index/host.h"
-#include "storages/search_query/cursors.h"
+#include "storages/search/index/host.h"
+#include "storages/search/query/cursors.h"
 
 static inline struct cursors *replica_cursors(const struct replica *replica) {
     return replica->search.host->cursors;

@@ -11,8 +11,8 @@
  * a client's postponed commands are later than any of its commands that are open or in flight. */
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
-#include "storages/acl/users.h"
-#include "storages/cluster/cut_state.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/cut_state.h"
 
 static const struct pause *pause_of(const struct replica *replica) {
     return storages_pause(replica->storages);

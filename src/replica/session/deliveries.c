@@ -5,7 +5,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
-#include "storages/emitter/emitter.h"
+#include "storages/core/subscribers/emitter.h"
 
 /* The leader applies an entry first. An idle node would hear with the next heartbeat only that it
  * is committed. */

@@ -6,7 +6,7 @@
 #include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/state/request_record.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 #include "storages/generic/intake.h"
 
 /* The default user may need no password by now. */

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "src/replica/session/session_internal.h"
-#include "storages/keyspace/allowance.h"
+#include "storages/core/keyspace/allowance.h"
 
 /* Holds back a refusal for lack of a login or of memory while its cause may be gone already. */
 struct verdict confirm_driver_verdict(struct replica *replica, struct session *session,

@@ -2,7 +2,7 @@
 #include "src/replica/session/exec_conditions.h"
 
 #include "src/replica/session/rights.h"
-#include "storages/command/exec_condition.h"
+#include "storages/core/command/exec_condition.h"
 #include "storages/record/string_condition.h"
 
 struct request exec_of_guard(struct replica *replica, const struct command_record *guard) {

@@ -18,8 +18,8 @@
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/speculation.h"
-#include "storages/acl/users.h"
-#include "storages/structures/settings.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/structures/settings.h"
 
 static bool take_command(struct replica *replica, struct session *session);
 static bool route(struct replica *replica, struct session *session, const struct request *request);

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "src/replica/state/batch.h"
-#include "storages/keyspace/allowance.h"
+#include "storages/core/keyspace/allowance.h"
 
 struct replica;
 

@@ -4,7 +4,7 @@
  * from stale state. */
 #include "src/replica/session/module_checks.h"
 
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
 #include "storages/generic/enabled_modules.h"
 
 /* With raft-read-mode local, a node never catches up first. */

@@ -9,7 +9,7 @@
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/request_record.h"
-#include "storages/emitter/emitter.h"
+#include "storages/core/subscribers/emitter.h"
 
 /* Literals stand in the log: a group's long ones end where its body has this size. */
 enum { LITERALS_UNTIL_BYTES = 256 << 20 };

@@ -2,7 +2,7 @@
 #include "src/replica/session/node_checks.h"
 
 #include "src/replica/session/witness_checks.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 /* Follows Redis, except for PUBLISH: a loading member of a larger cluster does not know the
  * subscribers, nor does a shard. A subscription is accepted there, and waits for the log. */

@@ -3,8 +3,8 @@
 
 #include "src/replica/session/reply_mode.h"
 #include "src/replica/session/session_internal.h"
-#include "storages/acl/foreign_commands.h"
-#include "storages/structures/settings.h"
+#include "storages/core/acl/foreign_commands.h"
+#include "storages/core/structures/settings.h"
 
 void reject_protocol_error(struct replica *replica, struct session *session) {
     char text[REQUEST_ERROR_SIZE];

@@ -3,7 +3,7 @@
 
 #include "base/table.h"
 #include "src/replica/session/provisional_login.h"
-#include "storages/keyspace/compatibility.h"
+#include "storages/core/keyspace/compatibility.h"
 
 /* --- texts --------------------------------------------------------------------------------------
  */

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "src/replica/session/session_internal.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 /* For sessions that ACL rules restrict, and for commands that log in or show users. */
 struct verdict check_against_users(struct replica *replica, struct session *session,

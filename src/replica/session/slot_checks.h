@@ -1,4 +1,4 @@
-/* slot_checks.h: applies the rules of cluster mode (storages/cluster/slot_rules.h) to clients.
+/* slot_checks.h: applies the rules of cluster mode (storages/core/cluster/slot_rules.h) to clients.
  *
  * Like permissions (rights.h), they are checked where a command runs: a write in the apply, on
  * every node, and a read at its read index. So the setting takes effect at one place in the log,
@@ -8,7 +8,7 @@
 #pragma once
 
 #include "src/replica/session/session_internal.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 static inline bool replica_is_in_cluster_mode(const struct replica *replica) {
     return storages_settings(replica->storages)->cluster_enabled != 0;

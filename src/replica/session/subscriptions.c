@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/session_internal.h"
-#include "storages/acl/users.h"
-#include "storages/emitter/emitter.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/subscribers/emitter.h"
 
 /* --- ahead of the log ---------------------------------------------------------------------------
  */

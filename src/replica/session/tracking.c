@@ -6,7 +6,7 @@
 #include "base/table.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 enum {
     FORGOTTEN_BY_TURN = 1000, /* of keys beyond the limit */

@@ -2,8 +2,8 @@
  * keys left, so every reason to decline a step has to be found before READY. */
 #include "src/replica/consensus/fullest_member.h"
 #include "src/replica/shards/shards_internal.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/changes.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/changes.h"
 
 static const struct import_finding go_on = {IMPORT_GO_ON, ""};
 static const struct import_finding flushed = {IMPORT_REFUSED, "the target ran FLUSHALL or FLUSHDB"};

@@ -4,9 +4,9 @@
  * bring the results. */
 #include "base/hash.h"
 #include "src/replica/shards/shards_internal.h"
-#include "storages/balancing/balance_plan.h"
-#include "storages/balancing/balance_selection.h"
-#include "storages/keyspace/whole_databases.h"
+#include "storages/core/keyspace/whole_databases.h"
+#include "storages/shards/balancing/balance_plan.h"
+#include "storages/shards/balancing/balance_selection.h"
 
 static struct shard_balancing *balancing_of(struct replica *replica) {
     return &shards_links(replica)->balancing;

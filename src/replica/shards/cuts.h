@@ -5,8 +5,8 @@
 #pragma once
 
 #include "src/replica/state/replica.h"
-#include "storages/cluster/cut_state.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 /* --- coordinating ----------------------------------------------------------------------------- */
 

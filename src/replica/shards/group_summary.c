@@ -2,8 +2,8 @@
 #include "src/replica/shards/group_summary.h"
 
 #include "src/replica/state/replica_internal.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/settings_table.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/settings_table.h"
 #include "storages/shards/catalog_content.h"
 
 /* --- clients without a password --------------------------------------------------------------- */

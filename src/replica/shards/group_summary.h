@@ -5,7 +5,7 @@
  *     24  hashes of the users, the function libraries and the cluster settings */
 #pragma once
 
-#include "storages/cluster/wire.h"
+#include "storages/core/cluster/wire.h"
 
 struct replica;
 

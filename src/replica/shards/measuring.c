@@ -3,8 +3,8 @@
  * A slow pass follows the writes, for the figures that operators see. A round of balancing asks for
  * a fast one. Between passes, the bytes are scaled by the number of keys. */
 #include "src/replica/shards/shards_internal.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/key_usage.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/key_usage.h"
 
 enum {
     PORTION_BYTES_PER_KEY = 512, /* so that a portion has about 1,000 keys by default */

@@ -12,10 +12,10 @@
  * before 0.19 neither send nor repeat one: see answers_this_meeting(). */
 #include "src/replica/shards/group_summary.h"
 #include "src/replica/shards/shards_internal.h"
+#include "storages/core/structures/settings.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/shard_commands.h"
 #include "storages/shards/shard_report.h"
-#include "storages/structures/settings.h"
 
 bool meeting_read_nonce(struct shard_envelope *envelope) {
     struct wire wire = {.rest = envelope->body};

@@ -15,7 +15,7 @@
 
 #include "base/memory.h"
 #include "src/replica/session/session_internal.h"
-#include "storages/keyspace/publish.h"
+#include "storages/core/keyspace/publish.h"
 #include "storages/shards/relay_entry.h"
 
 enum {

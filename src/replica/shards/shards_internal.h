@@ -3,8 +3,8 @@
 
 #include "src/replica/cluster/cluster_internal.h"
 #include "src/replica/shards/shards.h"
-#include "storages/cluster/cut_state.h"
-#include "storages/cluster/shard_planted.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/cluster/shard_planted.h"
 #include "storages/shards/shard_entries.h"
 #include "storages/shards/slot_census.h"
 

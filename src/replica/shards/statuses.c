@@ -1,5 +1,5 @@
-/* statuses.c: the leader describes its shard (storages/cluster/shard_status.h), and logs what the
- * other leaders say about theirs. */
+/* statuses.c: the leader describes its shard (storages/core/cluster/shard_status.h), and logs what
+ * the other leaders say about theirs. */
 #include "src/replica/shards/shards_internal.h"
 
 enum { REPORTS_PER_DRIFT = 2 }; /* between two entries for a shard whose figures keep changing */

@@ -1,8 +1,8 @@
 /* snapshot_schedule.c: decides when the next snapshot is due. */
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/source_planted.h"
-#include "storages/cluster/shard_state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/storages.h"
 
 void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t apply_us) {
     struct snapshots *snapshots = &replica->snapshots;

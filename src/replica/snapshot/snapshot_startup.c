@@ -8,8 +8,8 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/snapshot/snapshot_skim.h"
-#include "storages/keyspace/storages.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/scripts/scripts.h"
 
 static const uint64_t SET_ASIDE_AGAIN_US = 1000 * 1000;
 

@@ -2,9 +2,9 @@
  * reload.c describes the unloaded state. */
 #include "src/replica/session/rights.h"
 #include "src/replica/snapshot/snapshot_internal.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/scripts/scripts.h"
-#include "storages/search_index/host.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/scripts/scripts.h"
+#include "storages/search/index/host.h"
 
 bool replica_is_unloaded(const struct replica *replica) {
     return replica->is_unloaded;

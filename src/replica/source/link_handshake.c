@@ -2,7 +2,7 @@
 #include "base/number.h"
 #include "src/replica/psync/replconf.h"
 #include "src/replica/source/source_link_internal.h"
-#include "storages/effects/effects.h"
+#include "storages/core/effects/effects.h"
 
 static bool contains(struct bytes text, struct bytes part, size_t *position) {
     for (*position = 0; *position + part.size <= text.size; (*position)++)

@@ -9,8 +9,8 @@
 #include "src/replica/state/request_record.h"
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/source_planted.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/source/source.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/snapshot/source.h"
 
 #define IN(phase) (1u << SOURCE_##phase)
 #define CHANGING_ROLES (IN(ENDING) | IN(TAKING_OVER) | IN(HANDING_OVER))

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/source/source_link_internal.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/snapshot/rdb_read.h"
 
 enum {

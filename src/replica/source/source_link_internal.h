@@ -8,7 +8,7 @@
 #include "src/replica/source/source_stream.h"
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/source_planted.h"
-#include "storages/source/source.h"
+#include "storages/snapshot/source.h"
 
 enum { IN_FLIGHT_MAX = 64 }; /* entries with data */
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/buffer.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/structures/source_state.h"
 
 enum { SOURCE_MARK_SIZE = 40 };
 

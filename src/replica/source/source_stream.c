@@ -3,8 +3,8 @@
 
 #include "base/number.h"
 #include "src/replica/state/batch.h"
-#include "storages/source/source.h"
-#include "storages/structures/database_set.h"
+#include "storages/core/structures/database_set.h"
+#include "storages/snapshot/source.h"
 
 enum {
     RECORD_FLAGS_AT = 7,

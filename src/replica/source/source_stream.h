@@ -6,7 +6,7 @@
 #pragma once
 
 #include "resp/request.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 /* The largest command or transaction, in bytes: it has to fit one log entry. */
 enum { SOURCE_UNIT_MAX = 1 << 30 };

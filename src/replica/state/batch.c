@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/watches.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/storages.h"
 
 size_t command_record_size(const struct bytes *args, uint32_t count) {
     size_t size = COMMAND_RECORD_SIZE + (size_t)4 * count;

@@ -23,7 +23,7 @@
 #pragma once
 
 #include "raft/types/entry.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum { COMMAND_RECORD_SIZE = 24 };
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "raft/types/members.h"
-#include "storages/structures/memory_gate.h"
+#include "storages/core/structures/memory_gate.h"
 
 struct replica;
 struct replica_moment;

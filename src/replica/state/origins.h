@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 #include "raft/types/members.h"
-#include "storages/emitter/outbox.h"
+#include "storages/core/subscribers/outbox.h"
 
 enum { REMOTE_ORIGINS_MAX = 960 };
 

@@ -25,9 +25,9 @@
 #include "src/replica/state/shard_config.h"
 #include "src/replica/state/snapshot.h"
 #include "src/replica/state/witness.h"
-#include "storages/acl/acl_check.h"
-#include "storages/keyspace/storages.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/acl/acl_check.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/structures/source_state.h"
 
 struct command_registry;
 struct replica_process;
@@ -143,7 +143,7 @@ struct client_memory_limit {
         largest_bytes; /* of the largest client's charge, which do not count toward the total */
 };
 
-/* For search indexes: storages/search_index/host.h. Any member may be NULL or 0. */
+/* For search indexes: storages/search/index/host.h. Any member may be NULL or 0. */
 struct search_config {
     const struct vector_kernels *kernels;
     bool (*has_room)(void *driver, uint64_t bytes);
@@ -168,7 +168,7 @@ struct replica_config {
     uint64_t nonce; /* random: of this boot's origin */
     uint64_t seed;  /* entry seeds, read seeds */
     uint64_t hash_seed;
-    void *script_region; /* storages/scripts/scripts.h. NULL: reserved at the first script */
+    void *script_region; /* storages/core/scripts/scripts.h. NULL: reserved at the first script */
     /* The last script in the log that a build with another Lua applied, or 0. Entries up to this
      * index are neither replayed nor sent to a peer: the snapshot stands for them. */
     uint64_t foreign_script_index;
@@ -776,7 +776,7 @@ void replica_check(const struct replica *replica);
 /* The rows that the replica carries out itself (MULTI, EXEC, …): to be put into the registry. */
 const struct command_family *replica_family(void);
 
-/* The session is this user's from now on (storages/acl/users.h). */
+/* The session is this user's from now on (storages/core/acl/users.h). */
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user);
 /* The client was admitted without credentials: see session/provisional_login.h. */
 void replica_session_confirm_login(struct replica *replica, struct session *session);

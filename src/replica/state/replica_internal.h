@@ -22,7 +22,7 @@
 #include "src/replica/state/tracked_keys.h"
 #include "src/replica/state/watches.h"
 #include "src/replica/state/write_durations.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 
 struct table;
 struct gateway;

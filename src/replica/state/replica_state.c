@@ -4,11 +4,11 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
-#include "storages/acl/users.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/scripts/scripts.h"
-#include "storages/search_index/indexes.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/scripts/scripts.h"
+#include "storages/search/index/indexes.h"
 
 enum {
     ARGS_KEPT = 4096, /* room for arguments from one turn to the next */

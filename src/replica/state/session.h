@@ -15,7 +15,7 @@
 #include "resp/reply.h"
 #include "resp/request.h"
 #include "src/replica/state/verdict.h"
-#include "storages/emitter/emitter.h"
+#include "storages/core/subscribers/emitter.h"
 
 struct replica;
 struct watch;
@@ -123,7 +123,7 @@ struct session {
 
     uint8_t protocol; /* 2 or 3 */
     uint8_t db;
-    uint32_t user; /* its number: storages/acl/users.h */
+    uint32_t user; /* its number: storages/core/acl/users.h */
     bool authenticated;
     bool no_touch;      /* CLIENT NO-TOUCH */
     bool is_bound;      /* (replica) rules say what its user may do: rights.h */

@@ -1,7 +1,7 @@
 /* shard_config.h: what the protocol between shards needs from the driver. */
 #pragma once
 
-#include "storages/cluster/shard_members.h"
+#include "storages/core/cluster/shard_members.h"
 
 struct session;
 struct shard_condition;

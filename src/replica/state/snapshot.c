@@ -6,8 +6,8 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/cluster/cut_state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/snapshot/rdb_encoder.h"
 
 enum { ORIGIN_SIZE = 44, ORIGINS_MAX = 4096 };

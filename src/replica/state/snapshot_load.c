@@ -1,7 +1,7 @@
 /* snapshot_load.c: see snapshot_load.h. */
 #include "src/replica/state/snapshot_load.h"
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 void snapshot_load_begin(struct snapshot_load *load, uint64_t size, uint64_t hash_seed,
                          const char cluster[JOURNAL_ID_SIZE]) {

@@ -1,7 +1,7 @@
 /* source_entry.c: see source_entry.h. */
 #include "src/replica/state/source_entry.h"
 
-#include "storages/source/source.h"
+#include "storages/snapshot/source.h"
 
 void source_entry_write_head(char head[static SOURCE_ENTRY_HEAD_SIZE],
                              const struct source_entry *entry) {

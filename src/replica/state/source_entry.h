@@ -5,7 +5,7 @@
  *   offset  size  field
  *        0     1  step
  *        1     1  detail
- *        2     8  generation (storages/structures/source_state.h)
+ *        2     8  generation (storages/core/structures/source_state.h)
  *       10     8  from
  *       18     8  to
  *       26     8  source_offset: the latest offset that the source is known to have reached

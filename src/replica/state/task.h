@@ -9,7 +9,7 @@
  * queue and later runs from the beginning (session/pending.c, search/queries.c). */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 struct session;
 

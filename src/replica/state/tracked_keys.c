@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "base/table.h"
-#include "storages/slots/slot_index.h"
+#include "storages/core/slots/slot_index.h"
 
 struct bytes tracked_key_name(const void *key) {
     const struct tracked_key *tracked = key;

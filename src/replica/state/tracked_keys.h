@@ -7,7 +7,7 @@
 
 #include "base/buffer.h"
 #include "base/random.h"
-#include "storages/slots/key_slot.h"
+#include "storages/core/slots/key_slot.h"
 
 struct slot_index;
 struct table;

@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "src/replica/state/session.h"
-#include "storages/command/exec_condition.h"
+#include "storages/core/command/exec_condition.h"
 
 enum { BUCKETS_MIN = 64 };
 enum { GUARD_FIRST_SIZE = 8, GUARD_FIRST_SIZE_WITH_CONDITIONS = 12 }; /* of args[0] */

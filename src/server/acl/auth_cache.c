@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/os/text_file.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
 

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "src/server/state/server_state.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 /* Once this node's identity is settled. */
 void auth_cache_open(struct server *server);

@@ -8,8 +8,8 @@
 #include "src/server/acl/user_files.h"
 #include "src/server/acl/user_lines.h"
 #include "src/server/config/bootstrap_plan.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
 
 static const uint64_t GIVEN_TO_TELL_US = 3000 * 1000;
 

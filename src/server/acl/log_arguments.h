@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/buffer.h"
-#include "storages/acl/user.h"
+#include "storages/core/acl/user.h"
 
 /* The password's SHA-256 as the users' rules have it. */
 void password_digest(struct bytes password, char digest[PASSWORD_SIZE]);

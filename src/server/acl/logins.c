@@ -4,7 +4,7 @@
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/state/server_state.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 #include "storages/generic/user_commands.h"
 
 /* Each case names a source of the users, so a new state of the node lacks them by default. */

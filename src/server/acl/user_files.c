@@ -8,7 +8,7 @@
 #include "src/server/acl/log_arguments.h"
 #include "src/server/config/config_text.h"
 #include "src/server/os/text_file.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 /* Words are parted by one space each, and there are no quotes. A line that starts with "#" is a
  * comment. */

@@ -3,7 +3,7 @@
 
 #include "src/server/acl/log_arguments.h"
 #include "src/server/config/config.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 void user_lines_print(const struct bytes *words, uint32_t count, struct buffer *line) {
     buffer_append_bytes(line, words[0]);

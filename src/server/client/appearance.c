@@ -4,8 +4,8 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/persistence/bootstrap_file.h"
-#include "storages/cluster/shard_state.h"
-#include "storages/keyspace/compatibility.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/compatibility.h"
 
 /* The Unix sockets present the node as `port` does. */
 static enum port_purpose tcp_purpose(const struct client *client) {

@@ -28,8 +28,8 @@
 #include "src/server/peer/address.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/state/output_limits.h"
-#include "storages/acl/users.h"
-#include "storages/structures/settings.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/structures/settings.h"
 
 /* Who takes nothing of its replies for so long does not read them. */
 static const uint64_t taking_patience_us = 1000 * 1000;

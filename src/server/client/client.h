@@ -10,7 +10,7 @@
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/net/stream.h"
 #include "src/server/state/server_state.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum { CLIENT_ADDRESS_SIZE = 128 };
 

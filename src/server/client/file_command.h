@@ -7,7 +7,7 @@
 
 #include "src/server/net/credentials.h"
 #include "src/server/state/server_state.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 /* The arguments and results of the calls. Each command uses the fields that it needs. */
 struct file_work {

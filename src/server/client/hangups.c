@@ -3,7 +3,7 @@
 
 #include <sys/epoll.h>
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 static bool has_read_everything(struct hangup_client *client) {
     if (client->connection == NULL) return stream_is_at_end(client->stream);

@@ -6,10 +6,10 @@
 #include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
 #include "src/server/state/submission.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/key_usage.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/key_usage.h"
-#include "storages/keyspace/storages.h"
 
 enum { FREE_FIRST = 16384 }; /* elements at a look: less than a millisecond */
 

@@ -6,7 +6,7 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/peer/peers.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 
 /* Members send a profile every second, and a busy one sends notices. */
 enum { SILENCE_LIMIT_US = 3000 * 1000 };

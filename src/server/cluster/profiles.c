@@ -8,7 +8,7 @@
 #include "src/replica/state/catch_up_status.h"
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/peers.h"
-#include "storages/structures/settings.h"
+#include "storages/core/structures/settings.h"
 
 static const uint64_t repeat_us = 1000 * 1000;
 

@@ -6,7 +6,7 @@
 #include "src/replica/shards/shards.h"
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/address.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 
 static bool runs(const struct server *server) {
     return server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING;

@@ -4,7 +4,7 @@
 #include "src/replica/shards/shards.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/shard_contact.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 static const uint64_t open_again_us = 1000L * 1000;
 

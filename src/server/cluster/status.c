@@ -2,7 +2,7 @@
 #include "src/server/cluster/status.h"
 
 #include "src/server/cluster/cluster.h"
-#include "storages/structures/settings.h"
+#include "storages/core/structures/settings.h"
 
 static uint32_t core_leader(const struct server *server) {
     const struct raft *raft = replica_raft(server->replica);

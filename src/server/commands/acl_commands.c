@@ -14,9 +14,9 @@
 #include "src/server/edits/config_edits.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/text_file.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/structures/settings.h"
 #include "storages/generic/user_commands.h"
-#include "storages/structures/settings.h"
 
 /* --- showing users ------------------------------------------------------------------------------
  */

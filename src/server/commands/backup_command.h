@@ -2,6 +2,6 @@
  * node's file of it. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 void cluster_run_backup(struct command_call *call);

@@ -6,7 +6,7 @@
 #include "src/server/commands/cluster_setup.h"
 #include "src/server/commands/commands.h"
 #include "src/server/shards/catch_up.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/claim_commands.h"
 #include "storages/shards/shard_commands.h"
 

@@ -1,7 +1,7 @@
 /* claim_commands.h: CLUSTER CLAIMSLOTS, ADDSLOTS and ADDSLOTSRANGE. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 /* Why the subcommands that assign slots are refused while no slot is vacant. */
 #define ADVICE_ON_SLOTS                                                                            \

@@ -2,7 +2,7 @@
 #include "base/number.h"
 #include "src/server/commands/client_filter.h"
 #include "src/server/commands/commands.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 
 static void run_client(struct command_call *call) {
     CHECK(call == NULL && "the registry answers for the container itself");

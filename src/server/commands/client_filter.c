@@ -2,8 +2,8 @@
 #include "src/server/commands/client_filter.h"
 
 #include "base/number.h"
-#include "storages/acl/users.h"
-#include "storages/structures/settings.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/structures/settings.h"
 
 enum client_type { TYPE_NORMAL, TYPE_PUBSUB, TYPE_REPLICA, TYPE_PRIMARY };
 

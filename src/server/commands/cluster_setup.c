@@ -3,8 +3,8 @@
 
 #include "base/number.h"
 #include "src/server/commands/commands.h"
-#include "storages/cluster/shard_state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/shard_commands.h"
 
 /* The tools accept only a node that knows no other one. */

@@ -6,7 +6,7 @@
  * it. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 /* For ADDSLOTS and ADDSLOTSRANGE, with any arguments. These do not reply. */
 void cluster_setup_note_slots(const struct command_call *call);

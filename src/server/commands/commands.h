@@ -7,7 +7,7 @@
 #pragma once
 
 #include "src/server/client/client.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 const struct command_family *connection_family(void);
 const struct command_family *client_family(void);

@@ -18,8 +18,8 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/system_memory.h"
 #include "src/server/replication/initial_source.h"
-#include "storages/acl/users.h"
-#include "storages/command/module_table.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/command/module_table.h"
 #include "storages/generic/settings_commands.h"
 
 static void run_config(struct command_call *call) {

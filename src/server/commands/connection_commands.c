@@ -12,9 +12,9 @@
 #include "src/server/commands/module_list.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/version.h"
-#include "storages/acl/users.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/keyspace/storages.h"
 
 /* In a transaction, the reply of EXEC already shows whether the node serves. */
 static bool fails_readiness_probe(struct command_call *call) {

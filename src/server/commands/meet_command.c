@@ -11,7 +11,7 @@
 #include "src/server/commands/cluster_setup.h"
 #include "src/server/commands/commands.h"
 #include "src/server/peer/profile.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/shard_commands.h"
 
 /* Longer than a connection attempt, so that its failure can be reported. */

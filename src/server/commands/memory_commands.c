@@ -3,7 +3,7 @@
 #include "src/server/commands/commands.h"
 #include "src/server/commands/module_list.h"
 #include "src/server/os/memory_usage.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/scripts/scripts.h"
 
 /* --- STATS ------------------------------------------------------------------------------------ */
 

@@ -1,7 +1,7 @@
 /* module_list.c: see module_list.h. */
 #include "src/server/commands/module_list.h"
 
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
 #include "storages/generic/enabled_modules.h"
 
 void module_list_reply(struct command_call *call) {

@@ -5,8 +5,8 @@
 #include "src/server/config/config_text.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/precheck.h"
-#include "storages/keyspace/whole_databases.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/core/keyspace/whole_databases.h"
+#include "storages/search/schema/schema_set.h"
 
 struct report {
     const struct command_call *call;

@@ -4,8 +4,8 @@
 #include "src/server/client/appearance.h"
 #include "src/server/commands/commands.h"
 #include "src/server/psync/link.h"
-#include "storages/acl/users.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/structures/source_state.h"
 
 enum { ID_SYNC = 778, ID_PSYNC, ID_REPLCONF };
 

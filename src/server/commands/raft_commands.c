@@ -19,7 +19,7 @@
 #include "src/server/monitor/outage.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/handover.h"
-#include "storages/cluster/slot_rules.h"
+#include "storages/core/cluster/slot_rules.h"
 
 /* What a command waits for at most, where its client does not say. */
 enum { TRANSFER_ELECTIONS = 3, VERIFY_TIMEOUT_MS = 60 * 1000 };

@@ -6,8 +6,8 @@
 #include "src/server/commands/commands.h"
 #include "src/server/config/config_lines.h"
 #include "src/server/config/config_text.h"
-#include "storages/acl/command_rights.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/command_rights.h"
+#include "storages/core/keyspace/storages.h"
 
 void registry_fill(struct command_registry *registry) {
     storages_register(registry);

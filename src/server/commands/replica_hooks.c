@@ -13,9 +13,9 @@
 #include "src/server/peer/watchdog.h"
 #include "src/server/replication/source.h"
 #include "src/server/state/memory_release.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/allowance.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/allowance.h"
 #include "storages/shards/shard_commands.h"
 
 const char commands_cluster_loading[] = "CLUSTERDOWN this node has not loaded its data yet";

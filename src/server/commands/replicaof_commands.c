@@ -1,11 +1,12 @@
-/* replicaof_commands.c: REPLICAOF and SLAVEOF. The log's part is in storages/source/. */
+/* replicaof_commands.c: REPLICAOF and SLAVEOF. The log's part is in
+ * storages/snapshot/source_commands.c. */
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/replication/member_address.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/source/source_commands.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/snapshot/source_commands.h"
 
 enum { ID_REPLICAOF = 785, ID_SLAVEOF };
 

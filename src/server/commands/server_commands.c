@@ -13,7 +13,7 @@
 #include "src/server/os/version.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/psync.h"
-#include "storages/keyspace/compatibility.h"
+#include "storages/core/keyspace/compatibility.h"
 
 /* --- INFO ------------------------------------------------------------------------------------ */
 

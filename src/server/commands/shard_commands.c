@@ -2,8 +2,8 @@
  *
  * Without cluster mode they all reply with the error of a standalone Redis, by which tools detect
  * the kind of server. That is why CLUSTER is one row with its own table of subcommands. ACL rules
- * know the subcommands from storages/acl/foreign_commands.c. A standalone client gets that error in
- * cluster mode too, except from the subcommands that administer the cluster. */
+ * know the subcommands from storages/core/acl/foreign_commands.c. A standalone client gets that
+ * error in cluster mode too, except from the subcommands that administer the cluster. */
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/client/appearance.h"

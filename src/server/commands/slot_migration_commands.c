@@ -12,7 +12,7 @@
 #include "src/server/shards/migration_request.h"
 #include "src/server/shards/shard_replies.h"
 #include "src/server/shards/shard_view.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 #include "storages/shards/balance_entries.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/shard_commands.h"

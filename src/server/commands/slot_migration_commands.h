@@ -2,7 +2,7 @@
  * unify them. Their rows are in shard_commands.c, which checks their arity. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 void cluster_run_migrateslots(struct command_call *call);
 void cluster_run_getslotmigrations(struct command_call *call);

@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "src/server/acl/user_lines.h"
 #include "src/server/commands/registry.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
 
 /* Built for the first `user` line. The server's own registry does not exist yet at start-up. */
 struct known_commands {

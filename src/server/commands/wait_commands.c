@@ -6,8 +6,8 @@
 #include "src/server/cluster/node_figures.h"
 #include "src/server/commands/commands.h"
 #include "src/server/psync/psync.h"
-#include "storages/command/levels.h"
-#include "storages/command/wait_arguments.h"
+#include "storages/core/command/levels.h"
+#include "storages/core/command/wait_arguments.h"
 
 /* The other nodes in `nodes` (bits 1 << id) that have the log up to this index. A follower knows
  * only that an acknowledged write is on a majority, which may include every voter outside of

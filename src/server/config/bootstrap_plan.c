@@ -11,7 +11,7 @@
 #include "base/number.h"
 #include "raft/core/raft.h"
 #include "src/server/config/config_text.h"
-#include "storages/structures/setting_rows.h"
+#include "storages/core/structures/setting_rows.h"
 
 static bool is_valid(enum config_id id, int64_t value) {
     const struct config_row *row = &config_rows[id];

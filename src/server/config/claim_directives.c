@@ -2,7 +2,7 @@
 #include "src/server/config/claim_directives.h"
 
 #include "src/server/config/config_text.h"
-#include "storages/cluster/shard_members.h"
+#include "storages/core/cluster/shard_members.h"
 
 bool claim_directives_are_given(const struct config *config) {
     return (CONFIG_STRING(config, CLUSTER_SLOTS)[0] != '\0' ||

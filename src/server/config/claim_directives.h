@@ -2,7 +2,7 @@
 #pragma once
 
 #include "src/server/config/config.h"
-#include "storages/slots/key_slot.h"
+#include "storages/core/slots/key_slot.h"
 
 /* Whether a data node has either. */
 bool claim_directives_are_given(const struct config *config);

@@ -12,9 +12,9 @@
 #include "src/server/config/config_text.h"
 #include "src/server/config/time_text.h"
 #include "src/server/os/log.h"
-#include "storages/command/module_table.h"
-#include "storages/structures/event_classes.h"
-#include "storages/structures/setting_rows.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/structures/event_classes.h"
+#include "storages/core/structures/setting_rows.h"
 
 /* --- choices --------------------------------------------------------------------------------- */
 

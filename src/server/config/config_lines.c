@@ -2,7 +2,7 @@
 #include "src/server/config/config_lines.h"
 
 #include "src/server/config/module_lines.h"
-#include "storages/structures/setting_rows.h"
+#include "storages/core/structures/setting_rows.h"
 #include <stdio.h>
 
 /* --- directives that are no rows ----------------------------------------------------------------

@@ -4,7 +4,7 @@
  * Pure. A zeroed record is empty, and a record owns its items. */
 #pragma once
 
-#include "storages/structures/edit_history.h"
+#include "storages/core/structures/edit_history.h"
 
 struct config_item {
     struct buffer name; /* a directive, or "user:" and a user's name */

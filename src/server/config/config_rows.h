@@ -2,8 +2,8 @@
  * Included by config.h only. The order is that of CONFIG GET *.
  *
  * A cluster setting is SETTING(symbol, alias, default, flags, kind). Its name, default and bounds
- * come from storages/structures/setting_rows.h. Give a default here only if a new cluster should
- * start with another value than an upgraded one: the bootstrap then writes it to the log. */
+ * come from storages/core/structures/setting_rows.h. Give a default here only if a new cluster
+ * should start with another value than an upgraded one: the bootstrap then writes it to the log. */
 #pragma once
 
 #include "src/server/config/config_newer_rows.h"

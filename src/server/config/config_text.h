@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/buffer.h"
-#include "storages/slots/key_slot.h"
+#include "storages/core/slots/key_slot.h"
 
 /* A zeroed struct is empty. */
 struct config_words {

@@ -3,7 +3,7 @@
 
 #include "base/glob.h"
 #include "base/number.h"
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
 
 enum treatment {
     OPTION_SETTING,      /* the directive is a row of config_rows.h */

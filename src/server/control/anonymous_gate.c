@@ -4,7 +4,7 @@
 #include "src/replica/state/halt_status.h"
 #include "src/server/acl/logins.h"
 #include "src/server/client/client.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 /* How long a command waits for the users before it is refused. */
 static const uint64_t wait_max_us = 2L * 1000 * 1000;

@@ -1,7 +1,7 @@
 /* cluster_mode.c: see cluster_mode.h. */
 #include "src/server/control/cluster_mode.h"
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 /* If a member is too old for the setting, the cluster serves without it after this time. */
 static const uint64_t expect_max_us = 5L * 1000 * 1000;

@@ -8,11 +8,11 @@
 #include "src/server/config/client_ports.h"
 #include "src/server/control/initial_claim.h"
 #include "src/server/persistence/bootstrap_file.h"
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/structures/event_classes.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/storages.h"
-#include "storages/structures/event_classes.h"
 
 static const uint64_t LEVEL_PATIENCE_US = 1000 * 1000, GIVEN_TO_FOUND_US = 3000 * 1000;
 

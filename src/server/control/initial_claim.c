@@ -7,8 +7,8 @@
 #include "src/server/config/claim_directives.h"
 #include "src/server/peer/identity.h"
 #include "src/server/peer/profile.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/storages.h"
 #include "storages/shards/claim_commands.h"
 
 static bool are_addresses_valid(const struct config *config) {

@@ -3,8 +3,8 @@
 
 #include "base/number.h"
 #include "src/server/acl/log_arguments.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/storages.h"
 
 void more_databases_init(struct server *server) {
     more_databases_want(server, CONFIG_NUMBER(&server->config, DATABASES));

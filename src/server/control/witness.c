@@ -5,7 +5,7 @@
 #include "src/server/client/client.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/persistence/import.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 /* --- start-up --------------------------------------------------------------------------------- */
 

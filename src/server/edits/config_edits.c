@@ -10,8 +10,8 @@
 #include "src/server/control/startup_proposals.h"
 #include "src/server/edits/edit_queue.h"
 #include "src/server/edits/record_file.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/edit_command.h"
-#include "storages/keyspace/storages.h"
 
 /* How long edits wait for a new feature level, and for the rest of an interrupted bootstrap. */
 static const uint64_t settle_max_us = 2000L * 1000;

@@ -5,9 +5,9 @@
 #include "src/server/acl/logins.h"
 #include "src/server/acl/user_lines.h"
 #include "src/server/control/cluster_settings.h"
-#include "storages/acl/users.h"
-#include "storages/command/module_table.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/storages.h"
 
 void configured_clear(struct configured *files) {
     log_arguments_clear(&files->users);

@@ -6,12 +6,12 @@
 #include "src/server/config/config_text.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/state/submission.h"
-#include "storages/acl/users.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/storages.h"
 
 static const uint64_t retry_interval_us = 1000L * 1000;
 

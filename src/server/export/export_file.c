@@ -13,9 +13,9 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
-#include "storages/cluster/cut_state.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/structures/source_state.h"
 #include "storages/snapshot/rdb_write.h"
-#include "storages/structures/source_state.h"
 
 enum { PIECE_SIZE = 1 << 20 };
 #define TEMPORARY_SUFFIX ".XXXXXX"

@@ -10,7 +10,7 @@
 #include "base/printable.h"
 #include "src/server/config/time_text.h"
 #include "src/server/export/export_units.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 enum listed { LISTED_FLUSHALL, LISTED_FLUSHDB, LISTED_SWAPDB, LISTED_COUNT };
 static const char *const listed_names[LISTED_COUNT] = {"flushall", "flushdb", "swapdb"};

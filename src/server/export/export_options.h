@@ -1,7 +1,7 @@
 /* export_options.h: the command line of hamok-server --export, --list and --recover. */
 #pragma once
 
-#include "storages/cluster/cut_state.h"
+#include "storages/core/cluster/cut_state.h"
 
 enum { EXPORT_SKIPS_MAX = 16 };
 static const uint32_t EXPORT_ANY_RECORD = UINT32_MAX;

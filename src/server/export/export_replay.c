@@ -15,8 +15,8 @@
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/persistence/probe_file.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/structures/source_state.h"
 
 enum { PIECE_SIZE = 1 << 20 };
 

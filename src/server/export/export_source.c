@@ -14,7 +14,7 @@
 #include "src/server/os/open_file.h"
 #include "src/server/persistence/marker_file.h"
 #include "src/server/persistence/recovery_files.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 
 enum { ATTEMPTS_MAX = 50, RETRY_NS = 50 * 1000 * 1000 };
 

@@ -16,8 +16,8 @@
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
 #include "src/server/persistence/recovery_files.h"
-#include "storages/cluster/shard_state.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/structures/source_state.h"
 
 enum {
     PIECE_SIZE = 1 << 20,

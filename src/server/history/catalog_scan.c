@@ -16,7 +16,7 @@
 #include "raft/journal/segment.h"
 #include "src/replica/state/snapshot.h"
 #include "src/server/disk/own_files.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum { SEGMENT_HEAD_SIZE = 4096 };
 #define SNAPSHOT_PREFIX "snapshot-"

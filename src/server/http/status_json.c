@@ -17,7 +17,7 @@
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_overview.h"
 #include "src/server/state/process_memory.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/structures/source_state.h"
 
 enum {
     LAGGING_SECONDS = 10,

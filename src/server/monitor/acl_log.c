@@ -5,8 +5,8 @@
 #include "src/server/client/client.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/state/server_state.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/compatibility.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/compatibility.h"
 
 struct refusal {
     uint64_t count, time_ms; /* how often; the last time, by the wall clock */

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum {
     ERROR_MS = 1000,

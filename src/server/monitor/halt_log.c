@@ -2,7 +2,7 @@
 #include "src/server/monitor/halt_log.h"
 
 #include "base/hash.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 enum {
     USER_NAME_MAX = 64,

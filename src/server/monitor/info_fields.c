@@ -36,13 +36,13 @@
 #include "src/server/search/search_info.h"
 #include "src/server/shards/shard_overview.h"
 #include "src/server/state/process_memory.h"
-#include "storages/cluster/cut_state.h"
-#include "storages/command/module_table.h"
-#include "storages/emitter/emitter.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/scripts/scripts.h"
+#include "storages/core/subscribers/emitter.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/scripts/scripts.h"
 
 /* tests/purity/test_shown.py looks for a test that names each NUMBER and TEXT. */
 #define CONSTANT(spelling, value, reason)                                                          \

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "src/server/client/client.h"
 #include "src/server/config/config_text.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 enum { ADDRESSES = 64 };
 

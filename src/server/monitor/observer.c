@@ -10,8 +10,8 @@
 #include "src/server/config/config_text.h"
 #include "src/server/monitor/precheck.h"
 #include "src/server/os/stopwatch.h"
-#include "storages/cluster/shard_state.h"
-#include "storages/structures/memory_gate.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/structures/memory_gate.h"
 
 struct observer {
     struct command_figures figures[COMMAND_IDS];

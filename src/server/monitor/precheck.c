@@ -5,9 +5,9 @@
 #include "base/sha1.h"
 #include "src/replica/state/request_record.h"
 #include "src/server/config/config.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/cluster/split_commands.h"
-#include "storages/command/exec_condition.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/cluster/split_commands.h"
+#include "storages/core/command/exec_condition.h"
 #include "storages/generic/settings_commands.h"
 
 /* Beyond this many findings, further scripts are not told apart. The rest is bounded by the numbers

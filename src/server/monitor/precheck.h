@@ -2,7 +2,7 @@
  * standalone port would refuse or split in a cluster of several shards.
  *
  * It only looks at commands that have run, and changes nothing. The real rules are in
- * storages/cluster/slot_rules.h and src/replica/gateway/. Its memory is bounded. */
+ * storages/core/cluster/slot_rules.h and src/replica/gateway/. Its memory is bounded. */
 #pragma once
 
 #include "src/replica/state/replica.h"

@@ -5,7 +5,7 @@
 #include "src/replica/shards/shards.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_summary.h"
-#include "storages/balancing/balance_view.h"
+#include "storages/shards/balancing/balance_view.h"
 #include "storages/shards/shard_changes.h"
 
 enum { RANGES_TEXT_MAX = 200, OBSTACLE_LOGGED_AFTER_US = 1000 * 1000 };

@@ -14,7 +14,7 @@
 #include "src/replica/state/apply_marker.h"
 #include "src/server/os/symbols.h"
 #include "src/server/os/thread.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum { LINE_SIZE = 512, FRAMES_MAX = 64, STACK_SIZE = 64 * 1024, PATH_SIZE = 4096 };
 

@@ -2,7 +2,7 @@
 #include "src/server/os/version.h"
 
 #include "src/server/commit.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 _Static_assert(HAMOK_VERSION_MINOR == LEVEL_NEWEST,
                "a new feature level needs a new version in meson.build and in the upgrade table");

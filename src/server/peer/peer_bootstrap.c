@@ -14,7 +14,7 @@
 #include "src/server/config/bootstrap_plan.h"
 #include "src/server/os/clock.h"
 #include "src/server/peer/peers_internal.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 
 enum { PROTOCOL_OF_PLANS = 8 };
 

@@ -16,7 +16,7 @@
 #include "src/server/os/clock.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers_internal.h"
-#include "storages/cluster/shard_members.h"
+#include "storages/core/cluster/shard_members.h"
 
 enum {
     /* A message of any size is accepted while less than this is queued. */

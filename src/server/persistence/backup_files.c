@@ -18,7 +18,7 @@
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_job.h"
 #include "src/server/os/shrink.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_format.h"
 
 #define NAME_HEAD "backup-"
 #define NAME_TAIL ".rdb"

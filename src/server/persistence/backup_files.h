@@ -6,8 +6,8 @@
 #pragma once
 
 #include "src/server/state/server_state.h"
-#include "storages/cluster/cut_state.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 enum { BACKUP_PATH_SIZE = 96, BACKUP_READ_BYTES_MAX = 8 << 20 };
 

@@ -11,12 +11,12 @@
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/text_file.h"
-#include "storages/acl/users.h"
-#include "storages/effects/feeds.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/effects/feeds.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/generic/feed_commands.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_read.h"
 
 struct bootstrap {

@@ -7,9 +7,9 @@
 
 #include "src/server/config/config_text.h"
 #include "src/server/os/text_file.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/snapshot/rdb_read.h"
-#include "storages/source/source_commands.h"
+#include "storages/snapshot/source_commands.h"
 
 #define CLUSTER_PAGE "docs/start/cluster-mode.md#move-from-redis-cluster"
 #define REPLICA_PAGE "docs/start/migrate-without-downtime.md#replace-a-replica"

@@ -23,17 +23,17 @@
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/restore.h"
 #include "src/server/state/process_memory.h"
-#include "storages/cluster/cut_state.h"
+#include "storages/core/cluster/cut_state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/structures/settings.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/search/schema/schema_set.h"
 #include "storages/shards/claim_commands.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/rdb_read.h"
-#include "storages/structures/settings.h"
 
 enum { PIECE_SIZE = 1 << 20 };
 static const uint64_t progress_every_us = 1000 * 1000;

@@ -8,7 +8,7 @@
 
 #include "src/server/disk/own_files.h"
 #include "src/server/peer/identity.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 struct probe_record {
     uint64_t foreign_script_index;

@@ -6,7 +6,7 @@
 
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
-#include "storages/effects/effects.h"
+#include "storages/core/effects/effects.h"
 
 enum { RETRY_US = 1000 * 1000 };
 

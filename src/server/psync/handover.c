@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "src/server/psync/link.h"
-#include "storages/structures/pause.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/structures/pause.h"
+#include "storages/core/structures/source_state.h"
 
 enum {
     TIMEOUT_DEFAULT_MS = 10 * 1000,

@@ -11,9 +11,9 @@
 #include "src/server/replication/source.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
-#include "storages/command/module_table.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/search/schema/schema_set.h"
 
 enum {
     PIECE_SIZE = OUTPUT_LIMIT_MIN_BYTES, /* so that the limits of ordinary clients never apply */

@@ -8,8 +8,8 @@
 #include "src/server/client/appearance.h"
 #include "src/server/psync/handover.h"
 #include "src/server/psync/link.h"
-#include "storages/structures/pause.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/structures/pause.h"
+#include "storages/core/structures/source_state.h"
 
 enum { OFFSET_SAMPLES = 256, RENEW_AGAIN_US = 200 * 1000 };
 

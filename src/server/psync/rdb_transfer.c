@@ -16,7 +16,7 @@
 #include "src/server/os/priority.h"
 #include "src/server/os/thread.h"
 #include "src/server/peer/identity.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_transcode.h"
 
 enum { PIECE_SIZE = 256 << 10, EOF_MARK_SIZE = 40, NICE = 10 };

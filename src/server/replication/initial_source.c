@@ -6,7 +6,7 @@
 #include "src/server/persistence/last_run.h"
 #include "src/server/replication/member_address.h"
 #include "src/server/replication/source.h"
-#include "storages/source/source_commands.h"
+#include "storages/snapshot/source_commands.h"
 
 static const char *directive(const struct server *server) {
     return CONFIG_STRING(&server->config, REPLICAOF);

@@ -4,6 +4,6 @@
 #pragma once
 
 #include "src/server/state/server_state.h"
-#include "storages/source/source.h"
+#include "storages/snapshot/source.h"
 
 bool member_address_matches(const struct server *server, struct source_address address);

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "src/server/replication/source_socket.h"
 #include "src/server/state/process_memory.h"
-#include "storages/source/source.h"
+#include "storages/snapshot/source.h"
 
 struct source_driver {
     struct source_link *link;

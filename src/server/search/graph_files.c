@@ -13,7 +13,7 @@
 #include "src/server/os/clock.h"
 #include "src/server/os/file_job.h"
 #include "src/server/search/graph_io.h"
-#include "storages/search_index/graphs.h"
+#include "storages/search/index/graphs.h"
 
 enum {
     STEP_UNITS = 100 * GUARD_UNITS_PER_US,

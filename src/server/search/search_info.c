@@ -3,7 +3,7 @@
 
 #include "base/printable.h"
 #include "src/replica/search/search.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/search/schema/schema_set.h"
 
 enum { NAME_SHOWN_BYTES = 128 };
 

@@ -3,7 +3,7 @@
 
 #include "src/server/state/process_memory.h"
 #include "storages/generic/eviction.h"
-#include "storages/vector/vector.h"
+#include "storages/search/vector/vector.h"
 
 #if defined(__x86_64__)
 #include <cpuid.h>

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "src/server/client/appearance.h"
 #include "src/server/sentinel/sentinel_internal.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/structures/source_state.h"
 
 /* Without clients to answer or a change of leader, the topology is read at most this often. */
 static const uint64_t refresh_us = 10 * 1000;

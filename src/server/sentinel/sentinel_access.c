@@ -5,7 +5,7 @@
 #include "src/server/acl/logins.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/sentinel/sentinel_internal.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 
 static const char still_loading[] = "LOADING Redis is loading the dataset in memory";
 

@@ -4,8 +4,8 @@
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/sentinel/sentinel_internal.h"
-#include "storages/command/levels.h"
-#include "storages/structures/source_state.h"
+#include "storages/core/command/levels.h"
+#include "storages/core/structures/source_state.h"
 
 _Static_assert((int)RAFT_NODES_MAX == (int)SENTINEL_NODES_MAX, "every member fits a topology");
 

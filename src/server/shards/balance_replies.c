@@ -2,7 +2,7 @@
 #include "src/server/shards/balance_replies.h"
 
 #include "src/server/shards/reply_fields.h"
-#include "storages/balancing/balance_view.h"
+#include "storages/shards/balancing/balance_view.h"
 
 void balance_print_info(const struct shard_state *state, struct buffer *text) {
     struct balance_view view;

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "resp/reply.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 /* Appends its lines of CLUSTER INFO. */
 void balance_print_info(const struct shard_state *state, struct buffer *text);

@@ -3,7 +3,7 @@
  * The wait lasts at most raft-unsealed-timeout, and does not happen inside MULTI. */
 #pragma once
 
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum catch_up { CATCH_UP_DONE, CATCH_UP_WAITING, CATCH_UP_TIMED_OUT };
 

@@ -1,7 +1,7 @@
 /* member_list.h: this group's data nodes and its health, as the other shards learn of them. */
 #pragma once
 
-#include "storages/cluster/shard_figures.h"
+#include "storages/core/cluster/shard_figures.h"
 
 /* For replica_config.shards.list_members. The context is the server. */
 void member_list_read(void *context, struct shard_members *members);

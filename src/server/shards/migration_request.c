@@ -4,7 +4,7 @@
 #include "src/server/shards/migration_request.h"
 
 #include "base/number.h"
-#include "storages/command/command.h"
+#include "storages/core/command/command.h"
 
 enum { QUOTED_MAX = 128 };
 

@@ -7,7 +7,7 @@
 #include "raft/types/members.h"
 #include "src/replica/state/shard_config.h"
 #include "src/server/peer/profile.h"
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 
 enum { SHARD_ID_SIZE = SHA1_TEXT_SIZE + 1 };
 

@@ -1,7 +1,7 @@
 /* shard_overview.c: see shard_overview.h. */
 #include "src/server/shards/shard_overview.h"
 
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 
 static enum shard_verdict verdict_of(const struct shard_record *record, bool gets_news,
                                      const struct shard_figures *figures) {

@@ -4,7 +4,7 @@
 #include "src/server/os/clock.h"
 #include "src/server/os/fragmentation.h"
 #include "src/server/os/memory_usage.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 
 enum {
     /* A background pass begins when the waste has grown by a share of the used memory. */

@@ -4,7 +4,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
-#include "storages/structures/memory_gate.h"
+#include "storages/core/structures/memory_gate.h"
 
 /* Half of the reserve stays free for buffers. The admission of a request leaves all of it, so an
  * admitted entry fits here too. */

@@ -10,9 +10,9 @@
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
-#include "storages/effects/effects.h"
+#include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/allowance.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/allowance.h"
 
 /* No process fills memory faster than ROOM_PER_INTERVAL bytes in one interval. */
 enum { LOOK_INTERVAL_US = 1000, ROOM_PER_INTERVAL = 32 << 20 };

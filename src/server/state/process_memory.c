@@ -8,7 +8,7 @@
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/state/server_state.h"
-#include "storages/effects/effects.h"
+#include "storages/core/effects/effects.h"
 
 static uint64_t difference(uint64_t from, uint64_t amount) {
     return from > amount ? from - amount : 0;

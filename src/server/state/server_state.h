@@ -18,7 +18,7 @@
 #include "src/server/peer/handshake.h"
 #include "src/server/peer/identity.h"
 #include "src/server/state/defragmenter.h"
-#include "storages/slots/key_slot.h"
+#include "storages/core/slots/key_slot.h"
 
 struct acl_log;
 struct admission;

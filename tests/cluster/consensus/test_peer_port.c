@@ -15,7 +15,7 @@
 #include "base/buffer.h"
 #include "base/hash.h"
 #include "base/random.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 #include "tests/harness/harness.h"
 
 enum { PEER_PORT_OFFSET = 10000 };

@@ -11,7 +11,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "resp/request.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 

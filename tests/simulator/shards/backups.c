@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "src/replica/shards/cuts_internal.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
 
 enum { LINKS_MAX = 400, CUTS_MAX = 32, KEY_SIZE = 32 };

@@ -9,8 +9,8 @@
 
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/standalone.h"

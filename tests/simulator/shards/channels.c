@@ -9,8 +9,8 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "storages/emitter/emitter.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/subscribers/emitter.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/standalone.h"
 

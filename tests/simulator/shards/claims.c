@@ -6,9 +6,9 @@
 
 #include "base/memory.h"
 #include "src/replica/shards/shards.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/record/record_value.h"
 #include "storages/shards/claim_commands.h"
 #include "tests/simulator/dialogue.h"

@@ -22,7 +22,7 @@
  * Functions take the world of the group in which something happens. */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
+#include "storages/core/cluster/shard_state.h"
 #include "tests/simulator/world.h"
 
 enum { NO_GROUP = GROUPS_MAX };

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "storages/balancing/balance_plan.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/shards/balancing/balance_plan.h"
 #include "storages/shards/slot_census.h"
 #include "tests/simulator/dialogue.h"
 

@@ -11,7 +11,7 @@
 
 #include "base/memory.h"
 #include "base/table.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/standalone.h"
 

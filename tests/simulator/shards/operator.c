@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "src/replica/shards/shards.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/generic/cluster_mode.h"
-#include "storages/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/claims.h"

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/standalone_workloads.h"
 

@@ -5,7 +5,7 @@
  * without an owner has been given to a group that has staged all of its keys. */
 #include "base/memory.h"
 #include "src/replica/cluster/cluster_internal.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/claims.h"

@@ -1,7 +1,7 @@
 /* engine_box.c: see engine_box.h. */
 #include "tests/unit/lua/engine_box.h"
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 struct box_host {
     struct engine_host host;

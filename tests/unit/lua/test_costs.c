@@ -1,9 +1,9 @@
 /* test_costs.c: what commands and scripts are charged, and what limits them
- * (storages/keyspace/work.h). */
+ * (storages/core/keyspace/work.h). */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/bench/cost_box.h"

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "src/lua/probe.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/lua/engine_box.h"
 
 enum { MEMORY = 16 << 20 };

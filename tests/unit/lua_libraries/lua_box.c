@@ -9,7 +9,7 @@
 #include "base/region.h"
 #include "src/lua/vm/heap.h"
 #include "src/lua/vm/library.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum { REACH = 1 << 30 };
 

@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/random.h"
-#include "storages/structures/power.h"
+#include "storages/core/structures/power.h"
 
 enum { PAIRS = 200000 };
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 static struct replica_box box;

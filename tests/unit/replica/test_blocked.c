@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/session/session_internal.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 static struct replica_box box;

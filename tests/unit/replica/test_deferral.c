@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/consensus/consensus_internal.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 #define FULL "-" REPLY_NO_MEMORY "\r\n"

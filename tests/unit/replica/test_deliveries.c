@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "src/replica/state/replica_internal.h"
-#include "storages/structures/event_classes.h"
+#include "storages/core/structures/event_classes.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 static struct replica_box box;

@@ -8,7 +8,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/task.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 #define NO_LEADER "-CLUSTERDOWN no leader is known to this node: not executed\r\n"

@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "src/replica/state/replica_internal.h"
-#include "storages/acl/users.h"
-#include "storages/emitter/emitter_internal.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/subscribers/emitter_internal.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { SECOND = 1000 * 1000 };

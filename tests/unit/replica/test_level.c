@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { SECOND = 1000 * 1000 };

@@ -4,8 +4,8 @@
 
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/consensus/fullest_member.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/intake.h"
-#include "storages/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { MS = 1000, MB = 1 << 20 };

@@ -5,8 +5,8 @@
 #include "raft/core/raft_internal.h"
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/node_internal.h"
-#include "storages/acl/users.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/scripts/scripts.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 static const struct command rows[] = {

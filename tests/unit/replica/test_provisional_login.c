@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "src/replica/state/task.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 #define NOAUTH "NOAUTH Authentication required."

@@ -3,7 +3,7 @@
 
 #include "src/replica/psync/replconf.h"
 #include "src/replica/psync/resync.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_outline.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/fixtures/storages_fixture.h"

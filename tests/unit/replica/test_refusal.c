@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 static struct replica_box box;

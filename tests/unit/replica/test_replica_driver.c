@@ -6,9 +6,9 @@
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
 #include "src/replica/state/task.h"
+#include "storages/core/keyspace/key_usage.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/key_usage.h"
-#include "storages/keyspace/state.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 /* --- commands of a server's --------------------------------------------------------------------

@@ -4,7 +4,7 @@
 
 #include "src/replica/session/session_internal.h"
 #include "src/replica/shards/group_summary.h"
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 #include "storages/generic/user_commands.h"
 #include "tests/unit/fixtures/replica_box.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/scripts/scripts.h"
+#include "storages/core/scripts/scripts.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { SECOND = 1000 * 1000, STEPS_MAX = 8 };

@@ -8,7 +8,7 @@
 #include "src/replica/search/search.h"
 #include "src/replica/state/apply_marker.h"
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/work.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 #define CREATE "FT.CREATE i PREFIX 1 k: SCHEMA n NUMERIC\r\n"

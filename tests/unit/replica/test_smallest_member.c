@@ -4,8 +4,8 @@
 
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/state/memory_plan.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { MS = 1000, MB = 1 << 20, LARGE_MB = 1000, SMALL_MB = 100 };

@@ -6,9 +6,9 @@
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/source/source_replies.h"
 #include "src/replica/state/source_entry.h"
-#include "storages/effects/effects.h"
-#include "storages/keyspace/state.h"
-#include "storages/source/source.h"
+#include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/snapshot/source.h"
 #include "tests/unit/fixtures/source_box.h"
 
 #define OTHER_ID "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"

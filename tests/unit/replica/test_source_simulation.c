@@ -15,7 +15,7 @@
 #include "base/number.h"
 #include "src/replica/source/source_link.h"
 #include "src/replica/state/source_planted.h"
-#include "storages/effects/effects.h"
+#include "storages/core/effects/effects.h"
 #include "tests/simulator/source_model.h"
 #include "tests/unit/fixtures/replica_box.h"
 

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/consensus/consensus_internal.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 #define POP "BLPOP k 0\r\n"

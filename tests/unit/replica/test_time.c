@@ -5,7 +5,7 @@
 
 #include "src/replica/state/log_clock.h"
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { SECOND = 1000 * 1000, HOUR_MS = 3600 * 1000 };

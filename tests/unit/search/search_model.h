@@ -1,7 +1,7 @@
 /* search_model.h: a model of search that evaluates each query directly on the keys.
  *
  * It reads the keys with ordinary commands, and shares no code with the index, the query parser or
- * search_schema/document.c. Its queries are trees, which it prints for FT.SEARCH. */
+ * search/schema/document.c. Its queries are trees, which it prints for FT.SEARCH. */
 #pragma once
 
 #include "tests/unit/search/search_pair.h"

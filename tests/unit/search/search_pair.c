@@ -7,10 +7,10 @@
 #include <stdlib.h>
 
 #include "src/lua/script_commands.h"
-#include "storages/command/modules.h"
+#include "storages/core/command/modules.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/work.h"
-#include "storages/search_index/graphs.h"
+#include "storages/search/index/graphs.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/random.h"
 #include "resp/parse_reply.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 enum { WORDS_MAX = 160 };
 

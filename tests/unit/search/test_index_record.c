@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/search_schema/schema_set.h"
-#include "storages/search_schema/word_list.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/search/schema/schema_set.h"
+#include "storages/search/schema/word_list.h"
 #include "storages/snapshot/index_record.h"
 #include "storages/snapshot/rdb_convert.h"
 #include "storages/snapshot/rdb_write.h"
-#include "storages/source/source.h"
+#include "storages/snapshot/source.h"
 #include "tests/unit/fixtures/rdb_text.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 

@@ -1,8 +1,8 @@
 /* test_query_syntax.c: words, tags and stems, and the trees that queries are parsed to. */
 #include <criterion/criterion.h>
 
-#include "storages/search_query/query.h"
-#include "storages/structures/settings.h"
+#include "storages/core/structures/settings.h"
+#include "storages/search/query/query.h"
 
 enum { WORDS_MAX = 64, MEMORY = 256 << 20, TIME_US = 2000000 };
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/glob.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 #define TIMED_OUT "-Timeout limit was reached"

@@ -8,10 +8,10 @@
 #include <time.h>
 
 #include "base/random.h"
-#include "storages/keyspace/state.h"
-#include "storages/search_aggregate/exact_sum.h"
-#include "storages/search_aggregate/time_format.h"
-#include "storages/search_query/cursors.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/search/aggregate/exact_sum.h"
+#include "storages/search/aggregate/time_format.h"
+#include "storages/search/query/cursors.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 #define ALL "FT.AGGREGATE i * "

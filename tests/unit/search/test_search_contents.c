@@ -5,15 +5,15 @@
 
 #include "base/memory.h"
 #include "base/random.h"
+#include "storages/core/keyspace/key_change.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/key_change.h"
-#include "storages/keyspace/state.h"
-#include "storages/search_index/analysis.h"
-#include "storages/search_index/indexes.h"
-#include "storages/search_index/layout.h"
-#include "storages/search_index/postings.h"
-#include "storages/search_index/prefix_map.h"
-#include "storages/search_schema/schema_set.h"
+#include "storages/search/index/analysis.h"
+#include "storages/search/index/indexes.h"
+#include "storages/search/index/layout.h"
+#include "storages/search/index/postings.h"
+#include "storages/search/index/prefix_map.h"
+#include "storages/search/schema/schema_set.h"
 
 /* Loops use CHECK, because an assertion of Criterion is slow. */
 

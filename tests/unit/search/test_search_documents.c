@@ -7,10 +7,10 @@
 #include <stdlib.h>
 
 #include "base/random.h"
-#include "storages/keyspace/state.h"
-#include "storages/search_schema/document.h"
-#include "storages/search_schema/expression.h"
-#include "storages/vector/vector_store.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/search/schema/document.h"
+#include "storages/search/schema/expression.h"
+#include "storages/search/vector/vector_store.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 #include "tests/unit/search/search_model.h"
 

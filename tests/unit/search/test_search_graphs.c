@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/search_index/graphs.h"
-#include "storages/vector/vector_internal.h"
+#include "storages/search/index/graphs.h"
+#include "storages/search/vector/vector_internal.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 #include "tests/unit/search/vector_samples.h"
 

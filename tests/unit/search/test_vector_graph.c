@@ -3,7 +3,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "storages/vector/graph_file.h"
+#include "storages/search/vector/graph_file.h"
 #include "tests/unit/search/vector_samples.h"
 
 /* Loops use CHECK, because an assertion of Criterion is slow. */

@@ -8,8 +8,8 @@
 #include "src/server/os/fragmentation.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/state/defragmenter.h"
+#include "storages/core/keyspace/keyspace.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/keyspace.h"
 #include "storages/snapshot/view.h"
 
 enum { MB = 1 << 20, WORDS_MAX = 12, VALUE_SIZE_MAX = 14 << 10 };

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "src/server/shards/shard_overview.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
 
 #define REPORTS .is_known = true, .level = LEVEL_OF_BALANCING
 #define SHARES .catalog_content = {1, 5}

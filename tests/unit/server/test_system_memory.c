@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "src/server/os/system_memory.h"
 #include "src/server/state/memory_release.h"
-#include "storages/structures/memory_gate.h"
+#include "storages/core/structures/memory_gate.h"
 
 enum { MB = 1 << 20, FILES_MAX = 8 };
 

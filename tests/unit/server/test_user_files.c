@@ -7,7 +7,7 @@
 #include "src/server/acl/user_lines.h"
 #include "src/server/commands/registry.h"
 #include "src/server/commands/user_validator.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 
 #define END                                                                                        \
     "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"

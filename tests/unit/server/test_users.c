@@ -8,8 +8,8 @@
 #include "base/hash.h"
 #include "base/random.h"
 #include "src/server/commands/registry.h"
-#include "storages/acl/acl_check.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/acl_check.h"
+#include "storages/core/keyspace/storages.h"
 
 static struct command_registry *registry;
 static struct rights *rights;

@@ -4,13 +4,13 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/structures/pause.h"
 #include "storages/shards/claim_commands.h"
 #include "storages/shards/relay_entry.h"
 #include "storages/shards/shard_report.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
-#include "storages/structures/pause.h"
 #include "tests/unit/fixtures/view_box.h"
 #include "tests/unit/shards/whole_slots.h"
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "src/replica/shards/shards_internal.h"
-#include "storages/keyspace/storages.h"
-#include "storages/scripts/scripts.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/scripts/scripts.h"
 #include "storages/shards/claim_commands.h"
 #include "storages/shards/cluster_flush.h"
 #include "tests/unit/fixtures/shard_box.h"

@@ -3,10 +3,10 @@
 #include <criterion/criterion.h>
 
 #include "base/random.h"
-#include "storages/balancing/balance_plan.h"
-#include "storages/balancing/balance_requests.h"
-#include "storages/balancing/balance_selection.h"
-#include "storages/command/levels.h"
+#include "storages/core/command/levels.h"
+#include "storages/shards/balancing/balance_plan.h"
+#include "storages/shards/balancing/balance_requests.h"
+#include "storages/shards/balancing/balance_selection.h"
 
 enum { KB = 1000, MB = 1000 * KB, KEY_BYTES = 200, SLOT_BYTES_MAX = 64 * MB, STEPS_MAX = 2000 };
 

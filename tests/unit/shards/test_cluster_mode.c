@@ -4,9 +4,9 @@
 #include <criterion/criterion.h>
 
 #include "base/number.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { NODES = 3, SECOND = 1000 * 1000, MS = 1000 };

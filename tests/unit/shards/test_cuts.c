@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/shards/cuts_internal.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/cluster_flush.h"
 #include "storages/shards/shard_report.h"
 #include "tests/unit/fixtures/shard_box.h"

@@ -4,9 +4,9 @@
 
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/session/slot_checks.h"
-#include "storages/acl/users.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/keyspace/waiters.h"
 #include "tests/unit/shards/gateway_fixture.h"
 
 #define SEVERAL_SLOTS                                                                              \

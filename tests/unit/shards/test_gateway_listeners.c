@@ -6,8 +6,8 @@
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/remote/protocol.h"
 #include "src/replica/session/tracking.h"
-#include "storages/emitter/forwarding.h"
-#include "storages/structures/event_classes.h"
+#include "storages/core/structures/event_classes.h"
+#include "storages/core/subscribers/forwarding.h"
 #include "tests/unit/shards/gateway_fixture.h"
 
 /* --- sharded channels ------------------------------------------------------------------------- */

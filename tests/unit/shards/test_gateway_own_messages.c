@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/gateway/gateway.h"
-#include "storages/structures/event_classes.h"
+#include "storages/core/structures/event_classes.h"
 #include "tests/unit/shards/gateway_fixture.h"
 
 #define SMESSAGE(channel, text) " >3 $8 smessage $1 " channel " $1 " text

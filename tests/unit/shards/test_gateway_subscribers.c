@@ -6,8 +6,8 @@
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/halt/halt_internal.h"
 #include "src/replica/remote/listening.h"
-#include "storages/emitter/forwarding.h"
-#include "storages/structures/event_classes.h"
+#include "storages/core/structures/event_classes.h"
+#include "storages/core/subscribers/forwarding.h"
 #include "tests/unit/shards/gateway_results.h"
 
 #define SUBSCRIBED(channel, count) "*3 $10 ssubscribe $1 " channel " :" count

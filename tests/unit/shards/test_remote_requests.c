@@ -1,7 +1,7 @@
 /* test_remote_requests.c: how a shard answers a gateway's requests: unusual commands, stale
  * origins, and messages and log entries that no version writes. */
 #include "src/replica/remote/all_keys.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 #include "tests/unit/shards/remote_fixture.h"
 
 TestSuite(requests, .init = begin_peer, .fini = end_peer, .timeout = 120);

@@ -1,11 +1,11 @@
 /* test_session_checks.c: the checks of a session that depend on its port, on the shards, on the
  * memory of the members, or on the node's start. */
 #include "src/replica/session/slot_checks.h"
-#include "storages/acl/users.h"
-#include "storages/cluster/slot_rules.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/slot_rules.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
 #include "tests/unit/shards/gateway_fixture.h"
 
 enum { MB = 1 << 20 };

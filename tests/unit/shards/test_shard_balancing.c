@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "src/replica/shards/shards_internal.h"
-#include "storages/balancing/balance_view.h"
-#include "storages/structures/settings.h"
+#include "storages/core/structures/settings.h"
+#include "storages/shards/balancing/balance_view.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"
 

@@ -2,9 +2,9 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/shards/shards_internal.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/storages.h"
-#include "storages/scripts/libraries.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/scripts/libraries.h"
 #include "storages/shards/catalog_content.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"

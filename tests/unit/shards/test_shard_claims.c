@@ -1,10 +1,10 @@
 /* test_shard_claims.c: whole groups that form a cluster with `cluster-meet` and claims. The keys b,
  * c and a are in the slots 3300, 7365 and 15495. */
 #include "src/replica/shards/shards_internal.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/structures/settings.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/storages.h"
 #include "storages/shards/claim_commands.h"
-#include "storages/structures/settings.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"
 

@@ -3,8 +3,8 @@
  * and 15495. */
 #include <criterion/criterion.h>
 
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/cut_entry.h"
 #include "tests/unit/shards/shard_script.h"
 

@@ -5,10 +5,10 @@
 
 #include "src/replica/shards/shards_internal.h"
 #include "src/replica/state/free_memory.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/key_usage.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/key_usage.h"
-#include "storages/keyspace/storages.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"
 

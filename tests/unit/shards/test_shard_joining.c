@@ -1,8 +1,8 @@
 /* test_shard_joining.c: how a group enters and leaves a cluster: the rounds of `cluster-meet`, and
  * whether it then shares the catalog. The keys b and c are in the slots 3300 and 7365. */
 #include "src/replica/shards/shards_internal.h"
-#include "storages/acl/users.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/catalog_invitations.h"
 #include "storages/shards/claim_commands.h"
 #include "tests/unit/shards/gateway_fixture.h"

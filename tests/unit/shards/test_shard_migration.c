@@ -5,7 +5,7 @@
 
 #include "src/replica/session/tracking.h"
 #include "src/replica/shards/shards_internal.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"
 

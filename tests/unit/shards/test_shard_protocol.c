@@ -4,8 +4,8 @@
 
 #include "src/replica/shards/group_summary.h"
 #include "src/replica/shards/shards_internal.h"
-#include "storages/keyspace/storages.h"
-#include "storages/scripts/libraries.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/scripts/libraries.h"
 #include "storages/shards/shard_report.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"

@@ -4,9 +4,9 @@
 
 #include "base/memory.h"
 #include "src/replica/shards/relay.h"
-#include "storages/effects/effects.h"
-#include "storages/keyspace/storages.h"
-#include "storages/structures/pause.h"
+#include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/structures/pause.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"
 

@@ -1,8 +1,8 @@
 /* test_shard_state.c: the stored form of the shard state, and the limits of its tables. */
 #include <criterion/criterion.h>
 
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/shard_report.h"
 
 static struct shard_id id_of(uint32_t number) {

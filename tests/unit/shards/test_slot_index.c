@@ -4,10 +4,10 @@
 
 #include "base/memory.h"
 #include "base/random.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/slots/slot_index.h"
 #include "storages/generic/eviction.h"
 #include "storages/generic/slot_keys.h"
-#include "storages/keyspace/state.h"
-#include "storages/slots/slot_index.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/fixtures/storages_fixture.h"

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/number.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/cluster/shard_planted.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/shards/shard_changes.h"
 #include "storages/shards/shard_entries.h"
 #include "storages/shards/slot_walk.h"

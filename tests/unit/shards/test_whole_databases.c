@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "src/replica/state/replica_internal.h"
-#include "storages/balancing/balance_view.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/keyspace/whole_databases.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/keyspace/whole_databases.h"
+#include "storages/shards/balancing/balance_view.h"
 #include "tests/unit/fixtures/shard_box.h"
 #include "tests/unit/shards/shard_expect.h"
 

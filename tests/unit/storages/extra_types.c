@@ -3,12 +3,12 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
-#include "storages/structures/block_view.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/structures/block_view.h"
 
 static const char *raw_encoding(const void *value) {
     (void)value;

@@ -8,8 +8,8 @@
  *     BOOK.GET key index */
 #pragma once
 
-#include "storages/keyspace/catalog.h"
-#include "storages/keyspace/keyspace.h"
+#include "storages/core/keyspace/catalog.h"
+#include "storages/core/keyspace/keyspace.h"
 
 /* The highest numbers that an item can hold. */
 #define ITEM_TALLY ((enum item_type)(ITEM_TYPE_MAX - 1))

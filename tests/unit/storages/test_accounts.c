@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/acl/users.h"
+#include "storages/core/acl/users.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 #define DIGEST "#1111111111111111111111111111111111111111111111111111111111111111"

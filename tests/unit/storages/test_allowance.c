@@ -3,9 +3,9 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/forecast.h"
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/forecast.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/fixtures/storages_fixture.h"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "resp/request.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/aof_rewrite.h"
 #include "storages/stream/idmp.h"

@@ -3,7 +3,7 @@
 
 #include "base/buffer.h"
 #include "base/random.h"
-#include "storages/effects/backlog.h"
+#include "storages/core/effects/backlog.h"
 
 static const uint64_t chunk_size = CHUNK_CAPACITY;
 

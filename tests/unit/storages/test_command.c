@@ -608,7 +608,7 @@ Test(command, ids_never_change) {
     fixture_destroy(fixture);
 }
 
-/* Which ids belong to whom: storages/command/command.h. */
+/* Which ids belong to whom: storages/core/command/command.h. */
 static const struct {
     const char *group;
     uint16_t first, last;

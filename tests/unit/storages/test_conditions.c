@@ -2,8 +2,8 @@
  * behavior that the corpus cannot compare with a real server. */
 #include <criterion/criterion.h>
 
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/work.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 #define SYNTAX_ERROR "-ERR syntax error"

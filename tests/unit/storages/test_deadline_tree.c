@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/random.h"
-#include "storages/structures/deadline_tree.h"
+#include "storages/core/structures/deadline_tree.h"
 
 enum { SLOTS = 300, STEPS = 3000 };
 

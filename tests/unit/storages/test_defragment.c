@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 
 #include "base/random.h"
+#include "storages/core/keyspace/keyspace.h"
 #include "storages/generic/defragment.h"
-#include "storages/keyspace/keyspace.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 #include "tests/unit/fixtures/view_box.h"
 

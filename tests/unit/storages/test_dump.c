@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "base/crc64.h"
-#include "storages/keyspace/state.h"
-#include "storages/rdb/rdb_codec.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/rdb/rdb_codec.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 #define HELLO "\"\\x00\\x05hello\\x0a\\x00\\x63\\x72\\xdf\\x76\\x65\\x34\\x20\\x0a\""

@@ -1,7 +1,7 @@
 /* The history of configuration edits, and RAFT EDIT. */
 #include <criterion/criterion.h>
 
-#include "storages/structures/edit_history.h"
+#include "storages/core/structures/edit_history.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 /* Node 1 has an edit of item 'x' to value 'B'. A history has "item value author" triples. */

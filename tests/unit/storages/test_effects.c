@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 
 #include "base/memory.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/state.h"
 #include "tests/unit/fixtures/shadow.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 

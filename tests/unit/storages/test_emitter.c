@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/random.h"
-#include "storages/emitter/emitter_internal.h"
-#include "storages/keyspace/allowance.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/subscribers/emitter_internal.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 Test(emitter, a_message_reaches_every_subscriber_of_the_cluster) {

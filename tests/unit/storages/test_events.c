@@ -1,9 +1,9 @@
 /* Keyspace events beyond what the corpus compares with Redis: expiry, and who hears what when. */
 #include <criterion/criterion.h>
 
-#include "storages/keyspace/events.h"
-#include "storages/keyspace/storages.h"
-#include "storages/structures/event_classes.h"
+#include "storages/core/keyspace/events.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/structures/event_classes.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 #define HEARD(event, key) " 11<[\"message\", \"__keyevent@0__:" event "\", \"" key "\"]"

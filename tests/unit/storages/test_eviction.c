@@ -2,9 +2,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "storages/core/keyspace/key_usage.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/key_usage.h"
-#include "storages/keyspace/state.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 /* Chooses and evicts; returns how many keys went. */

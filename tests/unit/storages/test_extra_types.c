@@ -3,11 +3,11 @@
 
 #include <criterion/criterion.h>
 
-#include "storages/acl/command_rules.h"
+#include "storages/core/acl/command_rules.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_dump.h"
 #include "storages/generic/value_digest.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_dump.h"
 #include "storages/snapshot/rdb_convert.h"
 #include "storages/snapshot/rdb_transcode.h"
 #include "storages/snapshot/rdb_write.h"

@@ -3,9 +3,9 @@
 #include <criterion/criterion.h>
 
 #include "base/memory.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/state.h"
 #include "storages/stream/stream.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 

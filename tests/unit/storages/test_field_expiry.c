@@ -4,11 +4,11 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/watched.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_dump.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/watched.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_dump.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/fixtures/storages_fixture.h"

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/rdb/rdb_dump.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_dump.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 /* In all four, an apostrophe stands for a double quote. */

@@ -3,15 +3,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/effects/effects.h"
+#include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/forecast.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/json/json_document.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/forecast.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
 
 #define TOO_MUCH_WORK "-ERR the path needs too much work"
 #define NO_BUDGET "-ERR the command was refused: it needs more work than command-budget"

@@ -7,11 +7,11 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/json/json_document.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
 #include "tests/unit/fixtures/shadow.h"
 #include "tests/unit/fixtures/view_box.h"
 #include "tests/unit/storages/json_model.h"

@@ -1,11 +1,11 @@
 /* Libraries of functions in the storages: their first line, the digests, files, and dumps as Redis
  * gives and takes them. Running them is src/lua's. */
-#include "storages/scripts/libraries.h"
+#include "storages/core/scripts/libraries.h"
 
 #include <criterion/criterion.h>
 
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_dump.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_dump.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 

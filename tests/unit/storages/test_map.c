@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/random.h"
+#include "storages/core/structures/field_names.h"
 #include "storages/map/map.h"
-#include "storages/structures/field_names.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 /* --- the module ------------------------------------------------------------------------------ */

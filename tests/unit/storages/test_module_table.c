@@ -1,7 +1,7 @@
 /* test_module_table.c: the names of modules in settings and in `loadmodule` lines. */
 #include <criterion/criterion.h>
 
-#include "storages/command/module_table.h"
+#include "storages/core/command/module_table.h"
 
 Test(module_table, lists_are_parsed_and_printed) {
     static const struct {

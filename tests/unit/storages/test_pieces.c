@@ -10,10 +10,10 @@
 
 #include "base/memory.h"
 #include "base/random.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
 #include "storages/snapshot/rdb_encoder.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"

@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/command/levels.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/command/levels.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/snapshot/rdb_read.h"
 #include "tests/unit/fixtures/rdb_text.h"
 

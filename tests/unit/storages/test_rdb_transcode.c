@@ -1,8 +1,8 @@
 /* A snapshot that is transcoded for Valkey holds the same data, however it is split into pieces. */
 #include <criterion/criterion.h>
 
-#include "storages/effects/effects_state.h"
-#include "storages/scripts/libraries.h"
+#include "storages/core/effects/effects_state.h"
+#include "storages/core/scripts/libraries.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_transcode.h"
 #include "storages/snapshot/rdb_write.h"

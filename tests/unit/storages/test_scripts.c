@@ -1,12 +1,12 @@
 /* The texts of scripts in the storages: found by name, in the digests, and in files as they were.
  */
-#include "storages/scripts/scripts.h"
+#include "storages/core/scripts/scripts.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/keyspace/script_clock.h"
-#include "storages/keyspace/storages.h"
+#include "storages/core/keyspace/script_clock.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/crc64.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_codec.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_codec.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/rdb_convert.h"
 #include "storages/snapshot/rdb_read.h"

@@ -4,8 +4,8 @@
 #include <sys/mman.h>
 
 #include "base/packed.h"
+#include "storages/core/rdb/listpack.h"
 #include "storages/queue/queue.h"
-#include "storages/rdb/listpack.h"
 #include "storages/stream/stream_block.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 

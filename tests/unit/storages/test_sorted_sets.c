@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storages/keyspace/work.h"
+#include "storages/core/keyspace/work.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 Test(sorted_sets, adds_members_and_changes_scores) {

@@ -3,10 +3,10 @@
 #include <criterion/criterion.h>
 
 #include "base/hash.h"
-#include "storages/keyspace/settings_table.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/storages.h"
-#include "storages/rdb/rdb_output.h"
+#include "storages/core/keyspace/settings_table.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_output.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "storages/state_parts.h"

@@ -4,17 +4,17 @@
 #include <stdio.h>
 
 #include "base/random.h"
-#include "storages/keyspace/state.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/keyspace/work.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/rdb/rdb_codec.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/core/structures/event_classes.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
-#include "storages/structures/event_classes.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 #define REDIS_8                                                                                    \

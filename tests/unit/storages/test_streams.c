@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 
 #include "base/random.h"
-#include "storages/keyspace/state.h"
-#include "storages/rdb/rdb_codec.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/rdb/rdb_codec.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
 #include "tests/unit/fixtures/storages_fixture.h"

@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-#include "storages/keyspace/state.h"
+#include "storages/core/keyspace/state.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
 static void expect_digest(struct fixture *fixture, const char *key, const char *wanted) {

@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "storages/keyspace/state.h"
-#include "storages/rdb/rdb_output.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/rdb/rdb_output.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 #include "tests/unit/fixtures/view_box.h"
 

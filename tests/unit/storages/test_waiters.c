@@ -1,5 +1,5 @@
 /* Clients that wait for keys: who is served, when, and with what. */
-#include "storages/keyspace/waiters.h"
+#include "storages/core/keyspace/waiters.h"
 
 #include <criterion/criterion.h>
 

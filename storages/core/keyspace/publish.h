@@ -1,0 +1,22 @@
+/* publish.h: puts a message for each matching subscriber into the outbox, and counts the work. */
+#pragma once
+
+#include "storages/core/subscribers/emitter.h"
+
+/* Writes to all who listen to the channel, or to a pattern that it fits, in Redis's order. Returns
+ * how many that are. */
+uint64_t emitter_publish(struct storages *storages, struct bytes channel, struct bytes text);
+
+/* Writes to those who listen to this very name; returns how many. */
+uint64_t emitter_publish_to(struct storages *storages, enum topic_kind kind, struct bytes channel,
+                            struct bytes text);
+
+/* Publishes on a channel on which Hamok itself announces a change, from LEVEL_OF_REDIS_8 on
+ * (docs/reference/pubsub.md). Such an event goes only to clients that subscribe to the channel by
+ * name, so that an existing `PSUBSCRIBE *` receives nothing new. It is not part of any digest. */
+void event_channel_publish(struct storages *storages, struct bytes channel, struct bytes text);
+
+/* The same on __pubsub__:CHANNEL. This is the emitter's observer. */
+struct subscription_event;
+void event_channel_publish_subscription(struct storages *storages,
+                                        const struct subscription_event *event);

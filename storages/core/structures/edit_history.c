@@ -1,0 +1,56 @@
+/* edit_history.c: see edit_history.h. */
+#include "storages/core/structures/edit_history.h"
+
+#include "base/hash.h"
+
+enum edit_verdict edit_history_check(const struct edit_history *history, struct edit edit,
+                                     struct edit_position position) {
+    const struct edit *edits = (const struct edit *)(const void *)history->edits.data;
+    size_t left = history->edits.size / sizeof(edit);
+    bool is_latest = true;
+    for (uint64_t number = history->count; left > 0 && number > position.started; number--) {
+        const struct edit *other = &edits[--left];
+        if (other->item != edit.item) continue;
+        if (other->value == edit.value) return is_latest ? EDIT_REPEATED : EDIT_OUTDATED;
+        /* The author crashed before it recorded that edit, and its files have changed again. */
+        if (other->author == edit.author) return EDIT_NEW;
+        if (number > position.seen) return EDIT_OUTDATED;
+        is_latest = false;
+    }
+    return EDIT_NEW;
+}
+
+bool edit_history_ends_with_author(const struct edit_history *history, struct edit edit,
+                                   struct edit_position position) {
+    const struct edit *edits = (const struct edit *)(const void *)history->edits.data;
+    size_t left = history->edits.size / sizeof(edit);
+    for (uint64_t number = history->count; left > 0 && number > position.started; number--)
+        if (edits[--left].item == edit.item) return edits[left].author == edit.author;
+    return false;
+}
+
+void edit_history_add(struct edit_history *history, struct edit edit) {
+    if (history->edits.size == EDIT_HISTORY_MAX * sizeof(edit))
+        buffer_consume(&history->edits, sizeof(edit));
+    buffer_append(&history->edits, &edit, sizeof(edit));
+    history->count++;
+}
+
+void edit_history_clear(struct edit_history *history) {
+    buffer_clear(&history->edits);
+    history->count = 0;
+}
+
+bool edit_history_set(struct edit_history *history, uint64_t count, struct bytes edits) {
+    uint64_t kept = count < EDIT_HISTORY_MAX ? count : EDIT_HISTORY_MAX;
+    if (count > INT64_MAX || edits.size != kept * sizeof(struct edit)) return false;
+    edit_history_clear(history);
+    history->count = count;
+    buffer_append_bytes(&history->edits, edits);
+    return true;
+}
+
+uint64_t edit_history_digest(const struct edit_history *history, uint64_t digest) {
+    if (history->count == 0) return digest;
+    return hash_bytes(buffer_bytes(&history->edits), hash_chain(digest, history->count));
+}

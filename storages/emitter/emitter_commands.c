@@ -1,0 +1,392 @@
+/* emitter_commands.c: SUBSCRIBE, PUBLISH and their kin. */
+
+#include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/publish.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
+#include "storages/core/subscribers/emitter_internal.h"
+
+static struct subscriber_id caller(const struct command_call *call) {
+    return (struct subscriber_id){call->origin, call->client};
+}
+
+static struct subscriber *caller_subscriber(struct command_call *call) {
+    return subscriber_find(storages_emitter(call->storages), caller(call));
+}
+
+/* What confirmations call it is the command's name. */
+static const char *const subscribing_names[TOPIC_KINDS][2] = {
+    [TOPIC_CHANNEL] = {"subscribe", "unsubscribe"},
+    [TOPIC_PATTERN] = {"psubscribe", "punsubscribe"},
+    [TOPIC_SHARDED] = {"ssubscribe", "sunsubscribe"},
+};
+
+struct subscribing emitter_subscribing(const struct command *command) {
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        for (int ends = 0; ends < 2; ends++) {
+            if (strcmp(command->name, subscribing_names[kind][ends]) == 0)
+                return (struct subscribing){(enum topic_kind)kind, ends};
+        }
+    }
+    CHECK(false && "no command that subscribes");
+    return (struct subscribing){0};
+}
+
+/* Sharded channels are counted apart. */
+static uint32_t count_to_tell(const struct subscriber *subscriber, enum topic_kind kind) {
+    if (kind == TOPIC_SHARDED) return subscriber_count(subscriber, kind);
+    return subscriber_count(subscriber, TOPIC_CHANNEL) +
+           subscriber_count(subscriber, TOPIC_PATTERN);
+}
+
+static void confirm(struct command_call *call, const struct bytes *name, uint32_t count) {
+    reply_push(call->reply, 3);
+    reply_bulk_text(call->reply, call->command->name);
+    if (name == NULL) {
+        reply_null(call->reply);
+    } else {
+        reply_bulk(call->reply, *name);
+    }
+    reply_integer(call->reply, count);
+}
+
+static void run_subscribe(struct command_call *call) {
+    enum topic_kind kind = emitter_subscribing(call->command).kind;
+    if (kind == TOPIC_SHARDED && call->in_group) {
+        reply_error(call->reply, "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
+        return;
+    }
+    for (uint32_t i = 1; i < call->count; i++) {
+        emitter_subscribe(storages_emitter(call->storages), caller(call), kind, call->args[i]);
+        confirm(call, &call->args[i], count_to_tell(caller_subscriber(call), kind));
+    }
+}
+
+static void leave_one(struct command_call *call, enum topic_kind kind, struct bytes name) {
+    struct subscriber *subscriber = caller_subscriber(call);
+    struct topic *topic = subscriber == NULL ? NULL : table_get(subscriber->topics[kind], name);
+    /* The name may stand in the topic itself, which leaves now: it is confirmed first, with the
+     * count that will be. */
+    confirm(call, &name, count_to_tell(subscriber, kind) - (topic != NULL));
+    if (topic != NULL)
+        emitter_unsubscribe(storages_emitter(call->storages), subscriber, kind, topic);
+}
+
+static void run_unsubscribe(struct command_call *call) {
+    enum topic_kind kind = emitter_subscribing(call->command).kind;
+    for (uint32_t i = 1; i < call->count; i++)
+        leave_one(call, kind, call->args[i]);
+    if (call->count > 1) return;
+    struct subscriber *subscriber = caller_subscriber(call);
+    uint32_t left = subscriber_count(subscriber, kind);
+    if (left == 0) confirm(call, NULL, count_to_tell(subscriber, kind));
+    for (; left > 0; left--)
+        leave_one(call, kind, topic_key(table_at(subscriber->topics[kind], 0)));
+}
+
+static void run_publish(struct command_call *call) {
+    const struct publish_relay *relay = &call->storages->emitter->relay;
+    if (UNLIKELY(call->storages->shards != NULL) && relay->published != NULL)
+        relay->published(relay->context, call->args[1], call->args[2]);
+    reply_integer(call->reply,
+                  (int64_t)emitter_publish(call->storages, call->args[1], call->args[2]));
+}
+
+static void run_spublish(struct command_call *call) {
+    const struct emitter_tap *tap = &call->storages->emitter->tap;
+    if (UNLIKELY(tap->sharded != NULL)) tap->sharded(tap->context, call->args[1], call->args[2]);
+    uint64_t count =
+        emitter_publish_to(call->storages, TOPIC_SHARDED, call->args[1], call->args[2]);
+    reply_integer(call->reply, (int64_t)count);
+}
+
+static void reply_names(struct command_call *call, enum topic_kind kind) {
+    if (call->count > 3) {
+        command_refuse_arguments(call);
+        return;
+    }
+    const struct table *topics = storages_emitter(call->storages)->topics[kind];
+    size_t mark = reply_deferred_open(call->reply);
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < table_size(topics); i++) {
+        struct bytes name = topic_key(table_at(topics, i));
+        if (!work_try(call, COST_VISIT)) return;
+        if (call->count > 2 && !work_match(call, call->args[2], name)) continue;
+        reply_bulk(call->reply, name);
+        count++;
+    }
+    reply_deferred_array(call->reply, mark, count);
+}
+
+/* Cluster clients add up the counts of all nodes. A script may store a count, so it gets the same
+ * one on every node. A read in a transaction runs only on its client's node. A gateway asks
+ * one node for the whole shard. */
+static bool counts_own_subscribers(const struct command_call *call) {
+    const struct storages_settings *settings = storages_settings(call->storages);
+    return settings->cluster_enabled != 0 && settings->cluster_shard_wide_numsub == 0 &&
+           !call->in_script && !origin_is_remote(call->origin);
+}
+
+static uint32_t count_subscribers_of(const struct topic *topic, uint64_t origin) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < table_size(topic->subscribers); i++) {
+        const struct subscriber *subscriber = table_at(topic->subscribers, i);
+        count += subscriber->id.origin == origin;
+    }
+    return count;
+}
+
+static void reply_subscribers(struct command_call *call, enum topic_kind kind) {
+    const struct table *topics = storages_emitter(call->storages)->topics[kind];
+    reply_array(call->reply, (uint64_t)(call->count - 2) * 2);
+    for (uint32_t i = 2; i < call->count; i++) {
+        const struct topic *topic = table_get(topics, call->args[i]);
+        uint32_t count = topic == NULL ? 0 : table_size(topic->subscribers);
+        if (count > 0 && counts_own_subscribers(call)) {
+            if (!work_try(call, (uint64_t)count * COST_VISIT)) return;
+            count = count_subscribers_of(topic, call->origin);
+        }
+        reply_bulk(call->reply, call->args[i]);
+        reply_integer(call->reply, count);
+    }
+}
+
+static void run_pubsub_channels(struct command_call *call) {
+    reply_names(call, TOPIC_CHANNEL);
+}
+
+static void run_pubsub_shardchannels(struct command_call *call) {
+    reply_names(call, TOPIC_SHARDED);
+}
+
+static void run_pubsub_numsub(struct command_call *call) {
+    reply_subscribers(call, TOPIC_CHANNEL);
+}
+
+static void run_pubsub_shardnumsub(struct command_call *call) {
+    reply_subscribers(call, TOPIC_SHARDED);
+}
+
+static void run_pubsub_numpat(struct command_call *call) {
+    reply_integer(call->reply, emitter_topics(storages_emitter(call->storages), TOPIC_PATTERN));
+}
+
+static void run_pubsub_help(struct command_call *call) {
+    /* Under redis-compatibility 7.0 the text stays that of Redis 7.0. */
+    bool lists_metadata = storages_replies_as_redis_8(call->storages);
+    const char *const lines[] = {
+        "CHANNELS [<pattern>]",
+        "    Return the currently active channels matching a <pattern> (default: '*').",
+        "NUMPAT",
+        "    Return number of subscriptions to patterns.",
+        "NUMSUB [<channel> ...]",
+        "    Return the number of subscribers for the specified channels, excluding",
+        "    pattern subscriptions(default: no channels).",
+        "SHARDCHANNELS [<pattern>]",
+        "    Return the currently active shard level channels matching a <pattern> (default: '*').",
+        "SHARDNUMSUB [<shardchannel> ...]",
+        "    Return the number of subscribers for the specified shard level channel(s)",
+        lists_metadata ? "SETMETA <channel> <value> [IFEQ <old>]" : NULL,
+        "    Attach a value to this connection's subscription to <channel>.",
+        "SUBSCRIBERS <channel>",
+        "    Return the node, client id and metadata of each subscriber of <channel>.",
+        NULL,
+    };
+    command_reply_help(call, lines);
+}
+
+#define SUBSCRIBE_FLAGS                                                                            \
+    (COMMAND_SUBSCRIBES | COMMAND_PUBSUB | COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE)
+
+static const struct command emitter_commands[] = {
+    {.id = 600,
+     .name = "subscribe",
+     .run = run_subscribe,
+     .arity = -2,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
+     .flags = SUBSCRIBE_FLAGS,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N) where N is the number of channels to subscribe to.",
+     .summary = "Listen for messages published to the given channels",
+     .arguments = "s:channel*"},
+    {.id = 601,
+     .name = "unsubscribe",
+     .run = run_unsubscribe,
+     .arity = -1,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
+     .flags = SUBSCRIBE_FLAGS | COMMAND_NEVER_GROWS,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N) where N is the number of clients already subscribed to a channel.",
+     .summary = "Stop listening for messages posted to the given channels",
+     .arguments = "s:channel?*"},
+    {.id = 602,
+     .name = "psubscribe",
+     .run = run_subscribe,
+     .arity = -2,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
+     .flags = SUBSCRIBE_FLAGS,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N) where N is the number of patterns the client is already subscribed to.",
+     .summary = "Listen for messages published to channels matching the given patterns",
+     .arguments = "b:pattern*(p:pattern)"},
+    {.id = 603,
+     .name = "punsubscribe",
+     .run = run_unsubscribe,
+     .arity = -1,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
+     .flags = SUBSCRIBE_FLAGS | COMMAND_NEVER_GROWS,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N+M) where N is the number of patterns the client is already subscribed and "
+                   "M is the number of total patterns subscribed in the system (by any client).",
+     .summary = "Stop listening for messages posted to channels matching the given patterns",
+     .arguments = "p:pattern?*"},
+    {.id = 604,
+     .name = "publish",
+     .run = run_publish,
+     .arity = 3,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
+     .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST | COMMAND_NEVER_GROWS,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N+M) where N is the number of clients subscribed to the receiving channel "
+                   "and M is the total number of subscribed patterns (by any client).",
+     .summary = "Post a message to a channel",
+     .arguments = "s:channel s:message"},
+    {.id = 605,
+     .name = "pubsub",
+     .run = command_run_container,
+     .arity = -2,
+     .place = COMMAND_READ,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "Depends on subcommand.",
+     .summary = "A container for Pub/Sub commands"},
+    {.id = 606,
+     .name = "pubsub|channels",
+     .run = run_pubsub_channels,
+     .arity = -2,
+     .place = COMMAND_READ,
+     .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(N) where N is the number of active channels, and assuming constant time "
+                   "pattern matching (relatively short channels and patterns)",
+     .summary = "List active channels",
+     .arguments = "p:pattern?"},
+    {.id = 607,
+     .name = "pubsub|numsub",
+     .run = run_pubsub_numsub,
+     .arity = -2,
+     .place = COMMAND_READ,
+     .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(N) for the NUMSUB subcommand, where N is the number of requested channels",
+     .summary = "Get the count of subscribers for channels",
+     .arguments = "s:channel?*"},
+    {.id = 608,
+     .name = "pubsub|numpat",
+     .run = run_pubsub_numpat,
+     .arity = 2,
+     .place = COMMAND_READ,
+     .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(1)",
+     .summary = "Get the count of unique patterns pattern subscriptions"},
+    {.id = 609,
+     .name = "pubsub|help",
+     .run = run_pubsub_help,
+     .arity = 2,
+     .place = COMMAND_READ,
+     .flags = COMMAND_LOADING | COMMAND_STALE,
+     .group = "pubsub",
+     .since = "6.2.0",
+     .complexity = "O(1)",
+     .summary = "Show helpful text about the different subcommands"},
+    {.id = 610,
+     .name = "ssubscribe",
+     .run = run_subscribe,
+     .arity = -2,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
+     .level = LEVEL_OF_MESSAGES,
+     .flags = SUBSCRIBE_FLAGS,
+     .keys = {.first = 1, .last = -1, .step = 1},
+     .key_flags = "NOT_KEY",
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of shard channels to subscribe to.",
+     .summary = "Listen for messages published to the given shard channels",
+     .arguments = "s:shardchannel*"},
+    {.id = 611,
+     .name = "sunsubscribe",
+     .run = run_unsubscribe,
+     .arity = -1,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
+     .level = LEVEL_OF_MESSAGES,
+     .flags = SUBSCRIBE_FLAGS | COMMAND_NEVER_GROWS,
+     .keys = {.first = 1, .last = -1, .step = 1},
+     .key_flags = "NOT_KEY",
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of clients already subscribed to a shard channel.",
+     .summary = "Stop listening for messages posted to the given shard channels",
+     .arguments = "s:shardchannel?*"},
+    {.id = 612,
+     .name = "spublish",
+     .run = run_spublish,
+     .arity = 3,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
+     .level = LEVEL_OF_MESSAGES,
+     .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST | COMMAND_NEVER_GROWS,
+     .keys = {.first = 1, .last = 1, .step = 1},
+     .key_flags = "NOT_KEY",
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity =
+         "O(N) where N is the number of clients subscribed to the receiving shard channel.",
+     .summary = "Post a message to a shard channel",
+     .arguments = "s:shardchannel s:message"},
+    {.id = 613,
+     .name = "pubsub|shardchannels",
+     .run = run_pubsub_shardchannels,
+     .arity = -2,
+     .place = COMMAND_READ,
+     .level = LEVEL_OF_MESSAGES,
+     .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity =
+         "O(N) where N is the number of active shard channels, and assuming constant time "
+         "pattern matching (relatively short shard channels).",
+     .summary = "List active shard channels",
+     .arguments = "p:pattern?"},
+    {.id = 614,
+     .name = "pubsub|shardnumsub",
+     .run = run_pubsub_shardnumsub,
+     .arity = -2,
+     .place = COMMAND_READ,
+     .level = LEVEL_OF_MESSAGES,
+     .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity =
+         "O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels",
+     .summary = "Get the count of subscribers for shard channels",
+     .arguments = "s:shardchannel?*"},
+};
+
+const struct command_family emitter_family = {emitter_commands, COUNT_OF(emitter_commands)};

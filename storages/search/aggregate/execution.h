@@ -1,0 +1,9 @@
+/* execution.h: runs the pipeline of FT.AGGREGATE on the matches of its query. */
+#pragma once
+
+#include "storages/search/aggregate/pipeline.h"
+#include "storages/search/query/query.h"
+
+/* Binds the parsed pipeline, and writes the reply. If the pipeline fails, that reply is incomplete
+ * and has to be replaced. */
+void execution_run(struct pipeline *pipeline, const struct search_request *request);

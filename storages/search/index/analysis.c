@@ -1,0 +1,298 @@
+/* analysis.c: see analysis.h. The distinct terms are found with a hash table of their numbers. Each
+ * word and stem has a linked list of its occurrences. */
+#include "storages/search/index/analysis.h"
+
+#include "base/hash.h"
+#include "storages/core/keyspace/item.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/search/index/layout.h"
+#include "storages/search/index/postings.h"
+
+enum { FIRST_SLOTS = 32, KEPT_UNITS_MAX = 200000, NONE = UINT32_MAX };
+enum { STEMMED_SIZE_MIN = 4 };
+enum { UNITS_PER_KEY = 60, UNITS_PER_VALUE = 8, UNITS_PER_WORD = 30, UNITS_PER_STEM = 80 };
+enum { BYTES_PER_TERM = 128, BYTES_PER_OCCURRENCE = 4, BYTES_PER_VALUE = 64, BYTES_PER_KEY = 128 };
+
+_Static_assert(4 * ANALYSIS_VALUES_MAX <= RUN_END_MASK, "a position has four words");
+_Static_assert((uint64_t)ANALYSIS_VALUES_MAX *(POSITION_GAP + 1) < UINT32_MAX, "positions fit");
+
+struct term {
+    uint32_t hash, dictionary;
+    uint32_t offset, size; /* in `texts` */
+    uint32_t first, last;  /* in `occurrences`, or NONE */
+    uint32_t stem;         /* of a word: a term, possibly itself; NONE while it is unknown */
+};
+
+struct linked_occurrence {
+    struct occurrence occurrence;
+    uint32_t next;
+};
+
+static void reject(struct analysis *analysis, const char *problem) {
+    analysis->status = DOCUMENT_INVALID;
+    analysis->problem = problem;
+    analysis->problem_field = SCHEMA_NO_FIELD;
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+bool analysis_has_type(const struct schema *schema, const struct item *item) {
+    return item != NULL && item_type_of(item) == (schema->is_json ? ITEM_JSON : ITEM_MAP);
+}
+
+static bool permits(struct json_budget *budget, uint64_t bytes) {
+    if (bytes > ANALYSIS_READ_MEMORY_MAX) budget->work = 0;
+    return budget->work > 0;
+}
+
+static bool has_terms(const struct schema_field *field) {
+    return field->type & (SCHEMA_TEXT | SCHEMA_TAG) && !(field->options & SCHEMA_NOINDEX);
+}
+
+static void collect_runs(struct analysis *analysis, const struct schema *schema, unsigned types) {
+    const struct document_value *values = analysis->document.values;
+    for (uint32_t start = 0, end = 0; start < analysis->document.value_count; start = end) {
+        while (end < analysis->document.value_count && values[end].field == values[start].field)
+            end++;
+        if (!(schema->fields[values[start].field].type & types)) continue;
+        struct analysis_run run = {&values[start], end - start};
+        buffer_append(&analysis->runs, &run, sizeof(run));
+        analysis->value_count += run.count;
+    }
+}
+
+static void measure_values(struct analysis *analysis, const struct search_index *index) {
+    const struct document *document = &analysis->document;
+    uint64_t fingerprint = hash_chain(table_seed(index->keys), document->language);
+    for (uint32_t i = 0; i < (index->field_count + 63) / 64; i++)
+        fingerprint = hash_chain(fingerprint, document->missing[i]);
+    for (uint32_t i = 0; i < document->value_count; i++) {
+        const struct document_value *value = &document->values[i];
+        const struct schema_field *field = &index->schema->fields[value->field];
+        fingerprint = hash_chain(fingerprint, value->field);
+        if (field->type == SCHEMA_VECTOR) analysis->value_bytes += value->vector.size;
+        analysis->vector_count += field->type == SCHEMA_VECTOR;
+        if (has_terms(field)) analysis->value_bytes += value->text.size;
+        if (analysis->value_bytes > ANALYSIS_BYTES_MAX) {
+            reject(analysis, "The indexed values of the document exceed 16 MiB");
+            return;
+        }
+        if (has_terms(field)) fingerprint = hash_bytes(value->text, fingerprint);
+    }
+    analysis->fingerprint = fingerprint;
+    analysis->units +=
+        (uint64_t)document->value_count * UNITS_PER_VALUE + analysis->value_bytes / 16;
+}
+
+/* Returns false if the document has too many. */
+static bool count_values(struct analysis *analysis, uint32_t count) {
+    analysis->value_count += count;
+    if (analysis->value_count <= ANALYSIS_VALUES_MAX) return true;
+    reject(analysis, "The document has more than 262144 words, tags, numbers and vectors");
+    return false;
+}
+
+void analysis_read(struct analysis *analysis, const struct search_index *index,
+                   const struct storages *storages, const struct item *item) {
+    const struct schema *schema = index->schema;
+    analysis->status = DOCUMENT_FOREIGN;
+    analysis->expiry_ms[0] = analysis->expiry_ms[1] = NO_EXPIRY;
+    analysis->units = UNITS_PER_KEY;
+    analysis->value_bytes = analysis->value_count = analysis->length = analysis->term_count = 0;
+    analysis->vector_count = 0;
+    analysis->runs.size = analysis->texts.size = analysis->occurrences.size = 0;
+    if (!analysis_has_type(schema, item)) return;
+
+    struct document *document = &analysis->document;
+    struct json_budget budget = {ANALYSIS_READ_UNITS_MAX, permits};
+    analysis->status =
+        document_read(document, schema, storages, item, storages_now_ms(storages), &budget);
+    analysis->problem = document->problem;
+    analysis->problem_field = document->problem_field;
+    analysis->units += ANALYSIS_READ_UNITS_MAX - budget.work;
+    if (analysis->status != DOCUMENT_FOREIGN || schema->filter != NULL) {
+        analysis->expiry_ms[0] = document->span_ms;
+        analysis->expiry_ms[1] = document->date_ms;
+    }
+    if (analysis->status == DOCUMENT_EXHAUSTED)
+        reject(analysis, "Finding the indexed values of the document takes too long");
+    if (analysis->status == DOCUMENT_VALID) measure_values(analysis, index);
+    if (analysis->status != DOCUMENT_VALID) return;
+    collect_runs(analysis, schema, SCHEMA_NUMERIC | SCHEMA_GEO);
+    collect_runs(analysis, schema, SCHEMA_VECTOR);
+    count_values(analysis, 0);
+}
+
+/* --- terms ------------------------------------------------------------------------------------ */
+
+static struct term *term_at(const struct analysis *analysis, uint32_t number) {
+    return (struct term *)(void *)analysis->terms.data + number;
+}
+
+static struct bytes text_of(const struct analysis *analysis, const struct term *term) {
+    return bytes_slice(buffer_bytes(&analysis->texts), term->offset, term->size);
+}
+
+static struct linked_occurrence *occurrence_at(const struct analysis *analysis, uint32_t number) {
+    return (struct linked_occurrence *)(void *)analysis->occurrences.data + number;
+}
+
+static uint32_t slot_count(const struct analysis *analysis) {
+    return (uint32_t)(analysis->slots.size / sizeof(uint32_t));
+}
+
+static uint32_t *slot_at(const struct analysis *analysis, uint32_t number) {
+    return (uint32_t *)(void *)analysis->slots.data + (number & (slot_count(analysis) - 1));
+}
+
+static void resize_slots(struct analysis *analysis, uint32_t count) {
+    size_t size = count * sizeof(uint32_t);
+    analysis->slots.size = 0;
+    memset(buffer_reserve(&analysis->slots, size), 0xff, size);
+    analysis->slots.size = size;
+    for (uint32_t number = 0; number < analysis->term_count; number++) {
+        uint32_t at = term_at(analysis, number)->hash;
+        while (*slot_at(analysis, at) != NONE)
+            at++;
+        *slot_at(analysis, at) = number;
+    }
+}
+
+/* Returns the term's number. */
+static uint32_t add_term(struct analysis *analysis, uint32_t dictionary, struct bytes text) {
+    uint32_t hash = (uint32_t)hash_bytes(text, analysis->fingerprint + dictionary), at = hash;
+    for (; *slot_at(analysis, at) != NONE; at++) {
+        const struct term *term = term_at(analysis, *slot_at(analysis, at));
+        if (term->hash == hash && term->dictionary == dictionary &&
+            bytes_equal(text_of(analysis, term), text))
+            return *slot_at(analysis, at);
+    }
+    struct term term = {hash, dictionary, (uint32_t)analysis->texts.size, (uint32_t)text.size, NONE,
+                        NONE, NONE};
+    buffer_append(&analysis->terms, &term, sizeof(term));
+    buffer_append_bytes(&analysis->texts, text);
+    *slot_at(analysis, at) = analysis->term_count++;
+    if (analysis->term_count > slot_count(analysis) / 2)
+        resize_slots(analysis, 4 * slot_count(analysis));
+    return analysis->term_count - 1;
+}
+
+static void add_occurrence(struct analysis *analysis, uint32_t number,
+                           const struct schema_field *field) {
+    uint32_t added = (uint32_t)(analysis->occurrences.size / sizeof(struct linked_occurrence));
+    struct linked_occurrence linked = {{analysis->position, field->text_number}, NONE};
+    buffer_append(&analysis->occurrences, &linked, sizeof(linked));
+    struct term *term = term_at(analysis, number);
+    *(term->last == NONE ? &term->first : &occurrence_at(analysis, term->last)->next) = added;
+    term->last = added;
+}
+
+static void add_word(struct analysis *analysis, const struct search_index *index,
+                     const struct schema_field *field, struct bytes word) {
+    uint32_t number = add_term(analysis, DICTIONARY_WORDS, word);
+    add_occurrence(analysis, number, field);
+    if (word.size < STEMMED_SIZE_MIN || field->options & SCHEMA_NOSTEM) return;
+    uint32_t stem = term_at(analysis, number)->stem;
+    if (stem == NONE) {
+        struct bytes text = analyzer_stem(index->analyzer, analysis->document.language, word);
+        stem = bytes_equal(text, word) ? number : add_term(analysis, DICTIONARY_STEMS, text);
+        term_at(analysis, number)->stem = stem;
+        analysis->units += UNITS_PER_STEM;
+    }
+    if (stem != number) add_occurrence(analysis, stem, field);
+}
+
+static void add_text(struct analysis *analysis, const struct search_index *index,
+                     const struct schema_field *field, struct bytes text) {
+    uint32_t start = analysis->position;
+    if (text.size == 0 && field->options & SCHEMA_INDEXEMPTY && count_values(analysis, 1)) {
+        add_word(analysis, index, field, text);
+        analysis->position++;
+    }
+    while (text_next_word(&text, &analysis->scratch) && count_values(analysis, 1)) {
+        struct bytes word = buffer_bytes(&analysis->scratch);
+        if (analyzer_is_stop_word(index->analyzer, word)) continue;
+        add_word(analysis, index, field, word);
+        analysis->length =
+            add_saturating_u32(analysis->length, index->text_weights[field->text_number]);
+        analysis->position++;
+    }
+    if (analysis->position > start) analysis->position += POSITION_GAP;
+}
+
+static void add_tags(struct analysis *analysis, const struct schema_field *field,
+                     uint32_t dictionary, struct bytes text) {
+    while (text_next_tag(&text, field, &analysis->scratch) && count_values(analysis, 1))
+        add_term(analysis, dictionary, buffer_bytes(&analysis->scratch));
+}
+
+static void add_missing_fields(struct analysis *analysis, const struct schema *schema) {
+    for (uint32_t i = 0; i < (schema->field_count + 63) / 64; i++) {
+        for (uint64_t bits = analysis->document.missing[i]; bits != 0; bits &= bits - 1) {
+            uint16_t field = (uint16_t)(64 * i + (uint32_t)__builtin_ctzll(bits));
+            add_term(analysis, DICTIONARY_MISSING, bytes_of(&field, sizeof(field)));
+        }
+    }
+}
+
+void analysis_find_terms(struct analysis *analysis, const struct search_index *index) {
+    if (analysis->status != DOCUMENT_VALID) return;
+    analysis->terms.size = analysis->position = 0;
+    resize_slots(analysis, FIRST_SLOTS);
+    for (uint32_t i = 0; i < analysis->document.value_count && analysis->status == DOCUMENT_VALID;
+         i++) {
+        const struct document_value *value = &analysis->document.values[i];
+        const struct schema_field *field = &index->schema->fields[value->field];
+        if (!has_terms(field)) continue;
+        struct bytes text = value->text.size == 0 ? BYTES("") : value->text;
+        if (field->type == SCHEMA_TEXT)
+            add_text(analysis, index, field, text);
+        else
+            add_tags(analysis, field, value->field, text);
+        analysis->units += text.size;
+    }
+    add_missing_fields(analysis, index->schema);
+    analysis->units += (uint64_t)analysis->value_count * UNITS_PER_WORD;
+}
+
+bool analysis_is_stored(const struct analysis *analysis) {
+    return analysis->status != DOCUMENT_FOREIGN || analysis->expiry_ms[0] != NO_EXPIRY ||
+           analysis->expiry_ms[1] != NO_EXPIRY;
+}
+
+struct analysis_term analysis_term(const struct analysis *analysis, uint32_t number) {
+    const struct term *term = term_at(analysis, number);
+    return (struct analysis_term){term->dictionary, text_of(analysis, term)};
+}
+
+struct bytes analysis_occurrences(struct analysis *analysis, uint32_t number) {
+    const struct term *term = term_at(analysis, number);
+    analysis->scratch.size = 0;
+    struct occurrence previous = {0};
+    for (uint32_t at = term->first; at != NONE; at = occurrence_at(analysis, at)->next) {
+        postings_encode(previous, occurrence_at(analysis, at)->occurrence, &analysis->scratch);
+        previous = occurrence_at(analysis, at)->occurrence;
+    }
+    return buffer_bytes(&analysis->scratch);
+}
+
+uint64_t analysis_growth(const struct analysis *analysis, const struct search_index *index) {
+    if (analysis->status != DOCUMENT_VALID) return BYTES_PER_KEY;
+    uint64_t occurrences = analysis->occurrences.size / sizeof(struct linked_occurrence);
+    return BYTES_PER_KEY + analysis->value_bytes + analysis->texts.size +
+           (uint64_t)analysis->term_count * BYTES_PER_TERM + occurrences * BYTES_PER_OCCURRENCE +
+           (uint64_t)analysis->document.value_count * BYTES_PER_VALUE +
+           (uint64_t)analysis->vector_count * index->largest_node_size;
+}
+
+void analysis_trim(struct analysis *analysis) {
+    if (analysis->units > KEPT_UNITS_MAX) analysis_clear(analysis);
+}
+
+void analysis_clear(struct analysis *analysis) {
+    document_clear(&analysis->document);
+    struct buffer *buffers[] = {&analysis->runs,  &analysis->terms,       &analysis->slots,
+                                &analysis->texts, &analysis->occurrences, &analysis->scratch};
+    for (size_t i = 0; i < COUNT_OF(buffers); i++)
+        buffer_clear(buffers[i]);
+}

@@ -1,0 +1,34 @@
+/* text.h: turns texts into words, stems and tags, in the same way for documents and queries.
+ *
+ * It uses Unicode tables and stemmers whose versions may differ between nodes, so no result may
+ * enter the replicated state. Invalid UTF-8 is kept as it is. */
+#pragma once
+
+#include "storages/search/schema/schema.h"
+
+/* All other bytes separate words, unless a backslash precedes them. */
+static inline bool text_is_word_byte(char byte) {
+    uint8_t code = (uint8_t)byte;
+    return (uint8_t)((code | 0x20) - 'a') < 26 || (uint8_t)(code - '0') < 10 || code == '_' ||
+           code >= 0x80;
+}
+
+/* These append the text in lower or upper case, which at most doubles its size. */
+void text_fold(struct bytes text, struct buffer *out);
+void text_upper(struct bytes text, struct buffer *out);
+
+/* These take the next word or tag from *rest, and replace the contents of `out` with it. They
+ * return false at the end. A word is unescaped, folded and not empty. A tag is trimmed if the field
+ * has a separator, and folded unless it is case-sensitive. It is empty only with SCHEMA_INDEXEMPTY.
+ * The caller sets *rest to the whole value, whose `data` is not NULL. */
+bool text_next_word(struct bytes *rest, struct buffer *out);
+bool text_next_tag(struct bytes *rest, const struct schema_field *field, struct buffer *out);
+
+/* The stop words of one schema, and the stemmers that it has used. */
+struct analyzer;
+struct analyzer *analyzer_create(const struct schema *schema, uint64_t hash_seed);
+void analyzer_destroy(struct analyzer *analyzer); /* NULL is allowed. */
+
+/* Both take a folded word. The stem is valid until the next call, and may equal the word. */
+bool analyzer_is_stop_word(const struct analyzer *analyzer, struct bytes word);
+struct bytes analyzer_stem(struct analyzer *analyzer, enum language language, struct bytes word);

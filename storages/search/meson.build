@@ -1,0 +1,5 @@
+subdir('vector')
+subdir('schema')
+subdir('index')
+subdir('query')
+subdir('aggregate')

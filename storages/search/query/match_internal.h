@@ -1,0 +1,88 @@
+/* match_internal.h: the tree of iterators, which match_plan.c builds and match.c runs. */
+#pragma once
+
+#include "storages/search/query/bm25.h"
+#include "storages/search/query/match.h"
+#include "storages/sorted_set/geo.h"
+
+enum match_kind {
+    MATCH_NOTHING,
+    MATCH_ALL,
+    MATCH_WORD, /* this and the next two: `list` */
+    MATCH_TAG,
+    MATCH_MISSING,
+    MATCH_AND, /* this and the next three: `group` */
+    MATCH_OR,
+    MATCH_NOT,
+    MATCH_OPTIONAL,
+    MATCH_NUMBERS, /* this and the next three: `values` */
+    MATCH_GEO,
+    MATCH_KEYS,
+    MATCH_VECTORS,
+};
+
+struct match_list {
+    struct postings_cursor cursor;
+    const struct postings *postings;
+    text_mask fields; /* of a word */
+    double idf;       /* 0 until a score needs it */
+};
+
+/* A child of a union, in a heap with the least bound on top. */
+struct match_branch {
+    document_id bound;
+    uint64_t child;
+};
+
+struct match_group {
+    /* In the order of the query, or of the terms' bytes. Scores are summed in this order. */
+    struct match_node *children;
+    size_t count;
+    /* Positions of children. AND: all, the cheapest first. OR: those that match the document. */
+    uint64_t *selected;
+    size_t selected_count;
+    struct match_branch *heap; /* OR */
+    int32_t slop;              /* AND: see struct query_node */
+    bool is_ordered;
+};
+
+struct match_values {
+    uint32_t field;
+    struct number_range range; /* of the numbers, or of the latitudes */
+    struct place center, reach;
+    double radius_m;
+    struct distance *distance;
+    /* If it has candidates, only these documents can match. They are in rising order. */
+    bool has_candidates;
+    struct buffer candidates;
+    size_t passed; /* candidates */
+    struct match_values *next_with_candidates;
+};
+
+struct match_node {
+    enum match_kind kind;
+    double weight;
+    /* Roughly its documents. It exceeds the number of all documents if a test is expensive. */
+    uint64_t estimate;
+    document_id bound; /* the result of the last probe */
+    union {
+        struct match_list list;
+        struct match_group group;
+        struct match_values values;
+    };
+};
+
+struct matcher {
+    struct evaluation *evaluation;
+    struct match_node root;
+    struct postings_cursor *lead; /* of a list that has all matches; or NULL */
+    /* The lead's documents before this one need no prefetch. */
+    document_id prefetched_until;
+    document_id document;
+    struct bm25 bm25;
+    struct match_values *first_with_candidates;
+    struct buffer positions, runs; /* of match_proximity.c */
+};
+
+/* Whether the words of an intersection are close enough and in order. All its children match. */
+bool match_has_proximity(struct matcher *matcher, const struct match_group *group);

@@ -1,0 +1,168 @@
+/* query_access.c: see query_access.h. */
+#include "storages/search/query/query_access.h"
+
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/search/schema/schema_set.h"
+
+enum {
+    NAME_SHOWN_BYTES = 128,
+    /* The estimate of a backlog can be too low. A query is deferred after this time. */
+    CATCH_UP_MAX_US = 20 * 1000,
+};
+
+static uint64_t smaller(uint64_t one, uint64_t other) {
+    return one < other ? one : other;
+}
+
+static uint64_t elapsed_us(const struct search_guard *guard) {
+    if (guard_has_clock(guard)) return guard->host->now_us(guard->host) - guard->began_us;
+    if (guard->stop != GUARD_RUNNING) return guard->estimated_us;
+    return guard->estimated_us +
+           (uint64_t)(GUARD_UNITS_PER_CHECK - guard->until_check) / GUARD_UNITS_PER_US;
+}
+
+static int shown_size(struct bytes name) {
+    return (int)smaller(name.size, NAME_SHOWN_BYTES);
+}
+
+/* --- the node's part -------------------------------------------------------------------------- */
+
+static struct query_grant ask_host(struct search_host *host) {
+    if (host != NULL && host->begin_query != NULL) return host->begin_query(host);
+    return (struct query_grant){.limit_us = UINT64_MAX};
+}
+
+/* Other nodes do not run the query, so its work is not counted here either. */
+static void finish(struct query_access *access, struct command_call *call,
+                   enum query_result result) {
+    struct search_host *host = call->storages->search_host;
+    call->storages->work.done = access->work_before;
+    if (host == NULL || host->end_query == NULL) return;
+    struct query_outcome outcome = {result, access->schema,
+                                    access->catch_up_us + elapsed_us(&access->guard)};
+    host->end_query(host, &outcome);
+}
+
+static bool defer(struct query_access *access, struct command_call *call) {
+    call->has_failed = true;
+    finish(access, call, QUERY_DEFERRED);
+    return false;
+}
+
+/* --- beginning -------------------------------------------------------------------------------- */
+
+const struct schema *query_find_schema(struct command_call *call, struct bytes name) {
+    const struct schema *schema = schemas_find(call->storages, name);
+    if (schema != NULL && call->db == 0) return schema;
+    if (schema != NULL)
+        reply_error(call->reply, "ERR search indexes exist only in database 0: use SELECT 0");
+    else
+        reply_error_format(call->reply, "%.*s: no such index", shown_size(name), name.data);
+    return NULL;
+}
+
+static bool refuse(struct query_access *access, struct command_call *call) {
+    struct bytes name = access->schema->name;
+    if (access->state == INDEX_OUT_OF_MEMORY)
+        reply_error_format(call->reply,
+                           "OOM the index '%.*s' does not fit in this node's memory: delete keys, "
+                           "raise the memory limit, or drop the index",
+                           shown_size(name), name.data);
+    else if (access->state == INDEX_DISABLED)
+        reply_error_format(call->reply,
+                           "ERR the index '%.*s' is disabled on this node, because indexing "
+                           "crashed twice: use another node, or restart this one to try again",
+                           shown_size(name), name.data);
+    else
+        reply_error_format(call->reply,
+                           "ERR the index '%.*s' is still being built, and this transaction "
+                           "or script cannot wait for it",
+                           shown_size(name), name.data);
+    finish(access, call, access->state == INDEX_SCANNING ? QUERY_TIMED_OUT : QUERY_ANSWERED);
+    return false;
+}
+
+/* The backlog is not the query's own work, so the query's time begins afterwards. */
+static void start_guard(struct query_access *access, struct command_call *call) {
+    const struct storages_settings *settings = &call->storages->settings;
+    uint64_t room = allowance_scratch_room(call);
+    if (room < MEMBER_MINIMUM_BYTES) room = MEMBER_MINIMUM_BYTES;
+    access->catch_up_us = elapsed_us(&access->guard);
+    access->guard = guard_begin(call->storages->search_host, 0,
+                                smaller((uint64_t)settings->search_query_memory, room));
+    query_set_timeout(access, settings->search_timeout_ms);
+}
+
+static bool open_index(struct query_access *access, struct command_call *call) {
+    /* A script in the log runs on every node (src/lua/caller.c). */
+    CHECK(!call->in_script || call->only_reads);
+    struct storages *storages = call->storages;
+    *access = (struct query_access){.schema = query_find_schema(call, call->args[1]),
+                                    .work_before = storages->work.done,
+                                    .errors_before = call->reply->errors};
+    if (access->schema == NULL || reply_is_discarded(call->reply)) return false;
+    access->reply_mark = call->reply->out->size;
+
+    struct query_grant grant = access->grant = ask_host(storages->search_host);
+    access->guard = guard_begin(storages->search_host,
+                                grant.may_defer ? CATCH_UP_MAX_US : grant.limit_us, UINT64_MAX);
+    if (grant.may_defer &&
+        (grant.limit_us == 0 || indexes_backlog(storages, access->schema) > grant.backlog_max))
+        return defer(access, call);
+    if (grant.limit_us == 0) {
+        access->guard.stop = GUARD_TIMED_OUT;
+        access->timeout_us = UINT64_MAX;
+        query_end(access, call);
+        return false;
+    }
+
+    access->state = indexes_open(call, access->schema, &access->guard, &access->index);
+    if (access->state == INDEX_SCANNING)
+        return grant.may_defer ? defer(access, call) : refuse(access, call);
+    start_guard(access, call);
+    return true;
+}
+
+bool query_begin(struct query_access *access, struct command_call *call) {
+    if (!open_index(access, call)) return false;
+    return access->state == INDEX_READY || refuse(access, call);
+}
+
+bool query_begin_describing(struct query_access *access, struct command_call *call) {
+    if (schemas_find(call->storages, call->args[1]) != NULL) return open_index(access, call);
+    reply_error(call->reply, REPLY_UNKNOWN_INDEX);
+    return false;
+}
+
+void query_set_timeout(struct query_access *access, int64_t timeout_ms) {
+    if (timeout_ms <= 0 || timeout_ms > QUERY_TIMEOUT_MAX_MS) timeout_ms = QUERY_TIMEOUT_MAX_MS;
+    uint64_t granted_us = access->grant.limit_us;
+    access->timeout_us = (uint64_t)timeout_ms * 1000;
+    access->guard.limit_us =
+        smaller(access->timeout_us, granted_us - smaller(granted_us, access->catch_up_us));
+}
+
+/* --- ending ----------------------------------------------------------------------------------- */
+
+static const char *stop_text(const struct query_access *access) {
+    if (access->guard.stop == GUARD_OUT_OF_MEMORY)
+        return "OOM the query needs more memory than search-query-memory, or than this node has "
+               "left";
+    if (access->guard.limit_us < access->timeout_us)
+        return "Timeout limit was reached: queries in transactions and scripts share one limit, "
+               "and earlier ones have used it up";
+    return "Timeout limit was reached: narrow the query, or raise its TIMEOUT or search-timeout";
+}
+
+void query_fail(struct query_access *access, struct command_call *call, const char *error) {
+    reply_rewind(call->reply, access->reply_mark);
+    call->reply->errors = access->errors_before;
+    reply_error(call->reply, error);
+}
+
+void query_end(struct query_access *access, struct command_call *call) {
+    enum guard_stop stop = access->guard.stop;
+    if (stop != GUARD_RUNNING) query_fail(access, call, stop_text(access));
+    finish(access, call, stop == GUARD_TIMED_OUT ? QUERY_TIMED_OUT : QUERY_ANSWERED);
+}

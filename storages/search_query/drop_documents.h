@@ -1,9 +1,0 @@
-/* drop_documents.h: deletes the keys that an index contains, for FT.DROPINDEX with DD. */
-#pragma once
-
-#include "storages/command/command.h"
-#include "storages/search_schema/schema.h"
-
-/* Deletes all such keys from database 0, or none: false means that the command has an error
- * reply, or is refused by its budget. */
-bool drop_documents(struct command_call *call, const struct schema *schema) MUST_USE;

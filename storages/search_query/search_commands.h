@@ -1,6 +1,0 @@
-/* search_commands.h: FT.SEARCH and FT.TAGVALS. */
-#pragma once
-
-#include "storages/command/command.h"
-
-extern const struct command_family search_family;

@@ -1,4 +1,0 @@
-storages_sources += files(
-  'source.c',
-  'source_commands.c',
-)

@@ -40,6 +40,9 @@ if get_option('fuzzing')
   add_project_arguments(fuzzing_arguments + ['-fno-sanitize-recover=all', '-w'], language: 'c')
   add_project_link_arguments(fuzzing_arguments, language: 'c')
 endif
+if get_option('tests')
+  add_project_arguments('-DHAMOK_INJECTED_BUGS=1', language: 'c') # See INJECTED() in base/check.h.
+endif
 if get_option('tiny_limits')
   # A test profile: chunks, segments and tails so small that every bound is met in a unit test.
   add_project_arguments('-DHAMOK_TINY_LIMITS=1', language: 'c')

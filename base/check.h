@@ -6,6 +6,7 @@
 #pragma once
 
 #include <stddef.h>
+#include <stdint.h>
 
 #define MUST_USE __attribute__((warn_unused_result))
 #define PRINTF_LIKE(format_at, first_at) __attribute__((format(printf, format_at, first_at)))
@@ -14,6 +15,13 @@
 
 #define LIKELY(condition) __builtin_expect(!!(condition), 1)
 #define UNLIKELY(condition) __builtin_expect(!!(condition), 0)
+
+/* Whether a test has turned on this injected bug (docs/internals/simulator.md). In a build without
+ * the tests it is constant, so the compiler drops the bug's code. */
+#ifndef HAMOK_INJECTED_BUGS
+#define HAMOK_INJECTED_BUGS 0
+#endif
+#define INJECTED(bugs, bug) (HAMOK_INJECTED_BUGS && UNLIKELY(((bugs) & (uint32_t)(bug)) != 0))
 
 #define CHECK(fact)                                                                                \
     do {                                                                                           \

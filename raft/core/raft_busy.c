@@ -32,7 +32,7 @@ void raft_on_busy(struct raft *raft, const struct raft_message *message) {
         struct raft_peer *peer = raft_peer_find(raft, message->from);
         if (peer == NULL) return;
         excuse(raft, &peer->excuse, message->as.busy.busy_us);
-        if (raft_is_planted(raft, RAFT_PLANTED_BUSY_ANSWERS)) count_as_answer(raft, peer);
+        if (INJECTED(raft->config.planted, RAFT_PLANTED_BUSY_ANSWERS)) count_as_answer(raft, peer);
         return;
     }
     bool is_leader =

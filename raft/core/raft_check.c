@@ -98,7 +98,7 @@ static void check_members(const struct raft *raft) {
 }
 
 static void check_repair(const struct raft *raft) {
-    if (raft_is_planted(raft, RAFT_PLANTED_DAMAGED_VOTES)) return;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_DAMAGED_VOTES)) return;
     if (raft->damaged || raft->vote_lost) CHECK(raft->role == RAFT_FOLLOWER);
     if (raft->vote_lost) CHECK(raft->leader == 0);
     /* Its term is a lower bound until then: what is written counts as known. */

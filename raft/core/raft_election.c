@@ -44,7 +44,7 @@ void raft_become_follower(struct raft *raft, uint64_t term, uint32_t leader) {
  * Whether it is a voter is not asked: a candidate may know of a newer configuration in which it is,
  * and counts only the votes of its own voters (thesis 4.1). */
 static bool may_vote(const struct raft *raft) {
-    bool is_damaged = raft->damaged && !raft_is_planted(raft, RAFT_PLANTED_DAMAGED_VOTES);
+    bool is_damaged = raft->damaged && !INJECTED(raft->config.planted, RAFT_PLANTED_DAMAGED_VOTES);
     /* For what another node under its id acknowledged it can't speak until it has all that was
      * committed up to its own joining. */
     bool has_arrived = raft_has_joined_by(raft, raft_log_last_index(&raft->log));
@@ -66,7 +66,7 @@ static bool may_campaign(const struct raft *raft) {
 }
 
 static bool has_promised(const struct raft *raft) {
-    if (raft_is_planted(raft, RAFT_PLANTED_BREAK_PROMISE)) return false;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_BREAK_PROMISE)) return false;
     return raft->now_us < raft->promise_until_us || raft->now_us < raft->silence_until_us;
 }
 
@@ -169,7 +169,7 @@ void raft_on_timeout_now(struct raft *raft, const struct raft_message *message) 
 
 /* Raft 5.4.1: the later last term, or the longer log of the same. */
 static bool is_up_to_date(const struct raft *raft, uint64_t last_index, uint64_t last_term) {
-    if (raft_is_planted(raft, RAFT_PLANTED_VOTE_FOR_ANYONE)) return true;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_VOTE_FOR_ANYONE)) return true;
     uint64_t own_term = raft_log_last_term(&raft->log);
     if (last_term != own_term) return last_term > own_term;
     return last_index >= raft_log_last_index(&raft->log);
@@ -178,7 +178,7 @@ static bool is_up_to_date(const struct raft *raft, uint64_t last_index, uint64_t
 /* Whoever hears its leader needs no other one (thesis 9.6), also where its promises are shorter
  * than the election timeout. */
 static bool hears_its_leader(const struct raft *raft) {
-    if (raft_is_planted(raft, RAFT_PLANTED_BREAK_PROMISE)) return false;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_BREAK_PROMISE)) return false;
     return raft->leader != 0 && raft->now_us - raft->heard_us < raft->config.election_us;
 }
 

@@ -202,9 +202,6 @@ struct raft {
 
 /* --- raft_step.c ---------------------------------------------------------------------------- */
 
-static inline bool raft_is_planted(const struct raft *raft, enum raft_planted bit) {
-    return UNLIKELY((raft->config.planted & (uint32_t)bit) != 0);
-}
 /* Adds from and term; what it has to wait for is settled at the end of the step. */
 void raft_send(struct raft *raft, struct raft_message message);
 void raft_answer_read(struct raft *raft, const struct raft_read *read);

@@ -36,7 +36,7 @@ uint64_t raft_value_of(struct raft_voters voters, const struct raft_tally *tally
 
 static struct raft_voters who_decides(const struct raft *raft) {
     struct raft_voters voters = raft->voters;
-    if (raft_is_planted(raft, RAFT_PLANTED_NEW_QUORUM_ONLY) && voters.next != 0)
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_NEW_QUORUM_ONLY) && voters.next != 0)
         voters = (struct raft_voters){.present = voters.next};
     return voters;
 }
@@ -192,7 +192,7 @@ void raft_note_configuration(struct raft *raft, struct entry entry) {
 
 void raft_cut_configurations(struct raft *raft, uint64_t index) {
     if (raft_in_force(raft)->index <= index) return;
-    if (raft_is_planted(raft, RAFT_PLANTED_KEEP_CUT_CONFIG)) return;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_KEEP_CUT_CONFIG)) return;
     while (raft_in_force(raft)->index > index)
         raft->configuration_count--;
     CHECK(raft->configuration_count > 0);
@@ -273,8 +273,8 @@ static enum raft_refusal judge_target(const struct raft *raft, const struct memb
 }
 
 void raft_on_reconfigure(struct raft *raft, const struct members *target) {
-    bool is_early =
-        !raft_own_term_is_committed(raft) && !raft_is_planted(raft, RAFT_PLANTED_CHANGE_TOO_EARLY);
+    bool is_early = !raft_own_term_is_committed(raft) &&
+                    !INJECTED(raft->config.planted, RAFT_PLANTED_CHANGE_TOO_EARLY);
     if (raft->role != RAFT_LEADER)
         raft->refusal = RAFT_REFUSED_NOT_LEADER;
     else if (is_early)

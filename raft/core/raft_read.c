@@ -46,7 +46,7 @@ static void forget(struct raft *raft, uint32_t at, uint32_t count) {
 
 /* Until then it does not know what earlier leaders have committed (SAFETY 2). */
 static bool knows_what_is_committed(const struct raft *raft) {
-    if (raft_is_planted(raft, RAFT_PLANTED_READ_BEFORE_NOOP)) return true;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_READ_BEFORE_NOOP)) return true;
     return raft_own_term_is_committed(raft);
 }
 
@@ -54,7 +54,7 @@ static void read_as_leader(struct raft *raft, struct raft_pending_read read, boo
     bool may_answer = knows_what_is_committed(raft);
     if (may_answer) read.index = raft->commit_index;
     bool is_certain = !confirm && raft_has_lease(raft, raft->now_us);
-    if (raft_is_planted(raft, RAFT_PLANTED_READ_UNCONFIRMED)) is_certain = true;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_READ_UNCONFIRMED)) is_certain = true;
     if (may_answer && is_certain) {
         answer(raft, &read, true);
         return;
@@ -80,7 +80,8 @@ void raft_read(struct raft *raft, uint64_t context, uint32_t from, bool confirm)
     struct raft_pending_read read = {.context = context, .from = from};
     bool leads = raft->role == RAFT_LEADER;
     /* A grant carries the leader's log time, which a witness does not know. */
-    bool grants = !raft_is_witness(raft) || raft_is_planted(raft, RAFT_PLANTED_WITNESS_GRANTS_READ);
+    bool grants =
+        !raft_is_witness(raft) || INJECTED(raft->config.planted, RAFT_PLANTED_WITNESS_GRANTS_READ);
     bool can_ask = leads ? grants : from == 0 && raft->leader != 0;
     if (!can_ask || raft->pending_count >= RAFT_READS_MAX) {
         answer(raft, &read, false);
@@ -112,7 +113,7 @@ void raft_heartbeat_answered(struct raft *raft, struct raft_peer *peer, uint64_t
     if (raft->heartbeat_number - number < RAFT_SENT_RING) {
         /* From the sending on: the peer counts from the receipt, which is later (SAFETY 5). */
         uint64_t since_us = raft->sent_us[number % RAFT_SENT_RING];
-        if (raft_is_planted(raft, RAFT_PLANTED_LEASE_FROM_REPLY)) since_us = raft->now_us;
+        if (INJECTED(raft->config.planted, RAFT_PLANTED_LEASE_FROM_REPLY)) since_us = raft->now_us;
         uint64_t margin_us = raft->config.lease_margin_us;
         uint64_t until_us = since_us + (promise_us > margin_us ? promise_us - margin_us : 0);
         if (until_us > peer->lease_until_us && since_us >= raft->lease_since_us)
@@ -144,7 +145,7 @@ void raft_count_answers(struct raft *raft) {
     }
     raft->confirmed_number = raft_quorum_value(raft, &numbers);
     raft->lease_until_us = raft_quorum_value(raft, &leases);
-    if (raft_is_planted(raft, RAFT_PLANTED_LEASE_NEW_QUORUM) && raft->voters.next != 0)
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_LEASE_NEW_QUORUM) && raft->voters.next != 0)
         raft->lease_until_us = raft_value_of((struct raft_voters){raft->voters.next, 0}, &leases);
 }
 

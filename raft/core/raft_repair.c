@@ -50,7 +50,7 @@ static void judge_terms(struct raft *raft) {
     if (!knows_whom_to_ask || raft_untold(raft) != 0) return;
     uint64_t term = raft->told_term > raft->term ? raft->told_term : raft->term;
     bool has_company = (others(raft) & ~raft->told) != 0;
-    if (has_company && !raft_is_planted(raft, RAFT_PLANTED_BELIEVE_LOST_TERMS)) {
+    if (has_company && !INJECTED(raft->config.planted, RAFT_PLANTED_BELIEVE_LOST_TERMS)) {
         if (term > RAFT_TERM_MAX - 2 * OUT_OF_REACH) return; /* Only foreign bytes lead here. */
         term += OUT_OF_REACH + random_below(&raft->random, OUT_OF_REACH);
     }
@@ -111,7 +111,7 @@ void raft_begin_repair(struct raft *raft) {
 
 void raft_look_for_a_lapse(struct raft *raft, uint64_t commit) {
     uint64_t last = raft_log_last_index(&raft->log);
-    if (commit <= last || raft_is_planted(raft, RAFT_PLANTED_COMMIT_UNVERIFIED)) return;
+    if (commit <= last || INJECTED(raft->config.planted, RAFT_PLANTED_COMMIT_UNVERIFIED)) return;
     if (commit > raft->forgotten_index) raft->forgotten_index = commit;
     if (raft->damaged) return;
     raft->damaged = true;

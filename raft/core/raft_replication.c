@@ -108,7 +108,7 @@ static uint64_t promise_us(const struct raft *raft) {
 /* SAFETY 9: over two connections a heartbeat can overtake the entries it speaks of. What the peer
  * has ever acknowledged it has to have: else the heartbeat tells it that it has forgotten. */
 static uint64_t commit_for(const struct raft *raft, const struct raft_peer *peer) {
-    if (raft_is_planted(raft, RAFT_PLANTED_COMMIT_UNVERIFIED)) return raft->commit_index;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_COMMIT_UNVERIFIED)) return raft->commit_index;
     return raft->commit_index < peer->acknowledged_index ? raft->commit_index
                                                          : peer->acknowledged_index;
 }
@@ -156,12 +156,12 @@ static bool is_ahead_of_its_disk(const struct raft *raft) {
 void raft_advance_commit(struct raft *raft) {
     struct raft_tally tally = {0};
     tally.at[raft->config.id] = raft->persisted_index; /* Its own disk counts as any other. */
-    if (raft_is_planted(raft, RAFT_PLANTED_COUNT_SELF_EARLY))
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_COUNT_SELF_EARLY))
         tally.at[raft->config.id] = raft_log_last_index(&raft->log);
     for (uint32_t i = 0; i < raft->peer_count; i++)
         tally.at[raft->peers[i].id] = raft->peers[i].match_index;
     uint64_t index = raft_quorum_value(raft, &tally);
-    if (raft_is_planted(raft, RAFT_PLANTED_COUNT_LEARNERS)) {
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_COUNT_LEARNERS)) {
         uint32_t everybody = members_all(&raft_in_force(raft)->members);
         index = raft_value_of((struct raft_voters){.present = everybody}, &tally);
     }
@@ -170,7 +170,7 @@ void raft_advance_commit(struct raft *raft) {
     /* Raft 5.4.2, Figure 8: an older term's entry can still be overwritten although a majority has
      * it; it is committed with the first entry of this term. */
     bool is_own_term = raft_log_term(&raft->log, index) == raft->term;
-    if (!is_own_term && !raft_is_planted(raft, RAFT_PLANTED_COMMIT_OLD_TERM)) return;
+    if (!is_own_term && !INJECTED(raft->config.planted, RAFT_PLANTED_COMMIT_OLD_TERM)) return;
     raft->commit_index = index;
     raft_resume_reads(raft);
 }
@@ -630,7 +630,7 @@ bool raft_hear_leader(struct raft *raft, uint32_t from) {
 
 static void learn_commit(struct raft *raft, uint64_t commit) {
     uint64_t bound = raft->verified_index;
-    if (raft_is_planted(raft, RAFT_PLANTED_COMMIT_UNVERIFIED)) {
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_COMMIT_UNVERIFIED)) {
         bound = raft_log_last_index(&raft->log);
     }
     if (commit > bound) commit = bound;

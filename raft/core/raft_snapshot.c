@@ -101,7 +101,7 @@ static void install(struct raft *raft, const struct raft_position *position,
                     const struct members *members) {
     bool goes_back = position->index <= raft->applied_index; /* only if that mistake is planted */
     bool keeps_log = holds(raft, position) && !goes_back &&
-                     !raft_is_planted(raft, RAFT_PLANTED_INSTALL_DROPS_SUFFIX);
+                     !INJECTED(raft->config.planted, RAFT_PLANTED_INSTALL_DROPS_SUFFIX);
     raft->installed = true;
     raft->snapshot = *position;
     if (!keeps_log) {
@@ -120,7 +120,7 @@ void raft_on_installed(struct raft *raft, const struct raft_event *event) {
     const struct raft_position *position = &event->position;
     bool goes_back = position->index <= raft->applied_index;
     if (goes_back) note_snapshot(raft, position);
-    if (goes_back && !raft_is_planted(raft, RAFT_PLANTED_INSTALL_GOES_BACK)) return;
+    if (goes_back && !INJECTED(raft->config.planted, RAFT_PLANTED_INSTALL_GOES_BACK)) return;
     if (raft->role == RAFT_LEADER || raft->diverged) return;
     bool contradicts =
         position->index <= raft->commit_index && !holds(raft, position) && !goes_back;

@@ -121,7 +121,7 @@ void raft_start(struct raft *raft, uint64_t now_us) {
         return;
     }
     /* What was promised before a crash is forgotten; the longest of it is kept (SAFETY 5). */
-    if (!raft_is_planted(raft, RAFT_PLANTED_NO_SILENCE))
+    if (!INJECTED(raft->config.planted, RAFT_PLANTED_NO_SILENCE))
         raft->silence_until_us = now_us + raft->config.promise_max_us;
     raft_reset_election_timer(raft);
 }
@@ -218,7 +218,7 @@ void raft_cut_after(struct raft *raft, uint64_t index) {
         if (index < raft->cut_after) raft->cut_after = index;
         raft->submitted_index = index;
     }
-    if (raft_is_planted(raft, RAFT_PLANTED_COUNT_TRUNCATED)) return;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_COUNT_TRUNCATED)) return;
     void_above(raft, index);
 }
 
@@ -316,15 +316,15 @@ static uint64_t request_that_covers(const struct raft *raft, uint64_t index) {
 /* Every message speaks for its term, an acknowledgement also for its entries (SAFETY 8). */
 static uint64_t number_to_wait_for(const struct raft *raft, const struct raft_message *message) {
     bool is_vote = message->type == RAFT_VOTE || message->type == RAFT_VOTE_REPLY;
-    if (is_vote && raft_is_planted(raft, RAFT_PLANTED_VOTE_NOT_PERSISTED)) return 0;
+    if (is_vote && INJECTED(raft->config.planted, RAFT_PLANTED_VOTE_NOT_PERSISTED)) return 0;
 
     uint64_t number =
         raft->hard_state_number > raft->completed_number ? raft->hard_state_number : 0;
     bool beats = message->type == RAFT_HEARTBEAT || message->type == RAFT_HEARTBEAT_REPLY;
-    if (beats && raft_is_planted(raft, RAFT_PLANTED_HEARTBEAT_WAITS))
+    if (beats && INJECTED(raft->config.planted, RAFT_PLANTED_HEARTBEAT_WAITS))
         return raft->outstanding_count == 0 ? 0 : raft->persist_number;
     bool acknowledges = message->type == RAFT_APPEND_REPLY && message->as.append_reply.success;
-    if (acknowledges && !raft_is_planted(raft, RAFT_PLANTED_ACKNOWLEDGE_BEFORE_SYNC)) {
+    if (acknowledges && !INJECTED(raft->config.planted, RAFT_PLANTED_ACKNOWLEDGE_BEFORE_SYNC)) {
         uint64_t covering = request_that_covers(raft, message->as.append_reply.match);
         if (raft_is_restarting(raft) && covering < raft->restart_number)
             covering = raft->restart_number;

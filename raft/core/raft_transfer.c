@@ -44,7 +44,7 @@ static bool is_fit_to_follow_witness(const struct raft *raft, uint32_t unfit) {
 
 static bool is_fit_enough(const struct raft *raft, const struct raft_peer *peer) {
     uint32_t unfit = raft_peer_unfit(raft, peer);
-    if (raft_is_witness(raft) && !raft_is_planted(raft, RAFT_PLANTED_WITNESS_WANTS_FIT))
+    if (raft_is_witness(raft) && !INJECTED(raft->config.planted, RAFT_PLANTED_WITNESS_WANTS_FIT))
         return is_fit_to_follow_witness(raft, unfit);
     if (unfit == RAFT_UNFIT_PRIORITY) return raft_overrides_priority(raft);
     /* A halted leader can install a snapshot only as a follower, so a witness may lead meanwhile.
@@ -151,7 +151,7 @@ void raft_on_unfit(struct raft *raft, uint32_t unfit) {
 }
 
 static void send_timeout_now(struct raft *raft, uint32_t node) {
-    if (!raft_is_planted(raft, RAFT_PLANTED_KEEP_LEASE)) raft->lease_given_up = true;
+    if (!INJECTED(raft->config.planted, RAFT_PLANTED_KEEP_LEASE)) raft->lease_given_up = true;
     raft_send(raft, (struct raft_message){.type = RAFT_TIMEOUT_NOW, .to = node});
 }
 

@@ -42,7 +42,7 @@ bool reader_want(struct journal *journal, struct journal_reader *reader, size_t 
     struct disk_request *call = &reader->request.call;
     *call = (struct disk_request){.call = DISK_READ, .offset = from, .size = wanted};
     reader->seal = segment_seal(segment);
-    if (UNLIKELY(journal->config.planted & JOURNAL_PLANTED_CELLS_ARE_AGELESS) && reader->seal != 0)
+    if (INJECTED(journal->config.planted, JOURNAL_PLANTED_CELLS_ARE_AGELESS) && reader->seal != 0)
         reader->seal = 1; /* None is older. */
     if (segment->has_cells) widen_to_cells(reader, call);
     call->into = buffer_reserve(&reader->window, call->size);

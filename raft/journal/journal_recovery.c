@@ -163,10 +163,6 @@ static bool place_segments(struct journal *journal, const struct disk_completion
 
 /* --- VOTE and HEADS ------------------------------------------------------------------------- */
 
-static bool is_planted(const struct journal *journal, enum journal_planted bit) {
-    return UNLIKELY((journal->config.planted & (uint32_t)bit) != 0);
-}
-
 static void want_head(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     want(journal, JOURNAL_PHASE_HEADS,
@@ -206,7 +202,7 @@ static const char *vote_reason(const struct journal_vote_read *read) {
 /* This node may have voted in any term. */
 static void lose_vote(struct journal *journal) {
     const struct journal_vote_read *votes = journal->recovery.votes;
-    journal->vote.is_lost = !is_planted(journal, JOURNAL_PLANTED_VOTE_IS_EMPTY);
+    journal->vote.is_lost = !INJECTED(journal->config.planted, JOURNAL_PLANTED_VOTE_IS_EMPTY);
     journal_note(journal, "%s %s%s, and %s %s%s", VOTE_NAME, vote_state(&votes[0]),
                  vote_reason(&votes[0]), VOTE_COPY_NAME, vote_state(&votes[1]),
                  vote_reason(&votes[1]));
@@ -309,7 +305,7 @@ static void note_term(struct journal *journal, uint64_t term) {
                      "%s is older than the log: it records term %" PRIu64
                      ", but the log has an entry of term %" PRIu64,
                      VOTE_NAME, state->term, term);
-        journal->vote.is_lost = !is_planted(journal, JOURNAL_PLANTED_VOTE_IS_EMPTY);
+        journal->vote.is_lost = !INJECTED(journal->config.planted, JOURNAL_PLANTED_VOTE_IS_EMPTY);
     }
     *state = (struct raft_hard_state){.term = term};
 }
@@ -793,7 +789,7 @@ static bool tail_scan(struct journal *journal) {
         size_t at = record_find_mark(rest, place, &mark);
         if (at == rest.size) return true;
         if (mark.durable_number >= recovery->failed.number &&
-            !is_planted(journal, JOURNAL_PLANTED_DAMAGE_IS_TORN)) {
+            !INJECTED(journal->config.planted, JOURNAL_PLANTED_DAMAGE_IS_TORN)) {
             damage_at(journal, recovery->failed.segment, recovery->failed.offset,
                       "a record that was durable is no longer valid");
             return false;
@@ -849,7 +845,8 @@ static void want_renewal(struct journal *journal);
 static void tail_finish(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     const struct log_place *failed = &recovery->failed;
-    if (!recovery->end.has_blank_sector && !is_planted(journal, JOURNAL_PLANTED_DAMAGE_IS_TORN)) {
+    if (!recovery->end.has_blank_sector &&
+        !INJECTED(journal->config.planted, JOURNAL_PLANTED_DAMAGE_IS_TORN)) {
         damage_at(
             journal, failed->segment, failed->offset,
             "the record is invalid, and it is not a torn write (none of its sectors is blank)");

@@ -64,7 +64,7 @@ void replica_apply_entry(struct replica *replica, const char *image) {
 
 /* Commands see the time that the leader wrote into the entry, never this node's clock. */
 static void advance_log_time(struct replica *replica, uint64_t stamp_ms) {
-    bool is_local = replica->config.planted & REPLICA_PLANTED_LOCAL_CLOCK;
+    bool is_local = INJECTED(replica->config.planted, REPLICA_PLANTED_LOCAL_CLOCK);
     storages_set_now(replica->storages, (int64_t)(is_local ? replica->now.wall_ms : stamp_ms));
     replica->time.present_told_us = 0;
     if (replica->origin != 0) replica_follow_stamp(replica, stamp_ms, false);
@@ -279,7 +279,7 @@ static void apply_in_transaction(struct apply *apply, const struct command_recor
         transaction_begin_reply(apply, record, command, &part);
         (void)run_command(apply, record, command, apply->transaction.session, part.reply, true);
         transaction_end_reply(apply, &part);
-        if (replica->config.planted & REPLICA_PLANTED_SERVE_IN_UNIT)
+        if (INJECTED(replica->config.planted, REPLICA_PLANTED_SERVE_IN_UNIT))
             storages_unit_end(replica->storages);
     }
     if (apply->transaction.left == 0) transaction_end(apply);

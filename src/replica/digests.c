@@ -12,7 +12,7 @@ static void resign(struct replica *replica) {
 
 static void judge(struct replica *replica, const struct compare *compare, uint64_t index) {
     uint32_t voters = replica_data_voters(replica); /* A witness's opinion would never come. */
-    if (witness_is_planted(replica, WITNESS_PLANTED_DIGEST_VOTER))
+    if (INJECTED(replica->config.planted_witness, WITNESS_PLANTED_DIGEST_VOTER))
         voters = members_voters(raft_members(replica->raft));
     if (replica->state == REPLICA_DAMAGED) return;
     switch (compare_judge(compare, replica->config.raft.id, index, voters)) {

@@ -59,7 +59,8 @@ static bool may_go(const struct storages *storages, uint8_t db, const struct ite
     /* The target already has a copy, so the key would come back. The next GIVEs delete it. */
     if (storages_key_is_leftover(storages, db, item_key_span(item))) return false;
     if (storages_key_is_unclaimed(storages, db, item_key_span(item))) return false;
-    if (is_frozen(storages, db, item) && !(storages->planted_shards & SHARD_PLANTED_EVICT_FROZEN))
+    if (is_frozen(storages, db, item) &&
+        !INJECTED(storages->planted_shards, SHARD_PLANTED_EVICT_FROZEN))
         return false;
     return !eviction_is_volatile(storages->settings.maxmemory_policy) ||
            (item->flags & ITEM_DEADLINE) != 0;
@@ -327,7 +328,7 @@ static bool evict(struct command_call *call, const char *name) {
     call->storages->statistics.evicted_keys++;
     keyspace_changed(call, item_key_span(item), "evicted", 0);
     if (is_frozen(call->storages, call->db, item) &&
-        !(call->storages->planted_shards & SHARD_PLANTED_WRITE_WHILE_FROZEN))
+        !INJECTED(call->storages->planted_shards, SHARD_PLANTED_WRITE_WHILE_FROZEN))
         call->storages->shards->step.changes--;   /* SHARD_PLANTED_EVICT_FROZEN */
     struct meter *meter = &call->storages->meter; /* It cannot measure keys named by position. */
     if (meter->is_active) meter->growth -= (int64_t)keyspace_logical_size(call->storages, item);

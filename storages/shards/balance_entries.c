@@ -145,7 +145,7 @@ static const struct shard_record *target_of(const struct storages *storages,
         !shard_id_equal(&goal->members[goal->order.source].id, &state->records[SHARD_SELF].id))
         return NULL;
     if (catalog_version_compare(state->order.round, goal->round) >= 0 &&
-        !(storages->planted_shards & SHARD_PLANTED_ORDER_TWICE))
+        !INJECTED(storages->planted_shards, SHARD_PLANTED_ORDER_TWICE))
         return NULL;
     uint8_t target = shard_state_find(state, &goal->members[goal->order.target].id);
     if (target == SHARD_NOBODY || shard_is_forgotten(&state->records[target])) return NULL;

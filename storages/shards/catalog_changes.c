@@ -151,7 +151,7 @@ static bool is_next_request(const struct storages *storages, const struct receip
     const struct shard_state *state = storages->shards;
     uint8_t sender = shard_state_find(state, &limit->sender);
     if (sender == SHARD_NOBODY || state->records[sender].standing == STANDING_LOST) return false;
-    if (storages->planted_shards & SHARD_PLANTED_CHANGE_TWICE) return true;
+    if (INJECTED(storages->planted_shards, SHARD_PLANTED_CHANGE_TWICE)) return true;
     uint64_t last = catalog_last_receipt(&state->catalog.head, bytes_of_id(&limit->sender));
     return serial > last && (serial == last + 1 || serial == limit->oldest_wanted);
 }

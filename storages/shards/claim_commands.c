@@ -103,7 +103,7 @@ bool claims_fit_report(const struct storages *storages, const struct shard_repor
         if (!slot_mask_has_any(claims->claimed, run.range)) continue;
         if (shard_report_is_vacant(report, &run)) {
             if (!fits_backup(claims, report, &run, error)) return false;
-        } else if (!(storages->planted_shards & SHARD_PLANTED_CLAIM_SERVED) &&
+        } else if (!INJECTED(storages->planted_shards, SHARD_PLANTED_CLAIM_SERVED) &&
                    slot_mask_next(claims->claimed, &slot, &claimed)) {
             buffer_append_format(error, "ERR " CLAIM_NOT_VACANT_FORMAT, claimed.first);
             return false;

@@ -24,7 +24,7 @@ bool claims_can_grant(const struct storages *storages, uint8_t claimer,
     if (claimer == SHARD_NOBODY || claimer == SHARD_SELF || shards_room_for_jobs(state) == 0 ||
         shard_is_forgotten(&state->records[claimer]))
         return false;
-    bool is_planted = (storages->planted_shards & SHARD_PLANTED_CLAIM_SERVED) != 0;
+    bool is_planted = INJECTED(storages->planted_shards, SHARD_PLANTED_CLAIM_SERVED);
     bool moving[SLOT_COUNT] = {false}, has_slots = false;
     claims_find_moving(state, moving);
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {

@@ -113,7 +113,7 @@ static void flush_shard(const struct command_call *call, uint16_t id) {
         flush_database(call, id, 0);
     state->flushes = flushes;
     state->flushed_ms = flushed_ms;
-    if (!(call->storages->planted_shards & SHARD_PLANTED_STAGED_KEYS_SURVIVE)) return;
+    if (!INJECTED(call->storages->planted_shards, SHARD_PLANTED_STAGED_KEYS_SURVIVE)) return;
     for (uint32_t i = 0; i < state->record_count; i++)
         state->records[i].import.is_flushed = false;
 }

@@ -101,7 +101,7 @@ bool cut_entry_apply(const struct shard_apply *apply, struct bytes bytes) {
     if (entry.action == CUT_PROBE) return false;
     cut_tend_pause(storages->cuts, &storages->pause, storages->now_ms);
     const struct cut_state *cuts = storages_cuts(storages);
-    bool is_late_mark = (storages->planted_shards & SHARD_PLANTED_MARK_AFTER_HOLD) != 0 &&
+    bool is_late_mark = INJECTED(storages->planted_shards, SHARD_PLANTED_MARK_AFTER_HOLD) &&
                         entry.action == CUT_MARK && entry.id.number == cuts->number &&
                         entry.id.number > cuts->mark.id.number;
     if (!cut_entry_is_valid(cuts, &entry) && !is_late_mark) return true;

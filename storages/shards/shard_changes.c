@@ -23,7 +23,7 @@ static void end_sharded_channels(struct storages *storages) {
     struct emitter *emitter = storages_emitter(storages);
     const struct shard_state *state = storages->shards;
     if (emitter_topics(emitter, TOPIC_SHARDED) == 0) return;
-    if ((storages->planted_shards & SHARD_PLANTED_KEEP_CHANNELS) != 0) return;
+    if (INJECTED(storages->planted_shards, SHARD_PLANTED_KEEP_CHANNELS)) return;
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
         if (shard_state_owns(state, (uint16_t)slot)) continue;
         struct slot_range range = {.first = (uint16_t)slot};

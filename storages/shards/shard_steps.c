@@ -8,10 +8,6 @@
 #include "storages/core/keyspace/whole_databases.h"
 #include "storages/shards/claim_steps.h"
 
-static bool is_planted(const struct shard_apply *apply, enum shard_planted bug) {
-    return (apply->storages->planted_shards & bug) != 0;
-}
-
 static uint32_t slots_in(struct slot_range range) {
     return range.last + 1u - range.first;
 }
@@ -141,7 +137,8 @@ void shard_step_give(const struct shard_apply *apply, struct wire *wire) {
     uint64_t number = wire_u64(wire), changes = wire_u64(wire);
     uint64_t portion_bytes = read_portion_bytes(apply, wire);
     if (!wire_is_complete(wire) || number != step->number || number == 0) return;
-    if (step->phase == STEP_NONE && is_planted(apply, SHARD_PLANTED_GIVE_AFTER_ABORT)) {
+    if (step->phase == STEP_NONE &&
+        INJECTED(apply->storages->planted_shards, SHARD_PLANTED_GIVE_AFTER_ABORT)) {
         give(apply, portion_bytes);
         return;
     }
@@ -165,7 +162,8 @@ void shard_step_abort(const struct shard_apply *apply, struct wire *wire) {
     uint64_t number = wire_u64(wire);
     struct bytes reason = wire_take(wire, wire->rest.size);
     if (!wire_is_complete(wire) || number != step->number) return;
-    if (step->phase == STEP_GIVEN && is_planted(apply, SHARD_PLANTED_ABORT_AFTER_GIVE)) {
+    if (step->phase == STEP_GIVEN &&
+        INJECTED(apply->storages->planted_shards, SHARD_PLANTED_ABORT_AFTER_GIVE)) {
         shards_assign(state, step->range, SHARD_SELF, step->epoch);
         step->phase = STEP_FROZEN;
         step->has_leftovers = false;
@@ -206,7 +204,8 @@ static struct shard_record *read_source(struct shard_state *state, struct wire *
 
 static bool is_closed(const struct shard_apply *apply, const struct shard_record *source,
                       uint64_t step) {
-    return step <= source->closed_step && !is_planted(apply, SHARD_PLANTED_FORGET_CLOSED);
+    return step <= source->closed_step &&
+           !INJECTED(apply->storages->planted_shards, SHARD_PLANTED_FORGET_CLOSED);
 }
 
 static bool has_staging_room(const struct shard_state *state, const struct shard_record *source,
@@ -248,7 +247,7 @@ static bool take_keys(struct storages *storages, struct shard_import *import,
                       const struct shard_take *take, uint64_t portion_bytes) {
     struct shard_counters *counters = &storages->shards->counters;
     if (claims_keep_keys(storages->shards, take->range) &&
-        !(storages->planted_shards & SHARD_PLANTED_CLAIM_DELETES))
+        !INJECTED(storages->planted_shards, SHARD_PLANTED_CLAIM_DELETES))
         return true;
     /* Keys can be here, and the staged ones missing, only after this shard has been recovered
      * without its newest entries. The slots need an owner all the same. */
@@ -277,7 +276,8 @@ void shard_step_take(const struct shard_apply *apply, struct wire *wire) {
     if (!is_well_formed || !wire_is_complete(wire) || source == NULL || lacks_memory) return;
     if (is_closed(apply, source, take.step) || take.step < source->import.step) return;
     if (take.step != source->import.step) shards_drop_import(storages, source);
-    if (is_newer(state, &take) || is_planted(apply, SHARD_PLANTED_FORGET_CLOSED)) {
+    if (is_newer(state, &take) ||
+        INJECTED(apply->storages->planted_shards, SHARD_PLANTED_FORGET_CLOSED)) {
         if (!take_keys(storages, &source->import, &take, portion_bytes)) return;
         shards_assign(state, take.range, SHARD_SELF, take.epoch);
         state->counters.slots_imported += slots_in(take.range);
@@ -288,6 +288,6 @@ void shard_step_take(const struct shard_apply *apply, struct wire *wire) {
 
 void shard_step_drop(const struct shard_apply *apply, struct wire *wire) {
     struct shard_record *source = read_source(apply->storages->shards, wire);
-    wire_require(wire, is_planted(apply, SHARD_PLANTED_TARGET_TIMES_OUT));
+    wire_require(wire, INJECTED(apply->storages->planted_shards, SHARD_PLANTED_TARGET_TIMES_OUT));
     if (wire_is_complete(wire) && source != NULL) shards_drop_import(apply->storages, source);
 }

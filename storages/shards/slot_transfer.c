@@ -420,7 +420,7 @@ static bool convert_times(const struct storages *storages, struct item *item,
 
 static struct slot_clocks clocks_of(const struct storages *storages, struct slot_moment given) {
     struct deadline now = {storages->now_ms, false};
-    if (storages->planted_shards & SHARD_PLANTED_TAKE_WITHOUT_TIME)
+    if (INJECTED(storages->planted_shards, SHARD_PLANTED_TAKE_WITHOUT_TIME))
         given = (struct slot_moment){now.at_ms, storages_wall_ms(storages, now)};
     return (struct slot_clocks){given.log_ms, given.wall_ms, now.at_ms};
 }

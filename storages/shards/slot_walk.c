@@ -171,7 +171,7 @@ static void scan(struct part *part) {
     }
     uint32_t epoch = low_bits(storages->shards->epochs[cursor.slot], EPOCH_BITS);
     if (cursor.position != 0 && cursor.epoch != epoch &&
-        !(storages->planted_shards & SHARD_PLANTED_SCAN_IGNORES_EPOCHS)) {
+        !INJECTED(storages->planted_shards, SHARD_PLANTED_SCAN_IGNORES_EPOCHS)) {
         cursor.position = 0;
         cursor.attempt++;
     }

@@ -60,7 +60,7 @@ struct apply {
 /* The random seed of the current record. It is the same on every node. */
 static inline uint64_t apply_seed(struct apply *apply) {
     struct replica *replica = apply->replica;
-    if (UNLIKELY(replica->config.planted & REPLICA_PLANTED_LOCAL_SEED))
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_LOCAL_SEED))
         return random_next(&replica->random);
     return hash_chain(apply->header.seed, apply->ordinal);
 }

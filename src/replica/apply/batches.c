@@ -84,8 +84,8 @@ bool apply_begin_batch(struct apply *apply, struct replica *replica,
                        const struct entry_header *header, uint32_t *node) {
     struct origin *origin = origins_find(&replica->origins, header->origin);
     if (origin == NULL) return false; /* A closed origin's batches never run. */
-    bool twice =
-        (replica->config.planted & REPLICA_PLANTED_APPLY_TWICE) && header->number <= origin->last;
+    bool twice = INJECTED(replica->config.planted, REPLICA_PLANTED_APPLY_TWICE) &&
+                 header->number <= origin->last;
     if (header->number != origin->last + 1 && !twice) return false;
     if (!twice) origin->last = header->number;
 

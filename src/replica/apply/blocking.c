@@ -18,11 +18,11 @@ bool apply_prepare_blocking(struct apply *apply, struct session *session, struct
         (pops && client_memory_expect_pop(session, call->reply)))
         call->undo = undo;
 
-    if (call->is_deaf && (replica->config.planted & REPLICA_PLANTED_SKIP_GONE) &&
+    if (call->is_deaf && INJECTED(replica->config.planted, REPLICA_PLANTED_SKIP_GONE) &&
         (call->command->flags & COMMAND_NEEDS_KEY) != 0)
         return false;
-    if (replica->config.planted & REPLICA_PLANTED_WAIT_FREELY) call->user = USER_DEFAULT;
-    if (replica->config.planted & REPLICA_PLANTED_OWN_TIME_OUT)
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_WAIT_FREELY)) call->user = USER_DEFAULT;
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_OWN_TIME_OUT))
         call->now_ms = (int64_t)replica->now.wall_ms;
     return true;
 }

@@ -72,7 +72,7 @@ static bool refuses_slots(struct apply *apply, const struct command_record *reco
 bool apply_refuses(struct apply *apply, const struct command_record *record,
                    const struct request *request, struct session *session, struct reply *reply) {
     struct replica *replica = apply->replica;
-    bool is_unchecked = (replica->config.planted & REPLICA_PLANTED_JUDGE_ONCE) != 0;
+    bool is_unchecked = INJECTED(replica->config.planted, REPLICA_PLANTED_JUDGE_ONCE);
     if (UNLIKELY(!is_unchecked &&
                  !replica_allows(replica, record->user, session, request, reply))) {
         note_refusal(apply, request->command, session);

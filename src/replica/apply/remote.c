@@ -86,7 +86,7 @@ static struct unit_return check_unit(struct apply *apply, const struct remote_un
     const struct replica *replica = apply->replica;
     struct unit_return returned = {.reason = RETURN_UNSUPPORTED};
     if (remote->has_returned && remote->returned_client == unit->first.client &&
-        (replica->config.shards.planted_gateway & GATEWAY_PLANTED_RUN_BEHIND_RETURNED) == 0)
+        !INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_RUN_BEHIND_RETURNED))
         return (struct unit_return){.reason = RETURN_BEHIND};
     if (unit->first.id == RECORD_RETURNED) { /* by the leader */
         bool is_readable =

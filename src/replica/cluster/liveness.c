@@ -35,7 +35,7 @@ static uint32_t nodes_heard(const struct replica *replica, uint64_t bound_us, bo
 static uint32_t nodes_in_touch(const struct replica *replica, bool trusted) {
     uint32_t heard =
         nodes_heard(replica, SILENT_HEARTBEATS * replica->config.raft.heartbeat_us, trusted);
-    if (replica->config.planted & REPLICA_PLANTED_SERVE_STALLED) return heard;
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_SERVE_STALLED)) return heard;
     return replica_available_nodes(replica, heard);
 }
 
@@ -145,7 +145,7 @@ void replica_apply_heard(struct replica *replica, struct bytes body) {
         const struct origin *origin = &replica->origins.at[i];
         if (origin_is_remote(origin->id)) continue;
         bool is_silent = (heard & 1u << origin->node) == 0;
-        if (!is_silent && (replica->config.planted & REPLICA_PLANTED_NEVER_WAKE)) continue;
+        if (!is_silent && INJECTED(replica->config.planted, REPLICA_PLANTED_NEVER_WAKE)) continue;
         waiters_set_silent(storages_waiters(replica->storages), origin->id, is_silent);
     }
     storages_unit_end(replica->storages);

@@ -37,7 +37,7 @@ enum error disk_watch_receive_report(struct replica *replica, uint32_t from, str
         (uint8_t)body.data[1] > 1)
         return ERROR_MALFORMED;
     if (from == replica->config.raft.id) return ERROR_FOREIGN;
-    if (replica->config.planted & REPLICA_PLANTED_REPORT_TO_LEADER && !replica->leading)
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_REPORT_TO_LEADER) && !replica->leading)
         return ERROR_NONE;
     set_report(&replica->availability, from,
                (struct disk_report){(enum disk_state)body.data[0], body.data[1] == 1,

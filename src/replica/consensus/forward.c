@@ -322,7 +322,8 @@ void replica_ask_for_origin(struct replica *replica) {
      * node, and records its role. */
     if (replica->config.is_witness && storages_level(replica->storages) < LEVEL_OF_WITNESSES)
         return;
-    if (replica->config.is_witness && witness_is_planted(replica, WITNESS_PLANTED_NO_ORIGIN))
+    if (replica->config.is_witness &&
+        INJECTED(replica->config.planted_witness, WITNESS_PLANTED_NO_ORIGIN))
         return;
     if (replica->origin_asked_us != 0 &&
         replica->now.now_us - replica->origin_asked_us < ORIGIN_RETRY_US) {

@@ -94,7 +94,7 @@ enum error replica_accept_forward(struct replica *replica, uint32_t from, struct
 
     struct origin *origin = origins_find(&replica->tail_origins, header.origin);
     if (origin == NULL || origin->node != from) return ERROR_NONE; /* closed */
-    bool twice = replica->config.planted & REPLICA_PLANTED_APPLY_TWICE;
+    bool twice = INJECTED(replica->config.planted, REPLICA_PLANTED_APPLY_TWICE);
     if (header.number <= origin->last && !twice) {
         replica->statistics.batches_duplicate++;
         return ERROR_NONE;

@@ -60,7 +60,7 @@ static void send_message(struct replica *replica, const struct raft_message *mes
 void replica_note_leadership(struct replica *replica) {
     uint32_t leader = raft_leader(replica->raft);
     if (UNLIKELY(replica_knows_as_witness(replica, leader)) &&
-        !witness_is_planted(replica, WITNESS_PLANTED_ACCEPTS_BATCH))
+        !INJECTED(replica->config.planted_witness, WITNESS_PLANTED_ACCEPTS_BATCH))
         leader = 0;
     uint64_t term = raft_term(replica->raft);
     bool leading = raft_role(replica->raft) == RAFT_LEADER && leader != 0;

@@ -41,8 +41,9 @@ uint64_t replica_peek_present_ms(const struct replica *replica) {
     uint64_t logged = (uint64_t)storages_now_ms(replica->storages), present = logged;
     /* A witness does not know log time, so its entry repeats the previous stamp. */
     if (UNLIKELY(replica->config.is_witness))
-        return witness_is_planted(replica, WITNESS_PLANTED_WALL_STAMP) ? replica->now.wall_ms
-                                                                       : logged;
+        return INJECTED(replica->config.planted_witness, WITNESS_PLANTED_WALL_STAMP)
+                   ? replica->now.wall_ms
+                   : logged;
     if (!keeps_dates(replica))
         present = followed_wall_ms(replica);
     else if (replica->clock.is_known)

@@ -53,7 +53,7 @@ static uint16_t place_of(const struct request *request) {
 void blocking_give_back(struct replica *replica, struct route *route, struct bytes undo) {
     struct decoded decoded;
     if (decode(replica, (uint8_t)undo.data[0], bytes_slice(undo, 1, SIZE_MAX), &decoded) &&
-        !gateway_is_planted(replica, GATEWAY_PLANTED_FORGET_UNDO)) {
+        !INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_FORGET_UNDO)) {
         struct unit *unit = unit_of_request(replica, NULL, &decoded.request);
         unit_room(unit)[RECORD_FLAGS_OFFSET] |= RECORD_OWED;
         unit->place = place_of(&decoded.request);

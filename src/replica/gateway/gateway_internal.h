@@ -154,10 +154,6 @@ struct gateway {
     struct gateway_figures figures;
 };
 
-static inline bool gateway_is_planted(const struct replica *replica, enum gateway_planted bug) {
-    return UNLIKELY((replica->config.shards.planted_gateway & bug) != 0);
-}
-
 static inline struct command_record unit_first_record(const struct unit *unit) {
     struct command_record record;
     enum error error = command_record_read(unit->records, &record);

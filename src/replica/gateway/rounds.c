@@ -299,8 +299,8 @@ static bool fits(const struct replica *replica, const struct round *round, const
     if (has_writes && (unit->is_watch || round->reads + !unit->is_logged > LOGGED_READS_MAX))
         return false;
     if (route == round->route && !round->has_several_routes) return true;
-    if (gateway_is_planted(replica, GATEWAY_PLANTED_WRITE_OVERTAKES) && !round->has_writes &&
-        !unit->may_block && !unit->is_watch)
+    if (INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_WRITE_OVERTAKES) &&
+        !round->has_writes && !unit->may_block && !unit->is_watch)
         return true;
     /* A unit that blocks would keep its round open, and an earlier one could not be sent again. */
     return may_span_shards(replica, unit->client->session) && !unit->may_block && !unit->is_watch;

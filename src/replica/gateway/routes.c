@@ -37,8 +37,9 @@ static void fail_units(struct replica *replica, struct unit *units, enum unit_ou
     for (struct unit *next; units != NULL; units = next) {
         next = units->next_at_route;
         bool is_spared = error == no_disk && !units->is_logged; /* a read between writes */
-        if (is_spared || (outcome == OUTCOME_UNKNOWN &&
-                          gateway_is_planted(replica, GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT)))
+        if (is_spared ||
+            (outcome == OUTCOME_UNKNOWN &&
+             INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT)))
             rounds_return(replica, units, &(struct unit_return){.reason = RETURN_BEHIND});
         else
             rounds_fail(replica, units, outcome, error);
@@ -378,9 +379,10 @@ static void tend_reads(struct replica *replica, struct route *route) {
 
 static void tend_origin(struct replica *replica, struct route *route) {
     uint64_t now_us = replica->now.now_us;
-    uint64_t limit_us = gateway_is_planted(replica, GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT)
-                            ? MISSED_HELLOS * replica->config.shards.retry_us
-                            : replica->config.sealed_wait_us;
+    uint64_t limit_us =
+        INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT)
+            ? MISSED_HELLOS * replica->config.shards.retry_us
+            : replica->config.sealed_wait_us;
     if (route->batches != NULL && now_us - route->batches->began_us >= limit_us)
         route_lose_origin(replica, route, "its shard did not answer in time");
     if (silence_us(replica, route) >= replica->config.silence_us)

@@ -188,7 +188,7 @@ bool replica_state_is_settled(const struct replica *replica) {
  * or the snapshot that it loaded says that its writer did. */
 static void halt_if_diverged(struct replica *replica) {
     struct halt *halt = &replica->halt;
-    if (replica->config.planted & REPLICA_PLANTED_KEEP_DIVERGED) return;
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_KEEP_DIVERGED)) return;
     if (replica->config.is_witness) return; /* It has no state. */
     for (uint32_t i = 0; i < halt->skips.count; i++) {
         const struct skip *skip = &halt->skips.at[i];
@@ -242,7 +242,7 @@ static void note_done(struct halt *halt, const char *image) {
  * witness's, because the commit mark that follows the scan would void it. */
 static bool keep_promise(struct replica *replica, uint64_t index) {
     struct halt *halt = &replica->halt;
-    if (witness_is_planted(replica, WITNESS_PLANTED_VOID_PROMISE)) return false;
+    if (INJECTED(replica->config.planted_witness, WITNESS_PLANTED_VOID_PROMISE)) return false;
     for (uint32_t i = 0; i < halt->skips.count; i++) {
         struct skip *skip = &halt->skips.at[i];
         if (skip->kind != SKIP_PROMISE || skip->position.index != index) continue;

@@ -34,7 +34,7 @@ static struct halt_report own_report(const struct replica *replica) {
     memcpy(report.uuid, replica->config.node_uuid, sizeof(report.uuid));
     if (!replica->config.is_witness) return report;
     /* Halted nodes would wait for a snapshot at the scanned index, which a witness cannot write. */
-    if (!witness_is_planted(replica, WITNESS_PLANTED_REPORTS_SCAN))
+    if (!INJECTED(replica->config.planted_witness, WITNESS_PLANTED_REPORTS_SCAN))
         report.applied_index = replica_state_index(replica);
     if (report.completed_index < report.applied_index)
         report.completed_index = report.applied_index;
@@ -192,8 +192,9 @@ static enum halt_wait judge_member(const struct replica *replica, const struct m
     struct halt_report report = report_of(replica, member);
     if (is_older(replica, member->id)) return HALT_MEMBER_IS_OLDER;
     if (!is_fresh(replica, &report))
-        return replica->config.planted & REPLICA_PLANTED_SKIP_BY_MAJORITY ? HALT_WAITS_FOR_DECISION
-                                                                          : HALT_WAITS_FOR_MEMBER;
+        return INJECTED(replica->config.planted, REPLICA_PLANTED_SKIP_BY_MAJORITY)
+                   ? HALT_WAITS_FOR_DECISION
+                   : HALT_WAITS_FOR_MEMBER;
     if (report.completed_index >= index) return HALT_MEMBER_COMPLETED;
     const struct skip *promise = &report.promise;
     if (promise->position.index == index && promise->position.hash == halt->position.hash &&

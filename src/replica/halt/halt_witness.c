@@ -28,6 +28,7 @@ void halt_witness_promise(struct replica *replica, const struct halt_report *lea
     if (!is_asked || index <= replica->snapshots.position.index ||
         !halt_witness_is_sure(replica, index) || skips_find_promise(&halt->skips, index) != NULL)
         return;
-    promise.is_of_witness = !witness_is_planted(replica, WITNESS_PLANTED_VOID_PROMISE);
+    promise.is_of_witness =
+        !INJECTED(replica->config.planted_witness, WITNESS_PLANTED_VOID_PROMISE);
     halt->is_dirty |= skips_add(&halt->skips, &promise);
 }

@@ -60,7 +60,7 @@ static bool append_units(struct replica *replica, const struct remote_origin *or
             append_unit(batch, &unit, reader.user);
             continue;
         }
-        if ((replica->config.shards.planted_gateway & GATEWAY_PLANTED_RUN_BEHIND_RETURNED) == 0)
+        if (!INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_RUN_BEHIND_RETURNED))
             unit_reader_return(&reader, &unit);
         append_returned(batch, &unit, &returned);
     }

@@ -163,7 +163,7 @@ static bool run_reads(struct replica *replica, const struct remote_peer *from,
 bool remote_accept_reads(struct replica *replica, const struct remote_peer *from,
                          const struct remote_request *request) {
     if (replica_may_read_at_once(replica) ||
-        (replica->config.shards.planted_gateway & GATEWAY_PLANTED_STALE_READ) != 0)
+        INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_STALE_READ))
         return run_reads(replica, from, request);
     struct waiting_request *waiting =
         waiting_add(replica, &remote_of(replica)->reads, from, request);

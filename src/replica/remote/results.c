@@ -159,7 +159,7 @@ void results_forget_all(struct replica *replica) {
 static bool begin_result(struct replica *replica, struct remote_origin *origin) {
     uint64_t index = replica->applied_index;
     if (index <= origin->sent_through || index <= origin->lost_through) return false;
-    if ((replica->config.shards.planted_gateway & GATEWAY_PLANTED_REPLIES_ON_LEADER) != 0 &&
+    if (INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_REPLIES_ON_LEADER) &&
         !replica->leading)
         return false;
     if (origin->last_index == index) return true;

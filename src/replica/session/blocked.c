@@ -190,9 +190,9 @@ void replica_give_back(struct replica *replica, uint8_t db, struct bytes undo) {
         .user = RECORD_OF_NOBODY,
         .count = count,
     };
-    uint32_t times = replica->config.planted & REPLICA_PLANTED_FORGET_UNDO  ? 0
-                     : replica->config.planted & REPLICA_PLANTED_UNDO_TWICE ? 2
-                                                                            : 1;
+    uint32_t times = INJECTED(replica->config.planted, REPLICA_PLANTED_FORGET_UNDO)  ? 0
+                     : INJECTED(replica->config.planted, REPLICA_PLANTED_UNDO_TWICE) ? 2
+                                                                                     : 1;
     for (uint32_t i = 0; i < times; i++)
         batch_append(replica_open_batch(replica), &fields, args, NULL);
     memory_release(args);

@@ -19,7 +19,7 @@ static void hurry(struct replica *replica, uint64_t receiver) {
 void session_deliver(struct replica *replica, struct session *session,
                      const struct letter *letter) {
     bool is_slow = session->output.size > 0;
-    if (is_slow && (replica->config.planted & REPLICA_PLANTED_DROP_NEWS)) return;
+    if (is_slow && INJECTED(replica->config.planted, REPLICA_PLANTED_DROP_NEWS)) return;
     struct reply reply = session_begin_reply(replica, session, session->protocol, false);
     letter_reply(&reply, letter);
     session_end_reply(replica, session, &reply);

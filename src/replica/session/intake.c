@@ -229,7 +229,8 @@ void session_write(struct replica *replica, struct session *session,
     session_push_write(replica, session, request);
     if (UNLIKELY(request->is_tracked)) session_track_last(session);
     /* The client's later commands must not overtake one that blocks. */
-    bool blocks = may_block(request) && !(replica->config.planted & REPLICA_PLANTED_PARSE_ON);
+    bool blocks =
+        may_block(request) && !INJECTED(replica->config.planted, REPLICA_PLANTED_PARSE_ON);
     if (UNLIKELY(blocks || request->command->waits)) session_wait_for_last(session);
 
     struct batch *batch = replica_open_batch(replica);
@@ -252,8 +253,9 @@ bool replica_may_read_at_once(struct replica *replica) {
     case REPLICA_READ_LEASE:
         break;
     }
-    uint64_t now_us = replica->config.planted & REPLICA_PLANTED_STALE_LEASE ? replica->first.now_us
-                                                                            : replica->now.now_us;
+    uint64_t now_us = INJECTED(replica->config.planted, REPLICA_PLANTED_STALE_LEASE)
+                          ? replica->first.now_us
+                          : replica->now.now_us;
     return replica->leading && raft_has_lease(replica->raft, now_us) &&
            replica->applied_index == raft_commit_index(replica->raft);
 }
@@ -275,8 +277,8 @@ static void queue_read(struct replica *replica, struct session *session,
 }
 
 void session_read(struct replica *replica, struct session *session, const struct request *request) {
-    bool is_first =
-        session->pending_count == 0 || (replica->config.planted & REPLICA_PLANTED_READ_EARLY);
+    bool is_first = session->pending_count == 0 ||
+                    INJECTED(replica->config.planted, REPLICA_PLANTED_READ_EARLY);
     if (is_first && replica_may_read_at_once(replica)) {
         replica->statistics.reads_immediate++;
         if (session_run(replica, session, request, true, 0)) {

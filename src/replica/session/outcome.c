@@ -83,7 +83,8 @@ static void give_up(struct replica *replica, struct batch *batch) {
     batch_give_up(batch);
     batch->found_no_room = replica_obstacle(replica) == OBSTACLE_NO_ROOM;
     replica->statistics.batches_given_up++;
-    if (replica->config.planted & REPLICA_PLANTED_REFUSE_EARLY) refuse_slots(replica, batch);
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_REFUSE_EARLY))
+        refuse_slots(replica, batch);
 }
 
 void replica_give_up_sealed(struct replica *replica, uint64_t wait_us) {
@@ -191,7 +192,8 @@ void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
 
 static void drop_first(struct replica *replica) {
     struct batch *batch = replica->window_first;
-    if (replica->config.planted & REPLICA_PLANTED_DENY_INSTALLED) refuse_slots(replica, batch);
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_DENY_INSTALLED))
+        refuse_slots(replica, batch);
     for (uint32_t i = 0; i < batch->count; i++) {
         struct session *session = batch->slots[i].session;
         if (session == NULL) continue;

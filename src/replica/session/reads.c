@@ -11,7 +11,7 @@ bool replica_drain_reads(struct replica *replica) {
     for (uint32_t i = 0; i < replica->reads.granted_count; i++) {
         struct granted_read *granted = &replica->reads.granted[i];
         bool too_early = granted->index > replica->applied_index &&
-                         !(replica->config.planted & REPLICA_PLANTED_READ_BEFORE_APPLIED);
+                         !INJECTED(replica->config.planted, REPLICA_PLANTED_READ_BEFORE_APPLIED);
         if (too_early) {
             replica->reads.granted[kept++] = *granted;
             continue;

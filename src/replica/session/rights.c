@@ -139,7 +139,7 @@ struct verdict check_against_users(struct replica *replica, struct session *sess
     if (session->multi_selects && request->command->id != ID_EXEC) planned.db = session->multi_db;
     struct finding finding = judge(replica, session->user, &planned);
     if (LIKELY(finding.verdict == VERDICT_ALLOWED)) return verdict_run();
-    bool is_early = (replica->config.planted & REPLICA_PLANTED_FORBID_EARLY) != 0;
+    bool is_early = INJECTED(replica->config.planted, REPLICA_PLANTED_FORBID_EARLY);
     if (!is_early && session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
     if (!is_early && is_judged_anew(replica, request->command) &&
         !session_is_current(replica, session))

@@ -69,7 +69,7 @@ static bool spans_all_slots(const struct replica *replica, const struct command 
 static bool is_allowed_where_run(const struct replica *replica, enum slot_verdict verdict) {
     return LIKELY(verdict == SLOT_ALLOWED) ||
            (verdict == SLOT_NOT_OWNED &&
-            (replica->config.shards.planted & SHARD_PLANTED_CHECK_AT_PARSE) != 0);
+            INJECTED(replica->config.shards.planted, SHARD_PLANTED_CHECK_AT_PARSE));
 }
 
 /* --- databases -------------------------------------------------------------------------------- */
@@ -178,7 +178,7 @@ static bool is_checked_later(struct replica *replica, const struct session *sess
 static bool would_change_frozen(const struct replica *replica, const struct session *session,
                                 const struct request *request) {
     const struct command *command = request->command;
-    if (replica->config.shards.planted & SHARD_PLANTED_WRITE_WHILE_FROZEN) return false;
+    if (INJECTED(replica->config.shards.planted, SHARD_PLANTED_WRITE_WHILE_FROZEN)) return false;
     if (session->in_multi) return command->id == ID_EXEC;
     return session_place_of(replica, session, request) == COMMAND_LOG &&
            (command->flags & COMMAND_PUBSUB) == 0;

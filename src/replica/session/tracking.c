@@ -409,7 +409,7 @@ bool replica_tend_tracking(struct replica *replica) {
     bool was_cut_off = tracking->is_cut_off;
     tracking->is_cut_off = is_cut_off(replica);
     if (tracking->is_cut_off && !was_cut_off &&
-        !(replica->config.planted & REPLICA_PLANTED_KEEP_CACHES))
+        !INJECTED(replica->config.planted, REPLICA_PLANTED_KEEP_CACHES))
         invalidate_all(replica);
     return forget_some(replica) || more;
 }

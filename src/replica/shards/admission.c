@@ -34,7 +34,7 @@ static struct import_finding examine_flushes(struct replica *replica, uint8_t sh
 static bool may_precede_flush(struct replica *replica, uint8_t shard) {
     if (storages_shards(replica->storages)->records[shard].import.is_flushed) return true;
     return catalog_flush_is_lacked(replica, shard) &&
-           !(replica->config.shards.planted_gateway & GATEWAY_PLANTED_KEY_SURVIVES_FLUSH);
+           !INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_KEY_SURVIVES_FLUSH);
 }
 
 /* --- memory ----------------------------------------------------------------------------------- */
@@ -193,7 +193,8 @@ struct import_finding admission_of_take(struct replica *replica, uint8_t shard) 
     bool fits = admission_limit_take(replica, shard, &intake_max)
                     ? (int64_t)(intake - intake_max) <= 0
                     : peak_of_take(replica, shard) <= replica_entry_room(replica);
-    if (fits || shards_are_planted(replica, SHARD_PLANTED_TAKE_WITHOUT_ROOM)) return go_on;
+    if (fits || INJECTED(replica->config.shards.planted, SHARD_PLANTED_TAKE_WITHOUT_ROOM))
+        return go_on;
     return (struct import_finding){
         IMPORT_LATER, "the target has too little memory to take the slots: delete keys there"};
 }

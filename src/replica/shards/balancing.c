@@ -72,7 +72,7 @@ static bool accept_order(struct replica *replica, const struct balance_goal *goa
     struct shard_balancing *balancing = balancing_of(replica);
     uint8_t target = shard_state_find(state, &goal->members[goal->order.target].id);
     bool is_accepted = catalog_version_compare(state->order.round, goal->round) >= 0 &&
-                       !shards_are_planted(replica, SHARD_PLANTED_ORDER_TWICE);
+                       !INJECTED(replica->config.shards.planted, SHARD_PLANTED_ORDER_TWICE);
     if (shard_state_find(state, &goal->members[goal->order.source].id) != SHARD_SELF ||
         is_accepted || is_moving_slots(state) || state->claims.vacant_count > 0 ||
         target == SHARD_NOBODY || shard_is_forgotten(&state->records[target]))

@@ -187,8 +187,9 @@ static bool receive_request(struct replica *replica, const struct shard_envelope
     (void)wire_u64(&wire);
     uint64_t serial = wire_u64(&wire);
     struct bytes sender = bytes_of(&envelope->from, sizeof(envelope->from));
-    if (!wire.is_malformed && (serial > catalog_last_receipt(&catalog_of(replica)->head, sender) ||
-                               shards_are_planted(replica, SHARD_PLANTED_CHANGE_TWICE)))
+    if (!wire.is_malformed &&
+        (serial > catalog_last_receipt(&catalog_of(replica)->head, sender) ||
+         INJECTED(replica->config.shards.planted, SHARD_PLANTED_CHANGE_TWICE)))
         log_request(replica, &envelope->from, envelope->body);
     return !wire.is_malformed;
 }
@@ -311,8 +312,8 @@ bool catalog_allows_step(struct replica *replica, uint8_t target, uint16_t first
     const struct catalog_head *head = &state->catalog.head;
     const struct shard_status *status = &shards_link(replica, target)->status;
     if (!shard_state_shares_catalog(state) || catalog_is_apart(head, status)) return true;
-    if (shards_are_planted(replica, first_slot == 0 ? SHARD_PLANTED_OLD_CATALOG
-                                                    : SHARD_PLANTED_STEP_WITHOUT_CATALOG))
+    if (INJECTED(replica->config.shards.planted,
+                 first_slot == 0 ? SHARD_PLANTED_OLD_CATALOG : SHARD_PLANTED_STEP_WITHOUT_CATALOG))
         return true;
     bool is_behind = first_slot == 0 ? catalog_version_compare(status->catalog, head->version) < 0
                                      : catalog_is_lacked(head, status, head->content);

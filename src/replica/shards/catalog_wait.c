@@ -53,7 +53,7 @@ static bool lacks(const struct shard_state *state, uint32_t index, struct catalo
 static const struct shard_record *find_lagging(const struct catalog_wait *wait,
                                                const struct shard_state *state) {
     if (state == NULL || is_error(&wait->reply) ||
-        shards_are_planted(wait->replica, SHARD_PLANTED_EARLY_REPLY))
+        INJECTED(wait->replica->config.shards.planted, SHARD_PLANTED_EARLY_REPLY))
         return NULL;
     for (uint32_t i = 1; i < state->record_count; i++)
         if (lacks(state, i, wait->content) && is_member(state, i)) return &state->records[i];

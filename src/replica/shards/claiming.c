@@ -24,7 +24,7 @@ void claiming_report_problem(struct replica *replica, const char *text) {
 static bool find_holders(struct replica *replica, bool is_holder[static SHARD_NOBODY + 1],
                          char problem[static SHARD_REASON_SIZE]) {
     const struct shard_state *state = storages_shards(replica->storages);
-    bool is_planted = shards_are_planted(replica, SHARD_PLANTED_CLAIM_SERVED);
+    bool is_planted = INJECTED(replica->config.shards.planted, SHARD_PLANTED_CLAIM_SERVED);
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
         uint8_t owner = state->owners[slot];
         if (!state->claims.claimed[slot]) continue;
@@ -70,7 +70,7 @@ const char *claiming_check_step(struct replica *replica, struct slot_range range
     if (size == CLAIM_STEP_SIZE)
         return slot_mask_has_all(claimed, range) ? NULL : "the target does not claim these slots";
     if (!slot_mask_has_any(claimed, range) ||
-        shards_are_planted(replica, SHARD_PLANTED_CLAIM_SERVED))
+        INJECTED(replica->config.shards.planted, SHARD_PLANTED_CLAIM_SERVED))
         return NULL;
     return "the target claims these slots for its own keys: see its CLUSTER INFO";
 }

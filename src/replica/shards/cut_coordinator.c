@@ -323,7 +323,7 @@ static bool await_phase(struct replica *replica, enum cut_phase phase, uint64_t 
 }
 
 static void tend_holding(struct replica *replica) {
-    bool is_early = shards_are_planted(replica, SHARD_PLANTED_MARK_EARLY) &&
+    bool is_early = INJECTED(replica->config.shards.planted, SHARD_PLANTED_MARK_EARLY) &&
                     coordinator_of(replica)->views[0].phase >= CUT_HELD;
     if (is_early || await_phase(replica, CUT_HELD, hold_us(replica))) enter(replica, STAGE_MARKING);
 }

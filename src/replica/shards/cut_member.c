@@ -90,7 +90,7 @@ static void propose(struct replica *replica, const struct cut_entry *entry) {
 static void log_request(struct replica *replica, const struct cut_entry *request) {
     if (!shards_are_led(replica) || storages_level(replica->storages) < LEVEL_OF_CUTS) return;
     const struct cut_state *state = storages_cuts(replica->storages);
-    bool is_late_mark = shards_are_planted(replica, SHARD_PLANTED_MARK_AFTER_HOLD) &&
+    bool is_late_mark = INJECTED(replica->config.shards.planted, SHARD_PLANTED_MARK_AFTER_HOLD) &&
                         request->action == CUT_MARK && request->id.number > state->mark.id.number;
     if (cut_entry_is_valid(state, request) || is_late_mark) propose(replica, request);
 }
@@ -113,7 +113,7 @@ struct cut_id cuts_read_mark(struct wire *wire) {
 bool cuts_allow_take(struct replica *replica, struct cut_id source_mark) {
     const struct cut_state *state = storages_cuts(replica->storages);
     if (!cut_is_holding(state) || source_mark.number < state->hold.id.number) return true;
-    if (shards_are_planted(replica, SHARD_PLANTED_TAKE_BEFORE_MARK)) return true;
+    if (INJECTED(replica->config.shards.planted, SHARD_PLANTED_TAKE_BEFORE_MARK)) return true;
     bool is_marked = cut_id_equal(source_mark, state->hold.id);
     propose(replica, &(struct cut_entry){.action = is_marked ? CUT_MARK : CUT_RELEASE,
                                          .id = state->hold.id,
@@ -133,7 +133,7 @@ static enum cut_phase phase_of(const struct replica *replica, const struct cut_e
     if (cut_id_equal(state->mark.id, request->id)) return CUT_MARKED;
     if (cut_id_equal(state->hold.id, request->id)) {
         bool is_giving = shards != NULL && shards->step.phase == STEP_GIVEN &&
-                         !shards_are_planted(replica, SHARD_PLANTED_HELD_WHILE_GIVING);
+                         !INJECTED(replica->config.shards.planted, SHARD_PLANTED_HELD_WHILE_GIVING);
         bool is_flushing = shards != NULL && cluster_flush_is_in_progress(shards);
         return is_giving || is_flushing ? CUT_GIVING : CUT_HELD;
     }

@@ -86,7 +86,7 @@ static void tend_given(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
     if (export->step != step->number) {
         begin_step(replica, step->number);
-        if (shards_are_planted(replica, SHARD_PLANTED_ABORT_AFTER_GIVE)) {
+        if (INJECTED(replica->config.shards.planted, SHARD_PLANTED_ABORT_AFTER_GIVE)) {
             propose(replica, SHARD_ENTRY_ABORT, step->number, BYTES(""));
             return;
         }
@@ -112,7 +112,7 @@ static void tend_given(struct replica *replica, const struct shard_step *step) {
         struct buffer *message = shards_send(replica, step->target, MESSAGE_TAKE);
         shard_take_write(&take, message);
         cuts_append_mark(replica, step->target, message);
-        export->is_taken = shards_are_planted(replica, SHARD_PLANTED_DONE_EARLY);
+        export->is_taken = INJECTED(replica->config.shards.planted, SHARD_PLANTED_DONE_EARLY);
     }
     if (export->is_taken) propose(replica, SHARD_ENTRY_DONE, step->number, BYTES(""));
 }
@@ -120,7 +120,7 @@ static void tend_given(struct replica *replica, const struct shard_step *step) {
 /* --- a step that is frozen -------------------------------------------------------------------- */
 
 static bool have_nodes_settled(struct replica *replica, uint64_t index, uint64_t since_us) {
-    if (shards_are_planted(replica, SHARD_PLANTED_GIVE_UNSETTLED)) return true;
+    if (INJECTED(replica->config.shards.planted, SHARD_PLANTED_GIVE_UNSETTLED)) return true;
     uint32_t node = settling_awaited_node(replica, index);
     if (node != 0 && replica->now.now_us - since_us >= 2 * replica->config.shards.retry_us)
         note_obstacle(replica, "node %u has not caught up", node);
@@ -415,7 +415,7 @@ bool export_receive_progress(struct replica *replica, const struct shard_envelop
         note_verdict(replica, &progress);
     } else if (export->step == step->number && envelope->sender == step->target) {
         bool is_current = progress.step == step->number;
-        if (shards_are_planted(replica, SHARD_PLANTED_ANY_READY))
+        if (INJECTED(replica->config.shards.planted, SHARD_PLANTED_ANY_READY))
             is_current |= progress.verdict == IMPORT_READY;
         if (step->phase == STEP_FROZEN && is_current) note_staged(replica, &progress);
         if (step->phase == STEP_GIVEN && is_current && progress.verdict != IMPORT_REFUSED) {

@@ -90,7 +90,8 @@ static void propose(struct replica *replica, struct shard_link *link, struct buf
 
 static bool is_closed(const struct replica *replica, const struct shard_record *source,
                       uint64_t step) {
-    return step <= source->closed_step && !shards_are_planted(replica, SHARD_PLANTED_FORGET_CLOSED);
+    return step <= source->closed_step &&
+           !INJECTED(replica->config.shards.planted, SHARD_PLANTED_FORGET_CLOSED);
 }
 
 bool import_receive_piece(struct replica *replica, const struct shard_envelope *envelope) {
@@ -212,7 +213,7 @@ void import_tend(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
     for (uint32_t i = 1; i < state->record_count; i++) {
         uint8_t shard = (uint8_t)i;
-        if (shards_are_planted(replica, SHARD_PLANTED_TARGET_TIMES_OUT))
+        if (INJECTED(replica->config.shards.planted, SHARD_PLANTED_TARGET_TIMES_OUT))
             time_out_wrongly(replica, shard);
         forget_old_validation(shards_link(replica, shard), &state->records[i].import);
         tend_take(replica, shard);

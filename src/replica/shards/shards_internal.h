@@ -217,10 +217,6 @@ struct shard_links {
     struct shard_claiming claiming;
 };
 
-static inline bool shards_are_planted(const struct replica *replica, enum shard_planted bug) {
-    return (replica->config.shards.planted & bug) != 0;
-}
-
 /* --- messages.c ------------------------------------------------------------------------------- */
 
 /* A leader of any release treats every value but CHALLENGE_ANSWER as a request. */

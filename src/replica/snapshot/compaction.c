@@ -8,11 +8,12 @@ static const uint64_t LOOK_EACH_BYTES = 1 << 20;
  * are behind enough of the log stays (SAFETY 19). */
 static uint64_t index_to_cut(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
-    bool early = (replica->config.planted & REPLICA_PLANTED_CUT_EARLY) != 0 &&
+    bool early = INJECTED(replica->config.planted, REPLICA_PLANTED_CUT_EARLY) &&
                  snapshots->phase >= REPLICA_SNAPSHOT_WRITING;
     bool is_there = snapshots->is_known && !snapshots->is_unsure;
     uint64_t covered = early ? snapshots->next.index : is_there ? snapshots->position.index : 0;
-    if (replica->config.is_witness && witness_is_planted(replica, WITNESS_PLANTED_DROPS_SUFFIX))
+    if (replica->config.is_witness &&
+        INJECTED(replica->config.planted_witness, WITNESS_PLANTED_DROPS_SUFFIX))
         covered = covered == 0 ? 0 : replica->applied_index;
     bool cuts_out = replica->unreadable_index > 0 && covered >= replica->unreadable_index;
     if (cuts_out) return covered; /* What can't be read is of no use to anybody. */

@@ -193,7 +193,7 @@ void replica_receiver_want(struct replica *replica, const struct raft_wanted *wa
 bool replica_receiver_fetch(struct replica *replica, uint32_t node, uint64_t index) {
     struct snapshot_receiver *receiver = &replica->receiver;
     CHECK(replica->config.is_witness && receiver->phase == REPLICA_RECEIVE_NOTHING);
-    if (witness_is_planted(replica, WITNESS_PLANTED_OLDER_FILE)) index = 1;
+    if (INJECTED(replica->config.planted_witness, WITNESS_PLANTED_OLDER_FILE)) index = 1;
     bool is_offered = replica->now.now_us < receiver->offered_until_us;
     if (!is_offered) begin(replica, &(struct raft_wanted){.node = node, .position.index = index});
     receiver->is_for_compaction = receiver->phase != REPLICA_RECEIVE_NOTHING;
@@ -438,8 +438,9 @@ static void sync_file(struct replica *replica) {
     struct disk_request request = {.call = DISK_WRITE, .sync = true, .offset = receiver->file.size};
     memcpy(request.name, receiver->name, sizeof(request.name));
     receiver->phase = REPLICA_RECEIVE_SYNCING;
-    if ((replica->config.planted & REPLICA_PLANTED_INSTALL_UNSYNCED) ||
-        (receiver->is_for_compaction && witness_is_planted(replica, WITNESS_PLANTED_UNSYNCED)))
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_INSTALL_UNSYNCED) ||
+        (receiver->is_for_compaction &&
+         INJECTED(replica->config.planted_witness, WITNESS_PLANTED_UNSYNCED)))
         replica_receiver_synced(replica, ERROR_NONE);
     else
         replica_own_request(replica, SLOT_FILE, &request);
@@ -457,7 +458,7 @@ static void ask_again(struct replica *replica) {
 
 static bool has_applied(const struct replica *replica, uint64_t index) {
     return replica->applied_index >= index &&
-           (replica->config.raft.planted & RAFT_PLANTED_INSTALL_GOES_BACK) == 0;
+           !INJECTED(replica->config.raft.planted, RAFT_PLANTED_INSTALL_GOES_BACK);
 }
 
 static void tend_fetch(struct replica *replica) {

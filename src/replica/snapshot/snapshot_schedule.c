@@ -101,7 +101,7 @@ void replica_set_snapshot_limits(struct replica *replica, struct replica_snapsho
 bool replica_snapshot_may_begin(const struct replica *replica) {
     if (replica->config.is_witness) return false; /* witness/fetch.c */
     if (replica_loads_source(replica) &&
-        !(replica->config.planted_source & SOURCE_PLANTED_SNAPSHOT))
+        !INJECTED(replica->config.planted_source, SOURCE_PLANTED_SNAPSHOT))
         return false;
     bool receives = replica->receiver.phase > REPLICA_RECEIVE_FETCHING || replica->is_unloaded;
     /* One that was received may be ahead of the state, if this node leads all the same. */

@@ -349,7 +349,8 @@ void replica_snapshots_adopt(struct replica *replica) {
     CHECK(replica_snapshots_may_adopt(replica) && receiver->phase == REPLICA_RECEIVE_READY);
     /* A witness may be replacing a corrupt file, in a cluster that is idle. */
     uint64_t index_min = snapshots->position.index + !receiver->is_for_compaction;
-    if (receiver->is_for_compaction && witness_is_planted(replica, WITNESS_PLANTED_OLDER_FILE))
+    if (receiver->is_for_compaction &&
+        INJECTED(replica->config.planted_witness, WITNESS_PLANTED_OLDER_FILE))
         index_min = 0;
     if (receiver->file.position.index < index_min) { /* SAFETY 13 */
         replica_receiver_end(replica, false);
@@ -382,7 +383,7 @@ static void tend_making(struct replica *replica) {
     bool goes_on = snapshots->phase == REPLICA_SNAPSHOT_WAITING &&
                    !snapshots->requests[SLOT_FILE].open &&
                    (raft_persisted_index(replica->raft) >= snapshots->next.index ||
-                    (replica->config.planted & REPLICA_PLANTED_SNAPSHOT_AHEAD));
+                    INJECTED(replica->config.planted, REPLICA_PLANTED_SNAPSHOT_AHEAD));
     if (!goes_on) return;
     CHECK(snapshots->next.index >= snapshots->position.index);
     rename_next(replica);

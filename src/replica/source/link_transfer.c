@@ -36,7 +36,7 @@ void source_link_begin_stream(struct source_link *link) {
     const struct replica *replica = link->replica;
     struct link_session *session = &link->session;
     struct source_position start = {session->sync_offset, link_source(link)->db};
-    if (link_is_planted(link, SOURCE_PLANTED_FORGET_DB)) start.db = 0;
+    if (INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_FORGET_DB)) start.db = 0;
     source_stream_init(&link->stream, replica->config.registry, storages_level(replica->storages),
                        start);
     session->step = LINK_STREAM;
@@ -127,8 +127,9 @@ void source_link_acknowledge(struct source_link *link) {
     struct link_session *session = &link->session;
     const struct source_stream *stream = &link->stream;
     if (session->step != LINK_STREAM || session->start_index > link->replica->applied_index) return;
-    uint64_t offset = link_is_planted(link, SOURCE_PLANTED_ACK_EARLY) ? stream->taken.offset
-                                                                      : link_source(link)->offset;
+    uint64_t offset = INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_ACK_EARLY)
+                          ? stream->taken.offset
+                          : link_source(link)->offset;
     bool is_awaited =
         offset == stream->complete.offset || session->acked_offset < stream->ack_offset;
     bool is_due = !session->has_acked || link_now_us(link) - session->acked_us >= ACK_PERIOD_US ||

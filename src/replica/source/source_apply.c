@@ -38,7 +38,7 @@ static bool fits_state(const struct replica *replica, const struct source_entry 
         entry->step == SOURCE_RUN || entry->step == SOURCE_LINK || entry->step == SOURCE_TAKE_OVER;
     /* This test makes each byte of the stream run once. */
     return !continues_stream || entry->from == source->offset ||
-           (replica->config.planted_source & SOURCE_PLANTED_RUN_TWICE) != 0;
+           INJECTED(replica->config.planted_source, SOURCE_PLANTED_RUN_TWICE);
 }
 
 static void fail_malformed(struct replica *replica, const struct entry_header *header) {
@@ -105,7 +105,7 @@ static void apply_run(struct replica *replica, const struct entry_header *header
         return;
     }
     struct buffer scratch = {0};
-    if (replica->config.planted_source & SOURCE_PLANTED_OWN_EXPIRY)
+    if (INJECTED(replica->config.planted_source, SOURCE_PLANTED_OWN_EXPIRY))
         source_expire_wrongly(replica->storages);
     source_note_heard(replica->storages, entry->source_offset);
     /* maxmemory cannot refuse what the source has already done. Only the members' memory does. */

@@ -46,7 +46,7 @@ static bool leads_with_current_state(const struct source_link *link) {
     return replica->state == REPLICA_RUNNING && replica->leading && !replica->stopping &&
            !replica_is_halted(replica) &&
            (replica->applied_term == replica->leading_term ||
-            link_is_planted(link, SOURCE_PLANTED_RUN_TWICE));
+            INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_RUN_TWICE));
 }
 
 static void note_phase(struct source_link *link) {
@@ -97,7 +97,9 @@ static bool was_ignored(const struct source_link *link) {
     if (session->step < LINK_FILE || session->start_index > link->replica->applied_index)
         return false;
     if (session->step == LINK_FILE) return source->phase != SOURCE_LOADING;
-    if (!link_is_settled(link) || link_is_planted(link, SOURCE_PLANTED_RUN_TWICE)) return false;
+    if (!link_is_settled(link) ||
+        INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_RUN_TWICE))
+        return false;
     uint64_t offset =
         session->step == LINK_STREAM ? link->stream.taken.offset : session->sync_offset;
     return !source->is_linked || source->offset != offset || strcmp(source->id, session->id) != 0;
@@ -246,7 +248,7 @@ static void tend_takeover(struct source_link *link) {
     const struct link_session *session = &link->session;
     if (session->step >= LINK_FILE_HEADER) return; /* The source has stayed master. */
     if (session->is_confirmed || source_link_is_own_id(link, bytes_of_text(session->probe.id)) ||
-        link_is_planted(link, SOURCE_PLANTED_END_EARLY))
+        INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_END_EARLY))
         source_link_end(link, (struct bytes){0});
 }
 
@@ -278,7 +280,8 @@ enum source_takeover source_link_take_over(struct source_link *link,
             return link->replica->leading ? SOURCE_TAKEOVER_WAIT : SOURCE_TAKEOVER_REFUSED;
         bool is_taking_over =
             source->phase == SOURCE_TAKING_OVER && source->offset + 1 == failover->next_offset;
-        bool has_ended_early = link_is_planted(link, SOURCE_PLANTED_END_EARLY);
+        bool has_ended_early =
+            INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_END_EARLY);
         return is_taking_over || has_ended_early ? SOURCE_TAKEOVER_ACCEPTED
                                                  : SOURCE_TAKEOVER_REFUSED;
     }

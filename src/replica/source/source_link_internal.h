@@ -97,10 +97,6 @@ static inline uint64_t link_now_us(const struct source_link *link) {
     return link->replica->now.now_us;
 }
 
-static inline bool link_is_planted(const struct source_link *link, enum source_planted bug) {
-    return (link->replica->config.planted_source & bug) != 0;
-}
-
 /* Whether every entry that the link has proposed is applied. */
 static inline bool link_is_settled(const struct source_link *link) {
     return link->proposed_index <= link->replica->applied_index;

@@ -766,10 +766,6 @@ struct replica {
     struct witness witness;
 };
 
-static inline bool witness_is_planted(const struct replica *replica, enum witness_planted bug) {
-    return UNLIKELY((replica->config.planted_witness & bug) != 0);
-}
-
 /* --- requests --------------------------------------------------------------------------------- */
 
 /* A client's command, with what its session had selected when it was parsed. */

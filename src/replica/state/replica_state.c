@@ -143,9 +143,9 @@ static uint32_t node_of_origin(const void *origins, uint64_t id) {
 
 static uint32_t planted_in_storages(const struct shard_config *config) {
     uint32_t planted = config->planted;
-    if (config->planted_gateway & GATEWAY_PLANTED_KEY_SURVIVES_FLUSH)
+    if (INJECTED(config->planted_gateway, GATEWAY_PLANTED_KEY_SURVIVES_FLUSH))
         planted |= SHARD_PLANTED_STAGED_KEYS_SURVIVE;
-    if (config->planted_gateway & GATEWAY_PLANTED_SCAN_IGNORES_EPOCHS)
+    if (INJECTED(config->planted_gateway, GATEWAY_PLANTED_SCAN_IGNORES_EPOCHS))
         planted |= SHARD_PLANTED_SCAN_IGNORES_EPOCHS;
     return planted;
 }

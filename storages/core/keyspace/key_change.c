@@ -244,7 +244,7 @@ SPECIALIZED void notify_frozen(struct storages *storages, const struct key_chang
         shard_state_void_copy(storages->shards);
         if (change->db == 0 && storages->level >= LEVEL_OF_PORTIONS)
             shard_state_note_flush(storages->shards, storages->now_ms);
-    } else if (!(storages->planted_shards & SHARD_PLANTED_WRITE_WHILE_FROZEN)) {
+    } else if (!INJECTED(storages->planted_shards, SHARD_PLANTED_WRITE_WHILE_FROZEN)) {
         shard_state_note_change(storages->shards, key_of(change));
     }
 }

@@ -51,7 +51,3 @@ struct search_host {
     struct query_grant (*begin_query)(struct search_host *host);
     void (*end_query)(struct search_host *host, const struct query_outcome *outcome);
 };
-
-static inline bool search_is_planted(const struct search_host *host, enum search_planted bug) {
-    return host != NULL && UNLIKELY((host->planted & bug) != 0);
-}

@@ -330,8 +330,8 @@ static uint64_t advance_scan(struct indexer *indexer, uint64_t units) {
     scan->has_begun = indexing->follows_changes = true;
     const struct table *keys = keys_of(indexing);
     scan->left = (uint32_t)smaller(scan->left, table_span(keys));
-    if (search_is_planted(indexing->storages->search_host, SEARCH_PLANTED_SKIP_RESCAN))
-        scan->left = 0;
+    const struct search_host *host = indexing->storages->search_host;
+    if (host != NULL && INJECTED(host->planted, SEARCH_PLANTED_SKIP_RESCAN)) scan->left = 0;
     uint64_t done = 0;
     uint64_t affordable = units / (UNITS_PER_POSITION + UNITS_PER_MARK * scan->references);
     while (scan->left > 0 && done < units && marks_count(&indexer->marks) == 0)

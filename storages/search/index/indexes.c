@@ -262,8 +262,8 @@ enum index_state indexes_open(struct command_call *call, const struct schema *sc
     uint64_t done;
     bool may_continue;
     bool skips_backlog =
-        indexer->state == INDEX_READY &&
-        search_is_planted(call->storages->search_host, SEARCH_PLANTED_SKIP_BACKLOG);
+        indexer->state == INDEX_READY && call->storages->search_host != NULL &&
+        INJECTED(call->storages->search_host->planted, SEARCH_PLANTED_SKIP_BACKLOG);
     do {
         done = skips_backlog ? 0 : step(indexes, indexer, STEP_UNITS);
         uint64_t freed = dropped_work(&indexes->indexing.dropped, done > 0 ? done : STEP_UNITS);

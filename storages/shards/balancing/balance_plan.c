@@ -273,7 +273,7 @@ static void plan_rebalance(struct balance_goal *goal, const struct balance_clust
 static bool is_measured(const struct balance_goal *goal, const struct balance_cluster *cluster) {
     for (uint32_t i = 0; i < cluster->count; i++) {
         const struct shard_figures *figures = &cluster->shards[i].status->figures;
-        if (cluster->planted & SHARD_PLANTED_STALE_MEASURES) continue;
+        if (INJECTED(cluster->planted, SHARD_PLANTED_STALE_MEASURES)) continue;
         if (catalog_version_compare(figures->round.measured, goal->round) != 0 ||
             figures->data.slots != cluster->shards[i].slots)
             return false;
@@ -287,7 +287,7 @@ static bool remove_drained(struct balance_goal *goal, const struct balance_clust
         if (!goal->members[i].is_draining) continue;
         const struct shard_data *data = &figures_of(goal, cluster, i)->data;
         if (goal->jobs > 0 && data->slots > 0 &&
-            (cluster->planted & SHARD_PLANTED_DRAIN_ENDS_EARLY)) {
+            INJECTED(cluster->planted, SHARD_PLANTED_DRAIN_ENDS_EARLY)) {
             goal->members[i].is_draining = false;
             return true;
         }

@@ -32,7 +32,7 @@ static bool is_movable(const struct balance_offer *offer, uint32_t slot) {
     if (slot == 0 && offer->keeps_slot_0) return false;
     return offer->owners[slot] == offer->source && offer->bytes[slot] <= offer->slot_bytes_max &&
            (offer->epochs[slot] < offer->goal->epoch || is_draining(offer) ||
-            (offer->planted & SHARD_PLANTED_MOVE_AGAIN));
+            INJECTED(offer->planted, SHARD_PLANTED_MOVE_AGAIN));
 }
 
 static bool is_available(const struct selection *selection, uint32_t slot) {

@@ -66,5 +66,3 @@ subdir('tests')
 
 install_data('scripts/monitoring/alerts.yml', 'scripts/monitoring/dashboard.json',
   install_dir: get_option('datadir') / 'hamok/monitoring')
-install_data('scripts/certificates', install_dir: get_option('bindir'), rename: 'hamok-certificates')
-install_data('scripts/move-in', install_dir: get_option('bindir'), rename: 'hamok-move-in')

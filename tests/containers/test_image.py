@@ -98,6 +98,15 @@ def test_metadata(engine):
         check(container.wait() == 0 and container.log().startswith(text), f"{program}: {container.log()}")
 
 
+def test_tools(engine):
+    container = engine.serve("--cluster-enabled", "yes")
+    expect(engine.ask("SET", "key", "value"), "+OK", "a write")
+    for command, text in ((["hamok-rebalance", "127.0.0.1:6379"], "over 1 shard"),
+                          (["hamok-backup", "127.0.0.1:6379", "/tmp/backups"], "Wrote /tmp/backups/backup-")):
+        done = container.execute(*command)
+        check(done.returncode == 0 and text in done.stdout, done)
+
+
 def test_as_root(engine):
     volume, outside = engine.path(), engine.file("")
     volume.mkdir(0o700)

@@ -51,7 +51,8 @@ def test_install():
         check(os.path.getsize(os.path.join(place, "share", "man", page)) > 0, page)
     run(os.path.join(place, "bin", "hamok-certificates"), "tls", cwd=work)
     check(os.path.exists(os.path.join(work, "tls", "server.crt")), "the certificate helper works")
-    check(os.access(os.path.join(place, "bin", "hamok-move-in"), os.X_OK), "the program that moves a Redis Cluster in")
+    for name in ("hamok-backup", "hamok-move-in", "hamok-rebalance"):
+        check(os.access(os.path.join(place, "bin", name), os.X_OK), name)
     with nodes.Cluster(os.path.join(place, "bin", "hamok-server"), 3) as cluster:
         check(answers(cluster[0], "SET greeting hello", b"+OK\r\n"), "a write through one node")
         leader, *others = sorted(cluster, key=lambda node: b"slave" in node.ask("ROLE"))

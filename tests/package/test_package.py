@@ -40,7 +40,8 @@ def test_installation(prepared):
     # Link-time optimization can make a static function global, and add a suffix.
     check(re.search(r" [tT] on_fault(\.lto_priv\.\d+)?\n", symbols),
           "the program has the symbols that its crash report needs")
-    check(os.access(system.path("usr/bin/hamok-certificates"), os.X_OK), "the certificate helper")
+    for name in ("backup", "certificates", "move-in", "rebalance"):
+        check(os.access(system.path(f"usr/bin/hamok-{name}"), os.X_OK), f"hamok-{name}")
     check(os.path.exists(system.path("usr/share/doc/hamok-server/docs/start/cluster.md")), "the manual")
     asked = system.asked()
     check(not [line for line in asked if "start" in line or "enable" in line],

@@ -42,7 +42,8 @@ class Shell:
         programs = directory / "bin"
         programs.mkdir()
         (programs / "hamok-server").symlink_to(server)
-        (programs / "hamok-certificates").symlink_to(build.ROOT / "scripts/certificates")
+        for name in ("backup", "certificates", "rebalance"):
+            (programs / f"hamok-{name}").symlink_to(build.ROOT / "src/tools" / name)
         self.environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"}
         self.environment.pop("REDISCLI_AUTH", None)
 
@@ -90,7 +91,7 @@ def make_built_checkout(shell):
     """Has the real scripts/run, and nothing left to install or build."""
     scripts, built = shell.directory / "scripts", shell.directory / "build/src/server"
     scripts.mkdir()
-    for name in ("run", "rebalance", "backup"):
+    for name in ("run", "rebalance"):
         shutil.copy(build.ROOT / "scripts" / name, scripts)
     for name in ("install", "build"):
         (scripts / name).symlink_to(shutil.which("true"))

@@ -66,7 +66,6 @@ void replica_apply_entry(struct replica *replica, const char *image) {
 static void advance_log_time(struct replica *replica, uint64_t stamp_ms) {
     bool is_local = INJECTED(replica->config.planted, REPLICA_PLANTED_LOCAL_CLOCK);
     storages_set_now(replica->storages, (int64_t)(is_local ? replica->now.wall_ms : stamp_ms));
-    replica->time.present_told_us = 0;
     if (replica->origin != 0) replica_follow_stamp(replica, stamp_ms, false);
 }
 
@@ -143,10 +142,7 @@ static void apply_data(struct replica *replica, const struct entry_header *heade
 static void apply_entry(struct replica *replica, const char *image) {
     struct entry_header header;
     entry_header_read(image, &header);
-    CHECK(header.index == replica->applied_index + 1);
-    replica->applied_index = header.index;
-    replica->applied_term = header.term;
-    replica->applied_hash = header.hash;
+    replica_advance_applied(replica, &header);
     replica->statistics.entries_applied++;
     advance_log_time(replica, header.stamp_ms);
     if (UNLIKELY(replica->taps.is_state_new)) listening_begin_state(replica);

@@ -56,7 +56,7 @@ void replica_client_received(struct replica *replica, struct session *session, s
     replica->turn_had_input = true;
     session_take_in(replica, session);
     if (session_is_over_limit(replica, session)) {
-        session->ending = SESSION_ENDS_NOW;
+        session_end(session, SESSION_ENDS_NOW);
         session_mark_dirty(replica, session);
     }
 }
@@ -66,7 +66,7 @@ void replica_client_departs(struct replica *replica, struct session *session,
     if (departure <= session->departure) return;
     session->departure = (uint8_t)departure;
     /* The record is added later, because a transaction may be only half in the open batch. */
-    if (session->waiting_locals > 0 || session->subscriptions > 0)
+    if (session->queue.waiting > 0 || session->subscriptions > 0)
         session_list_add(&replica->departing, session);
 }
 

@@ -19,9 +19,7 @@ static void start_from(struct replica *replica, struct snapshot_load *load) {
     storages_destroy(replica->storages);
     replica_set_storages(replica, state.storages);
     replica->origins = state.origins;
-    replica->applied_index = state.position.index;
-    replica->applied_term = state.position.term;
-    replica->applied_hash = state.position.hash;
+    replica_set_applied(replica, state.position);
     (void)replica_check_level(replica);
 }
 

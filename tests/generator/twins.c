@@ -72,7 +72,7 @@ void twins_close(struct twins *twins, struct twin_client *client) {
 }
 
 static bool has_requests(const struct session *session) {
-    return session->pending_count > 0 || session->input_consumed < session->input.size;
+    return session->queue.count > 0 || session->input_consumed < session->input.size;
 }
 
 bool twins_is_idle(const struct twin_client *client) {

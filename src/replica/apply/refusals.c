@@ -36,8 +36,7 @@ bool apply_skips_crashing(struct apply *apply, struct session *session, struct r
     replica->statistics.commands_skipped++;
     storages_mix_digest(replica->storages, apply_seed(apply));
     reply_error(reply, "ERR this command crashed the server and was skipped: not executed");
-    if (session != NULL && session->ending == SESSION_STAYS)
-        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    if (session != NULL) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     return true;
 }
 

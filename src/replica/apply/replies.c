@@ -11,12 +11,12 @@ static struct session *take_session(struct apply *apply) {
     if (session == NULL) return NULL;
     apply->own->slots[apply->ordinal].session = NULL;
     /* An empty queue means that an earlier write got -UNKNOWN, and the connection is closing. */
-    if (session->closed || session->pending_count == 0) {
+    if (session->closed || session->queue.count == 0) {
         session_let_go(session);
         return NULL;
     }
     session_pump_to_write(apply->replica, session);
-    apply->is_tracked = session->tracking != 0 && session_tracks_first(session);
+    apply->is_tracked = session->tracking != 0 && reply_queue_first(&session->queue)->is_tracked;
     apply->name_case = session_pop_write(apply->replica, session);
     return session;
 }
@@ -40,7 +40,7 @@ void apply_end_reply(struct apply *apply, struct session *session, struct reply 
     replica->statistics.error_replies += reply->errors;
     session_end_reply(replica, session, reply);
     session_mark_dirty(replica, session);
-    if (session->pending_count > 0) apply->began_ns = 0; /* Queued commands may run now. */
+    if (session->queue.count > 0) apply->began_ns = 0; /* Queued commands may run now. */
     session_pump(replica, session);
     session_let_go(session);
 }

@@ -102,7 +102,7 @@ void deferral_pass_eviction(struct replica *replica) {
     for (uint32_t i = 0; i < open->count; i++, at += load_u32(at)) {
         struct session *session = open->slots[i].session;
         if (load_u16(at + 4) != COMMAND_ID_RAFT_EVICT || session == NULL ||
-            session->pending_count != 1)
+            session->queue.count != 1)
             continue;
         struct batch *ahead = batch_create_apart(replica->now.now_us);
         batch_append_copy(ahead, bytes_of(at, load_u32(at)), session);
@@ -113,16 +113,6 @@ void deferral_pass_eviction(struct replica *replica) {
 }
 
 /* --- taking commands back --------------------------------------------------------------------- */
-
-static void mark_writes_unsealed(struct session *session) {
-    for (uint32_t i = 0; i < session->pending_count; i++) {
-        struct pending *pending =
-            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
-        if (pending->kind != PENDING_WRITE) continue;
-        pending->unsealed = true;
-        session->unsealed_writes++;
-    }
-}
 
 /* Moves the records from `ordinal` on, which are `rest`, with their sessions. */
 static void take_records(struct batch *to, struct batch *from, uint32_t ordinal,
@@ -152,11 +142,8 @@ static void take_back(struct replica *replica, struct batch *own, uint32_t ordin
     if (later != NULL) take_records(open, later, 0, batch_body(later));
     batch_destroy(later);
     for (uint32_t i = 0; i < open->count; i++)
-        if (open->slots[i].session != NULL) open->slots[i].session->unsealed_writes = 0;
-    for (uint32_t i = 0; i < open->count; i++) {
-        struct session *session = open->slots[i].session;
-        if (session != NULL && session->unsealed_writes == 0) mark_writes_unsealed(session);
-    }
+        if (open->slots[i].session != NULL)
+            reply_queue_unseal_writes(&open->slots[i].session->queue);
     replica->open = open;
     replica->deferral.is_holding = true;
     replica->deferral.index = replica->applied_index;

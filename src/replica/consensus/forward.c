@@ -203,18 +203,6 @@ static void send_batch(struct replica *replica, struct batch *batch) {
     replica_send(replica, packet, 0);
 }
 
-/* The session's later writes wait for the end of CLIENT PAUSE, and stay unsealed. */
-static void seal_first_write(struct session *session) {
-    for (uint32_t i = 0; i < session->pending_count; i++) {
-        struct pending *pending =
-            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
-        if (pending->kind != PENDING_WRITE || !pending->unsealed) continue;
-        pending->unsealed = false;
-        session->unsealed_writes--;
-        return;
-    }
-}
-
 /* Its writes are no longer the open batch's: reads that come now need an index of their own, and
  * subscribers may be known to the cluster. */
 static void release_attachments(struct batch *batch) {
@@ -222,19 +210,12 @@ static void release_attachments(struct batch *batch) {
         struct session *session = batch->slots[i].session;
         if (session == NULL) continue;
         session->subscribed_sealed |= session->subscribed_ever;
-        if (session->unsealed_writes == 0) continue;
-        if (UNLIKELY(session->is_postponed)) {
-            seal_first_write(session);
-            continue;
-        }
-        session->unsealed_writes = 0;
-        for (uint32_t k = session->pending_count; k-- > 0;) {
-            struct pending *pending =
-                &session->pending[(session->pending_first + k) & (session->pending_capacity - 1)];
-            if (pending->kind != PENDING_WRITE) continue;
-            if (!pending->unsealed) break;
-            pending->unsealed = false;
-        }
+        if (session->queue.unsealed_writes == 0) continue;
+        /* A postponed client's later writes wait for the end of CLIENT PAUSE, and stay unsealed. */
+        if (UNLIKELY(session->is_postponed))
+            reply_queue_seal_one_write(&session->queue);
+        else
+            reply_queue_seal_writes(&session->queue);
     }
 }
 

@@ -232,7 +232,7 @@ void blocking_take_over(struct replica *replica, struct session *session,
                         const struct letter *moved) {
     struct unit *unit = unit_of_moved(replica, session, moved);
     if (unit == NULL) return;
-    session->pending[session->pending_first].kind = PENDING_GATEWAY;
+    reply_queue_pass_to_gateway(&session->queue);
     session->is_parked = session->follows = false;
     client_append(replica, client_of(session), unit);
 }

@@ -26,10 +26,7 @@ void client_append(struct replica *replica, struct gateway_client *client, struc
 
 void client_take_unit(struct replica *replica, struct session *session, struct unit *unit,
                       const struct request *request) {
-    struct pending *pending = session_push(replica, session, PENDING_GATEWAY, request->silent);
-    pending->name_case = request_name_case(request);
-    pending->is_tracked = request->is_tracked;
-    if (!unit->is_logged) read_window_enter(replica, session, pending, request);
+    session_push_gateway(replica, session, request, !unit->is_logged);
     /* Its client's later commands must not overtake one that blocks. */
     if (unit->may_block || request->command->waits ||
         command_is_sharded_subscription(request->command))
@@ -154,7 +151,7 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     bool ends = unit->ends_connection;
     unit_destroy(replica, unit);
     if (LIKELY(!ends)) return true;
-    if (session->ending == SESSION_STAYS) session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     session_clear_pending(replica, session);
     return true;
 }

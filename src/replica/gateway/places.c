@@ -101,7 +101,7 @@ static struct finding place_of(struct replica *replica, const struct session *se
 static struct verdict check_order(const struct session *session, const struct command *command) {
     bool has_units = session->gateway != NULL && session->gateway->first != NULL;
     bool waits = session->place != PLACE_LOCAL
-                     ? !has_units && session->pending_count > 0
+                     ? !has_units && session->queue.count > 0
                      : has_units && (session->in_multi ? command->id == ID_EXEC
                                                        : !command_is_node_local(command));
     return waits ? verdict_wait(REASON_EARLIER_COMMANDS) : verdict_run();

@@ -25,17 +25,9 @@ enum {
 _Static_assert(SLOW_US + SHARE_US + QUERY_TIMEOUT_MAX_MS * 1000 <= ITERATION_MAX_US,
                "a read that begins has its whole time-out");
 
-static struct pending *pending_at(const struct session *session, uint32_t at) {
-    return &session->pending[(session->pending_first + at) & (session->pending_capacity - 1)];
-}
-
 /* A read has to run before its client's next write is applied. */
 static bool may_defer(const struct replica *replica, const struct session *session) {
-    if (replica->state != REPLICA_RUNNING || replica->stopping) return false;
-    if (session->queued_reads == session->pending_count) return true;
-    for (uint32_t i = 0; i < session->pending_count; i++)
-        if (pending_at(session, i)->kind == PENDING_WRITE) return false;
-    return true;
+    return replica->state == REPLICA_RUNNING && !replica->stopping && session->queue.writes == 0;
 }
 
 static bool has_share_left(const struct node_search *search) {
@@ -95,7 +87,7 @@ static void add_waiter(struct node_search *search, struct session *session,
             memory_resize(search->waiters, search->waiter_capacity * sizeof(*search->waiters));
     }
     struct query_waiter *waiter = &search->waiters[search->waiter_count++];
-    *waiter = (struct query_waiter){.session = session, .position = session->pending_popped};
+    *waiter = (struct query_waiter){.session = session, .position = session->queue.popped};
     session_hold(session);
     session->queries.has_sent = session->queries.is_deferred = true;
     session->queries.awaits_backlog = !read->has_yielded;
@@ -109,14 +101,14 @@ static void add_waiter(struct node_search *search, struct session *session,
 static void ignore_later_expiry(struct replica *replica, struct session *session,
                                 struct command_call *call) {
     struct session_queries *queries = &session->queries;
-    if (session->pending_popped < queries->due_until) {
+    if (session->queue.popped < queries->due_until) {
         if (call->deadline_met_ms > queries->due_ms) call->deadline_met_ms = 0;
         return;
     }
     int64_t present_ms = replica_read_present_ms(replica);
     if (call->deadline_met_ms > present_ms) return;
     queries->due_ms = present_ms;
-    queries->due_until = session->pending_popped + 1;
+    queries->due_until = session->queue.popped + 1;
 }
 
 bool search_run(struct replica *replica, struct session *session, struct command_call *call) {
@@ -138,7 +130,7 @@ bool search_run(struct replica *replica, struct session *session, struct command
 
 /* Its client has left, or its read was answered with an error or forced to run. */
 static bool is_over(const struct query_waiter *waiter) {
-    return waiter->session->closed || waiter->session->pending_popped != waiter->position;
+    return waiter->session->closed || waiter->session->queue.popped != waiter->position;
 }
 
 static bool awaits_backlog(struct replica *replica, const struct query_waiter *waiter) {
@@ -151,13 +143,11 @@ static bool awaits_backlog(struct replica *replica, const struct query_waiter *w
 
 /* Queued reads time out if they get no read index (reads.c). This wait must not count. */
 static void renew_reads(const struct replica *replica, struct session *session) {
-    const struct pending *first = pending_at(session, 0);
+    const struct pending *first = reply_queue_first(&session->queue);
     if (!replica_has_read_index(replica, first) ||
         replica->now.now_us - first->since_us < RENEW_AFTER_US)
         return;
-    for (uint32_t i = 0; i < session->pending_count; i++)
-        if (pending_at(session, i)->kind == PENDING_READ)
-            pending_at(session, i)->since_us = replica->now.now_us;
+    reply_queue_renew_reads(&session->queue, replica->now.now_us);
 }
 
 /* Returns false if it has to wait longer. The session may be deferred again, as a new waiter. */

@@ -55,7 +55,7 @@ static struct verdict admit_to_log(struct replica *replica, struct session *sess
     struct node_search *search = search_of(replica);
     if (!queries.exist) return verdict_run();
     if (queries.have_backlog) {
-        search_count_wait(search, session, session->pending_popped + session->pending_count);
+        search_count_wait(search, session, session->queue.popped + session->queue.count);
         search->is_awaited = true;
         return verdict_wait(REASON_INDEX_BACKLOG);
     }
@@ -75,13 +75,12 @@ struct verdict search_admit(struct replica *replica, struct session *session,
     queries->has_sent |= is_query;
     if (!queries->has_sent || (session->in_multi && !is_exec)) return verdict_run();
 
-    if (session->pending_count == 0) queries->queued_until = 0;
+    if (session->queue.count == 0) queries->queued_until = 0;
     if (!is_exec && session_place_of(replica, session, request) != COMMAND_LOG) {
-        if (is_query) queries->queued_until = session->pending_popped + session->pending_count + 1;
+        if (is_query) queries->queued_until = session->queue.popped + session->queue.count + 1;
         return verdict_run();
     }
-    if (session->pending_popped < queries->queued_until)
-        return verdict_wait(REASON_EARLIER_COMMANDS);
+    if (session->queue.popped < queries->queued_until) return verdict_wait(REASON_EARLIER_COMMANDS);
     return admit_to_log(replica, session,
                         is_exec ? queries_of_transaction(replica, session)
                                 : queries_of_request(replica, request));

@@ -10,7 +10,7 @@
 /* The first entry of this session's reply queue is a deferred query. */
 struct query_waiter {
     struct session *session; /* held */
-    uint64_t position;       /* its `pending_popped` while the query is first */
+    uint64_t position;       /* its `queue.popped` while the query is first */
     struct buffer index;     /* the name of the index whose backlog it waits for, if it does */
 };
 

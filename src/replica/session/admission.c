@@ -23,8 +23,7 @@ static inline bool passes(struct verdict verdict) {
  * too early for the commands that are queued before it, or too late for those behind it. */
 static struct verdict check_earlier_commands(const struct session *session,
                                              const struct command *command) {
-    if (LIKELY(!command_is_node_local(command)) || session->pending_count == 0)
-        return verdict_run();
+    if (LIKELY(!command_is_node_local(command)) || session->queue.count == 0) return verdict_run();
     bool runs_alone = session->in_multi && (command->flags & COMMAND_NOT_QUEUED) == 0
                           ? command->id == ID_EXEC && session->multi_runs_alone
                           : command_runs_alone(command);

@@ -64,10 +64,9 @@ static bool awaits_its_reader(const struct replica *replica, const struct sessio
 /* What hangs on the log alone. The node's own bound stops a client that waits for something, or
  * that is known to want what there is no room for. */
 static bool awaits_room(const struct replica *replica, const struct session *session, bool full) {
-    if (full && (session->pending_count > 0 || session->wait.needs_room)) return true;
+    if (full && (session->queue.count > 0 || session->wait.needs_room)) return true;
     if (UNLIKELY(read_window_is_full(session)) && has_room_to_keep(replica, session)) return true;
-    return session->waiting.size - session->waiting_consumed + session->memory.gateway_bytes >
-           waiting_max;
+    return reply_queue_stored_size(&session->queue) + session->memory.gateway_bytes > waiting_max;
 }
 
 /* What a client has sent behind a slow command waits for the next turn. */

@@ -17,8 +17,8 @@
 
 void session_park(struct replica *replica, struct session *session, bool silent) {
     session_withdraw_speculative(replica, session);
-    CHECK(session->pending_count == 0); /* Nothing was parsed behind it. */
-    (void)session_push(replica, session, PENDING_PARKED, silent);
+    CHECK(session->queue.count == 0); /* Nothing was parsed behind it. */
+    reply_queue_push(&session->queue, (struct pending){.kind = PENDING_PARKED, .silent = silent});
     session_wait_for_last(session);
     session->is_parked = true;
     session_mark_dirty(replica, session); /* Its client may have gone. */
@@ -77,7 +77,7 @@ static void write_answer(struct replica *replica, struct session *session, struc
 void replica_answer_parked(struct replica *replica, const struct letter *letter) {
     struct session *session = replica_find_session(replica, letter->client);
     if (session == NULL || !session->is_parked) return;
-    const struct pending *pending = &session->pending[session->pending_first];
+    const struct pending *pending = reply_queue_first(&session->queue);
     struct reply reply = session_begin_reply(replica, session, session->protocol, pending->silent);
     write_answer(replica, session, letter->text, &reply);
     session_end_reply(replica, session, &reply);
@@ -89,13 +89,13 @@ void replica_answer_parked(struct replica *replica, const struct letter *letter)
 
 static void release(struct replica *replica, struct session *session, const char *error,
                     bool ends) {
-    bool silent = session->pending[session->pending_first].silent;
+    bool silent = reply_queue_first(&session->queue)->silent;
     struct reply reply = {.out = silent ? NULL : &session->output,
                           .protocol = session->protocol,
                           .error_counts = &replica->error_counts};
     reply_error(&reply, error);
     note_answer(replica, session, reply.errors);
-    if (ends) session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    if (ends) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     session_pop_parked(replica, session);
     session_mark_dirty(replica, session);
 }

@@ -92,18 +92,6 @@ static bool is_stopped(const struct replica *replica, struct bytes body, uint32_
     return stopped;
 }
 
-/* It waits in a batch that is open again. */
-static void reopen_pending(struct session *session) {
-    for (uint32_t i = 0; i < session->pending_count; i++) {
-        struct pending *pending =
-            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
-        if (pending->kind != PENDING_WRITE || pending->unsealed) continue;
-        pending->unsealed = true;
-        session->unsealed_writes++;
-        return;
-    }
-}
-
 /* Moves a record and its group, `records` in all, to the end of `to`. */
 static void move_records(struct batch *to, struct batch *from, uint32_t at, struct bytes *body,
                          uint32_t records) {
@@ -142,7 +130,8 @@ void replica_postpone_batch(struct replica *replica, struct batch *batch) {
     if (replica->postponed_come_last) replica_release_postponed(replica);
     replica->postponed_come_last = false;
     for (uint32_t i = 0; i < batch->count; i++)
-        if (batch->slots[i].session != NULL) reopen_pending(batch->slots[i].session);
+        if (batch->slots[i].session != NULL)
+            reply_queue_unseal_one_write(&batch->slots[i].session->queue);
     struct bytes body = batch_body(batch);
     uint32_t first = skip_allowance(batch, &body);
     move_records(postponed_batch(replica), batch, first, &body, batch->count - first);
@@ -192,7 +181,7 @@ static void take_apart(struct replica *replica, struct batch *batch, bool holds)
 
 static void go_on(struct replica *replica, struct session *session) {
     session->is_postponed = false;
-    if (!session->holds || session->waiting_locals > 0) return;
+    if (!session->holds || session->queue.waiting > 0) return;
     session->holds = false;
     session_pause(replica, session); /* What it sent behind is parsed with this turn's end. */
 }

@@ -114,7 +114,7 @@ static void request_tick(struct replica *replica, struct session *session) {
  * if the client has a blocking command, after which nothing may be queued. */
 static bool log_cached_result(struct replica *replica, struct session *session,
                               const struct request *request) {
-    if (replica_obstacle(replica) != OBSTACLE_NONE || session->waiting_locals > 0) return false;
+    if (replica_obstacle(replica) != OBSTACLE_NONE || session->queue.waiting > 0) return false;
     struct request silent = *request;
     silent.silent = true;
     session_write(replica, session, &silent);

@@ -5,7 +5,7 @@
 #include "src/replica/session/session_internal.h"
 
 bool session_is_outdated(struct replica *replica, struct session *session) {
-    if (session->pending_count > 0) return true;
+    if (session->queue.count > 0) return true;
     bool can_catch_up = replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
                         !replica->config.is_witness && !replica_is_halted(replica) &&
                         replica_outage(replica) != OUTAGE_OWN_DISK;

@@ -46,7 +46,7 @@ static struct request_limits limits_of(const struct replica *replica,
 /* Returns true if the client's next command has to wait, and arranges for parsing to resume. */
 static bool stops_parsing(struct replica *replica, struct session *session, bool is_full) {
     /* Resumed when the earlier command is answered (pending.c) or released (client_pause.c). */
-    if (session->waiting_locals > 0 || session->is_postponed) {
+    if (session->queue.waiting > 0 || session->is_postponed) {
         session->holds = true;
         return true;
     }
@@ -95,7 +95,7 @@ void session_take_in(struct replica *replica, struct session *session) {
     client_memory_begin_parsing(session);
     while (parse_command(replica, session, &limits)) {
         if (UNLIKELY(replica->departing.count > 0)) replica_order_departures(replica);
-        if (session->input_consumed > prefetched && session->pending_count == 0 &&
+        if (session->input_consumed > prefetched && session->queue.count == 0 &&
             session->input_consumed < session->input.size)
             prefetched = prefetch_input(replica, session);
         if (!take_command(replica, session)) {
@@ -104,7 +104,7 @@ void session_take_in(struct replica *replica, struct session *session) {
             break;
         }
         limits.unauthenticated = !session->authenticated;
-        if (UNLIKELY(session->waiting_locals > 0)) session_speculate(replica, session, &limits);
+        if (UNLIKELY(session->queue.waiting > 0)) session_speculate(replica, session, &limits);
     }
     if (UNLIKELY(session->departure != DEPARTURE_NONE)) session_order_departure(replica, session);
     session_trim_input(session);
@@ -166,7 +166,7 @@ enum command_place session_place_of(const struct replica *replica, const struct 
     const struct command *command = request->command;
     if (LIKELY(command->writes_with == NULL)) return command->place;
     bool may_store = command->writes_with[0] == 0 && command->may_write == NULL;
-    if (may_store && session->pending_count > 0) return command->place;
+    if (may_store && session->queue.count > 0) return command->place;
     return command_place_of(command, replica->storages, request->args, request->count);
 }
 
@@ -227,7 +227,6 @@ void session_write(struct replica *replica, struct session *session,
     if (UNLIKELY(session->is_standalone)) fields.flags |= standalone_span_flag(replica, request);
 
     session_push_write(replica, session, request);
-    if (UNLIKELY(request->is_tracked)) session_track_last(session);
     /* The client's later commands must not overtake one that blocks. */
     bool blocks =
         may_block(request) && !INJECTED(replica->config.planted, REPLICA_PLANTED_PARSE_ON);
@@ -260,25 +259,9 @@ bool replica_may_read_at_once(struct replica *replica) {
            replica->applied_index == raft_commit_index(replica->raft);
 }
 
-static void queue_read(struct replica *replica, struct session *session,
-                       const struct request *request) {
-    struct pending *pending = session_push_command(replica, session, PENDING_READ, request);
-    read_window_enter(replica, session, pending, request);
-    if (may_block(request)) session_wait_for_last(session);
-    /* After an unsealed write, the read runs in the apply of that write (SAFETY 1). */
-    if (session->unsealed_writes > 0) {
-        pending->attached = true;
-        return;
-    }
-    pending->context = replica->reads.next_context;
-    replica->reads.context_wanted = true;
-    session->indexed_reads++;
-    replica_add_reader(replica, session);
-}
-
 void session_read(struct replica *replica, struct session *session, const struct request *request) {
-    bool is_first = session->pending_count == 0 ||
-                    INJECTED(replica->config.planted, REPLICA_PLANTED_READ_EARLY);
+    bool is_first =
+        session->queue.count == 0 || INJECTED(replica->config.planted, REPLICA_PLANTED_READ_EARLY);
     if (is_first && replica_may_read_at_once(replica)) {
         replica->statistics.reads_immediate++;
         if (session_run(replica, session, request, true, 0)) {
@@ -287,7 +270,8 @@ void session_read(struct replica *replica, struct session *session, const struct
             return;
         }
     }
-    queue_read(replica, session, request);
+    session_push_read(replica, session, request);
+    if (may_block(request)) session_wait_for_last(session);
 }
 
 /* A script that has only read so far is tried without the log. Returns true if it was answered.
@@ -295,7 +279,7 @@ void session_read(struct replica *replica, struct session *session, const struct
 static bool try_as_read(struct replica *replica, struct session *session,
                         const struct request *request) {
     const struct command *command = request->command;
-    if (LIKELY(command->likely_reads == NULL) || session->pending_count > 0 ||
+    if (LIKELY(command->likely_reads == NULL) || session->queue.count > 0 ||
         session->is_out_of_memory || !replica_may_read_at_once(replica) ||
         !command->likely_reads(replica->storages, request->args, request->count))
         return false;
@@ -312,7 +296,7 @@ static bool try_as_read(struct replica *replica, struct session *session,
 /* The command runs, or its task is polled, when it is first in the reply queue. */
 static void queue_local(struct replica *replica, struct session *session,
                         const struct request *request) {
-    (void)session_push_command(replica, session, PENDING_LOCAL, request);
+    session_push_local(replica, session, request);
     if (request->command->waits) session_wait_for_last(session);
     session_pump(replica, session);
 }
@@ -328,6 +312,6 @@ static bool take_session_command(struct replica *replica, struct session *sessio
 
 static void take_local(struct replica *replica, struct session *session,
                        const struct request *request) {
-    if (session->pending_count == 0 && session_run(replica, session, request, false, 0)) return;
+    if (session->queue.count == 0 && session_run(replica, session, request, false, 0)) return;
     queue_local(replica, session, request);
 }

@@ -28,9 +28,8 @@ void session_let_go(struct session *session) {
     buffer_clear(&session->multi);
     buffer_clear(&session->group_cases);
     buffer_clear(&session->own);
-    buffer_clear(&session->waiting);
     session_forget_plans(session);
-    memory_release(session->pending);
+    reply_queue_clear(&session->queue);
     memory_release(session);
 }
 
@@ -71,17 +70,16 @@ static void cancel_in(struct batch *batch, struct session *session) {
 }
 
 void session_cancel_unsealed(struct replica *replica, struct session *session) {
-    if (session->unsealed_writes == 0) return;
+    if (session->queue.unsealed_writes == 0) return;
     cancel_in(replica->open, session);
     cancel_in(replica->postponed, session);
-    session->unsealed_writes = 0;
+    reply_queue_fail_unsealed(&session->queue, PENDING_CLUSTERDOWN);
 }
 
 /* The command that waits for keys in the replicated state, or may once it is applied; or NULL. */
 static const struct pending *find_wait(const struct session *session) {
-    if (session->follows || session->pending_count == 0) return NULL;
-    uint32_t last = session->pending_first + session->pending_count - 1;
-    const struct pending *pending = &session->pending[last & (session->pending_capacity - 1)];
+    if (session->follows || session->queue.count == 0) return NULL;
+    const struct pending *pending = reply_queue_last(&session->queue);
     bool may_wait = session->is_parked || (pending->waits && pending->kind == PENDING_WRITE);
     return may_wait ? pending : NULL;
 }
@@ -103,8 +101,8 @@ static void append_gone(struct batch *batch, const struct session *session) {
  * Otherwise a node without a leader would collect one for every connection. */
 void session_note_gone(struct replica *replica, struct session *session) {
     subscriptions_forget_early(replica, session);
-    bool is_in_open_batch =
-        session->unsealed_writes > 0 && (session->subscribed_ever || find_wait(session) != NULL);
+    bool is_in_open_batch = session->queue.unsealed_writes > 0 &&
+                            (session->subscribed_ever || find_wait(session) != NULL);
     if (!is_gone_record_owed(session) && !is_in_open_batch) return;
     append_gone(replica_open_batch(replica), session);
     session->subscribed_sealed = false;
@@ -146,6 +144,6 @@ void replica_order_departures(struct replica *replica) {
 
 void session_end_subscriber(struct replica *replica, struct session *session) {
     if (!session->subscribed_ever || session->ending != SESSION_STAYS) return;
-    session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     session_mark_dirty(replica, session);
 }

@@ -234,7 +234,7 @@ static void append_guarded(struct replica *replica, struct session *session,
     bool matters = session->multi_runs_alone;
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
-    session_keep_group_db(session);
+    reply_queue_keep_group_db(&session->queue, session->db);
     session_drop_own(session); /* left by a group that was refused before it was applied */
     append_guard(replica, session, exec);
     while (multi_next(replica, session, &rest, &queued)) {
@@ -259,7 +259,7 @@ static void append_guarded(struct replica *replica, struct session *session,
  * their turn.) */
 static void track_group(struct session *session, bool was_on) {
     bool is_chosen = (session->tracking & TRACKING_CHOSEN) != 0;
-    if (session_tracks(session) && (is_chosen || !was_on)) session_track_last(session);
+    if (session_tracks(session) && (is_chosen || !was_on)) reply_queue_track_last(&session->queue);
     session->tracking &= (uint8_t)~TRACKING_CHOSEN;
 }
 
@@ -276,7 +276,6 @@ static void append_group(struct replica *replica, struct session *session,
     };
     session_push_write(replica, session, exec);
     session_keep_group_cases(replica, session);
-    if (UNLIKELY(exec->is_tracked)) session_track_last(session);
     batch_append(replica_open_batch(replica), &group, NULL, session);
     batch_reserve(replica->open, session->multi.size);
     if (is_guarded) {
@@ -303,7 +302,7 @@ static void append_group(struct replica *replica, struct session *session,
         }
         request_args_clear(&queued.args);
     }
-    session_keep_group_db(session);
+    reply_queue_keep_group_db(&session->queue, session->db);
     if (UNLIKELY(session->tracking != 0)) track_group(session, was_on);
     if (session->multi_runs_alone) session_wait_for_last(session);
 }

@@ -4,23 +4,6 @@
 #include "base/table.h"
 #include "src/replica/session/session_internal.h"
 
-static void fail_pending_unsealed(struct replica *replica, struct session *session,
-                                  enum pending_kind kind) {
-    bool behind_unsealed = false;
-    for (uint32_t i = 0; i < session->pending_count; i++) {
-        struct pending *pending =
-            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
-        if (pending->kind == PENDING_WRITE && pending->unsealed) {
-            pending->kind = (uint8_t)kind;
-            behind_unsealed = true;
-        } else if (pending->kind == PENDING_READ && pending->attached && behind_unsealed) {
-            pending->kind = (uint8_t)kind;
-        }
-    }
-    session->unsealed_writes = 0;
-    session_pump(replica, session);
-}
-
 /* What tells the cluster that clients went away, or gives back what they were served, must not be
  * lost with its batch. */
 static void keep_farewells(struct replica *replica, const struct batch *batch) {
@@ -49,8 +32,9 @@ void replica_fail_unsealed(struct replica *replica) {
         struct session *session = batch->slots[i].session;
         if (session == NULL) continue;
         if (!session->closed) {
-            fail_pending_unsealed(replica, session,
-                                  no_room ? PENDING_NO_ROOM : PENDING_CLUSTERDOWN);
+            reply_queue_fail_unsealed(&session->queue,
+                                      no_room ? PENDING_NO_ROOM : PENDING_CLUSTERDOWN);
+            session_pump(replica, session);
             session_end_subscriber(replica, session);
         }
         session_let_go(session);
@@ -65,7 +49,7 @@ static void refuse_slots(struct replica *replica, struct batch *batch) {
         if (session == NULL) continue;
         batch->slots[i].session = NULL;
         /* With nothing pending it was told -UNKNOWN about an earlier write, and ends. */
-        if (!session->closed && session->pending_count > 0)
+        if (!session->closed && session->queue.count > 0)
             session_refuse_write(replica, session,
                                  batch->found_no_room ? PENDING_NO_ROOM : PENDING_GIVEN_UP);
         session_let_go(session);
@@ -100,14 +84,7 @@ void replica_give_up_sealed(struct replica *replica, uint64_t wait_us) {
 /* The entry that closes the origin may be old, and with it the state: no read runs here that was to
  * run beside one of these writes. */
 static void refuse_waiting(struct replica *replica, struct session *session) {
-    for (uint32_t i = 0; i < session->pending_count; i++) {
-        struct pending *pending =
-            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
-        if (pending->unsealed) break;
-        if (pending->kind == PENDING_READ && !pending->attached) session->indexed_reads--;
-        bool waits = pending->kind == PENDING_READ || pending->kind == PENDING_WRITE;
-        if (waits) pending->kind = PENDING_CLUSTERDOWN;
-    }
+    reply_queue_fail_sealed(&session->queue);
     session_end_subscriber(replica, session);
     session_pump(replica, session);
 }
@@ -157,14 +134,14 @@ void replica_origin_closed(struct replica *replica, uint64_t last) {
 static void tell_unknown(struct replica *replica, struct session *session, const char *text) {
     /* With nothing pending it was told already. One that ends after its output is told as well:
      * its later writes would be answered in the place of this one. */
-    if (session->closed || session->pending_count == 0) return;
+    if (session->closed || session->queue.count == 0) return;
     session_cancel_unsealed(replica, session);
     session_clear_pending(replica, session);
     struct reply reply = {.out = &session->output,
                           .protocol = session->protocol,
                           .error_counts = &replica->error_counts};
     reply_error(&reply, text);
-    session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     replica->statistics.unknown_replies++;
     session_mark_dirty(replica, session);
 }

@@ -15,7 +15,7 @@ enum {
 
 void session_overflow(struct replica *replica, struct session *session) {
     session->has_overflowed = true;
-    session->ending = SESSION_ENDS_NOW;
+    session_end(session, SESSION_ENDS_NOW);
     session_mark_dirty(replica, session);
 }
 
@@ -35,9 +35,9 @@ static void shrink_for(const struct replica *replica, struct session *session, s
 }
 
 void read_window_enter(const struct replica *replica, struct session *session,
-                       struct pending *pending, const struct request *request) {
-    pending->is_in_window = true;
-    if (++session->queued_reads % SAMPLE_INTERVAL != READ_WINDOW_MIN || request->count < 2) return;
+                       const struct request *request) {
+    if (session->queue.window_reads % SAMPLE_INTERVAL != READ_WINDOW_MIN || request->count < 2)
+        return;
     shrink_for(replica, session,
                storages_string_size(replica->storages, request->db, request->args[1]));
 }
@@ -46,5 +46,5 @@ void read_window_leave(const struct replica *replica, struct session *session, s
     if (session->was_held_by_window && session->read_window < READ_WINDOW_MAX)
         session->read_window += READ_WINDOW_GROWTH;
     shrink_for(replica, session, reply_bytes);
-    if (--session->queued_reads == 0) session->was_held_by_window = false;
+    if (session->queue.window_reads == 1) session->was_held_by_window = false;
 }

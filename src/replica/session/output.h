@@ -42,10 +42,10 @@ static inline void session_end_reply(struct replica *replica, struct session *se
 /* --- the read window -------------------------------------------------------------------------- */
 
 static inline bool read_window_is_full(const struct session *session) {
-    return session->queued_reads >= session->read_window;
+    return session->queue.window_reads >= session->read_window;
 }
-/* The request has been queued as `pending`. */
+/* The request has just been queued. */
 void read_window_enter(const struct replica *replica, struct session *session,
-                       struct pending *pending, const struct request *request);
-/* A queued read has left the queue and added this much to the output. */
+                       const struct request *request);
+/* A queued read has added this much to the output, and is about to be popped. */
 void read_window_leave(const struct replica *replica, struct session *session, size_t reply_bytes);

@@ -1,10 +1,8 @@
-/* pending.c: a session's reply queue, which keeps replies in the order of the requests.
+/* pending.c: puts a session's commands into its reply queue (state/reply_queue.h), and runs them.
  *
  * From top to bottom: an entry is pushed, waits until it is first, runs, and is popped. A write
- * waits for the apply. The entries behind it are reads, node-local commands and finished replies,
- * whose bytes are stored in session->waiting. If the queue is empty, a reply goes straight to the
- * output. */
-#include "base/memory.h"
+ * waits for the apply. The entries behind it are reads, node-local commands and finished replies.
+ * If the queue is empty, a reply goes straight to the output. */
 #include "src/replica/session/node_checks.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
@@ -13,59 +11,22 @@
 #include "src/replica/state/request_record.h"
 #include "src/replica/state/task.h"
 
-/* Consumed bytes at the front of session->waiting are removed only above this size. */
-enum { CONSUMED_KEPT_BYTES = 64 << 10 };
-
 static void pop(struct replica *replica, struct session *session, size_t reply_bytes);
-
-/* The queue is a ring whose capacity is a power of two. */
-static struct pending *entry_at(struct session *session, uint32_t at) {
-    return &session->pending[(session->pending_first + at) & (session->pending_capacity - 1)];
-}
-
-static struct pending *first_entry(struct session *session) {
-    CHECK(session->pending_count > 0);
-    return entry_at(session, 0);
-}
-
-static struct pending *last_entry(struct session *session) {
-    CHECK(session->pending_count > 0);
-    return entry_at(session, session->pending_count - 1);
-}
 
 /* --- push ------------------------------------------------------------------------------------- */
 
-static void grow(struct session *session) {
-    uint32_t capacity = session->pending_capacity == 0 ? 16 : session->pending_capacity * 2;
-    struct pending *grown = memory_allocate(capacity * sizeof(struct pending));
-    for (uint32_t i = 0; i < session->pending_count; i++)
-        grown[i] = *entry_at(session, i);
-    memory_release(session->pending);
-    session->pending = grown;
-    session->pending_capacity = capacity;
-    session->pending_first = 0;
+static inline struct pending entry_of(const struct replica *replica, enum pending_kind kind,
+                                      const struct request *request) {
+    return (struct pending){.kind = (uint8_t)kind,
+                            .silent = request->silent,
+                            .is_tracked = request->is_tracked,
+                            .since_us = replica->now.now_us,
+                            .name_case = request_name_case(request)};
 }
 
-struct pending *session_push(struct replica *replica, struct session *session,
-                             enum pending_kind kind, bool silent) {
-    if (session->pending_count == session->pending_capacity) grow(session);
-    struct pending *pending = entry_at(session, session->pending_count++);
-    *pending =
-        (struct pending){.kind = (uint8_t)kind, .silent = silent, .since_us = replica->now.now_us};
-    return pending;
-}
-
-void session_push_write(struct replica *replica, struct session *session,
-                        const struct request *request) {
-    struct pending *pending = session_push(replica, session, PENDING_WRITE, request->silent);
-    pending->name_case = request_name_case(request);
-    pending->unsealed = true;
-    session->unsealed_writes++;
-    session_hold(session);
-}
-
-struct pending *session_push_command(struct replica *replica, struct session *session,
-                                     enum pending_kind kind, const struct request *request) {
+/* Returns the size of the copy. */
+static uint32_t store_command(struct replica *replica, struct session *session,
+                              const struct request *request) {
     struct command_record fields = {
         .id = request->command->id,
         .db = request->db,
@@ -74,23 +35,58 @@ struct pending *session_push_command(struct replica *replica, struct session *se
         .count = request->count - 1,
     };
     size_t size = command_record_size(request->args + 1, fields.count);
-    command_record_write(buffer_reserve(&session->waiting, size), &fields, request->args + 1);
-    session->waiting.size += size;
+    struct buffer *stored = reply_queue_next_bytes(&session->queue);
+    command_record_write(buffer_reserve(stored, size), &fields, request->args + 1);
+    stored->size += size;
     replica->waiting_bytes += size;
+    return (uint32_t)size;
+}
 
-    struct pending *pending = session_push(replica, session, kind, request->silent);
-    pending->is_tracked = request->is_tracked;
-    pending->size = (uint32_t)size;
-    pending->name_case = request_name_case(request);
-    return pending;
+void session_push_write(struct replica *replica, struct session *session,
+                        const struct request *request) {
+    struct pending write = entry_of(replica, PENDING_WRITE, request);
+    write.unsealed = true;
+    reply_queue_push(&session->queue, write);
+    session_hold(session);
+}
+
+void session_push_read(struct replica *replica, struct session *session,
+                       const struct request *request) {
+    struct pending read = entry_of(replica, PENDING_READ, request);
+    read.size = store_command(replica, session, request);
+    read.is_in_window = true;
+    /* After an unsealed write, the read runs in the apply of that write (SAFETY 1). */
+    read.attached = session->queue.unsealed_writes > 0;
+    read.context = read.attached ? 0 : replica->reads.next_context;
+    reply_queue_push(&session->queue, read);
+    read_window_enter(replica, session, request);
+    if (read.attached) return;
+    replica->reads.context_wanted = true;
+    replica_add_reader(replica, session);
+}
+
+void session_push_local(struct replica *replica, struct session *session,
+                        const struct request *request) {
+    struct pending local = entry_of(replica, PENDING_LOCAL, request);
+    local.size = store_command(replica, session, request);
+    reply_queue_push(&session->queue, local);
+}
+
+void session_push_gateway(struct replica *replica, struct session *session,
+                          const struct request *request, bool is_read) {
+    struct pending unit = entry_of(replica, PENDING_GATEWAY, request);
+    unit.is_in_window = is_read;
+    reply_queue_push(&session->queue, unit);
+    if (is_read) read_window_enter(replica, session, request);
 }
 
 struct immediate immediate_begin(struct replica *replica, struct session *session, bool silent) {
-    struct immediate immediate = {.out = session->pending_count == 0 ? &session->output
-                                                                     : &session->waiting};
+    bool is_queued = session->queue.count > 0;
+    struct immediate immediate = {.out = is_queued ? reply_queue_next_bytes(&session->queue)
+                                                   : &session->output};
     immediate.before = immediate.out->size;
     immediate.reply = session_begin_reply(replica, session, session->protocol, silent);
-    if (immediate.out == &session->waiting && immediate.reply.out != NULL) {
+    if (is_queued && immediate.reply.out != NULL) {
         immediate.reply.out = immediate.out;
         if (immediate.reply.limit_bytes != 0) immediate.reply.limit_bytes += immediate.before;
     }
@@ -104,7 +100,8 @@ void immediate_end(struct replica *replica, struct session *session, struct imme
     if (immediate->out == &session->output) {
         session_mark_dirty(replica, session);
     } else if (size > 0) {
-        session_push(replica, session, PENDING_REPLY, false)->size = (uint32_t)size;
+        reply_queue_push(&session->queue,
+                         (struct pending){.kind = PENDING_REPLY, .size = (uint32_t)size});
         replica->waiting_bytes += size;
     }
 }
@@ -112,42 +109,24 @@ void immediate_end(struct replica *replica, struct session *session, struct imme
 /* --- amend the entry that was pushed last ----------------------------------------------------- */
 
 void session_wait_for_last(struct session *session) {
-    struct pending *last = last_entry(session);
-    CHECK(!last->waits);
-    last->waits = true;
-    session->waiting_locals++;
+    reply_queue_wait_for_last(&session->queue);
     session->is_departure_ordered = false;
 }
 
-void session_track_last(struct session *session) {
-    last_entry(session)->is_tracked = true;
-}
-
-void session_keep_group_db(struct session *session) {
-    last_entry(session)->db = session->db;
-}
-
 void session_keep_group_cases(struct replica *replica, struct session *session) {
-    struct pending *exec = last_entry(session);
     struct bytes rest = buffer_bytes(&session->multi);
-    for (struct command_record record; command_record_take(&rest, &record);) {
-        buffer_append_u64(&session->waiting, record.client);
-        exec->size += sizeof(uint64_t);
-    }
-    replica->waiting_bytes += exec->size;
+    for (struct command_record record; command_record_take(&rest, &record);)
+        reply_queue_keep_group_case(&session->queue, record.client);
+    replica->waiting_bytes += reply_queue_last(&session->queue)->size;
 }
 
 /* --- run the first entry ---------------------------------------------------------------------- */
-
-static struct bytes bytes_of_first(const struct session *session, const struct pending *first) {
-    return bytes_of(session->waiting.data + session->waiting_consumed, first->size);
-}
 
 /* Returns false as session_run() does. */
 static bool run_stored(struct replica *replica, struct session *session,
                        const struct pending *first, bool may_need_tick) {
     struct command_record record;
-    enum error error = command_record_read(bytes_of_first(session, first), &record);
+    enum error error = command_record_read(reply_queue_first_bytes(&session->queue), &record);
     CHECK(error == ERROR_NONE);
     const struct command *command = command_by_id(replica->config.registry, record.id);
     CHECK(command != NULL);
@@ -170,7 +149,7 @@ static bool run_read(struct replica *replica, struct session *session, const str
         read->context > replica->reads.ready_context)
         return false;
     if (UNLIKELY(session->queries.is_deferred) && !is_before_write) return false;
-    if (!read->is_prefetched && session->pending_count > 1) prefetch_queued_reads(replica, session);
+    if (!read->is_prefetched && session->queue.count > 1) prefetch_queued_reads(replica, session);
     if (!run_stored(replica, session, read, !is_in_apply)) return false;
     if (is_in_apply)
         replica->statistics.reads_in_batch++;
@@ -199,7 +178,7 @@ static void write_reply(struct replica *replica, struct session *session,
                         const struct pending *first) {
     if (first->silent) return;
     if (first->kind == PENDING_REPLY) {
-        replica_client_push(replica, session, bytes_of_first(session, first));
+        replica_client_push(replica, session, reply_queue_first_bytes(&session->queue));
     } else {
         struct reply reply = {.out = &session->output,
                               .protocol = session->protocol,
@@ -212,12 +191,12 @@ static void write_reply(struct replica *replica, struct session *session,
 
 /* Returns false if the queue is empty or its first entry has to wait. */
 static bool answer_first(struct replica *replica, struct session *session, bool is_before_write) {
-    if (session->pending_count == 0) return false;
-    enum pending_kind kind = entry_at(session, 0)->kind;
+    if (session->queue.count == 0) return false;
+    enum pending_kind kind = reply_queue_first(&session->queue)->kind;
     if (kind == PENDING_WRITE || kind == PENDING_PARKED) return false; /* The apply answers them. */
 
     /* A copy, because the command may grow or clear the queue. */
-    struct pending first = *entry_at(session, 0);
+    struct pending first = *reply_queue_first(&session->queue);
     size_t before = session->output.size;
     if (kind == PENDING_READ) {
         if (!run_read(replica, session, &first, is_before_write)) return false;
@@ -228,7 +207,7 @@ static bool answer_first(struct replica *replica, struct session *session, bool 
     } else {
         write_reply(replica, session, &first);
     }
-    if (session->pending_count > 0) pop(replica, session, session->output.size - before);
+    if (session->queue.count > 0) pop(replica, session, session->output.size - before);
     if (UNLIKELY(session->follows)) session_park(replica, session, first.silent);
     return true;
 }
@@ -241,79 +220,56 @@ void session_pump(struct replica *replica, struct session *session) {
 void session_pump_to_write(struct replica *replica, struct session *session) {
     while (answer_first(replica, session, true)) {
     }
-    CHECK(first_entry(session)->kind == PENDING_WRITE);
-}
-
-bool session_tracks_first(struct session *session) {
-    return first_entry(session)->is_tracked;
+    CHECK(reply_queue_first(&session->queue)->kind == PENDING_WRITE);
 }
 
 void session_refuse_write(struct replica *replica, struct session *session,
                           enum pending_kind kind) {
     session_pump_to_write(replica, session);
-    first_entry(session)->kind = (uint8_t)kind;
+    reply_queue_fail_first(&session->queue, kind);
     session_end_subscriber(replica, session);
     session_pump(replica, session);
 }
 
 /* --- pop -------------------------------------------------------------------------------------- */
 
-static void consume_waiting(struct replica *replica, struct session *session, size_t size) {
-    session->waiting_consumed += size;
-    replica->waiting_bytes -= size;
-    if (session->waiting_consumed == session->waiting.size) {
-        session->waiting.size = 0;
-        session->waiting_consumed = 0;
-        buffer_trim(&session->waiting);
-    } else if (session->waiting_consumed > CONSUMED_KEPT_BYTES &&
-               session->waiting_consumed > session->waiting.size / 2) {
-        buffer_consume(&session->waiting, session->waiting_consumed);
-        session->waiting_consumed = 0;
-    }
-}
-
 /* `reply_bytes` is the size of a read's reply, which adjusts the read window (output.h). */
 static void pop(struct replica *replica, struct session *session, size_t reply_bytes) {
-    const struct pending *first = entry_at(session, 0);
+    const struct pending *first = reply_queue_first(&session->queue);
     if (first->is_in_window) read_window_leave(replica, session, reply_bytes);
-    if (first->kind == PENDING_READ && !first->attached) session->indexed_reads--;
     if (first->waits) {
         if (first->speculative_bytes > 0) session_confirm_speculative(replica, session, first);
-        session->waiting_locals--;
         /* Parsing resumes at the end of this event-loop iteration. */
         if (session->holds) session_pause(replica, session);
         session->holds = false;
     }
-    consume_waiting(replica, session, first->size);
-    session->pending_first = (session->pending_first + 1) & (session->pending_capacity - 1);
-    session->pending_count--;
-    session->pending_popped++;
+    replica->waiting_bytes -= first->size;
+    reply_queue_pop(&session->queue);
 }
 
 uint64_t session_pop_write(struct replica *replica, struct session *session) {
-    const struct pending *write = first_entry(session);
+    const struct pending *write = reply_queue_first(&session->queue);
     CHECK(write->kind == PENDING_WRITE);
     uint64_t name_case = write->name_case;
     if (UNLIKELY(write->size > 0)) { /* EXEC */
         session->group_db = write->db;
         session->group_cases.size = 0;
-        buffer_append_bytes(&session->group_cases, bytes_of_first(session, write));
+        buffer_append_bytes(&session->group_cases, reply_queue_first_bytes(&session->queue));
     }
     pop(replica, session, 0);
     return name_case;
 }
 
 void session_pop_parked(struct replica *replica, struct session *session) {
-    CHECK(session->is_parked && first_entry(session)->kind == PENDING_PARKED);
+    CHECK(session->is_parked && reply_queue_first(&session->queue)->kind == PENDING_PARKED);
     session->is_parked = session->follows = false;
     pop(replica, session, 0);
 }
 
 void session_clear_pending(struct replica *replica, struct session *session) {
-    while (session->pending_count > 0)
+    while (session->queue.count > 0)
         pop(replica, session, 0);
     if (session->gateway != NULL) replica->callbacks->gateway->drop(replica, session);
     session_release_task(session);
     session->is_parked = session->follows = session->waits_locally = false;
-    session->unsealed_writes = 0;
 }

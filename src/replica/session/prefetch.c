@@ -96,17 +96,16 @@ __attribute__((noinline)) void prefetch_queued_reads(const struct replica *repli
                                                      struct session *session) {
     struct hints hints;
     hints_init(&hints);
-    size_t offset = session->waiting_consumed;
-    for (uint32_t i = 0; i < session->pending_count && i < PREFETCH_COMMANDS_MAX; i++) {
-        struct pending *pending =
-            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
-        if (pending->kind == PENDING_READ) {
-            pending->is_prefetched = true;
-            add_queued_read(&hints, replica,
-                            bytes_of(session->waiting.data + offset, pending->size));
-        }
-        offset += pending->size;
+    const struct reply_queue *queue = &session->queue;
+    uint32_t count = queue->count < PREFETCH_COMMANDS_MAX ? queue->count : PREFETCH_COMMANDS_MAX;
+    const char *stored = reply_queue_first_bytes(queue).data;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct pending *pending = reply_queue_at(queue, i);
+        if (pending->kind == PENDING_READ)
+            add_queued_read(&hints, replica, bytes_of(stored, pending->size));
+        stored += pending->size;
     }
+    reply_queue_note_prefetched(&session->queue, count);
     hints_prefetch(&hints, replica->storages);
 }
 
@@ -117,7 +116,7 @@ __attribute__((noinline)) void prefetch_sessions(struct replica *replica,
     hints_init(&hints);
     for (uint32_t i = 0; i < count; i++) {
         const struct session *session = sessions[i];
-        if (session->pending_count > 0 || session->in_multi || !session->authenticated) continue;
+        if (session->queue.count > 0 || session->in_multi || !session->authenticated) continue;
         struct bytes input =
             bytes_slice(buffer_bytes(&session->input), session->input_consumed, PREFETCH_BYTES_MAX);
         struct request_peek peek;

@@ -58,6 +58,6 @@ void provisional_login_review(struct replica *replica, struct session *session) 
     /* It must not go on receiving what it asked for while the login was provisional. */
     bool receives = session->subscriptions > 0 || session->monitors || session->tracking != 0;
     if (was_authenticated && !session->authenticated && receives)
-        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+        session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     if (session->ending != SESSION_STAYS) session_mark_dirty(replica, session);
 }

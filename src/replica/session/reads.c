@@ -33,8 +33,8 @@ uint64_t replica_oldest_read_us(const struct replica *replica) {
     uint64_t oldest = UINT64_MAX;
     for (uint32_t i = 0; i < replica->readers.count; i++) {
         const struct session *session = replica->readers.at[i];
-        if (session->closed || session->pending_count == 0) continue;
-        const struct pending *first = &session->pending[session->pending_first];
+        if (session->closed || session->queue.count == 0) continue;
+        const struct pending *first = reply_queue_first(&session->queue);
         if (first->kind == PENDING_READ && first->since_us < oldest) oldest = first->since_us;
     }
     return oldest;
@@ -48,21 +48,14 @@ bool replica_has_read_index(const struct replica *replica, const struct pending 
 /* Such a query waits for this node, not for a leader. Each event-loop iteration renews its time
  * (search/queries.c), but after a stall the timers run first. */
 static bool has_deferred_query(const struct replica *replica, const struct session *session) {
-    return session->queries.is_deferred && session->pending_count > 0 &&
-           replica_has_read_index(replica, &session->pending[session->pending_first]);
+    return session->queries.is_deferred && session->queue.count > 0 &&
+           replica_has_read_index(replica, reply_queue_first(&session->queue));
 }
 
 void session_fail_old_reads(const struct replica *replica, struct session *session,
                             uint64_t bound) {
     if (bound > 0 && has_deferred_query(replica, session)) return;
-    for (uint32_t k = 0; k < session->pending_count; k++) {
-        struct pending *pending =
-            &session->pending[(session->pending_first + k) & (session->pending_capacity - 1)];
-        if (pending->kind != PENDING_READ || pending->attached) continue;
-        if (replica->now.now_us - pending->since_us < bound) break;
-        pending->kind = PENDING_CLUSTERDOWN; /* a read may always be tried again */
-        session->indexed_reads--;
-    }
+    reply_queue_fail_old_reads(&session->queue, replica->now.now_us, bound);
 }
 
 void replica_fail_old_reads(struct replica *replica, uint64_t bound) {

@@ -12,7 +12,7 @@ void reject_protocol_error(struct replica *replica, struct session *session) {
     struct immediate immediate = immediate_begin(replica, session, reply_mode_take(session));
     reply_error(&immediate.reply, text);
     immediate_end(replica, session, &immediate);
-    session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     session->input.size = session->input_consumed = 0;
 }
 
@@ -29,7 +29,7 @@ void reject_unresolved(struct replica *replica, struct session *session,
     const char *missing_type = named == NULL ? foreign_command_type(request->args[0]) : NULL;
     struct immediate immediate = immediate_begin(replica, session, request->silent);
     if (is_http(request->args[0])) {
-        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+        session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     } else if (missing_type != NULL) {
         struct bytes name = bytes_slice(request->args[0], 0, 128);
         reply_error_format(&immediate.reply,
@@ -63,7 +63,7 @@ void reject_refused(struct replica *replica, struct session *session, const stru
     immediate_end(replica, session, &immediate);
     bool ends = ends_subscriber(request->command, refusal) && !session->in_multi;
     if (ends && session->ending == SESSION_STAYS) {
-        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+        session_end(session, SESSION_ENDS_AFTER_OUTPUT);
         session_mark_dirty(replica, session);
     }
 }

@@ -182,7 +182,7 @@ void replica_note_users(struct replica *replica) {
         if (user != NULL && (session->subscriptions == 0 || session_may_hear_all(session, user)))
             continue;
         session->authenticated = session->authenticated && user != NULL;
-        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+        session_end(session, SESSION_ENDS_AFTER_OUTPUT);
         session_mark_dirty(replica, session);
     }
 }

@@ -217,14 +217,16 @@ static inline void session_mark_dirty(struct replica *replica, struct session *s
 }
 
 /* --- pending.c -------------------------------------------------------------------------------- */
-struct pending *session_push(struct replica *replica, struct session *session,
-                             enum pending_kind kind, bool silent);
 /* For a write that goes into the open batch. */
 void session_push_write(struct replica *replica, struct session *session,
                         const struct request *request);
-/* For a read or a node-local command. Stores a copy of it. */
-struct pending *session_push_command(struct replica *replica, struct session *session,
-                                     enum pending_kind kind, const struct request *request);
+/* These two store a copy of the command. A read requests its read index, if it needs one. */
+void session_push_read(struct replica *replica, struct session *session,
+                       const struct request *request);
+void session_push_local(struct replica *replica, struct session *session,
+                        const struct request *request);
+void session_push_gateway(struct replica *replica, struct session *session,
+                          const struct request *request, bool is_read);
 
 /* A reply that is known now. It goes to the output, or to the end of the queue. */
 struct immediate {
@@ -238,12 +240,7 @@ void immediate_end(struct replica *replica, struct session *session, struct imme
 
 /* Parsing stops until the last entry is answered. */
 void session_wait_for_last(struct session *session);
-/* The keys that the last entry reads are tracked for client-side caching. */
-void session_track_last(struct session *session);
-bool session_tracks_first(struct session *session);
-/* The last entry is an EXEC. Attaches the database that is selected after it, or the name cases of
- * its commands. */
-void session_keep_group_db(struct session *session);
+/* The last entry is an EXEC. Attaches the name cases of its commands. */
 void session_keep_group_cases(struct replica *replica, struct session *session);
 
 /* Answers entries from the front of the queue until one has to wait. */

@@ -6,11 +6,6 @@
 /* Of the speculative commands of one client together. */
 enum { SPECULATION_BYTES_MAX = UINT16_MAX };
 
-static struct pending *last_pending(struct session *session) {
-    uint32_t last = session->pending_first + session->pending_count - 1;
-    return &session->pending[last & (session->pending_capacity - 1)];
-}
-
 /* A reply that exceeds such a limit would discard the elements that were popped just before it. A
  * server always has some output limit, by default a quarter of its memory. */
 static bool has_reply_limit(const struct replica *replica) {
@@ -21,7 +16,8 @@ static bool has_reply_limit(const struct replica *replica) {
 
 /* Tracking and CLIENT REPLY have state that the parsing of a command changes. */
 static bool may_speculate(const struct replica *replica, struct session *session) {
-    return session->waiting_locals == 1 && last_pending(session)->kind == PENDING_WRITE &&
+    return session->queue.waiting == 1 &&
+           reply_queue_last(&session->queue)->kind == PENDING_WRITE &&
            session->last_command != NULL && session->last_command->blocks_on != 0 &&
            session->ending == SESSION_STAYS && session->arrival == NULL && session->tracking == 0 &&
            session->reply_mode == SESSION_REPLY_ON && !has_reply_limit(replica) &&
@@ -61,10 +57,8 @@ void session_speculate(struct replica *replica, struct session *session,
         if (!is_plain_write(replica, session, &request) || !is_admitted(replica, session, &request))
             break;
         session_write(replica, session, &request);
-        struct pending *pending = last_pending(session);
-        pending->speculative_bytes = (uint16_t)parser.consumed;
-        pending->context = request.command->id;
-        if (!pending->waits) session_wait_for_last(session);
+        reply_queue_speculate_last(&session->queue, (uint16_t)parser.consumed, request.command->id);
+        if (!reply_queue_last(&session->queue)->waits) session_wait_for_last(session);
         input = bytes_slice(input, parser.consumed, SIZE_MAX);
     }
     request_clear(&parser);
@@ -83,13 +77,7 @@ void session_confirm_speculative(struct replica *replica, struct session *sessio
 /* Halving the limit keeps a long pipeline of commands that all block from being logged once for
  * each of them. */
 void session_withdraw_speculative(struct replica *replica, struct session *session) {
-    uint32_t withdrawn = 0;
-    for (; session->pending_count > 0 && last_pending(session)->speculative_bytes > 0;
-         withdrawn++) {
-        CHECK(last_pending(session)->kind == PENDING_WRITE && !last_pending(session)->unsealed);
-        session->pending_count--;
-        session->waiting_locals--;
-    }
+    uint32_t withdrawn = reply_queue_withdraw_speculative(&session->queue);
     if (withdrawn > 0) session->speculation_limit = (session->speculation_limit + 1) / 2;
     replica->statistics.commands_withdrawn += withdrawn;
 }

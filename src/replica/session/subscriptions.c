@@ -15,7 +15,7 @@
  * the subscriptions in front of them are applied: so the session plans ahead which ones it has. */
 
 struct plan {
-    uint64_t applied_at; /* session.pending_popped when the last command that asked for it runs */
+    uint64_t applied_at; /* session.queue.popped when the last command that asked for it runs */
     uint32_t size;
     char name[];
 };
@@ -107,7 +107,7 @@ void session_plan_topics(struct replica *replica, struct session *session,
             plan_remove(session, *plans, request->args[i]);
         else
             plan_open(replica, session, plans, request->args[i])->applied_at =
-                session->pending_popped + session->pending_count + 1;
+                session->queue.popped + session->queue.count + 1;
     }
     if (!subscribing.ends) session->subscribed_ever = true;
     session->subscriptions = 0;
@@ -119,7 +119,7 @@ void session_unplan_sharded(struct session *session, struct bytes channel) {
     struct table *plans = session->topics_planned[TOPIC_SHARDED];
     const struct plan *plan = plans == NULL ? NULL : table_get(plans, channel);
     /* A later SSUBSCRIBE is in flight, and the slot may be back by then. Its apply decides. */
-    if (plan == NULL || plan->applied_at > session->pending_popped) return;
+    if (plan == NULL || plan->applied_at > session->queue.popped) return;
     plan_remove(session, plans, channel);
     session->subscriptions--;
 }

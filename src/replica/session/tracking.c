@@ -31,8 +31,8 @@ static void tell_broken(struct replica *replica, struct session *session) {
 
 /* Nothing may be queued behind a read that may block. */
 static bool has_one_read(const struct session *session) {
-    return session->pending_count == 1 && session->indexed_reads == 1 &&
-           session->waiting_locals == 0;
+    return session->queue.count == 1 && session->queue.indexed_reads == 1 &&
+           session->queue.waiting == 0;
 }
 
 /* `keys`: an array of names, as a reply has it; empty: all keys are meant. A client that speaks

@@ -16,7 +16,7 @@ void replica_pump_readers(struct replica *replica) {
         struct session *session = replica->readers.at[i];
         session_pump(replica, session);
         bool catches_up = !replica_barrier_is_passed(replica, session->freshness_barrier);
-        if (session->closed || (session->indexed_reads == 0 && !catches_up)) {
+        if (session->closed || (session->queue.indexed_reads == 0 && !catches_up)) {
             if (session->paused) session_mark_dirty(replica, session); /* Parsing may resume. */
             session->reader = false;
             session_let_go(session);

@@ -88,7 +88,7 @@ static bool poll_change(struct task *task, struct command_call *call) {
     reply_error(call->reply, "UNKNOWN the shard that owns slot 0 did not answer in time: the "
                              "command may or may not have been executed");
     struct session *session = call->session;
-    if (session->ending == SESSION_STAYS) session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     return true;
 }
 
@@ -151,11 +151,11 @@ bool catalog_run_command(struct replica *replica, struct session *session,
         return true;
     }
     /* The row has `waits`, so nothing was parsed behind the command. */
-    CHECK(session->pending_count == 0 && session->task == NULL);
+    CHECK(session->queue.count == 0 && session->task == NULL);
     struct catalog_wait *kept = memory_allocate(sizeof(*kept));
     *kept = wait;
     session->task = &kept->task;
-    (void)session_push_command(replica, session, PENDING_LOCAL, request);
+    session_push_local(replica, session, request);
     session_wait_for_last(session);
     return false;
 }

@@ -62,10 +62,8 @@ static void begin_without(struct replica *replica) {
     storages_destroy(replica->storages);
     replica_set_storages(replica, storages_create(replica->config.hash_seed));
     replica_lose_tracked(replica);
-    replica->time.present_told_us = 0;
     origins_clear(&replica->origins);
-    replica->applied_index = replica->applied_term = 0;
-    replica->applied_hash = replica->config.raft.base_hash;
+    replica_set_applied(replica, (struct raft_position){.hash = replica->config.raft.base_hash});
     snapshots->phase = REPLICA_SNAPSHOT_IDLE;
     replica_snapshot_ask(replica); /* in its place, soon */
     replica_snapshot_is_loaded(replica);
@@ -209,9 +207,7 @@ static bool judge_head(struct replica *replica) {
 static void finish_load(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
     const struct snapshot_head *head = &snapshots->head;
-    replica->applied_index = head->position.index;
-    replica->applied_term = head->position.term;
-    replica->applied_hash = head->position.hash;
+    replica_set_applied(replica, head->position);
     origins_copy(&replica->origins, &head->origins);
     if (replica->config.is_witness) {
         snapshot_head_set_facts(head, replica->storages);

@@ -33,7 +33,6 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     replica->reload.retry_us = 0;
     replica->search.host->planted = replica->config.search.planted;
     replica_set_storages(replica, state.storages);
-    replica->time.present_told_us = 0;
     *storages_statistics(replica->storages) = *storages_statistics(old);
     storages_take_followers(replica->storages, old);
     storages_take_garbage(replica->storages, old);
@@ -41,9 +40,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     replica_lose_tracked(replica);
     replica_note_users(replica);
     waiters_judge_followers(replica->storages, replica->config.registry);
-    replica->applied_index = state.position.index;
-    replica->applied_term = state.position.term;
-    replica->applied_hash = state.position.hash;
+    replica_set_applied(replica, state.position);
     origins_clear(&replica->origins);
     replica->origins = state.origins;
     replica->callbacks->gateway->forget_results(replica);

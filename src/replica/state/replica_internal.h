@@ -807,6 +807,22 @@ static inline struct command_call replica_call(const struct replica *replica, ui
     };
 }
 
+/* The state is now that of this position. The next reply that needs the time determines it anew. */
+static inline void replica_set_applied(struct replica *replica, struct raft_position position) {
+    replica->applied_index = position.index;
+    replica->applied_term = position.term;
+    replica->applied_hash = position.hash;
+    replica->time.present_told_us = 0;
+}
+
+static inline void replica_advance_applied(struct replica *replica,
+                                           const struct entry_header *header) {
+    CHECK(header->index == replica->applied_index + 1);
+    replica_set_applied(
+        replica,
+        (struct raft_position){.index = header->index, .term = header->term, .hash = header->hash});
+}
+
 /* The reader of a full sync is in no snapshot and no digest, so neither may begin. */
 static inline bool replica_loads_source(const struct replica *replica) {
     return storages_source(replica->storages)->phase == SOURCE_LOADING;

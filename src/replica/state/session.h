@@ -14,6 +14,7 @@
 #include "base/buffer.h"
 #include "resp/reply.h"
 #include "resp/request.h"
+#include "src/replica/state/reply_queue.h"
 #include "src/replica/state/verdict.h"
 #include "storages/core/subscribers/emitter.h"
 
@@ -51,38 +52,6 @@ enum { SPECULATION_LIMIT_FIRST = 16, SPECULATION_LIMIT_MAX = 1024 };
 
 enum session_reply_mode { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKIP };
 
-/* What waits for its turn among a client's replies. */
-enum pending_kind {
-    PENDING_WRITE,       /* its reply comes when its batch is applied */
-    PENDING_PARKED,      /* a write that was applied and waits for a key: blocked.c */
-    PENDING_READ,        /* an encoded command; runs at its read index, or behind its write */
-    PENDING_LOCAL,       /* an encoded command; runs when it is first in line */
-    PENDING_REPLY,       /* a reply already written */
-    PENDING_CLUSTERDOWN, /* was a write or read that was certainly not executed */
-    PENDING_GIVEN_UP,    /* was a write in whose place an empty batch was applied */
-    PENDING_NO_ROOM,     /* was one of these, and the leader's disk had no room for it */
-    PENDING_GATEWAY,     /* the gateway takes it to its shard, and has its reply */
-};
-
-struct pending {
-    uint8_t kind;
-    bool silent;        /* CLIENT REPLY OFF or SKIP */
-    bool attached;      /* READ: belongs right behind the write before it (SAFETY 1) */
-    bool unsealed;      /* WRITE: its batch is still open */
-    bool waits;         /* nothing behind it is parsed before it is answered */
-    bool is_tracked;    /* what it reads is noted (tracking.h), if it reads */
-    bool is_in_window;  /* was queued as a read: counts in `queued_reads` */
-    bool is_prefetched; /* READ: prefetch.h has seen it */
-    uint8_t db;         /* EXEC: becomes the session's group_db */
-    /* WRITE: not 0 if it is speculative. It still has these bytes in the query buffer, and
-     * `context` is the id of its command. */
-    uint16_t speculative_bytes;
-    uint32_t size;    /* bytes in `waiting` */
-    uint64_t context; /* READ: the read-index request it may run at, or a later one */
-    uint64_t since_us;
-    uint64_t name_case; /* name_case.h */
-};
-
 /* A client's part of the limit for all clients: client_memory.h. */
 struct session_memory {
     struct reply_guard guard, pop_guard; /* of its replies */
@@ -103,7 +72,7 @@ struct session_memory {
 };
 
 /* A client's search queries: search/search_internal.h. A position counts the entries of the reply
- * queue, like `pending_popped`. */
+ * queue, like its `popped`. */
 struct session_queries {
     bool has_sent;         /* ever */
     bool is_deferred;      /* the first entry of the reply queue is a query that runs later */
@@ -176,16 +145,10 @@ struct session {
 
     uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
 
-    /* The pending FIFO (replica): a ring. */
-    struct pending *pending;
-    uint32_t pending_first, pending_count, pending_capacity;
-    uint64_t pending_popped; /* how many have ever left it */
-    struct buffer waiting;   /* encoded reads and ready replies that wait in the FIFO */
-    size_t waiting_consumed;
-    uint32_t unsealed_writes;           /* writes in the batch that is still open */
-    uint32_t queued_reads, read_window; /* output.h */
-    bool was_held_by_window;            /* since it last had no queued reads */
-    uint32_t speculation_limit;         /* speculation.h */
+    struct reply_queue queue;
+    uint32_t read_window;       /* output.h */
+    bool was_held_by_window;    /* since it last had no queued reads */
+    uint32_t speculation_limit; /* speculation.h */
 
     /* Facts for CLIENT LIST and INFO. */
     const struct command *last_command;
@@ -196,21 +159,19 @@ struct session {
     /* Life and lists (replica). A closed session lives on while batches refer to it. */
     uint32_t references;
     bool closed;
-    bool dirty;              /* in the list of sessions with new output */
-    bool is_parked;          /* PENDING_PARKED is first, and alone, in the FIFO */
-    bool follows;            /* parked, or about to be, as a follower (waiters.h) */
-    bool is_postponed;       /* one of its writes waits for the end of CLIENT PAUSE */
-    bool holds;              /* has sent more, which waits until what is pending is answered */
-    bool paused;             /* in the list of those that stopped parsing at a bound */
-    bool reader;             /* in the list of those with reads that wait for an index */
-    bool waits_locally;      /* a LOCAL command is first in line and has no answer yet */
-    bool asks;               /* in the list of those whose such commands are run again */
-    uint64_t ask_us;         /* not before that */
-    uint32_t waiting_locals; /* those in the FIFO that parsing stops behind */
-    struct task *task;       /* of the command that waits for its reply (task.h); or NULL */
-    uint32_t indexed_reads;  /* PENDING_READs that are not attached */
-    bool is_out_of_memory;   /* its node, when it last sent a script */
-    struct wait wait;        /* of its next command */
+    bool dirty;            /* in the list of sessions with new output */
+    bool is_parked;        /* PENDING_PARKED is first, and alone, in the FIFO */
+    bool follows;          /* parked, or about to be, as a follower (waiters.h) */
+    bool is_postponed;     /* one of its writes waits for the end of CLIENT PAUSE */
+    bool holds;            /* has sent more, which waits until what is pending is answered */
+    bool paused;           /* in the list of those that stopped parsing at a bound */
+    bool reader;           /* in the list of those with reads that wait for an index */
+    bool waits_locally;    /* a LOCAL command is first in line and has no answer yet */
+    bool asks;             /* in the list of those whose such commands are run again */
+    uint64_t ask_us;       /* not before that */
+    struct task *task;     /* of the command that waits for its reply (task.h); or NULL */
+    bool is_out_of_memory; /* its node, when it last sent a script */
+    struct wait wait;      /* of its next command */
     uint64_t freshness_barrier, freshness_us;    /* freshness.c; barrier 0: it has needed none */
     const struct shard_member *parked_successor; /* its blocked command gets MOVED there; or NULL */
     uint16_t parked_slot;                        /* of that command */
@@ -223,10 +184,15 @@ struct session {
     struct session *dirty_next;
 };
 
+/* The driver closes the connection in this way, unless it already ends in a stricter one. */
+static inline void session_end(struct session *session, enum session_ending how) {
+    if (how > session->ending) session->ending = (uint8_t)how;
+}
+
 /* All that was asked has been answered, and the driver may close once the output is written. */
 static inline bool session_may_end(const struct session *session) {
     return session->ending == SESSION_ENDS_NOW ||
-           (session->ending == SESSION_ENDS_AFTER_OUTPUT && session->pending_count == 0);
+           (session->ending == SESSION_ENDS_AFTER_OUTPUT && session->queue.count == 0);
 }
 
 /* Its next command waits for the end of CLIENT PAUSE. */
@@ -237,7 +203,7 @@ static inline bool session_is_stopped(const struct session *session) {
 /* Its first unanswered command waits until a search index is up to date. */
 static inline bool session_awaits_index(const struct session *session) {
     return session->queries.awaits_backlog ||
-           (session->wait.reason == REASON_INDEX_BACKLOG && session->pending_count == 0);
+           (session->wait.reason == REASON_INDEX_BACKLOG && session->queue.count == 0);
 }
 
 /* Its first command is a blocking one, which has found nothing yet. */

@@ -32,10 +32,7 @@ static void scan_members(struct replica *replica, struct bytes body) {
 void witness_scan_entry(struct replica *replica, const char *image) {
     struct entry_header header;
     entry_header_read(image, &header);
-    CHECK(header.index == replica->applied_index + 1);
-    replica->applied_index = header.index;
-    replica->applied_term = header.term;
-    replica->applied_hash = header.hash;
+    replica_advance_applied(replica, &header);
     storages_set_now(replica->storages, (int64_t)header.stamp_ms);
     replica_snapshots_note_entry(replica, image, 0);
 

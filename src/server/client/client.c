@@ -229,8 +229,8 @@ static bool is_about_to_pop(struct client *client) {
     const struct session *session = client->session;
     const struct command *command = session->last_command;
     bool is_first = session->wait.reason != REASON_NONE
-                        ? session->pending_count == 0 && !session->in_multi
-                        : session->pending_count == 1 && session->waiting_locals > 0;
+                        ? session->queue.count == 0 && !session->in_multi
+                        : session->queue.count == 1 && session->queue.waiting > 0;
     return is_first && command != NULL && command->blocks_on != 0 &&
            (command->flags & COMMAND_WRITE) != 0 && session->output.size == 0 &&
            !client_is_sending(client);
@@ -254,8 +254,8 @@ static bool is_answered(struct client *client) {
     if (session_waits_for_keys(session) || session_awaits_index(session))
         return session->output.size == 0 && !client_is_sending(client);
     bool has_requests = session->paused && !session_is_stopped(session);
-    return session->pending_count == 0 && session->output.size == 0 && !has_requests &&
-           session->unsealed_writes == 0 && !client_is_sending(client);
+    return session->queue.count == 0 && session->output.size == 0 && !has_requests &&
+           session->queue.unsealed_writes == 0 && !client_is_sending(client);
 }
 
 /* --- output ---------------------------------------------------------------------------------- */
@@ -660,14 +660,14 @@ static void run_input(struct client *client) {
     struct replica_moment moment = server_moment(server); /* after the read: SAFETY 6 */
     client->active_us = moment.now_us;
     if (hold_is_active(&client->hold)) release_hold(client, moment);
-    bool was_idle = session->pending_count == 0 && session->output.size == 0;
+    bool was_idle = session->queue.count == 0 && session->output.size == 0;
     bool has_borrowed = was_idle && lend_spare_output(client);
     replica_client_received(server->replica, session, 0, moment);
     hangups_review(&server->client_list->hangups, &client->hangup);
     if (has_borrowed && session->output.size == 0) reclaim_output(client);
-    if (session->output.size >= LARGE_OUTPUT_BYTES && session->pending_count == 0)
+    if (session->output.size >= LARGE_OUTPUT_BYTES && session->queue.count == 0)
         client_flush(client, moment);
-    if (was_idle && session->pending_count > 0) consider_holding(client, moment.now_us);
+    if (was_idle && session->queue.count > 0) consider_holding(client, moment.now_us);
     if (session->input.size > server->max_input_bytes)
         server->max_input_bytes = session->input.size;
     if (session->ending != SESSION_STAYS)
@@ -875,7 +875,7 @@ void client_review_login(struct session *session) {
         return;
     server->statistics.connections_rejected++;
     replica_client_push(server->replica, session, bytes_of_text(protected_mode_text));
-    session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
 }
 
 bool client_is_in(struct client *client) {
@@ -968,7 +968,7 @@ static bool is_timed_out(const struct client *client, uint64_t now_us) {
     uint64_t timeout_s = (uint64_t)CONFIG_NUMBER(config, TIMEOUT);
     uint64_t unauthenticated_s = (uint64_t)CONFIG_NUMBER(config, UNAUTHENTICATED_TIMEOUT);
     bool waits = client->session->monitors || client_class(client) != CONFIG_CLASS_NORMAL ||
-                 client->session->pending_count > 0 || client->session->dirty ||
+                 client->session->queue.count > 0 || client->session->dirty ||
                  session_awaits_index(client->session);
     if (timeout_s != 0 && !waits && idle_s > timeout_s) return true;
     return client->unauthenticated && unauthenticated_s != 0 &&

@@ -36,7 +36,7 @@ void hangups_clear(struct hangups *hangups);
 /* After the client's commands have run. */
 static inline void hangups_review(struct hangups *hangups, struct hangup_client *client) {
     const struct session *session = client->session;
-    bool waits = session->waiting_locals > 0 || session->wait.reason != REASON_NONE;
+    bool waits = session->queue.waiting > 0 || session->wait.reason != REASON_NONE;
     if (UNLIKELY(waits || session->subscriptions > 0) && !client->is_watched)
         hangups_watch(hangups, client);
 }

@@ -1,16 +1,16 @@
 /* hold.c: see hold.h. */
 #include "src/server/client/hold.h"
 
-/* `waiting_locals` counts the commands that may have no reply for long, such as BLPOP and WAIT. */
+/* `queue.waiting` counts the commands that may have no reply for long, such as BLPOP and WAIT. */
 static bool expects_reply_soon(const struct session *session) {
-    return session->pending_count > 0 && session->waiting_locals == 0 &&
+    return session->queue.count > 0 && session->queue.waiting == 0 &&
            session->ending == SESSION_STAYS;
 }
 
 bool hold_begin(struct holds *holds, struct hold *hold, struct session *session, uint64_t now_us) {
     CHECK(!hold_is_active(hold));
     size_t size = session->output.size;
-    if (size == 0 || size > HOLD_BYTES_MAX || session->unsealed_writes == 0) return false;
+    if (size == 0 || size > HOLD_BYTES_MAX || session->queue.unsealed_writes == 0) return false;
     bool is_whole_pipeline = session->input_consumed == session->input.size;
     bool gets_messages = session->subscriptions > 0 || session->monitors;
     if (!is_whole_pipeline || gets_messages || !expects_reply_soon(session)) return false;

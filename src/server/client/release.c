@@ -19,7 +19,7 @@ static bool ends_with_refusal(struct bytes output) {
 
 /* Everything received is answered, and no transaction or subscription would be lost. */
 static bool is_between_requests(const struct session *session) {
-    return session->pending_count == 0 && session->input.size == session->input_consumed &&
+    return session->queue.count == 0 && session->input.size == session->input_consumed &&
            !session->in_multi && session->watches == NULL && session->subscriptions == 0 &&
            !session->monitors;
 }
@@ -65,5 +65,5 @@ void release_finish_on_thread(struct session *session, const struct stream *stre
         return;
     }
     io_connection_shut_down(connection);
-    session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
 }

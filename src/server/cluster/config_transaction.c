@@ -44,7 +44,7 @@ static bool poll_transaction(struct task *task, struct command_call *call) {
         reply_error(call->reply, transaction->reply.data + 1);
     else
         reply_ok(call->reply);
-    if (transaction->ending != SESSION_STAYS) session->ending = transaction->ending;
+    session_end(session, transaction->ending);
     return true;
 }
 

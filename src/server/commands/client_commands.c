@@ -162,7 +162,7 @@ static uint64_t kill_matching(struct command_call *call, const struct client_fil
         if (client->closing || !client_filter_matches(filter, client, me)) continue;
         count++;
         if (client == me) /* the reply leaves first */
-            client->session->ending = SESSION_ENDS_AFTER_OUTPUT;
+            session_end(client->session, SESSION_ENDS_AFTER_OUTPUT);
         else
             client_close_later(client);
     }

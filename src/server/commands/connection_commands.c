@@ -101,7 +101,7 @@ static void run_select(struct command_call *call) {
 
 static void run_quit(struct command_call *call) {
     reply_ok(call->reply);
-    call_session(call)->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(call_session(call), SESSION_ENDS_AFTER_OUTPUT);
 }
 
 /* A subscriber's first poll proposes the end of its subscriptions. The next one follows the apply.

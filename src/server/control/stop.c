@@ -202,7 +202,7 @@ static bool is_owed(struct client *client) {
         return false;
     if (session_awaits_index(session)) return client_is_sending(client);
     bool listens = client_class(client) == CONFIG_CLASS_PUBSUB;
-    return session->pending_count > 0 || session->paused || session->unsealed_writes > 0 ||
+    return session->queue.count > 0 || session->paused || session->queue.unsealed_writes > 0 ||
            (!listens && client_is_sending(client));
 }
 

@@ -205,7 +205,7 @@ static struct bytes immediate_reply(const char *request) {
     size_t size = strlen(request), room = size;
     memcpy(session_input_room(client->session, &room), request, size);
     replica_client_received(replica, client->session, size, replica_box_moment(&box, 1));
-    cr_expect_eq(client->session->pending_count, 0, "%s was accepted", request);
+    cr_expect_eq(client->session->queue.count, 0, "%s was accepted", request);
     return buffer_bytes(&client->session->output);
 }
 

@@ -136,7 +136,7 @@ static void send_repeated(const char *first, int times, const char *repeated, co
 
 Test(bounds, reads_behind_a_write_are_queued_a_window_at_a_time, .init = begin, .fini = end) {
     send_repeated("SET other 1\r\n", 100, "GET k\r\n", "DEL k\r\n");
-    cr_expect_leq(client->session->queued_reads * REPLY, READ_WINDOW_MIN * SOFT);
+    cr_expect_leq(client->session->queue.window_reads * REPLY, READ_WINDOW_MIN * SOFT);
     replica_box_run(&box, 1000 * 1000);
     cr_expect_eq(client->replies.size, strlen("+OK\r\n:1\r\n") + 100 * reply_size(),
                  "all of them run before the DEL");

@@ -368,7 +368,7 @@ Test(search_node, an_awaited_scan_ends_although_writes_outpace_the_slices) {
         cr_assert_lt(key, 1000);
         char line[80];
         snprintf(line, sizeof(line), "HSET k:%u n 1\r\nHSET k:-%u n 1\r\n", key, key);
-        if (clients[leader]->session->pending_count == 0)
+        if (clients[leader]->session->queue.count == 0)
             box_client_send(&box, clients[leader], line);
         step(1000);
         replica_search_await(replica);
@@ -398,7 +398,7 @@ Test(search_node, a_paused_apply_slows_down_a_pipeline) {
     struct box_client *other = replica_box_client(&box, follower);
     for (int i = 0; i < 200; i++)
         box_client_send(&box, other, line);
-    cr_expect_lt(other->session->pending_count, 200);
+    cr_expect_lt(other->session->queue.count, 200);
     ask(other, "STRLEN a\r\n", ":900\r\n");
     box_client_close(&box, other);
     end();

@@ -1054,7 +1054,7 @@ Test(transfer, a_waiting_read_never_sees_the_empty_keyspace, .init = begin, .fin
     struct box_client *client = replica_box_client(&box, node);
     write_much(client, 0, 3);
     box_client_send(&box, client, "GET n\r\n");
-    cr_assert_eq(client->session->pending_count, 1);
+    cr_assert_eq(client->session->queue.count, 1);
     fail_reads(node, true); /* No reload ends. */
     replica_unload(replica);
     cr_expect(box_client_expect(&box, client, LOADING));

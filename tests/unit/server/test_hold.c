@@ -5,7 +5,7 @@
 
 enum { NOW_US = 1000 * 1000 };
 
-#define MIXED .pending_count = 1, .unsealed_writes = 1
+#define MIXED .queue.count = 1, .queue.unsealed_writes = 1
 
 static const struct session mixed = {MIXED, .output.size = 10};
 
@@ -19,8 +19,8 @@ Test(hold, begins_only_for_small_replies_before_a_write) {
         {"the size limit", {MIXED, .output.size = HOLD_BYTES_MAX}, true},
         {"above the size limit", {MIXED, .output.size = HOLD_BYTES_MAX + 1}, false},
         {"no output", {MIXED}, false},
-        {"only a queued read", {.pending_count = 1, .output.size = 10}, false},
-        {"a blocking command", {MIXED, .output.size = 10, .waiting_locals = 1}, false},
+        {"only a queued read", {.queue.count = 1, .output.size = 10}, false},
+        {"a blocking command", {MIXED, .output.size = 10, .queue.waiting = 1}, false},
         {"QUIT", {MIXED, .output.size = 10, .ending = SESSION_ENDS_AFTER_OUTPUT}, false},
         {"unparsed input", {MIXED, .output.size = 10, .input.size = 1}, false},
         {"a subscriber", {MIXED, .output.size = 10, .subscriptions = 1}, false},
@@ -43,11 +43,11 @@ Test(hold, ends_when_waiting_is_pointless_or_too_long) {
         uint64_t after_us;
         bool continues;
     } cases[] = {
-        {"nothing has changed", {.pending_count = 1, .output.size = 10}, HOLD_US - 1, true},
-        {"the time limit", {.pending_count = 1, .output.size = 10}, HOLD_US, false},
-        {"more output", {.pending_count = 1, .output.size = 11}, 0, false},
+        {"nothing has changed", {.queue.count = 1, .output.size = 10}, HOLD_US - 1, true},
+        {"the time limit", {.queue.count = 1, .output.size = 10}, HOLD_US, false},
+        {"more output", {.queue.count = 1, .output.size = 11}, 0, false},
         {"a write without a reply", {.output.size = 10}, 0, false},
-        {"a blocking command", {MIXED, .output.size = 10, .waiting_locals = 1}, 0, false},
+        {"a blocking command", {MIXED, .output.size = 10, .queue.waiting = 1}, 0, false},
         {"the session ends", {MIXED, .output.size = 10, .ending = SESSION_ENDS_NOW}, 0, false},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

@@ -20,7 +20,7 @@ struct exchange {
 
 static const char *ask_all(struct client *client, const char *requests) {
     send_text(client, requests);
-    AWAIT(client->box->session->pending_count == 0);
+    AWAIT(client->box->session->queue.count == 0);
     return after(20 * MS, client);
 }
 

@@ -104,7 +104,7 @@ Test(sharded, delivers_once_and_in_order_through_moves_failovers_and_a_bad_netwo
             EXPECT(shard_box_start_job(&box, B, C, (struct slot_range){slot, slot}), "+OK");
     }
     buffer_append_byte(&expected, '\0');
-    AWAIT(writer->box->session->pending_count == 0);
+    AWAIT(writer->box->session->queue.count == 0);
     box.lost_percent = box.repeated_percent = 0;
     EXPECT(after(2 * SECOND, client), expected.data + 1);
     cr_expect_eq(sharded_channels(C), 1);

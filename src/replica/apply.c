@@ -66,7 +66,7 @@ void replica_apply_entry(struct replica *replica, const char *image) {
 static void advance_log_time(struct replica *replica, uint64_t stamp_ms) {
     bool is_local = INJECTED(replica->config.planted, REPLICA_PLANTED_LOCAL_CLOCK);
     storages_set_now(replica->storages, (int64_t)(is_local ? replica->now.wall_ms : stamp_ms));
-    if (replica->origin != 0) replica_follow_stamp(replica, stamp_ms, false);
+    if (replica->proposer.origin != 0) replica_follow_stamp(replica, stamp_ms, false);
 }
 
 static void apply_members(struct replica *replica, struct bytes body) {

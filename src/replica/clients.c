@@ -13,7 +13,7 @@ static uint64_t first_client_id(const struct replica *replica) {
     /* Before bootstrap or admission a node has no id. It uses a random range above all nodes'. */
     if (replica->state == REPLICA_FOUNDING && !replica->config.is_alone) {
         const uint64_t above_nodes = (uint64_t)RAFT_NODES_MAX << SESSION_ID_NODE_SHIFT;
-        return above_nodes + (replica->nonce & (above_nodes / 2 - 1));
+        return above_nodes + (replica->proposer.nonce & (above_nodes / 2 - 1));
     }
     uint32_t node = replica->config.raft.id;
     return node <= 1 ? 0 : (uint64_t)(node - 1) << SESSION_ID_NODE_SHIFT;
@@ -78,7 +78,8 @@ void replica_client_close(struct replica *replica, struct session *session) {
     if (!session->is_departure_ordered || !session->is_parked) session_note_gone(replica, session);
     session_stop_following(replica, session);
     if (session->is_parked)
-        waiters_note_deaf(storages_waiters(replica->storages), replica->origin, session->id);
+        waiters_note_deaf(storages_waiters(replica->storages), replica->proposer.origin,
+                          session->id);
     session_clear_pending(replica, session);
     session_unwatch(replica, session);
     session_untrack(replica, session);

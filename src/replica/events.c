@@ -43,9 +43,10 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
 
 static enum error receive_expect(struct replica *replica, struct bytes body) {
     if (body.size != 16) return ERROR_MALFORMED;
-    if (load_u64(body.data) == replica->origin && replica->origin != 0) {
-        replica_expect(replica, load_u64(body.data + 8));
-    }
+    uint64_t origin = load_u64(body.data), number = load_u64(body.data + 8);
+    if (origin == replica->proposer.origin && origin != 0 &&
+        proposer_note_gap(&replica->proposer, number, replica->now.now_us))
+        replica_resend(replica, number);
     return ERROR_NONE;
 }
 
@@ -189,7 +190,7 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     struct raft_event event = {.type = RAFT_EVENT_CONNECTED, .node = peer};
     replica_raft_step(replica, &event);
     if (peer == replica->known_leader) {
-        replica->origin_asked_us = 0;
+        proposer_forget_request(&replica->proposer);
         replica->reads.asked_us = 0;
         replica_resend(replica, 0);
     }

@@ -170,6 +170,7 @@ replica_sources = files(
   'state/own_requests.c',
   'state/pacing.c',
   'state/packets.c',
+  'state/proposer.c',
   'state/replica_state.c',
   'state/reply_queue.c',
   'state/skips.c',

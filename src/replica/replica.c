@@ -108,8 +108,7 @@ struct replica *replica_create(const struct replica_config *config, struct repli
     replica->tracking.keys.hash_seed = config->hash_seed;
     replica->tracking.broadcasts.hash_seed = config->hash_seed;
     replica->halt.marker = &replica->halt.own_marker;
-    replica->next_number = 1;
-    replica->nonce = config->nonce;
+    proposer_init(&replica->proposer, config->nonce);
     random_init(&replica->random, config->seed);
     /* An answer to what an earlier boot asked, late on its way, must not fit any question of this
      * one. */
@@ -148,25 +147,7 @@ void replica_found(struct replica *replica, const struct replica_config *config)
 
 void replica_destroy(struct replica *replica) {
     if (replica == NULL) return;
-    if (replica->open != NULL) {
-        for (uint32_t i = 0; i < replica->open->count; i++) {
-            struct session *session = replica->open->slots[i].session;
-            if (session != NULL) session_let_go(session);
-        }
-        batch_destroy(replica->open);
-    }
-    for (uint32_t i = 0; replica->postponed != NULL && i < replica->postponed->count; i++)
-        if (replica->postponed->slots[i].session != NULL)
-            session_let_go(replica->postponed->slots[i].session);
-    batch_destroy(replica->postponed);
-    struct batch *next;
-    for (struct batch *batch = replica->window_first; batch != NULL; batch = next) {
-        next = batch->next;
-        for (uint32_t i = 0; i < batch->count; i++) {
-            if (batch->slots[i].session != NULL) session_let_go(batch->slots[i].session);
-        }
-        batch_destroy(batch);
-    }
+    proposer_clear(&replica->proposer, session_let_go);
     while (replica_next_dirty(replica) != NULL) {
     }
     session_list_clear(&replica->readers);
@@ -209,7 +190,6 @@ void replica_destroy(struct replica *replica) {
     search_destroy(replica);
     origins_clear(&replica->origins);
     origins_clear(&replica->tail_origins);
-    chunk_release(replica->chunk);
     memory_release(replica->outgoing.held);
     memory_release(replica->reads.granted);
     memory_release(replica->args);
@@ -247,19 +227,8 @@ void replica_check(const struct replica *replica) {
     if (replica->config.is_witness &&
         !INJECTED(replica->config.planted_witness, WITNESS_PLANTED_ACCEPTS_BATCH))
         CHECK(!replica->leading && !replica->is_unloaded && replica->halt.kind == HALT_NONE &&
-              replica->window_count == 0);
-    uint32_t count = 0;
-    size_t bytes = 0;
-    uint64_t number = 0;
-    for (const struct batch *batch = replica->window_first; batch != NULL; batch = batch->next) {
-        CHECK(number == 0 || batch->number == number + 1);
-        number = batch->number;
-        bytes += batch->body_size;
-        count++;
-    }
-    CHECK(count == replica->window_count);
-    CHECK(bytes == replica->window_bytes);
-    CHECK(number == 0 || number + 1 == replica->next_number);
+              replica->proposer.inflight_count == 0);
+    proposer_check(&replica->proposer);
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         const struct session *session = table_at(replica->sessions, i);
         CHECK(!session->closed && session->references > 0);

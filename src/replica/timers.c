@@ -66,30 +66,30 @@ static void end_listeners(struct replica *replica) {
 
 static void tend_window(struct replica *replica) {
     uint64_t now = replica->now.now_us;
-    struct batch *first = replica->window_first;
+    struct batch *first = replica->proposer.oldest;
     enum replica_obstacle obstacle = replica_obstacle(replica);
     bool is_refused = replica_write_refusal(replica) != NULL;
     if (obstacle == OBSTACLE_NONE)
         replica->obstacle_us = 0;
     else if (replica->obstacle_us == 0)
         replica->obstacle_us = now;
-    if (UNLIKELY(replica->postponed != NULL) && replica_is_cut_off(replica))
+    if (UNLIKELY(replica->proposer.postponed != NULL) && replica_is_cut_off(replica))
         replica_fail_unsealed(replica);
     if (first != NULL) {
         uint64_t give_up_us = replica->config.give_up_wait_us;
         if (is_refused && give_up_us > GIVE_UP_FULL_US) give_up_us = GIVE_UP_FULL_US;
         replica_fail_sealed(replica, replica->config.sealed_wait_us);
         replica_give_up_sealed(replica, give_up_us);
-        first = replica->window_first;
+        first = replica->proposer.oldest;
     }
-    uint64_t resend_us = RESEND_AFTER_US + replica->window_bytes / RESEND_BYTES_PER_US;
+    uint64_t resend_us = RESEND_AFTER_US + replica->proposer.inflight_bytes / RESEND_BYTES_PER_US;
     bool is_wanted = first != NULL && (obstacle != OBSTACLE_NO_ROOM || first->instead != NULL);
     if (is_wanted && now - first->sent_us >= resend_us && !replica->leading) {
         replica_resend(replica, 0);
     }
-    if (replica->open == NULL || replica->open->count == 0) return;
-    bool waits_in_vain = obstacle != OBSTACLE_NONE &&
-                         now - replica->open->opened_us >= replica->config.unsealed_wait_us;
+    if (!proposer_has_open_records(&replica->proposer)) return;
+    bool waits_in_vain = obstacle != OBSTACLE_NONE && now - replica->proposer.open->opened_us >=
+                                                          replica->config.unsealed_wait_us;
     if (waits_in_vain || is_refused) replica_fail_unsealed(replica);
 }
 
@@ -231,8 +231,9 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     bool is_asked = replica->readers.count > 0 || replica->asking.count > 0;
     uint64_t soon = replica->ticked_us + (is_asked ? 2000 : READ_RETRY_US);
     if (replica->deferral.is_holding) soon = replica->ticked_us + 1000; /* for the next report */
-    bool busy = replica->window_first != NULL || replica->open != NULL || is_asked ||
-                replica->origin == 0 || replica->paused.count > 0 || replica->halt.is_blocked;
+    bool busy = replica->proposer.oldest != NULL || replica->proposer.open != NULL || is_asked ||
+                replica->proposer.origin == 0 || replica->paused.count > 0 ||
+                replica->halt.is_blocked;
     if (busy && soon < deadline) deadline = soon;
     uint64_t clock = replica_clock_deadline_us(replica);
     if (clock < deadline) deadline = clock;

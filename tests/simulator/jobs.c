@@ -396,8 +396,8 @@ void jobs_tend(struct world *world, const struct node *node) {
     if (origin != former && former != 0) jobs_node_forgets(world, node->id);
     /* CLIENT PAUSE also holds back what a node gives back. */
     bool rests = origin != 0 && replica_inflight_batches(node->replica) == 0 &&
-                 replica_inflight_bytes(node->replica) == 0 && node->replica->postponed == NULL &&
-                 standalone_gateway_rests(node);
+                 replica_inflight_bytes(node->replica) == 0 &&
+                 node->replica->proposer.postponed == NULL && standalone_gateway_rests(node);
     if (rests) settle_those_who_left(world, node->id, FATE_NOTICED, FATE_SETTLED);
 }
 

@@ -22,15 +22,14 @@ void apply_origin(struct replica *replica, const struct entry_header *header, st
     replica->roles.is_outdated = true;
     bool is_own = origin.uuid[0] == replica->config.node_uuid[0] &&
                   origin.uuid[1] == replica->config.node_uuid[1];
-    if (is_own && origin.nonce == replica->nonce) {
-        replica->origin = origin.id;
-        replica->next_number = 1;
+    if (is_own && origin.nonce == replica->proposer.nonce) {
+        proposer_open_origin(&replica->proposer, origin.id);
         /* This entry is newer than any that an earlier process of this node can have applied. */
         replica->halt.marker->is_exact = true;
         waiters_set_home(storages_waiters(replica->storages), origin.id);
         replica_follow_stamp(replica, header->stamp_ms, true);
         replica->statistics.origins_opened++;
-    } else if (is_own && replica->origin != 0) {
+    } else if (is_own && replica->proposer.origin != 0) {
         /* An earlier request of this node arrived late, and has replaced its current origin. */
         replica_renew_origin(replica);
     }
@@ -40,21 +39,18 @@ void apply_origin(struct replica *replica, const struct entry_header *header, st
 static void note_answered(struct replica *replica, const struct batch *batch) {
     if (raft_members(replica->raft)->count == 1) return;
     struct gather_group answered = {batch_commands(batch), batch->body_size}, waiting = {0};
-    if (replica->open != NULL)
-        waiting = (struct gather_group){batch_commands(replica->open), replica->open->body_size};
+    if (replica->proposer.open != NULL)
+        waiting = (struct gather_group){batch_commands(replica->proposer.open),
+                                        replica->proposer.open->body_size};
     gather_note_applied(&replica->gather, answered, waiting, replica->now.now_us);
 }
 
 static void retire_own_batch(struct replica *replica) {
-    struct batch *batch = replica->window_first;
+    struct batch *batch = proposer_take_oldest(&replica->proposer);
     note_answered(replica, batch);
     pacing_note_commit(&replica->pacing, replica->now.now_us - batch->sealed_us);
     duration_buckets_add(&replica->write_durations, replica->now.now_us - batch->opened_us,
                          batch_commands(batch));
-    replica->window_first = batch->next;
-    if (batch->next == NULL) replica->window_last = NULL;
-    replica->window_count--;
-    replica->window_bytes -= batch->body_size;
     batch_destroy(batch);
 }
 
@@ -99,8 +95,8 @@ bool apply_begin_batch(struct apply *apply, struct replica *replica,
                        .has_skips = skips_last_decision(&replica->halt.skips, header->index) != 0};
     apply->marker->index = header->index;
     apply->marker->hash = header->hash;
-    if (header->origin == replica->origin && replica->origin != 0 && !twice) {
-        apply->own = replica->window_first;
+    if (header->origin == replica->proposer.origin && replica->proposer.origin != 0 && !twice) {
+        apply->own = replica->proposer.oldest;
         CHECK(apply->own != NULL && apply->own->number == header->number);
         CHECK(apply->own->count == header->count ||
               (header->count == 0 && apply->own->instead != NULL));

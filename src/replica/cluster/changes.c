@@ -177,13 +177,14 @@ void replica_settle_changes(struct replica *replica, const struct members *membe
 void replica_apply_members(struct replica *replica, const struct members *members) {
     if (members->joint) return;
     replica_settle_changes(replica, members);
-    const struct origin *own =
-        replica->origin == 0 ? NULL : origins_find(&replica->origins, replica->origin);
+    const struct origin *own = replica->proposer.origin == 0
+                                   ? NULL
+                                   : origins_find(&replica->origins, replica->proposer.origin);
     uint64_t last = own == NULL ? 0 : own->last;
     origins_close_former(&replica->origins, members, replica_release_origin, replica);
     replica->roles.is_outdated = true;
-    bool is_closed =
-        replica->origin != 0 && origins_find(&replica->origins, replica->origin) == NULL;
+    bool is_closed = replica->proposer.origin != 0 &&
+                     origins_find(&replica->origins, replica->proposer.origin) == NULL;
     if (is_closed) replica_origin_closed(replica, last);
 }
 

@@ -156,7 +156,7 @@ void replica_apply_release(struct replica *replica, struct bytes body) {
     if (body.size != RELEASE_SIZE) return;
     uint64_t origin = load_u64(body.data);
     storages_remove_origin(replica->storages, origin);
-    if (origin != replica->origin || origin == 0) return;
+    if (origin != replica->proposer.origin || origin == 0) return;
     end_subscribers(replica);
     replica_release_parked(replica, REPLICA_GIVEN_UP, false);
 }

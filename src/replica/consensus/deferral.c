@@ -25,7 +25,7 @@ void replica_report_memory(struct replica *replica, const struct replica_memory 
     deferral->import_reserve = allowance_clamp(memory->import_reserve_bytes);
     deferral->evicts = memory->evicts;
     deferral->is_full = room < 0;
-    deferral->is_settled = replica->window_count == 0 &&
+    deferral->is_settled = replica->proposer.inflight_count == 0 &&
                            !(deferral->is_full && storages_free_some(replica->storages, 0));
 }
 
@@ -86,15 +86,16 @@ void deferral_seal_remote_batch(struct replica *replica, struct batch *batch, bo
 
 bool deferral_may_retry(const struct replica *replica) {
     const struct deferral *deferral = &replica->deferral;
-    if (replica->window_count > 0 || !fullest_member_permits_retry(replica, deferral->index))
+    if (replica->proposer.inflight_count > 0 ||
+        !fullest_member_permits_retry(replica, deferral->index))
         return false;
     if (!deferral->is_limited) return true;
     return deferral->is_settled && !(deferral->is_full && deferral->evicts);
 }
 
 void deferral_pass_eviction(struct replica *replica) {
-    struct batch *open = replica->open;
-    if (!replica->deferral.has_eviction || open == NULL || replica->window_count > 0 ||
+    struct batch *open = replica->proposer.open;
+    if (!replica->deferral.has_eviction || open == NULL || replica->proposer.inflight_count > 0 ||
         !replica_can_seal(replica) || deferral_may_retry(replica))
         return;
     replica->deferral.has_eviction = false;
@@ -130,8 +131,9 @@ static void take_records(struct batch *to, struct batch *from, uint32_t ordinal,
 /* The rest of the window is certain to be skipped, so all of it is taken back at once. */
 static void take_back(struct replica *replica, struct batch *own, uint32_t ordinal,
                       size_t rest_size) {
-    struct batch *later = replica->open, *open = batch_create_apart(replica->now.now_us);
-    size_t size = replica->window_bytes - own->body_size + rest_size;
+    struct batch *later = proposer_take_open(&replica->proposer);
+    struct batch *open = proposer_open_batch_apart(&replica->proposer, replica->now.now_us);
+    size_t size = replica->proposer.inflight_bytes - own->body_size + rest_size;
     batch_reserve(open, size + (later == NULL ? 0 : later->body_size) + COMMAND_RECORD_SIZE +
                             sizeof(uint32_t) + GATED_ARGUMENT_SIZE);
     deferral_open_batch(replica, open);
@@ -144,7 +146,6 @@ static void take_back(struct replica *replica, struct batch *own, uint32_t ordin
     for (uint32_t i = 0; i < open->count; i++)
         if (open->slots[i].session != NULL)
             reply_queue_unseal_writes(&open->slots[i].session->queue);
-    replica->open = open;
     replica->deferral.is_holding = true;
     replica->deferral.index = replica->applied_index;
     replica->deferral.is_settled = false;

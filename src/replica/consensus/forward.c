@@ -14,23 +14,16 @@
 #include "src/replica/state/request_record.h"
 
 enum {
-    ORIGIN_RETRY_US = 200 * 1000,
-    EXPECT_RETRY_US = 200 * 1000, /* for one gap the window is not sent more often */
     SEAL_LARGE_BYTES = 64 * 1024, /* a batch of this size goes at once */
     /* With what one client may hold beside it, an entry still fits a frame between peers. */
     OPEN_BATCH_FULL_BYTES = 256 << 20,
     SEAL_GATHER_US = 200, /* and so long after their first command at the latest */
-    /* What is left of a larger chunk is not filled: the small batches in it would keep all of it.
-     */
-    CHUNK_REUSED_MAX = 4 * CHUNK_SIZE,
 };
 
 struct batch *replica_open_batch(struct replica *replica) {
-    if (replica->open == NULL) {
-        replica->open = batch_create(replica->chunk, replica->now.now_us);
-        deferral_open_batch(replica, replica->open);
-    }
-    return replica->open;
+    if (replica->proposer.open == NULL)
+        deferral_open_batch(replica, proposer_open_batch(&replica->proposer, replica->now.now_us));
+    return replica->proposer.open;
 }
 
 bool replica_is_handing_over(const struct replica *replica) {
@@ -38,7 +31,7 @@ bool replica_is_handing_over(const struct replica *replica) {
 }
 
 static enum replica_obstacle lack_of_leader_or_room(const struct replica *replica) {
-    if (replica->origin == 0 || replica->known_leader == 0) return OBSTACLE_NO_LEADER;
+    if (replica->proposer.origin == 0 || replica->known_leader == 0) return OBSTACLE_NO_LEADER;
     if (UNLIKELY(disk_space_refuses_batch(replica))) return OBSTACLE_NO_ROOM;
     if (replica->leading)
         return journal_is_full(replica->journal) ? OBSTACLE_NO_ROOM : OBSTACLE_NONE;
@@ -63,9 +56,10 @@ bool replica_is_cut_off(const struct replica *replica) {
 bool replica_can_seal(const struct replica *replica) {
     /* A new CLIENT PAUSE may return the batches in flight, whose commands must come first. */
     if (UNLIKELY(storages_pause(replica->storages)->count != replica->pause_seen) &&
-        replica->window_count > 0)
+        replica->proposer.inflight_count > 0)
         return false;
-    return !replica->stopping && replica->window_count < replica->config.inflight_batches_max &&
+    return !replica->stopping &&
+           replica->proposer.inflight_count < replica->config.inflight_batches_max &&
            replica_obstacle(replica) == OBSTACLE_NONE &&
            !(replica->leading && replica_is_handing_over(replica));
 }
@@ -90,18 +84,19 @@ const char *replica_write_refusal(const struct replica *replica) {
 /* The time from which the batches in flight and the disk's throttle let the open batch go;
  * UINT64_MAX: not before another event. */
 static uint64_t open_batch_free_us(const struct replica *replica) {
-    if (replica->open == NULL || replica->open->count == 0 || !replica_can_seal(replica))
+    if (!proposer_has_open_records(&replica->proposer) || !replica_can_seal(replica))
         return UINT64_MAX;
     uint64_t throttled_us = disk_space_seal_us(replica);
     if (UNLIKELY(replica->deferral.is_holding))
         return deferral_may_retry(replica) ? throttled_us : UINT64_MAX;
-    if (replica->window_count == 0 || replica->open->body_size >= SEAL_LARGE_BYTES)
+    if (replica->proposer.inflight_count == 0 ||
+        replica->proposer.open->body_size >= SEAL_LARGE_BYTES)
         return throttled_us;
     /* At earlier levels CLIENT PAUSE can reorder batches that are in flight together. */
     if (storages_level(replica->storages) < LEVEL_OF_PAUSE_ORDER) return UINT64_MAX;
-    struct pacing_window window = {.count = replica->window_count,
-                                   .oldest_sealed_us = replica->window_first->sealed_us,
-                                   .newest_sealed_us = replica->window_last->sealed_us};
+    struct pacing_window window = {.count = replica->proposer.inflight_count,
+                                   .oldest_sealed_us = replica->proposer.oldest->sealed_us,
+                                   .newest_sealed_us = replica->proposer.newest->sealed_us};
     uint64_t paced_us = pacing_next_us(&replica->pacing, window, replica->now.now_us);
     return paced_us > throttled_us ? paced_us : throttled_us;
 }
@@ -111,7 +106,7 @@ static uint64_t open_batch_free_us(const struct replica *replica) {
  * the sockets have nothing more to give (one more turn, which does not block). */
 bool replica_wants_to_seal(const struct replica *replica) {
     if (replica->now.now_us < open_batch_free_us(replica)) return false;
-    const struct batch *open = replica->open;
+    const struct batch *open = replica->proposer.open;
     if (open->body_size >= SEAL_LARGE_BYTES) return true;
     switch (gather_judge(&replica->gather, batch_commands(open), replica->now.now_us)) {
     case GATHER_COMPLETE:
@@ -127,32 +122,33 @@ bool replica_wants_to_seal(const struct replica *replica) {
 uint64_t replica_seal_deadline_us(const struct replica *replica) {
     uint64_t free_us = open_batch_free_us(replica);
     if (replica->now.now_us < free_us) return free_us;
-    bool waits = gather_judge(&replica->gather, batch_commands(replica->open),
+    bool waits = gather_judge(&replica->gather, batch_commands(replica->proposer.open),
                               replica->now.now_us) == GATHER_WAITS &&
-                 replica->open->body_size < SEAL_LARGE_BYTES;
+                 replica->proposer.open->body_size < SEAL_LARGE_BYTES;
     return waits ? replica->gather.until_us : 0;
 }
 
 bool replica_has_batch_in_flight(const struct replica *replica) {
-    return replica->window_count > 0;
+    return replica->proposer.inflight_count > 0;
 }
 
 bool replica_is_full(const struct replica *replica) {
     enum { INDEXING_INFLIGHT_BYTES = 128 << 10 };
     /* Reads behind postponed writes wait for the end of the pause, so they must not keep CLIENT
      * UNPAUSE out. */
-    size_t writes = replica->window_bytes + (replica->open == NULL ? 0 : replica->open->body_size);
-    size_t bytes = writes + (LIKELY(replica->postponed == NULL) ? replica->waiting_bytes : 0);
+    size_t writes = replica->proposer.inflight_bytes + proposer_open_bytes(&replica->proposer);
+    size_t bytes =
+        writes + (LIKELY(replica->proposer.postponed == NULL) ? replica->waiting_bytes : 0);
     return bytes >= replica->config.inflight_bytes_max ||
            writes >= replica->disk_space.budget.batch_bytes ||
            /* Further writes would only lengthen the wait for the apply. */
            (replica->search.holds_apply && writes >= INDEXING_INFLIGHT_BYTES) ||
            /* A deferral makes one batch of all of them. */
            writes >= OPEN_BATCH_FULL_BYTES ||
-           (replica->open != NULL &&
-            replica->open->body_size >= replica->disk_space.open_bytes_max) ||
-           (replica->window_count >= replica->config.inflight_batches_max &&
-            replica->open != NULL && replica->open->body_size >= CHUNK_SIZE / 4);
+           (replica->proposer.open != NULL &&
+            replica->proposer.open->body_size >= replica->disk_space.open_bytes_max) ||
+           (replica->proposer.inflight_count >= replica->config.inflight_batches_max &&
+            replica->proposer.open != NULL && replica->proposer.open->body_size >= CHUNK_SIZE / 4);
 }
 
 /* What is sent under the batch's number now. */
@@ -168,7 +164,7 @@ static void propose_own(struct replica *replica, struct batch *batch) {
         replica->disk_full.waits_for_room = true; /* The reserve is for what must be in the log. */
         return;
     }
-    struct origin *origin = origins_find(&replica->tail_origins, replica->origin);
+    struct origin *origin = origins_find(&replica->tail_origins, replica->proposer.origin);
     if (origin == NULL || batch->number != origin->last + 1) {
         replica->statistics.batches_duplicate++;
         return;
@@ -220,18 +216,11 @@ static void release_attachments(struct batch *batch) {
 }
 
 void replica_seal(struct replica *replica) {
-    struct batch *batch = replica->open;
-    if (batch == NULL) return;
-    if (batch->count == 0) return;
-    replica->open = NULL;
+    if (!proposer_has_open_records(&replica->proposer)) return;
+    struct batch *batch = proposer_take_open(&replica->proposer);
     gather_note_sealed(&replica->gather, batch_commands(batch), batch->opened_us);
     deferral_seal_batch(replica, batch);
     replica->deferral.is_holding = false;
-    if (batch->chunk != replica->chunk && !batch->is_apart &&
-        batch->chunk->capacity <= CHUNK_REUSED_MAX) {
-        chunk_release(replica->chunk);
-        replica->chunk = chunk_hold(batch->chunk);
-    }
     replica_seal_batch(replica, batch);
 }
 
@@ -253,28 +242,20 @@ void replica_seal_batch(struct replica *replica, struct batch *batch) {
         remove_span_flags(replica, batch);
     release_attachments(batch);
     uint32_t flags = REPLICA_ENTRY_BATCH | (storages_pause(replica->storages)->count & 0xff) << 8;
-    if (replica->window_count > 0 && storages_level(replica->storages) >= LEVEL_OF_LIMITS)
+    if (replica->proposer.inflight_count > 0 &&
+        storages_level(replica->storages) >= LEVEL_OF_LIMITS)
         flags |= BATCH_FOLLOWS;
-    batch_seal(batch, replica->origin, replica->next_number++, flags, replica->now.now_us);
-    batch->next = NULL;
-    if (replica->window_last == NULL) {
-        replica->window_first = batch;
-    } else {
-        replica->window_last->next = batch;
-    }
-    replica->window_last = batch;
-    replica->window_count++;
-    replica->window_bytes += batch->body_size;
+    proposer_seal(&replica->proposer, batch, flags, replica->now.now_us);
     replica->statistics.batches_sealed++;
     disk_space_sealed(replica, ENTRY_HEADER_SIZE + batch->body_size);
     send_batch(replica, batch);
 }
 
 void replica_resend(struct replica *replica, uint64_t from_number) {
-    if (replica->known_leader == 0 || replica->origin == 0) return;
+    if (replica->known_leader == 0 || replica->proposer.origin == 0) return;
     if (!replica->leading && !replica->link_up[replica->known_leader]) return;
     struct batch *next;
-    for (struct batch *batch = replica->window_first; batch != NULL; batch = next) {
+    for (struct batch *batch = replica->proposer.oldest; batch != NULL; batch = next) {
         next = batch->next;
         if (batch->number < from_number) continue;
         uint64_t number = batch->number;
@@ -282,22 +263,13 @@ void replica_resend(struct replica *replica, uint64_t from_number) {
         send_batch(replica, batch);
         /* A cluster of one may have committed and applied it within that call; and a leader that
          * has left may have stepped down. */
-        if (replica->window_first == NULL || replica->known_leader == 0) break;
-        if (replica->window_first->number > number) next = replica->window_first;
+        if (replica->proposer.oldest == NULL || replica->known_leader == 0) break;
+        if (replica->proposer.oldest->number > number) next = replica->proposer.oldest;
     }
 }
 
-void replica_expect(struct replica *replica, uint64_t number) {
-    bool again = number == replica->expected_number &&
-                 replica->now.now_us - replica->expected_us < EXPECT_RETRY_US;
-    if (again) return; /* Every batch behind a gap is answered so. */
-    replica->expected_number = number;
-    replica->expected_us = replica->now.now_us;
-    replica_resend(replica, number);
-}
-
 void replica_ask_for_origin(struct replica *replica) {
-    bool is_wanted = replica->origin == 0 && !replica->is_removed && !replica->stopping;
+    bool is_wanted = replica->proposer.origin == 0 && !replica->is_removed && !replica->stopping;
     if (!is_wanted || replica->known_leader == 0) return;
     /* A witness seals nothing, but the entry ends the waits of the clients that it had as a data
      * node, and records its role. */
@@ -306,14 +278,10 @@ void replica_ask_for_origin(struct replica *replica) {
     if (replica->config.is_witness &&
         INJECTED(replica->config.planted_witness, WITNESS_PLANTED_NO_ORIGIN))
         return;
-    if (replica->origin_asked_us != 0 &&
-        replica->now.now_us - replica->origin_asked_us < ORIGIN_RETRY_US) {
-        return;
-    }
-    replica->origin_asked_us = replica->now.now_us;
+    if (!proposer_requests_origin(&replica->proposer, replica->now.now_us)) return;
     struct origin origin = {
         .uuid = {replica->config.node_uuid[0], replica->config.node_uuid[1]},
-        .nonce = replica->nonce,
+        .nonce = replica->proposer.nonce,
         .node = replica->config.raft.id,
         .is_witness = replica->config.is_witness,
     };

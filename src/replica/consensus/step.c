@@ -76,7 +76,7 @@ void replica_note_leadership(struct replica *replica) {
     if (leader != 0 && leader != replica->known_leader) replica->statistics.leader_changes++;
     replica->known_leader = leader;
     replica->known_term = term;
-    replica->origin_asked_us = 0;
+    proposer_forget_request(&replica->proposer);
     replica->reads.asked_us = 0;
     replica->tick_asked_us = 0;
     replica->disk_full.leader_full_until_us = 0;

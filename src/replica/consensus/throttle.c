@@ -10,7 +10,8 @@ static uint64_t lower(uint64_t a, uint64_t b) {
 }
 
 bool disk_space_refuses_batch(const struct replica *replica) {
-    return replica->open != NULL && replica->open->body_size > replica->disk_space.batch_max;
+    return replica->proposer.open != NULL &&
+           replica->proposer.open->body_size > replica->disk_space.batch_max;
 }
 
 bool disk_space_is_expected(const struct replica *replica) {

@@ -39,7 +39,7 @@ void events_deliver(struct replica *replica, const struct letter *event) {
         return;
     }
     struct letter message = *event;
-    message.origin = replica->origin;
+    message.origin = replica->proposer.origin;
     emitter_address_locally(storages_emitter(replica->storages), &message, deliver, replica);
 }
 

@@ -56,7 +56,7 @@ static void fail_flight(struct replica *replica, struct flight **at, enum unit_o
 
 static void renew_nonce(struct replica *replica, struct route *route) {
     if (replica->gateway->listeners != NULL) listeners_lose_origin(replica, route);
-    route->nonce = random_next(&replica->random) ^ replica->nonce;
+    route->nonce = random_next(&replica->random) ^ replica->proposer.nonce;
     route->origin = route->received = route->hello_us = 0;
     route->rewinds = 0;
     route->next_number = 1;

@@ -418,7 +418,7 @@ struct skip replica_last_promise(const struct replica *replica) {
 void replica_tend_halt(struct replica *replica) {
     struct halt *halt = &replica->halt;
     /* A directory that lost entries may be an old copy, marker included. */
-    if (UNLIKELY(replica->origin == 0) && raft_damaged(replica->raft)) {
+    if (UNLIKELY(replica->proposer.origin == 0) && raft_damaged(replica->raft)) {
         halt->marker->is_exact = false;
         halt->is_dirty |= halt->unapplied_from != 0;
         halt->unapplied_from = 0;
@@ -431,7 +431,7 @@ void replica_tend_halt(struct replica *replica) {
     if (halt->is_dirty) write_file(replica);
     if (halt->kind == HALT_NONE) return;
     /* The outcome of this node's batches in flight cannot be learned from the log any more. */
-    if (replica->origin != 0) replica_renew_origin(replica);
+    if (replica->proposer.origin != 0) replica_renew_origin(replica);
     replica_tend_decision(replica);
 }
 

@@ -58,7 +58,8 @@ static bool run(struct reading *reading, const struct remote_unit *unit,
     call.present_ms = replica_log_ms(replica);
     call.seed = random_next(&replica->random);
     /* PUBSUB counts the subscribers of the whole shard for a gateway. */
-    call.origin = (request->command->flags & COMMAND_PUBSUB) != 0 ? ORIGIN_REMOTE : replica->origin;
+    call.origin =
+        (request->command->flags & COMMAND_PUBSUB) != 0 ? ORIGIN_REMOTE : replica->proposer.origin;
     call.only_reads = request->command->place == COMMAND_LOG;
     if (reading->is_part)
         all_keys_run(&call, &reading->part);

@@ -26,7 +26,7 @@ void session_park(struct replica *replica, struct session *session, bool silent)
     session->memory.waiter_bytes =
         session->follows
             ? waiters_memory_of(storages_followers(storages), 0, session->id)
-            : waiters_memory_of(storages_waiters(storages), replica->origin, session->id);
+            : waiters_memory_of(storages_waiters(storages), replica->proposer.origin, session->id);
     replica_client_recount(session); /* It has not popped anything. */
     session->parked_successor = NULL;
     if (UNLIKELY(replica->successor != NULL)) session_redirect_parked(replica, session);
@@ -153,10 +153,10 @@ bool replica_unblock(struct replica *replica, uint64_t client, enum command_unbl
 void session_redirect_parked(struct replica *replica, struct session *session) {
     struct storages *storages = replica->storages;
     struct bytes key;
-    bool is_blocked =
-        session->follows
-            ? waiters_first_key(storages_followers(storages), 0, session->id, &key)
-            : waiters_first_key(storages_waiters(storages), replica->origin, session->id, &key);
+    bool is_blocked = session->follows
+                          ? waiters_first_key(storages_followers(storages), 0, session->id, &key)
+                          : waiters_first_key(storages_waiters(storages), replica->proposer.origin,
+                                              session->id, &key);
     if (!is_blocked || !replica_is_in_cluster_mode(replica) || session->is_standalone) return;
     session->parked_slot = key_slot(key);
     session->parked_successor = replica->successor;
@@ -212,7 +212,7 @@ void replica_abandon_parked(struct replica *replica, const char *error) {
         struct session *session = table_at(replica->sessions, i);
         if (!session->is_parked) continue;
         session_note_gone(replica, session);
-        waiters_note_deaf(waiters, replica->origin, session->id);
+        waiters_note_deaf(waiters, replica->proposer.origin, session->id);
         if (session->follows)
             waiters_remove_client(storages_followers(replica->storages), 0, session->id);
         release(replica, session, error, true);

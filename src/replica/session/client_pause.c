@@ -112,29 +112,24 @@ static uint32_t skip_allowance(const struct batch *batch, struct bytes *body) {
     return batch->has_allowance;
 }
 
-static struct batch *postponed_batch(struct replica *replica) {
-    if (replica->postponed == NULL) replica->postponed = batch_create_apart(replica->now.now_us);
-    return replica->postponed;
-}
-
-/* Not in replica->chunk, which may hold the records that are being moved. */
+/* Not in the proposer's chunk, which may hold the records that are being moved. */
 static struct batch *new_open_batch(struct replica *replica) {
-    if (replica->open != NULL) return replica->open;
-    replica->open = batch_create_apart(replica->now.now_us);
-    deferral_open_batch(replica, replica->open);
-    return replica->open;
+    if (replica->proposer.open == NULL)
+        deferral_open_batch(replica,
+                            proposer_open_batch_apart(&replica->proposer, replica->now.now_us));
+    return replica->proposer.open;
 }
 
 void replica_postpone_batch(struct replica *replica, struct batch *batch) {
     /* Commands that an earlier pause holds are later than these. Nothing is sealed meanwhile. */
-    if (replica->postponed_come_last) replica_release_postponed(replica);
-    replica->postponed_come_last = false;
+    if (replica->proposer.postponed_come_last) replica_release_postponed(replica);
     for (uint32_t i = 0; i < batch->count; i++)
         if (batch->slots[i].session != NULL)
             reply_queue_unseal_one_write(&batch->slots[i].session->queue);
     struct bytes body = batch_body(batch);
     uint32_t first = skip_allowance(batch, &body);
-    move_records(postponed_batch(replica), batch, first, &body, batch->count - first);
+    move_records(proposer_postpone(&replica->proposer, false, replica->now.now_us), batch, first,
+                 &body, batch->count - first);
 }
 
 static void drop_records(struct batch *batch, uint32_t at, struct bytes *body, uint32_t records) {
@@ -173,8 +168,9 @@ static void take_apart(struct replica *replica, struct batch *batch, bool holds)
             waits = session->is_postponed |= waits;
         else
             waits |= resets_postponed_client(replica, body);
-        move_records(waits ? postponed_batch(replica) : new_open_batch(replica), batch, at, &body,
-                     records);
+        struct batch *to = waits ? proposer_postpone(&replica->proposer, true, replica->now.now_us)
+                                 : new_open_batch(replica);
+        move_records(to, batch, at, &body, records);
     }
     batch_destroy(batch);
 }
@@ -188,20 +184,19 @@ static void go_on(struct replica *replica, struct session *session) {
 
 /* Divides all unsealed commands anew, the older ones first. */
 static void sort_unsealed(struct replica *replica, bool holds) {
-    struct batch *postponed = replica->postponed, *open = replica->open;
-    replica->postponed = replica->open = NULL;
+    const struct batch *postponed = replica->proposer.postponed;
     for (uint32_t i = 0; postponed != NULL && i < postponed->count; i++)
         if (postponed->slots[i].session != NULL) go_on(replica, postponed->slots[i].session);
-    take_apart(replica, replica->postponed_come_last ? open : postponed, holds);
-    take_apart(replica, replica->postponed_come_last ? postponed : open, holds);
-    replica->postponed_come_last = true;
+    struct unsealed_batches unsealed = proposer_take_unsealed(&replica->proposer);
+    take_apart(replica, unsealed.older, holds);
+    take_apart(replica, unsealed.newer, holds);
 }
 
 void replica_tend_pause(struct replica *replica) {
     const struct pause *pause = pause_of(replica);
     bool has_begun = pause->count != replica->pause_seen;
     if (has_begun && replica->leading) replica->notify_nodes = UINT32_MAX; /* idle ones, too */
-    if (has_begun && replica->window_count > 0) return;
+    if (has_begun && replica->proposer.inflight_count > 0) return;
     replica->pause_seen = pause->count;
     if (pause->mode == PAUSE_NONE)
         replica_release_postponed(replica);
@@ -210,5 +205,5 @@ void replica_tend_pause(struct replica *replica) {
 }
 
 void replica_release_postponed(struct replica *replica) {
-    if (replica->postponed != NULL) sort_unsealed(replica, false);
+    if (replica->proposer.postponed != NULL) sort_unsealed(replica, false);
 }

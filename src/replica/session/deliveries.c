@@ -76,7 +76,7 @@ void replica_deliver(struct replica *replica) {
             if (UNLIKELY(replica->taps.has_changes) && letter.kind != LETTER_READ)
                 replica->callbacks->gateway->keep_change(replica, &letter);
             replica_take_news(replica, &letter);
-        } else if (letter.origin == replica->origin || letter.origin == 0) {
+        } else if (letter.origin == replica->proposer.origin || letter.origin == 0) {
             take_letter(replica, &letter);
         } else if (UNLIKELY(origin_is_remote(letter.origin))) {
             replica->callbacks->gateway->keep_letter(replica, letter.origin, &letter);
@@ -97,7 +97,8 @@ void replica_publish_locally(struct replica *replica, struct bytes channel, stru
         const struct session *session = table_at(replica->sessions, i);
         letter.client = session->id;
         if (session->subscriptions > 0 &&
-            emitter_has_subscription(emitter, replica->origin, session->id, TOPIC_CHANNEL, channel))
+            emitter_has_subscription(emitter, replica->proposer.origin, session->id, TOPIC_CHANNEL,
+                                     channel))
             deliver(replica, &letter);
     }
 }

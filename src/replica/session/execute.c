@@ -70,7 +70,7 @@ static void complete_call(struct replica *replica, struct session *session,
     call->present_ms = replica_log_ms(replica);
     call->own_ms = (int64_t)(replica->now.now_us / 1000);
     call->seed = random_next(&replica->random);
-    call->origin = replica->origin;
+    call->origin = replica->proposer.origin;
     call->session = session;
     note_compatibility(replica, call);
     call->only_reads = request->command->place == COMMAND_LOG;

@@ -71,8 +71,8 @@ static void cancel_in(struct batch *batch, struct session *session) {
 
 void session_cancel_unsealed(struct replica *replica, struct session *session) {
     if (session->queue.unsealed_writes == 0) return;
-    cancel_in(replica->open, session);
-    cancel_in(replica->postponed, session);
+    cancel_in(replica->proposer.open, session);
+    cancel_in(replica->proposer.postponed, session);
     reply_queue_fail_unsealed(&session->queue, PENDING_CLUSTERDOWN);
 }
 
@@ -128,7 +128,7 @@ void session_order_departure(struct replica *replica, struct session *session) {
     if (!unsubscribes && find_wait(session) == NULL) return;
     session->is_departure_ordered = true;
     if (session->is_postponed)
-        append_gone(replica->postponed, session);
+        append_gone(replica->proposer.postponed, session);
     else
         session_note_gone(replica, session);
 }

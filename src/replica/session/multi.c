@@ -122,7 +122,7 @@ void multi_append_record(struct replica *replica, struct session *session,
     };
     fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
     if (UNLIKELY(session->is_standalone)) fields.flags |= standalone_span_flag(replica, request);
-    batch_append(replica->open, &fields, request->args + 1, NULL);
+    batch_append(replica->proposer.open, &fields, request->args + 1, NULL);
 }
 
 static struct command_call call_in_group(const struct replica *replica, struct session *session,
@@ -162,9 +162,10 @@ static bool append_literal(struct replica *replica, struct session *session,
         session_overflow(replica, session);
     if (!client_memory_claim(session, *literal_bytes * LITERAL_COPIES) || session->has_overflowed)
         text.size = 0;
-    bool fits = text.size <= too_large.size || replica->open->body_size < LITERALS_UNTIL_BYTES;
+    bool fits =
+        text.size <= too_large.size || replica->proposer.open->body_size < LITERALS_UNTIL_BYTES;
     struct bytes literal = fits ? buffer_bytes(&text) : too_large;
-    batch_append(replica->open, &fields, &literal, NULL);
+    batch_append(replica->proposer.open, &fields, &literal, NULL);
     buffer_clear(&text);
     return false;
 }
@@ -176,7 +177,7 @@ static void append_own(struct replica *replica, struct session *session,
                                     .flags = (uint8_t)(request->protocol | RECORD_IN_GROUP),
                                     .client = session->id};
     session_keep_own(session, request);
-    batch_append(replica->open, &fields, NULL, NULL);
+    batch_append(replica->proposer.open, &fields, NULL, NULL);
 }
 
 /* A subcommand of CLUSTER that has to see the writes before it. */
@@ -221,7 +222,7 @@ static void append_guard(struct replica *replica, const struct session *session,
         fields.user = session->user;
     }
     fields.count = guard_write(session, replica->storages, conditions, &args, &text);
-    batch_append(replica->open, &fields, args, NULL);
+    batch_append(replica->proposer.open, &fields, args, NULL);
     memory_release(args);
     buffer_clear(&text);
 }
@@ -277,7 +278,7 @@ static void append_group(struct replica *replica, struct session *session,
     session_push_write(replica, session, exec);
     session_keep_group_cases(replica, session);
     batch_append(replica_open_batch(replica), &group, NULL, session);
-    batch_reserve(replica->open, session->multi.size);
+    batch_reserve(replica->proposer.open, session->multi.size);
     if (is_guarded) {
         append_guarded(replica, session, exec);
         return;

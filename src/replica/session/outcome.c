@@ -24,10 +24,9 @@ static void keep_farewells(struct replica *replica, const struct batch *batch) {
 
 void replica_fail_unsealed(struct replica *replica) {
     replica_release_postponed(replica); /* Their replies are refused along with the others. */
-    struct batch *batch = replica->open;
-    if (batch == NULL) return;
+    if (replica->proposer.open == NULL) return;
     bool no_room = replica_obstacle(replica) == OBSTACLE_NO_ROOM;
-    replica->open = NULL;
+    struct batch *batch = proposer_take_open(&replica->proposer);
     for (uint32_t i = 0; i < batch->count; i++) {
         struct session *session = batch->slots[i].session;
         if (session == NULL) continue;
@@ -72,7 +71,7 @@ static void give_up(struct replica *replica, struct batch *batch) {
 }
 
 void replica_give_up_sealed(struct replica *replica, uint64_t wait_us) {
-    struct batch *batch = replica->window_first;
+    struct batch *batch = replica->proposer.oldest;
     while (batch != NULL && batch->instead != NULL)
         batch = batch->next;
     if (batch == NULL || replica->now.now_us - batch->sealed_us < wait_us) return;
@@ -101,20 +100,14 @@ static void refuse_closed(struct replica *replica, struct batch *batch) {
 
 /* All batches that are left are behind the last one that was applied. */
 void replica_origin_closed(struct replica *replica, uint64_t last) {
-    replica->origin = 0;
-    replica->origin_asked_us = 0;
+    proposer_close_origin(&replica->proposer);
     replica_release_parked(replica, REPLICA_GIVEN_UP, false);
-    while (replica->window_first != NULL) {
-        struct batch *batch = replica->window_first;
-        CHECK(batch->number > last);
-        refuse_closed(replica, batch);
-        replica->window_first = batch->next;
-        replica->window_count--;
-        replica->window_bytes -= batch->body_size;
+    while (replica->proposer.oldest != NULL) {
+        CHECK(replica->proposer.oldest->number > last);
+        refuse_closed(replica, replica->proposer.oldest);
         replica->statistics.batches_revoked++;
-        batch_destroy(batch);
+        batch_destroy(proposer_take_oldest(&replica->proposer));
     }
-    replica->window_last = NULL;
 }
 
 #define UNKNOWN_IN_TIME                                                                            \
@@ -149,7 +142,7 @@ static void tell_unknown(struct replica *replica, struct session *session, const
 /* The outcome cannot be learnt within the bound: "unknown" carries no code that a client retries by
  * itself, and the connection ends. The batches stay in the window. */
 void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
-    for (struct batch *batch = replica->window_first; batch != NULL; batch = batch->next) {
+    for (struct batch *batch = replica->proposer.oldest; batch != NULL; batch = batch->next) {
         if (replica->now.now_us - batch->sealed_us < wait_us) return;
         if (batch->unknown) continue;
         batch->unknown = true;
@@ -168,7 +161,7 @@ void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
 }
 
 static void drop_first(struct replica *replica) {
-    struct batch *batch = replica->window_first;
+    struct batch *batch = replica->proposer.oldest;
     if (INJECTED(replica->config.planted, REPLICA_PLANTED_DENY_INSTALLED))
         refuse_slots(replica, batch);
     for (uint32_t i = 0; i < batch->count; i++) {
@@ -177,10 +170,7 @@ static void drop_first(struct replica *replica) {
         tell_unknown(replica, session, UNKNOWN_SKIPPED);
         session_let_go(session);
     }
-    replica->window_first = batch->next;
-    replica->window_count--;
-    replica->window_bytes -= batch->body_size;
-    batch_destroy(batch);
+    batch_destroy(proposer_take_oldest(&replica->proposer));
 }
 
 /* It may have missed events, and the reply to PUBSUB SUBSCRIBERS would show their effects. */
@@ -193,15 +183,10 @@ static void drop_subscriber(struct replica *replica, struct session *session) {
 
 /* The cluster knows the subscribers of the origin that ends; they begin anew under the next one. */
 void replica_renew_origin(struct replica *replica) {
-    while (replica->window_first != NULL)
+    while (replica->proposer.oldest != NULL)
         drop_first(replica);
-    replica->window_last = NULL;
     for (uint32_t i = 0; i < table_size(replica->sessions); i++)
         drop_subscriber(replica, table_at(replica->sessions, i));
     replica_release_parked(replica, UNKNOWN_SKIPPED, true);
-    replica->origin = 0;
-    replica->nonce = random_next(&replica->random);
-    replica->next_number = 1;
-    replica->expected_number = 0;
-    replica->origin_asked_us = 0;
+    proposer_renew_origin(&replica->proposer, random_next(&replica->random));
 }

@@ -305,7 +305,7 @@ void replica_tend_pause(struct replica *replica);
 void replica_release_postponed(struct replica *replica);
 
 static inline bool replica_pause_is_open(const struct replica *replica) {
-    return UNLIKELY(replica->postponed != NULL) ||
+    return UNLIKELY(replica->proposer.postponed != NULL) ||
            UNLIKELY(storages_pause(replica->storages)->count != replica->pause_seen);
 }
 

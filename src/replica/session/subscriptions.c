@@ -130,7 +130,7 @@ bool session_unplan_refused(struct replica *replica, struct session *session,
     if (request->in_group) return false;
     /* Of these commands, only SSUBSCRIBE and SUNSUBSCRIBE have a slot. */
     for (uint32_t i = 1; i < request->count; i++) {
-        if (emitter_has_subscription(storages_emitter(replica->storages), replica->origin,
+        if (emitter_has_subscription(storages_emitter(replica->storages), replica->proposer.origin,
                                      session->id, TOPIC_SHARDED, request->args[i]))
             return false;
         session_unplan_sharded(session, request->args[i]);
@@ -205,7 +205,7 @@ void subscriptions_end_early(struct replica *replica) {
                                         [TOPIC_SHARDED] = "ssubscribe"};
     /* Who subscribed to one of several nodes has waited for its log, and begins to wait for a
      * leader now. */
-    if (replica->open != NULL) replica->open->opened_us = replica->now.now_us;
+    if (replica->proposer.open != NULL) replica->proposer.open->opened_us = replica->now.now_us;
     if (replica->early == NULL) return;
     storages_destroy(replica->early);
     replica->early = NULL;

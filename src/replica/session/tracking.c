@@ -54,7 +54,7 @@ static void invalidate_in_turn(struct replica *replica, struct session *session,
         reply_push(&reply, 2);
         reply_bulk_text(&reply, "invalidate");
     } else if (is_redirected && emitter_has_subscriber(storages_emitter(replica->storages),
-                                                       replica->origin, target->id)) {
+                                                       replica->proposer.origin, target->id)) {
         reply_array(&reply, 3);
         reply_bulk_text(&reply, "message");
         reply_bulk_text(&reply, "__redis__:invalidate");
@@ -263,7 +263,7 @@ static void take_moved_slots(struct replica *replica, struct bytes slots) {
 
 static uint64_t changer_of(const struct replica *replica, const struct letter *letter) {
     if (letter->origin == 0) return BY_TIME;
-    return letter->origin == replica->origin ? letter->client : BY_ANYBODY;
+    return letter->origin == replica->proposer.origin ? letter->client : BY_ANYBODY;
 }
 
 void replica_take_news(struct replica *replica, const struct letter *letter) {

@@ -21,23 +21,23 @@ static bool gives_back(const struct batch *batch) {
 
 bool settling_is_complete(const struct replica *replica) {
     const struct shard_settling *settling = &replica->shard_links->settling;
-    const struct batch *oldest = replica->window_first;
+    const struct batch *oldest = replica->proposer.oldest;
     if (oldest != NULL && oldest->number <= settling->number) return false;
-    bool has_open = replica->open != NULL && replica->open->count > 0;
-    if (has_open && replica->next_number <= settling->number) return false;
+    bool has_open = proposer_has_open_records(&replica->proposer);
+    if (has_open && replica->proposer.next_number <= settling->number) return false;
     /* Such a record moves to a later batch if its own is deferred, postponed or given up. */
     for (const struct batch *batch = oldest; batch != NULL; batch = batch->next)
         if (gives_back(batch)) return false;
-    return !gives_back(replica->open) && !gives_back(replica->postponed);
+    return !gives_back(replica->proposer.open) && !gives_back(replica->proposer.postponed);
 }
 
 static void begin(struct replica *replica, struct shard_settling *settling) {
-    bool has_open = replica->open != NULL && replica->open->count > 0;
+    bool has_open = proposer_has_open_records(&replica->proposer);
     settling->is_open = true;
     settling->index = replica->applied_index;
     settling->changes = storages_shards(replica->storages)->step.changes;
-    settling->origin = replica->origin;
-    settling->number = has_open ? replica->next_number : replica->next_number - 1;
+    settling->origin = replica->proposer.origin;
+    settling->number = has_open ? replica->proposer.next_number : replica->proposer.next_number - 1;
 }
 
 static void tell(struct replica *replica, struct shard_settling *settling) {
@@ -72,7 +72,7 @@ void settling_tend(struct replica *replica) {
         if (replica->leading) replica->notify_nodes = UINT32_MAX; /* idle ones, too */
     }
     if (LIKELY(!settling->is_open)) return;
-    if (settling->origin != replica->origin) begin(replica, settling);
+    if (settling->origin != replica->proposer.origin) begin(replica, settling);
     if (settling_is_complete(replica)) tell(replica, settling);
 }
 

@@ -16,6 +16,7 @@
 #include "src/replica/state/name_case.h"
 #include "src/replica/state/origins.h"
 #include "src/replica/state/pacing.h"
+#include "src/replica/state/proposer.h"
 #include "src/replica/state/replica.h"
 #include "src/replica/state/snapshot.h"
 #include "src/replica/state/snapshot_load.h"
@@ -664,21 +665,9 @@ struct replica {
     uint64_t unreadable_index; /* no record of the log can be read there; 0: all is well */
     uint32_t fetches_failed_in_row;
 
-    /* This boot's origin and its window. */
-    uint64_t origin;          /* 0: not open yet */
-    uint64_t nonce;           /* of the origin that is, or will be, this node's */
-    uint64_t origin_asked_us; /* when its opening was last asked for */
-    uint64_t next_number;     /* of the next batch to be sealed */
-    struct batch *open;       /* NULL: nothing to seal */
-    struct batch *postponed;  /* until the end of CLIENT PAUSE; NULL: nothing */
-    uint64_t obstacle_us;     /* since when it can't be sealed; 0: it can */
-    uint32_t pause_seen;      /* the newest one that `open` was looked through for */
-    bool postponed_come_last; /* they were divided from `open`; else they are older than it */
-    struct chunk *chunk;      /* whose rest serves the next open batch */
-    struct batch *window_first, *window_last; /* sealed, not yet applied */
-    uint32_t window_count;
-    size_t window_bytes;
-    uint64_t expected_number, expected_us; /* the leader's newest wish, and when it came */
+    struct proposer proposer;
+    uint64_t obstacle_us; /* since when the open batch can't be sealed; 0: it can */
+    uint32_t pause_seen;  /* the newest CLIENT PAUSE that the open batch was looked through for */
     struct gather gather;
     struct pacing pacing;
     struct deferral deferral;

@@ -68,7 +68,7 @@ uint64_t replica_applied_index(const struct replica *replica) {
 }
 
 uint64_t replica_origin(const struct replica *replica) {
-    return replica->origin;
+    return replica->proposer.origin;
 }
 
 uint32_t replica_origin_count(const struct replica *replica) {
@@ -80,7 +80,7 @@ uint32_t replica_origin_count(const struct replica *replica) {
 
 bool replica_serves(const struct replica *replica) {
     return replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
-           !replica->config.is_witness && replica->origin != 0 && !replica->is_removed &&
+           !replica->config.is_witness && replica->proposer.origin != 0 && !replica->is_removed &&
            !replica->is_unloaded && !replica_is_halted(replica) &&
            !replica->availability.is_sidelined;
 }
@@ -115,12 +115,12 @@ struct replica_timing replica_timing(const struct replica *replica) {
 }
 
 size_t replica_inflight_bytes(const struct replica *replica) {
-    return replica->window_bytes + replica->waiting_bytes +
-           (replica->open == NULL ? 0 : replica->open->body_size);
+    return replica->proposer.inflight_bytes + replica->waiting_bytes +
+           proposer_open_bytes(&replica->proposer);
 }
 
 uint32_t replica_inflight_batches(const struct replica *replica) {
-    return replica->window_count;
+    return replica->proposer.inflight_count;
 }
 
 const char replica_removed_text[] =

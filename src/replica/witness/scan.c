@@ -12,12 +12,12 @@ static void scan_origin(struct replica *replica, uint64_t index, struct bytes bo
     if (!origins_open(&replica->origins, origin, NULL, NULL)) return;
     replica->roles.is_outdated = true;
     if (memcmp(origin.uuid, replica->config.node_uuid, sizeof(origin.uuid)) != 0) return;
-    if (origin.nonce == replica->nonce) {
-        replica->origin = index;
+    if (origin.nonce == replica->proposer.nonce) {
+        proposer_open_origin(&replica->proposer, index);
         replica->statistics.origins_opened++;
         /* This entry is newer than any that an earlier process of this node can have applied. */
         halt_witness_note_unapplied(replica, index);
-    } else if (replica->origin != 0) {
+    } else if (replica->proposer.origin != 0) {
         replica_renew_origin(replica); /* A late request of an earlier process has replaced it. */
     }
 }
@@ -51,8 +51,8 @@ struct witness_status replica_witness_status(const struct replica *replica) {
     if (!replica->config.is_witness) return (struct witness_status){0};
     bool is_sourceless = witness->fetch.wanted_index != 0 && witness->fetch.source == 0;
     return (struct witness_status){
-        .participates =
-            replica_data_leader(replica) != 0 && replica->origin != 0 && !replica->is_removed,
+        .participates = replica_data_leader(replica) != 0 && replica->proposer.origin != 0 &&
+                        !replica->is_removed,
         .wanted_index = witness->fetch.wanted_index,
         .source = witness->fetch.source,
         .sourceless_us = is_sourceless ? replica->now.now_us - witness->fetch.sourced_us : 0,

@@ -332,7 +332,7 @@ Test(parked, a_living_node_may_be_given_up, .init = begin, .fini = end) {
     exchange(listening, "SUBSCRIBE a\r\n", SUBSCRIBED);
     block(waiting, "BLPOP k 0\r\n");
     char body[8];
-    store_u64(body, box.replicas[waiting->node]->origin);
+    store_u64(body, box.replicas[waiting->node]->proposer.origin);
     (void)replica_propose(replica, REPLICA_ENTRY_RELEASE, bytes_of(body, sizeof(body)));
     exchange(waiting, "", GIVEN_UP);
     cr_expect_eq(waiting->session->ending, SESSION_STAYS);

@@ -87,7 +87,7 @@ Test(deferral, skips_later_batches_also_after_a_snapshot) {
     replica_seal(replica);
     box_client_send(&box, client, "DEL k\r\n");
     replica_seal(replica);
-    cr_assert_eq(replica->window_count, 2);
+    cr_assert_eq(replica->proposer.inflight_count, 2);
     box.cut[client->node] = false;
     replica_resend(replica, 0);
     cr_expect(box_client_expect(&box, client, GROWN));

@@ -76,7 +76,7 @@ static uint32_t batches_sealed_after_a_cut(uint32_t level, uint64_t commit_us) {
         box_client_send(&box, client, "INCR x\r\n");
         replica_box_run(&box, 1000);
     }
-    uint32_t count = box.replicas[leader]->window_count;
+    uint32_t count = box.replicas[leader]->proposer.inflight_count;
     box.cut[leader] = false;
     replica_box_run(&box, 2000000);
     client->replies.size = 0;

@@ -242,12 +242,12 @@ Test(pause, waiting_reads_do_not_keep_unpause_out, .init = begin, .fini = end) {
     struct replica *replica = box.replicas[2];
     struct box_client *other = replica_box_client(&box, 2);
     box_client_send(&box, other, "CLIENT PAUSE 100000\r\n");
-    while (replica->window_count == 0)
+    while (replica->proposer.inflight_count == 0)
         replica_box_run(&box, 1);
     box_client_send(&box, clients[2], "SET a 1\r\nGET a\r\nGET a\r\nGET a\r\nGET a\r\n");
     cr_expect(box_client_expect(&box, other, "+OK\r\n"));
     expect_silence(2, 100 * 1000);
-    cr_assert_not_null(replica->postponed);
+    cr_assert_not_null(replica->proposer.postponed);
     replica->config.inflight_bytes_max = replica->waiting_bytes;
     box_client_send(&box, other, "CLIENT UNPAUSE\r\n");
     cr_expect(box_client_expect(&box, other, "+OK\r\n"));
@@ -259,13 +259,13 @@ Test(pause, waiting_reads_do_not_keep_unpause_out, .init = begin, .fini = end) {
 static void send_behind_pause(const char *requests) {
     struct box_client *other = replica_box_client(&box, 2);
     box_client_send(&box, other, "CLIENT PAUSE 100000 WRITE\r\n");
-    while (box.replicas[2]->window_count == 0)
+    while (box.replicas[2]->proposer.inflight_count == 0)
         replica_box_run(&box, 1);
     box_client_send(&box, clients[2], requests);
     cr_expect(box_client_expect(&box, other, "+OK\r\n"));
     box_client_close(&box, other);
     expect_silence(2, 100 * 1000);
-    cr_assert_not_null(box.replicas[2]->postponed);
+    cr_assert_not_null(box.replicas[2]->proposer.postponed);
 }
 
 Test(pause, postponed_writes_keep_their_order, .init = begin, .fini = end) {
@@ -348,7 +348,7 @@ Test(pause, a_sealed_write_stays_ahead_of_an_unsealed_one) {
         box_client_send(&box, clients[node], "APPEND a 1\r\n");
         replica_box_run(&box, 10 * 1000);
         box_client_send(&box, clients[node], cases[i / 2].second);
-        cr_assert(replica->window_count == 1 && replica->open != NULL);
+        cr_assert(replica->proposer.inflight_count == 1 && replica->proposer.open != NULL);
         replica_hold(replica, false);
         expect_silence(node, 100 * 1000);
         exchange(leader, "CLIENT UNPAUSE\r\n", "+OK\r\n");
@@ -404,7 +404,7 @@ Test(pause, a_postponed_write_stays_behind_a_command_that_passed) {
         if (i % 2 == 1) {
             replica_hold(replica, false);
             replica_drain(replica);
-            cr_assert(replica->postponed != NULL && replica->open != NULL);
+            cr_assert(replica->proposer.postponed != NULL && replica->proposer.open != NULL);
             replica_hold(replica, true);
             box_client_send(&box, clients[leader], next[i / 2]);
             replica_seal(box.replicas[leader]);

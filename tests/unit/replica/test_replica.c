@@ -886,13 +886,27 @@ Test(replica, a_message_for_the_publisher_stands_behind_the_reply_of_its_transac
     replica_box_clear(&box);
 }
 
+Test(replica, an_unknown_outcome_does_not_weaken_an_immediate_ending) {
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3);
+    struct box_client *client = replica_box_client(&box, leader);
+    box.cut[leader] = true;
+    box_client_send(&box, client, "INCR x\r\n");
+    session_end(client->session, SESSION_ENDS_NOW);
+    replica_box_run(&box, 62 * 1000 * 1000);
+    cr_expect_eq(replica_statistics(box.replicas[leader])->unknown_replies, 1);
+    cr_expect_eq(client->session->ending, SESSION_ENDS_NOW);
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
 Test(replica, a_client_that_has_said_quit_is_told_that_nobody_knows_as_well) {
     struct replica_box box;
     uint32_t leader = replica_box_begin(&box, 3);
     struct box_client *client = replica_box_client(&box, leader);
     box.cut[leader] = true;
     box_client_send(&box, client, "INCR x\r\n");
-    client->session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_end(client->session, SESSION_ENDS_AFTER_OUTPUT);
     replica_box_run(&box, 62 * 1000 * 1000);
     cr_expect_eq(replica_statistics(box.replicas[leader])->unknown_replies, 1);
     cr_expect(session_may_end(client->session));

@@ -292,14 +292,23 @@ static struct request request_of(struct apply *apply, const struct command_recor
     return request;
 }
 
+static struct run_caller caller_of(const struct apply *apply, const struct command_record *record,
+                                   const struct command *command, struct session *session) {
+    /* An element that is given back would be lost if its database were refused. */
+    enum run_slots slots = apply->has_valid_slots                   ? SLOTS_CHECKED
+                           : (record->flags & RECORD_OWED) != 0     ? SLOTS_OWED
+                           : record_may_span_slots(record, command) ? SLOTS_SPANNING
+                                                                    : SLOTS_ONE;
+    return (struct run_caller){
+        .client = record->client, .user = record->user, .slots = slots, .session = session};
+}
+
 /* Everything that the command may depend on comes from the log. */
 static void complete_call(struct apply *apply, const struct command_record *record,
-                          bool in_transaction, struct command_call *call) {
+                          struct command_call *call) {
     call->key_hash = apply->key_hash;
-    call->user = record->user;
     call->seed = apply_seed(apply);
     call->origin = apply->header.origin;
-    call->in_group = in_transaction;
     call->is_out_of_memory = record_is_out_of_memory(record, call->command) ||
                              apply->admission == ADMISSION_RUN_OUT_OF_MEMORY;
 }
@@ -329,11 +338,16 @@ static bool run_command(struct apply *apply, const struct command_record *record
     struct request request = request_of(apply, record, command, in_transaction);
     struct all_keys_part part;
     bool is_part = UNLIKELY(apply->remote != NULL) && all_keys_open(replica, &request, &part);
-    if (UNLIKELY(apply_refuses(apply, record, &request, session, reply))) return true;
 
-    /* Prepare the call. */
-    struct command_call call = replica_call(replica, record->client, &request, reply);
-    complete_call(apply, record, in_transaction, &call);
+    /* Check it, and prepare the call. */
+    struct command_call call;
+    enum run_check refusal = run_begin(
+        replica, RUN_APPLY, caller_of(apply, record, command, session), &request, reply, &call);
+    if (UNLIKELY(refusal != RUN_ALLOWED)) {
+        apply_note_refusal(apply, refusal, record, &request, session);
+        return true;
+    }
+    complete_call(apply, record, &call);
     struct buffer undo = {0};
     if (UNLIKELY(command->blocks_on != 0) && !apply_prepare_blocking(apply, session, &call, &undo))
         return true;

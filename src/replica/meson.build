@@ -106,6 +106,7 @@ replica_sources = files(
   'session/reads.c',
   'session/rejections.c',
   'session/rights.c',
+  'session/run.c',
   'session/slot_checks.c',
   'session/speculation.c',
   'session/subscriptions.c',

@@ -4,6 +4,7 @@
  * The input is a command's id (2) and its arguments, each with a size (1). */
 #include "src/lua/script_commands.h"
 #include "src/replica/remote/all_keys.h"
+#include "src/replica/session/run.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/cluster_flush.h"
@@ -14,13 +15,21 @@ enum { ARGS_MAX = 16, OWNED_SLOTS = 12000 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void run_command(const struct replica *replica, const struct bytes *args, uint32_t count) {
+static struct command_call unchecked_call(struct replica *replica, const struct request *request,
+                                          struct reply *reply) {
+    struct command_call call;
+    CHECK(run_begin(replica, RUN_SOURCE, (struct run_caller){0}, request, reply, &call) ==
+          RUN_ALLOWED);
+    return call;
+}
+
+static void run_command(struct replica *replica, const struct bytes *args, uint32_t count) {
     struct reply reply = {.protocol = 2};
     struct request request = {.command =
                                   command_resolve(replica->config.registry, args, count, &reply),
                               .args = args,
                               .count = count};
-    struct command_call call = replica_call(replica, 0, &request, &reply);
+    struct command_call call = unchecked_call(replica, &request, &reply);
     storages_run(&call);
 }
 
@@ -42,12 +51,12 @@ static void begin(struct replica *replica) {
     }
 }
 
-static void run_part(const struct replica *replica, struct request request) {
+static void run_part(struct replica *replica, struct request request) {
     struct all_keys_part part;
     if (!all_keys_open(replica, &request, &part)) return;
     struct buffer out = {0};
     struct reply reply = {.out = &out, .protocol = 2};
-    struct command_call call = replica_call(replica, 0, &request, &reply);
+    struct command_call call = unchecked_call(replica, &request, &reply);
     all_keys_run(&call, &part);
     struct slot_walk_reply answer;
     struct catalog_version flush;

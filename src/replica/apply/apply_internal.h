@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/hash.h"
+#include "src/replica/session/run.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/core/keyspace/allowance.h"
 
@@ -108,10 +109,10 @@ void apply_fail_malformed(struct apply *apply);
 /* Returns true, with an error reply, if the log has decided to skip the command or transaction that
  * begins here, because it crashes the server. */
 bool apply_skips_crashing(struct apply *apply, struct session *session, struct reply *reply);
-/* Checks permissions and slots again, because they may have changed since the command was parsed.
- * Returns true if the command must not run. */
-bool apply_refuses(struct apply *apply, const struct command_record *record,
-                   const struct request *request, struct session *session, struct reply *reply);
+/* This check has refused the record's command. */
+void apply_note_refusal(struct apply *apply, enum run_check refusal,
+                        const struct command_record *record, const struct request *request,
+                        struct session *session);
 
 /* --- blocking.c ------------------------------------------------------------------------------- */
 /* Lets a blocking command record in `undo` what it pops, if its client may never get the reply.

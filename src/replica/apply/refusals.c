@@ -1,9 +1,5 @@
 /* refusals.c: the reasons for which a committed record does not run. Every node decides alike. */
 #include "src/replica/apply/apply_internal.h"
-#include "src/replica/session/module_checks.h"
-#include "src/replica/session/rights.h"
-#include "src/replica/session/slot_checks.h"
-#include "src/replica/state/request_record.h"
 
 /* No leader accepts a malformed batch, so this is corruption or a bug. */
 void apply_fail_malformed(struct apply *apply) {
@@ -40,49 +36,19 @@ bool apply_skips_crashing(struct apply *apply, struct session *session, struct r
     return true;
 }
 
-/* A read in a transaction runs only on its client's node, so its refusal stays out of the digest.
- * `subscriber` is disconnected if it was already planned to have the subscription. */
-static void note_refusal(struct apply *apply, const struct command *command,
-                         struct session *subscriber) {
+void apply_note_refusal(struct apply *apply, enum run_check refusal,
+                        const struct command_record *record, const struct request *request,
+                        struct session *session) {
     struct replica *replica = apply->replica;
-    if (command->place == COMMAND_LOG) storages_mix_digest(replica->storages, apply_seed(apply));
-    if (subscriber != NULL && (command->flags & COMMAND_SUBSCRIBES) != 0)
-        session_end_subscriber(replica, subscriber);
+    /* A read in a transaction runs only on its client's node, so it stays out of the digest. */
+    if (request->command->place == COMMAND_LOG)
+        storages_mix_digest(replica->storages, apply_seed(apply));
     apply->began_ns = 0;
-}
-
-static bool refuses_slots(struct apply *apply, const struct command_record *record,
-                          const struct request *request, struct session *session,
-                          struct reply *reply) {
-    struct replica *replica = apply->replica;
-    /* An element that is given back would be lost if its database were refused. */
-    bool is_refused = (record->flags & RECORD_OWED) != 0 ? replica_slots_drop_owed(replica, request)
-                      : record_may_span_slots(record, request->command)
-                          ? replica_slots_refuse_spanning(replica, session, request, reply)
-                          : replica_slots_refuse(replica, session, request, reply);
-    if (!is_refused) return false;
-    /* A silent SSUBSCRIBE was confirmed before it reached the log. */
-    bool stays_connected = session != NULL && (record->flags & RECORD_SILENT) == 0 &&
-                           session_unplan_refused(replica, session, request);
-    note_refusal(apply, request->command, stays_connected ? NULL : session);
-    return true;
-}
-
-bool apply_refuses(struct apply *apply, const struct command_record *record,
-                   const struct request *request, struct session *session, struct reply *reply) {
-    struct replica *replica = apply->replica;
-    bool is_unchecked = INJECTED(replica->config.planted, REPLICA_PLANTED_JUDGE_ONCE);
-    if (UNLIKELY(!is_unchecked &&
-                 !replica_allows(replica, record->user, session, request, reply))) {
-        note_refusal(apply, request->command, session);
-        return true;
-    }
-    bool has_slots = replica_is_in_cluster_mode(replica);
-    if (LIKELY((has_slots | request->command->module) == 0)) return false;
-    if (replica_module_refuses(replica, request->command, reply)) {
-        note_refusal(apply, request->command, NULL);
-        return true;
-    }
-    return has_slots && !apply->has_valid_slots &&
-           refuses_slots(apply, record, request, session, reply);
+    if (session == NULL) return;
+    /* A client is disconnected if its planned subscriptions are no longer true. A silent SSUBSCRIBE
+     * was confirmed before it reached the log. */
+    bool is_corrected = refusal == RUN_CHECK_SLOTS && (record->flags & RECORD_SILENT) == 0 &&
+                        session_unplan_refused(replica, session, request);
+    if (!is_corrected && (request->command->flags & COMMAND_SUBSCRIBES) != 0)
+        session_end_subscriber(replica, session);
 }

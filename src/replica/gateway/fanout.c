@@ -1,7 +1,7 @@
 /* fanout.c: see fanout.h. */
 #include "src/replica/gateway/fanout.h"
 
-#include "src/replica/session/rights.h"
+#include "src/replica/session/run.h"
 #include "storages/core/cluster/split_commands.h"
 
 struct fanout_row {
@@ -100,8 +100,9 @@ void fanout_leave_route(struct replica *replica, const struct route *route) {
 static bool is_refused(const struct fanout_step *step) {
     bool is_judged_by_shards = step->unit->fanout->is_judged_by_shards ||
                                (step->parts != NULL && step->parts->user != RECORD_OF_NOBODY);
-    return !is_judged_by_shards && !replica_allows(step->replica, step->session->user,
-                                                   step->session, step->request, step->reply);
+    return !is_judged_by_shards &&
+           run_refusal(step->replica, RUN_FANOUT, run_caller_of(step->session), step->request,
+                       step->reply) != RUN_ALLOWED;
 }
 
 bool fanout_advance(struct replica *replica, struct unit *unit) {

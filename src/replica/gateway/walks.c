@@ -86,10 +86,8 @@ static void reply_keys(const struct walk *walk, struct reply *reply) {
 
 /* The shard replies with any error, in Redis's order. */
 static uint64_t first_cursor(const struct fanout_step *step) {
-    struct command_call call =
-        replica_call(step->replica, 0, step->request, &(struct reply){.protocol = 2});
-    struct scan_request request;
-    return scan_parse_cursor(&call, 1, &request) ? request.cursor : 0;
+    uint64_t cursor;
+    return scan_read_cursor(step->replica->storages, step->request->args[1], &cursor) ? cursor : 0;
 }
 
 /* A later COUNT replaces an earlier one. */

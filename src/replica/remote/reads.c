@@ -2,9 +2,7 @@
  * have no effect, so a repeated request simply runs again. */
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/remote/remote_internal.h"
-#include "src/replica/session/module_checks.h"
-#include "src/replica/session/rights.h"
-#include "src/replica/session/slot_checks.h"
+#include "src/replica/session/run.h"
 #include "src/replica/state/request_record.h"
 
 /* The reads that follow so many bytes of results are returned. A full node has a lower limit. */
@@ -51,38 +49,28 @@ static void put_watched(struct reading *reading, const struct request *watch) {
 
 /* Returns false if the read has to go through the log. Its reply does not count then. */
 static bool run(struct reading *reading, const struct remote_unit *unit,
-                const struct request *request, struct reply *reply) {
+                const struct request *request, bool has_valid_slots, struct reply *reply) {
     struct replica *replica = reading->replica;
-    struct command_call call = replica_call(replica, unit->first.client, request, reply);
-    call.user = reading->reader.user;
-    call.present_ms = replica_log_ms(replica);
-    call.seed = random_next(&replica->random);
+    struct run_caller caller = {.client = unit->first.client,
+                                .user = reading->reader.user,
+                                .slots = has_valid_slots ? SLOTS_CHECKED : SLOTS_ONE};
+    struct command_call call;
+    if (run_begin(replica, RUN_REMOTE_READ, caller, request, reply, &call) != RUN_ALLOWED)
+        return true;
     /* PUBSUB counts the subscribers of the whole shard for a gateway. */
-    call.origin =
-        (request->command->flags & COMMAND_PUBSUB) != 0 ? ORIGIN_REMOTE : replica->proposer.origin;
-    call.only_reads = request->command->place == COMMAND_LOG;
+    if ((request->command->flags & COMMAND_PUBSUB) != 0) call.origin = ORIGIN_REMOTE;
     if (reading->is_part)
         all_keys_run(&call, &reading->part);
     else
         storages_run(&call);
-    bool saw_due_key =
-        call.deadline_met_ms != 0 && call.deadline_met_ms <= replica_read_present_ms(replica);
     /* The cached result is optional. */
-    if (saw_due_key || (call.to_be_logged && replica_obstacle(replica) == OBSTACLE_NONE)) {
-        replica->tick_wanted |= saw_due_key;
+    if (run_needs_tick(replica, &call) ||
+        (call.to_be_logged && replica_obstacle(replica) == OBSTACLE_NONE)) {
         outbox_take_back(storages_outbox(replica->storages), call.letters);
         return false;
     }
     if (call.letters > 0) replica_deliver(replica);
     return true;
-}
-
-static bool is_refused(struct reading *reading, const struct request *request, bool has_valid_slots,
-                       struct reply *reply) {
-    struct replica *replica = reading->replica;
-    return !replica_allows(replica, reading->reader.user, NULL, request, reply) ||
-           replica_module_refuses(replica, request->command, reply) ||
-           (!has_valid_slots && replica_slots_refuse(replica, NULL, request, reply));
 }
 
 static bool only_reads(const struct replica *replica, const struct request *request) {
@@ -110,8 +98,7 @@ static bool answer(struct reading *reading, const struct remote_unit *unit, bool
                           .protocol = request.protocol,
                           .limit_bytes = out->size + results_read_limit(replica)};
     bool is_answered =
-        only_reads(replica, &request) && (is_refused(reading, &request, has_valid_slots, &reply) ||
-                                          run(reading, unit, &request, &reply));
+        only_reads(replica, &request) && run(reading, unit, &request, has_valid_slots, &reply);
     request_args_clear(&args);
     result_end(out, mark);
     if (!is_answered || reply.overflowed) out->size = before;

@@ -1,7 +1,7 @@
 /* exec_conditions.c: see exec_conditions.h. */
 #include "src/replica/session/exec_conditions.h"
 
-#include "src/replica/session/rights.h"
+#include "src/replica/session/run.h"
 #include "storages/core/command/exec_condition.h"
 #include "storages/record/string_condition.h"
 
@@ -30,9 +30,11 @@ bool exec_conditions_hold(struct replica *replica, const struct command_record *
     struct request exec = exec_of_guard(replica, guard);
     if (exec.count == 1) return true;
     exec.in_group = true; /* A refusal says that the rules have changed since EXEC was parsed. */
-    if (!replica_allows(replica, guard->user, session, &exec, reply)) return false;
+    struct run_caller caller = {.client = guard->client, .user = guard->user, .session = session};
+    struct command_call call;
+    if (run_begin(replica, RUN_CONDITIONS, caller, &exec, reply, &call) != RUN_ALLOWED)
+        return false;
 
-    struct command_call call = replica_call(replica, guard->client, &exec, reply);
     enum condition_result result = CONDITION_TRUE;
     struct exec_condition condition;
     uint32_t at = 1;

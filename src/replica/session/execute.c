@@ -3,59 +3,14 @@
  * session_run() is the counterpart of run_command() in apply.c. The functions after it run the
  * commands that cannot wait for their place in the reply queue. */
 #include "src/replica/session/client_memory.h"
-#include "src/replica/session/module_checks.h"
-#include "src/replica/session/node_checks.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/provisional_login.h"
-#include "src/replica/session/rights.h"
+#include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"
-#include "src/replica/session/slot_checks.h"
 #include "src/replica/state/task.h"
 #include "storages/generic/enabled_modules.h"
 
 /* --- a command that is first in the reply queue ----------------------------------------------- */
-
-/* The command was admitted before the node freed its data. A local command that waits may have had
- * its effect already, and needs no keys. */
-static bool refuses_unloaded(const struct replica *replica, const struct command *command,
-                             struct reply *reply) {
-    if (LIKELY(!replica->is_unloaded) || command->waits) return false;
-    struct verdict verdict = check_unavailable_node(replica, command);
-    if (verdict.kind == VERDICT_REFUSE) reply_error(reply, verdict.text);
-    return verdict.kind == VERDICT_REFUSE;
-}
-
-/* For a command that has not taken the gateway. If the group has met another one since the
- * admission of a WATCH, a refusal would let its EXEC run unwatched on the key's shard. */
-static bool refuses_standalone(struct replica *replica, struct session *session,
-                               const struct request *request, struct reply *reply) {
-    if (request->command->id == ID_WATCH && storages_shards(replica->storages) != NULL &&
-        storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS) {
-        session->watch_is_hit = true;
-        return false;
-    }
-    if (standalone_span_flag(replica, request) != 0)
-        return replica_slots_refuse_spanning(replica, session, request, reply);
-    return replica_slots_refuse(replica, session, request, reply);
-}
-
-/* Permissions, modules and slots are replicated state, and may have changed since the admission. */
-static bool refuses(struct replica *replica, struct session *session, const struct request *request,
-                    struct reply *reply) {
-    if (refuses_unloaded(replica, request->command, reply)) return true;
-    /* A write with a task has been applied, and only waits for its reply. */
-    if (command_is_node_local(request->command) ||
-        (UNLIKELY(request->command->waits) && session->task != NULL))
-        return false;
-    if (!replica_allows(replica, session->user, session, request, reply)) return true;
-    bool has_slots = replica_is_in_cluster_mode(replica);
-    if (LIKELY((has_slots | request->command->module) == 0)) return false;
-    if (replica_module_refuses(replica, request->command, reply)) return true;
-    if (!has_slots) return false;
-    if (UNLIKELY(session->is_standalone))
-        return refuses_standalone(replica, session, request, reply);
-    return replica_slots_refuse(replica, session, request, reply);
-}
 
 static void note_compatibility(const struct replica *replica, struct command_call *call) {
     if (LIKELY(call->command->place != COMMAND_LOCAL)) return;
@@ -63,19 +18,16 @@ static void note_compatibility(const struct replica *replica, struct command_cal
     call->hidden_modules = storages_disabled_modules(replica->storages, MODULES_ALL);
 }
 
-/* Unlike a logged command, this one may depend on the node's clock and on its session. */
-static void complete_call(struct replica *replica, struct session *session,
-                          const struct request *request, struct command_call *call) {
-    call->user = session->user;
-    call->present_ms = replica_log_ms(replica);
-    call->own_ms = (int64_t)(replica->now.now_us / 1000);
-    call->seed = random_next(&replica->random);
-    call->origin = replica->proposer.origin;
-    call->session = session;
-    note_compatibility(replica, call);
-    call->only_reads = request->command->place == COMMAND_LOG;
-    call->notes_reads = request->is_tracked;
-    call->is_trial = request->is_trial;
+/* Returns false after an error reply. A write with a task has been applied, and only waits for its
+ * reply. */
+static bool begin_call(struct replica *replica, struct session *session,
+                       const struct request *request, struct reply *reply,
+                       struct command_call *call) {
+    const struct command *command = request->command;
+    struct run_caller caller = run_caller_of(session);
+    if (command_is_node_local(command) || (UNLIKELY(command->waits) && session->task != NULL))
+        return run_begin(replica, RUN_LOCAL, caller, request, reply, call) == RUN_ALLOWED;
+    return run_begin(replica, RUN_READ, caller, request, reply, call) == RUN_ALLOWED;
 }
 
 /* Nothing is queued after a local command that waits, so its substitute's reply takes its place.
@@ -88,25 +40,12 @@ static bool write_substitute(struct replica *replica, struct session *session,
     return session_log_substitute(replica, session, &authorized, call).kind != VERDICT_WAIT;
 }
 
-/* Whether the command saw a key that has expired by the leader's clock, but not yet by log time. */
-static bool saw_due_key(struct replica *replica, const struct command_call *call) {
-    if (LIKELY(call->deadline_met_ms == 0)) return false;
-    return call->deadline_met_ms <= replica_read_present_ms(replica);
-}
-
 /* Takes back the reply, the messages and the use of cursors of a command that has to run again. */
 static void discard_run(struct replica *replica, struct session *session,
                         const struct command_call *call, size_t output_before) {
     session_rewind_output(session, output_before);
     outbox_take_back(storages_outbox(replica->storages), call->letters);
     cursors_end_attempt(replica_cursors(replica), false);
-}
-
-/* The read runs again after a tick has expired the key (SAFETY 3). */
-static void request_tick(struct replica *replica, struct session *session) {
-    replica->tick_wanted = true;
-    replica->reads.read_met_deadline = true;
-    session_stop_following(replica, session);
 }
 
 /* A read such as PFCOUNT has a result to cache, so it runs once more through the log, without a
@@ -126,7 +65,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     const struct command *command = request->command;
     size_t before = session->output.size;
     struct reply reply = session_begin_reply(replica, session, request->protocol, request->silent);
-    if (UNLIKELY(refuses(replica, session, request, &reply))) {
+    struct command_call call;
+    if (UNLIKELY(!begin_call(replica, session, request, &reply, &call))) {
         session->watches_open -= command->id == ID_WATCH;
         replica->statistics.error_replies++;
         session_end_reply(replica, session, &reply);
@@ -135,8 +75,9 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     }
 
     /* Prepare the call. */
-    struct command_call call = replica_call(replica, session->id, request, &reply);
-    complete_call(replica, session, request, &call);
+    note_compatibility(replica, &call);
+    call.notes_reads = request->is_tracked;
+    call.is_trial = request->is_trial;
     call.waited_us = waited_us;
     uint64_t began_ns = observe_begin(replica);
     struct script_observer observer;
@@ -160,9 +101,10 @@ bool session_run(struct replica *replica, struct session *session, const struct 
         discard_run(replica, session, &call, before);
         return false;
     }
-    if (may_need_tick && saw_due_key(replica, &call)) {
+    if (may_need_tick && run_needs_tick(replica, &call)) {
         discard_run(replica, session, &call, before);
-        request_tick(replica, session);
+        replica->reads.read_met_deadline = true;
+        session_stop_following(replica, session);
         return false;
     }
 
@@ -186,8 +128,12 @@ bool session_run(struct replica *replica, struct session *session, const struct 
 bool session_run_at_once(struct replica *replica, struct session *session,
                          const struct request *request) {
     struct immediate immediate = immediate_begin(replica, session, request->silent);
-    struct command_call call = replica_call(replica, session->id, request, &immediate.reply);
-    call.session = session;
+    struct command_call call;
+    if (run_begin(replica, RUN_ADMITTED, run_caller_of(session), request, &immediate.reply,
+                  &call) != RUN_ALLOWED) {
+        immediate_end(replica, session, &immediate);
+        return true;
+    }
     call.is_alone = login_is_provisional(replica, session);
     uint64_t began_ns = observe_begin(replica);
     struct reply_extent before = reply_extent(&immediate.reply);
@@ -229,9 +175,10 @@ void session_run_early(struct replica *replica, struct session *session,
                        const struct request *request) {
     struct immediate immediate = immediate_begin(replica, session, request->silent);
     struct buffer own = {0};
-    struct command_call call = replica_call(replica, session->id, request, &immediate.reply);
-    call.session = session;
-    session_run_call(replica, &call, request->name_case, &own);
+    struct command_call call;
+    if (run_begin(replica, RUN_ADMITTED, run_caller_of(session), request, &immediate.reply,
+                  &call) == RUN_ALLOWED)
+        session_run_call(replica, &call, request->name_case, &own);
     buffer_append_bytes(immediate.out, buffer_bytes(&own));
     buffer_clear(&own);
     immediate_end(replica, session, &immediate);

@@ -45,11 +45,3 @@ struct verdict prefer_unknown_command(struct replica *replica, struct session *s
     struct verdict verdict = check_module(replica, session, command);
     return verdict.kind == VERDICT_RUN ? refusal : verdict;
 }
-
-bool replica_module_refuses(const struct replica *replica, const struct command *command,
-                            struct reply *reply) {
-    char room[MODULE_REFUSAL_SIZE];
-    if (!command_is_disabled(replica->storages, command)) return false;
-    reply_error(reply, command_disabled_error(replica->storages, command, room));
-    return true;
-}

@@ -22,8 +22,3 @@ static inline struct verdict check_module_and_level(struct replica *replica,
 /* An unknown command gets no other error. Returns the verdict that replaces this refusal. */
 struct verdict prefer_unknown_command(struct replica *replica, struct session *session,
                                       const struct command *command, struct verdict refusal);
-
-/* For a command of a module where it runs, because the setting may have changed since its
- * admission. True after an error reply. */
-bool replica_module_refuses(const struct replica *replica, const struct command *command,
-                            struct reply *reply);

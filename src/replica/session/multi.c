@@ -4,7 +4,7 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/node_checks.h"
 #include "src/replica/session/output.h"
-#include "src/replica/session/rights.h"
+#include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
@@ -125,14 +125,6 @@ void multi_append_record(struct replica *replica, struct session *session,
     batch_append(replica->proposer.open, &fields, request->args + 1, NULL);
 }
 
-static struct command_call call_in_group(const struct replica *replica, struct session *session,
-                                         const struct request *request, struct reply *reply) {
-    struct command_call call = replica_call(replica, session->id, request, reply);
-    call.session = session;
-    call.in_group = true;
-    return call;
-}
-
 /* A command of the group that touches only this node runs now; its reply travels as a literal.
  * Returns true if it has logged a substitute instead. */
 static bool append_literal(struct replica *replica, struct session *session,
@@ -143,8 +135,9 @@ static bool append_literal(struct replica *replica, struct session *session,
                           .error_counts = &replica->error_counts,
                           .limit_bytes = session_output_limit(replica, session),
                           .guard = &session->memory.guard};
-    struct command_call call = call_in_group(replica, session, request, &reply);
-    if (replica_allows(replica, session->user, session, request, &reply))
+    struct command_call call = {0};
+    if (run_begin(replica, RUN_IN_EXEC, run_caller_of(session), request, &reply, &call) ==
+        RUN_ALLOWED)
         session_run_call(replica, &call, request->name_case, NULL);
     replica->statistics.error_replies += reply.errors;
     if (call.instead != NULL) {
@@ -317,11 +310,14 @@ static void run_early(struct replica *replica, struct session *session, bool sil
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
     while (multi_next(replica, session, &rest, &queued)) {
-        struct command_call call =
-            call_in_group(replica, session, &queued.request, &immediate.reply);
-        call.is_alone = true;
-        if (!queued.is_local) session_plan(replica, session, &queued.request);
-        session_run_call(replica, &call, queued.request.name_case, queued.is_local ? NULL : &own);
+        struct command_call call = {0};
+        if (run_begin(replica, RUN_ADMITTED, run_caller_of(session), &queued.request,
+                      &immediate.reply, &call) == RUN_ALLOWED) {
+            call.is_alone = true;
+            if (!queued.is_local) session_plan(replica, session, &queued.request);
+            session_run_call(replica, &call, queued.request.name_case,
+                             queued.is_local ? NULL : &own);
+        }
         if (call.instead != NULL)
             reply_error(&immediate.reply, check_node_state(replica, call.instead).text);
         request_args_clear(&queued.args);

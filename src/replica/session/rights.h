@@ -20,15 +20,10 @@ static inline struct verdict check_permissions(struct replica *replica, struct s
     return LIKELY(!matters) ? verdict_run() : check_against_users(replica, session, request);
 }
 
-/* Where a command runs: false after an error reply. `user`: of the record or the session;
+/* For run.h: true after an error reply. `user`: of the record or the session;
  * `session`: of its client, if that is this node's, else NULL. */
 bool replica_refuses(struct replica *replica, uint32_t user, struct session *session,
                      const struct request *request, struct reply *reply);
-static inline bool replica_allows(struct replica *replica, uint32_t user, struct session *session,
-                                  const struct request *request, struct reply *reply) {
-    bool may_bind = users_may_bind(storages_users(replica->storages), user);
-    return LIKELY(!may_bind) || !replica_refuses(replica, user, session, request, reply);
-}
 /* Users have changed, or the state is another one: ends those of this node's clients whose user is
  * gone, or that listen to what is forbidden now. */
 void replica_note_users(struct replica *replica);

@@ -47,7 +47,7 @@ uint8_t standalone_span_flag(const struct replica *replica, const struct request
 
 /* The functions below require cluster mode. */
 
-/* Where a command runs: true after an error reply. `session` is NULL unless the client is on this
+/* For run.h: true after an error reply. `session` is NULL unless the client is on this
  * node. */
 bool replica_slots_refuse(struct replica *replica, struct session *session,
                           const struct request *request, struct reply *reply);

@@ -8,7 +8,7 @@
  * of each, and their passwords never get there. Unwatched groups have them run when EXEC is parsed.
  */
 #include "base/number.h"
-#include "src/replica/session/rights.h"
+#include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
 
@@ -67,15 +67,17 @@ void session_run_own(struct replica *replica, struct session *session, const cha
     struct request_args args;
     struct request request = request_of_record(command, &record, request_args_init(&args, &record));
     request.db = session->db;
-    struct command_call call = replica_call(replica, session->id, &request, reply);
-    call.session = session;
-    call.in_group = request.in_group = call.is_alone = true;
+    request.in_group = true;
     /* As in a group without a guard, CLIENT INFO shows the transaction. Nothing is parsed
      * meanwhile. */
     session->in_multi = true;
     session->multi_count = (uint32_t)(session->group_cases.size / sizeof(uint64_t));
-    if (replica_allows(replica, session->user, session, &request, reply))
+    struct command_call call = {0};
+    if (run_begin(replica, RUN_IN_EXEC, run_caller_of(session), &request, reply, &call) ==
+        RUN_ALLOWED) {
+        call.is_alone = true;
         session_run_call(replica, &call, record.client, NULL);
+    }
     multi_forget(session);
     if (call.instead != NULL)
         reply_error_format(

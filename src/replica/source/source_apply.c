@@ -5,6 +5,7 @@
 #include "src/replica/source/source_apply.h"
 
 #include "base/hash.h"
+#include "src/replica/session/run.h"
 #include "src/replica/state/replica_internal.h"
 #include "src/replica/state/request_record.h"
 #include "src/replica/state/source_entry.h"
@@ -59,9 +60,12 @@ static bool run_record(struct replica *replica, const struct command_record *rec
                        const struct command *command, uint64_t seed, struct buffer *scratch) {
     struct request request =
         request_of_record(command, record, replica_args(replica, record->count));
-    struct command_call call = replica_call(replica, 0, &request, NULL);
+    request.in_group = true;
+    struct command_call call;
+    enum run_check refusal =
+        run_begin(replica, RUN_SOURCE, (struct run_caller){0}, &request, NULL, &call);
+    CHECK(refusal == RUN_ALLOWED); /* No client could get the error. */
     call.seed = seed;
-    call.in_group = true;
     replica->halt.marker->command = record->id;
     replica->statistics.commands_applied++;
     replica->statistics.commands_changing += (command->flags & COMMAND_WRITE) != 0;

@@ -777,25 +777,6 @@ static inline uint64_t request_name_case(const struct request *request) {
     return request->name_case | name_case_of(request->args[0]);
 }
 
-/* Every call of a command begins so; what else it needs, the caller adds. */
-static inline struct command_call replica_call(const struct replica *replica, uint64_t client,
-                                               const struct request *request, struct reply *reply) {
-    int64_t now_ms = storages_now_ms(replica->storages);
-    return (struct command_call){
-        .command = request->command,
-        .storages = replica->storages,
-        .args = request->args,
-        .count = request->count,
-        .db = request->db,
-        .no_touch = request->no_touch,
-        .reply = reply,
-        .now_ms = now_ms,
-        .present_ms = now_ms,
-        .client = client,
-        .registry = replica->config.registry,
-    };
-}
-
 /* The state is now that of this position. The next reply that needs the time determines it anew. */
 static inline void replica_set_applied(struct replica *replica, struct raft_position position) {
     replica->applied_index = position.index;

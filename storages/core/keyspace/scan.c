@@ -23,13 +23,15 @@ static bool parse_cursor(struct bytes text, uint64_t *cursor) {
     return true;
 }
 
+bool scan_read_cursor(const struct storages *storages, struct bytes text, uint64_t *cursor) {
+    if (!parse_cursor(text, cursor)) return false;
+    bool is_unsigned = text.size > 0 && (text.data[0] != '-' || *cursor == 0);
+    return is_unsigned || !storages_replies_as_redis_8(storages);
+}
+
 bool scan_parse_cursor(struct command_call *call, uint32_t at, struct scan_request *request) {
     *request = (struct scan_request){.call = call, .count = default_count};
-    struct bytes text = call->args[at];
-    if (parse_cursor(text, &request->cursor)) {
-        bool is_unsigned = text.size > 0 && (text.data[0] != '-' || request->cursor == 0);
-        if (is_unsigned || !storages_replies_as_redis_8(call->storages)) return true;
-    }
+    if (scan_read_cursor(call->storages, call->args[at], &request->cursor)) return true;
     reply_error(call->reply, "ERR invalid cursor");
     return false;
 }

@@ -22,6 +22,8 @@ struct scan_request {
 /* Reads argument `at` as the cursor and sets the other fields to their defaults; false after an
  * error reply. Redis looks the key up between this and the options. */
 bool scan_parse_cursor(struct command_call *call, uint32_t at, struct scan_request *request);
+/* The same without a reply. */
+bool scan_read_cursor(const struct storages *storages, struct bytes text, uint64_t *cursor);
 /* Reads MATCH, COUNT and (SCAN only) TYPE from argument `at` on; false after an error reply. */
 bool scan_parse_options(struct command_call *call, uint32_t at, bool type_allowed,
                         struct scan_request *request);

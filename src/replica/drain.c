@@ -133,8 +133,8 @@ static void drain_notices(struct replica *replica) {
 static void note_room(struct replica *replica) {
     bool is_full = journal_is_full(replica->journal);
     replica_note_unfit(replica);
-    if (is_full || !replica->disk_full.waits_for_room) return;
-    replica->disk_full.waits_for_room = false;
+    if (is_full || !replica->disk_full->waits_for_room) return;
+    replica->disk_full->waits_for_room = false;
     if (replica->leading) replica_resend(replica, 0);
 }
 

@@ -32,8 +32,8 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
     if (UNLIKELY(replica->disk_space.drops_entries) && message.entry_count > 0) return ERROR_NONE;
     replica->statistics.busy_heard += message.type == RAFT_BUSY;
     if (UNLIKELY(message.type == RAFT_PRE_VOTE)) { /* See answer_pre_votes(). */
-        replica->pre_votes[from] = message;
-        replica->pre_votes_waiting |= 1u << from;
+        replica->pre_votes->messages[from] = message;
+        replica->pre_votes->waiting |= 1u << from;
         return ERROR_NONE;
     }
     struct raft_event event = {.type = RAFT_EVENT_MESSAGE, .message = &message};

@@ -179,7 +179,6 @@ replica_sources = files(
   'state/snapshot_load.c',
   'state/source_entry.c',
   'state/task.c',
-  'state/tickets.c',
   'state/tracked_keys.c',
   'state/watches.c',
   'timers.c',

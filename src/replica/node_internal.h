@@ -4,6 +4,30 @@
 #include "src/replica/gateway/gateway_internal.h"
 #include "src/replica/witness/witness_internal.h"
 
+enum { OPERATIONS_MAX = 16 };
+
+/* What an operator has asked on this node (operations.c). */
+struct open_operation {
+    uint64_t number; /* 0: free */
+    struct replica_operation operation;
+    uint64_t sent_us;
+    uint32_t sent_to; /* 0: to nobody yet */
+    bool answered;
+    struct replica_answer answer;
+};
+
+/* operations.c */
+struct admin_requests {
+    struct open_operation operations[OPERATIONS_MAX]; /* by number, modulo */
+    uint64_t next_operation;
+};
+
+/* Pre-votes that the next tick answers (timers.c). */
+struct pre_votes {
+    uint32_t waiting;                                 /* bit 1 << sender */
+    struct raft_message messages[RAFT_NODES_MAX + 1]; /* the newest of each sender */
+};
+
 /* --- apply.c ---------------------------------------------------------------------------------- */
 void replica_apply_entry(struct replica *replica, const char *image);
 

@@ -141,27 +141,33 @@ static void tend_operation(struct replica *replica, struct open_operation *open)
 
 void replica_tend_operations(struct replica *replica) {
     for (uint32_t i = 0; i < OPERATIONS_MAX; i++)
-        tend_operation(replica, &replica->admin.operations[i]);
+        tend_operation(replica, &replica->admin->operations[i]);
 }
 
 uint64_t replica_operate(struct replica *replica, const struct replica_operation *operation) {
-    uint64_t number = ++replica->admin.next_operation;
-    replica->admin.operations[number % OPERATIONS_MAX] =
+    uint64_t number = ++replica->admin->next_operation;
+    replica->admin->operations[number % OPERATIONS_MAX] =
         (struct open_operation){.number = number, .operation = *operation};
     return number;
 }
 
 bool replica_operation_answered(const struct replica *replica, uint64_t number,
                                 struct replica_answer *answer) {
-    const struct open_operation *open = &replica->admin.operations[number % OPERATIONS_MAX];
+    const struct open_operation *open = &replica->admin->operations[number % OPERATIONS_MAX];
     if (open->number != number || !open->answered) return false;
     *answer = open->answer;
     return true;
 }
 
+/* NULL if it is 0, or has been released. */
+static struct open_operation *find_operation(struct replica *replica, uint64_t number) {
+    struct open_operation *open = &replica->admin->operations[number % OPERATIONS_MAX];
+    return number != 0 && open->number == number ? open : NULL;
+}
+
 enum error replica_receive_answer(struct replica *replica, uint32_t from, struct bytes body) {
     if (body.size != ANSWER_BODY_SIZE) return ERROR_MALFORMED;
-    struct open_operation *open = replica_find_operation(replica, load_u64(body.data));
+    struct open_operation *open = find_operation(replica, load_u64(body.data));
     struct replica_answer answer = {.leader = from,
                                     .index = load_u64(body.data + 8),
                                     .refusal = (enum raft_refusal)(uint8_t)body.data[16]};
@@ -172,4 +178,9 @@ enum error replica_receive_answer(struct replica *replica, uint32_t from, struct
     else
         note_answer(open, &answer);
     return ERROR_NONE;
+}
+
+void replica_operation_forget(struct replica *replica, uint64_t number) {
+    struct open_operation *open = find_operation(replica, number);
+    if (open != NULL) open->number = 0;
 }

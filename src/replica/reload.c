@@ -43,7 +43,7 @@ static void ask_leader(struct replica *replica) {
 }
 
 static void fail(struct replica *replica, const char *source, const char *problem) {
-    struct reload *reload = &replica->reload;
+    struct reload *reload = replica->reload;
     snprintf(reload->problem, sizeof(reload->problem), "%s: %s", source, problem);
     reload->failed++;
     reload->retry_us = replica->now.now_us + RETRY_ELECTIONS * replica->config.raft.election_us;
@@ -53,18 +53,18 @@ static void fail(struct replica *replica, const char *source, const char *proble
 }
 
 static void begin_replay(struct replica *replica) {
-    replica->reload.replay = replay_create(&replica->config, &replica->reload.load);
+    replica->reload->replay = replay_create(&replica->config, &replica->reload->load);
     const struct skips *skips = &replica->halt.skips;
     for (uint32_t i = 0; i < skips->count; i++) {
         const struct skip *skip = &skips->at[i];
         if (skip->is_done || skip->decided_index <= replica->applied_index)
-            replay_skip(replica->reload.replay, skip);
+            replay_skip(replica->reload->replay, skip);
     }
-    replica->reload.phase = RELOAD_LOG;
+    replica->reload->phase = RELOAD_LOG;
 }
 
 static void read_snapshot(struct replica *replica) {
-    struct reload *reload = &replica->reload;
+    struct reload *reload = replica->reload;
     uint64_t left = reload->load.size - reload->load.fed, room = replica->config.snapshot_part_size;
     if (reload->room == NULL) reload->room = memory_allocate(room);
     struct disk_request request = {.call = DISK_READ,
@@ -76,7 +76,7 @@ static void read_snapshot(struct replica *replica) {
 }
 
 static void begin(struct replica *replica) {
-    struct reload *reload = &replica->reload;
+    struct reload *reload = replica->reload;
     if (replica->snapshots.position.index == 0) {
         begin_replay(replica);
         return;
@@ -88,12 +88,12 @@ static void begin(struct replica *replica) {
 }
 
 static const char *take_piece(struct replica *replica, const struct disk_completion *completion) {
-    struct snapshot_load *load = &replica->reload.load;
+    struct snapshot_load *load = &replica->reload->load;
     if (completion->error != ERROR_NONE) return error_text(completion->error);
     if (completion->size != replica->snapshots.requests[SLOT_RELOAD].request.size)
         return "it is truncated";
     const char *problem =
-        snapshot_load_feed(load, bytes_of(replica->reload.room, completion->size));
+        snapshot_load_feed(load, bytes_of(replica->reload->room, completion->size));
     bool is_ahead = load->has_head && load->head.position.index > replica->applied_index;
     return problem == NULL && is_ahead ? "it has been replaced" : problem;
 }
@@ -102,14 +102,14 @@ void replica_reload_read(struct replica *replica, const struct disk_completion *
     const char *problem = take_piece(replica, completion);
     if (problem != NULL)
         fail(replica, SNAPSHOT_NAME, problem);
-    else if (snapshot_load_is_complete(&replica->reload.load))
+    else if (snapshot_load_is_complete(&replica->reload->load))
         begin_replay(replica);
     else
         read_snapshot(replica);
 }
 
 void replica_reload_fetched(struct replica *replica, const struct journal_fetched *fetched) {
-    struct reload *reload = &replica->reload;
+    struct reload *reload = replica->reload;
     CHECK(reload->phase == RELOAD_FETCHING);
     reload->phase = RELOAD_LOG;
     const char *problem = fetched->error == ERROR_NONE ? NULL : error_text(fetched->error);
@@ -121,7 +121,7 @@ void replica_reload_fetched(struct replica *replica, const struct journal_fetche
 }
 
 static void finish(struct replica *replica) {
-    struct reload *reload = &replica->reload;
+    struct reload *reload = replica->reload;
     if (replay_digest(reload->replay) != replica_digest(replica)) {
         fail(replica, "the Raft log",
              "the state digest after the replay differs from the previous one");
@@ -137,38 +137,38 @@ static void finish(struct replica *replica) {
 
 /* An applied entry may not be on the disk yet: then the replay waits for it. */
 static void continue_replay(struct replica *replica) {
-    uint64_t next = replay_position(replica->reload.replay).index + 1;
+    uint64_t next = replay_position(replica->reload->replay).index + 1;
     if (next > replica->applied_index) {
         finish(replica);
     } else if (next <= raft_persisted_index(replica->raft)) {
         struct raft_fetch fetch = {
             .node = replica->config.raft.id, .from = next, .bytes_max = FETCH_BYTES};
-        replica->reload.phase = RELOAD_FETCHING;
+        replica->reload->phase = RELOAD_FETCHING;
         journal_fetch(replica->journal, &fetch);
     }
 }
 
 static bool is_wanted(const struct replica *replica) {
-    return replica->is_unloaded && !replica->stopping && replica->reload.phase == RELOAD_IDLE &&
-           replica->receiver.phase < REPLICA_RECEIVE_UNLOADING;
+    return replica->is_unloaded && !replica->stopping && replica->reload->phase == RELOAD_IDLE &&
+           replica->receiver->phase < REPLICA_RECEIVE_UNLOADING;
 }
 
 bool replica_reload_tend(struct replica *replica) {
     if (LIKELY(!replica->is_unloaded) || replica->stopping) return false;
-    enum reload_phase before = replica->reload.phase;
-    bool may_begin = is_wanted(replica) && replica->now.now_us >= replica->reload.retry_us &&
+    enum reload_phase before = replica->reload->phase;
+    bool may_begin = is_wanted(replica) && replica->now.now_us >= replica->reload->retry_us &&
                      !storages_free_some(replica->storages, 0);
     if (may_begin)
         begin(replica);
     else if (before == RELOAD_LOG)
         continue_replay(replica);
-    return replica->reload.phase != before;
+    return replica->reload->phase != before;
 }
 
 uint64_t replica_reload_deadline_us(const struct replica *replica) {
-    return is_wanted(replica) ? replica->reload.retry_us : UINT64_MAX;
+    return is_wanted(replica) ? replica->reload->retry_us : UINT64_MAX;
 }
 
 void replica_reload_clear(struct replica *replica) {
-    storages_destroy(end_attempt(&replica->reload));
+    storages_destroy(end_attempt(replica->reload));
 }

@@ -58,7 +58,7 @@ static struct bytes session_key(const void *entry) {
 static void take_raft_config(struct replica *replica) {
     struct raft_config *raft = &replica->config.raft;
     if (replica->config.is_witness) raft->unfit |= RAFT_UNFIT_WITNESS;
-    replica->disk_full.unfit_told = raft->unfit; /* as the core is created */
+    replica->disk_full->unfit_told = raft->unfit; /* as the core is created */
     replica->own_timing = replica_timing(replica);
     if (raft->members == NULL) return;
     replica->founders = *raft->members;
@@ -70,6 +70,10 @@ static void begin_recovery(struct replica *replica) {
     replica->state = REPLICA_RECOVERING;
     replica_set_applied(replica, (struct raft_position){.hash = replica->config.raft.base_hash});
     replica_snapshots_open(replica);
+}
+
+static bool receives_snapshot(const struct replica *replica) {
+    return replica->receiver->phase != REPLICA_RECEIVE_NOTHING;
 }
 
 static void on_elected(struct replica *replica) {
@@ -85,6 +89,8 @@ static struct waiter_answer begin_answer(void *driver, const struct waiter_clien
 static const struct replica_callbacks callbacks = {
     .snapshot_installed = replica_snapshots_install,
     .snapshot_wanted = replica_receiver_want,
+    .choose_offer = replica_sender_choose_offer,
+    .receives_snapshot = receives_snapshot,
     .elected = on_elected,
     .members_changed = replica_note_members,
     .published = relay_published,
@@ -94,8 +100,44 @@ static const struct replica_callbacks callbacks = {
     .gateway = &gateway_callbacks,
 };
 
+/* One allocation holds the replica and the parts of it that later folders define. */
+static struct replica *allocate(void) {
+    struct {
+        struct replica replica;
+        struct core_reports reports;
+        struct disk_full disk_full;
+        struct cluster_memory memory;
+        struct witness witness;
+        struct membership membership;
+        struct eviction_poll eviction_poll;
+        struct snapshot_sender sender;
+        struct snapshot_receiver receiver;
+        struct catch_ups catch_ups;
+        struct successor_pace successor_pace;
+        struct reload reload;
+        struct witness_scrub scrub;
+        struct admin_requests admin;
+        struct pre_votes pre_votes;
+    } *all = memory_allocate_zeroed(sizeof(*all));
+    all->replica.reports = &all->reports;
+    all->replica.disk_full = &all->disk_full;
+    all->replica.memory = &all->memory;
+    all->replica.witness = &all->witness;
+    all->replica.membership = &all->membership;
+    all->replica.eviction_poll = &all->eviction_poll;
+    all->replica.sender = &all->sender;
+    all->replica.receiver = &all->receiver;
+    all->replica.catch_ups = &all->catch_ups;
+    all->replica.successor_pace = &all->successor_pace;
+    all->replica.reload = &all->reload;
+    all->replica.scrub = &all->scrub;
+    all->replica.admin = &all->admin;
+    all->replica.pre_votes = &all->pre_votes;
+    return &all->replica;
+}
+
 struct replica *replica_create(const struct replica_config *config, struct replica_moment moment) {
-    struct replica *replica = memory_allocate_zeroed(sizeof(*replica));
+    struct replica *replica = allocate();
     replica->config = *config;
     replica->callbacks = &callbacks;
     take_raft_config(replica);
@@ -113,7 +155,7 @@ struct replica *replica_create(const struct replica_config *config, struct repli
     /* An answer to what an earlier boot asked, late on its way, must not fit any question of this
      * one. */
     replica->reads.next_context = 1 + (random_next(&replica->random) >> 2);
-    replica->membership.next_ticket = random_next(&replica->random) >> 2;
+    replica->membership->next_ticket = random_next(&replica->random) >> 2;
     replica_create_journal(replica);
     disk_space_init(replica);
     if (config->is_unfounded)
@@ -169,12 +211,7 @@ void replica_destroy(struct replica *replica) {
     watches_clear(&replica->watches);
     table_destroy(replica->sessions);
     memory_release(replica->client_memory.heap);
-    for (uint32_t i = 0; i < replica->outgoing.held_count; i++) {
-        replica_packet_destroy(replica->outgoing.held[i].packet);
-    }
-    struct replica_packet *packet;
-    while ((packet = replica_next_packet(replica)) != NULL)
-        replica_packet_destroy(packet);
+    replica_clear_packets(replica);
     raft_destroy(replica->raft);
     journal_destroy(replica->journal);
     replica_snapshots_clear(replica);
@@ -190,7 +227,6 @@ void replica_destroy(struct replica *replica) {
     search_destroy(replica);
     origins_clear(&replica->origins);
     origins_clear(&replica->tail_origins);
-    memory_release(replica->outgoing.held);
     memory_release(replica->reads.granted);
     memory_release(replica->args);
     memory_release(replica);

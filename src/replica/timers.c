@@ -97,11 +97,11 @@ static void tend_window(struct replica *replica) {
  * still be unread when the request arrives. So the request waits like a timer for the next tick,
  * which the driver runs after it has read the peers' sockets (SAFETY 16). */
 static void answer_pre_votes(struct replica *replica) {
-    while (UNLIKELY(replica->pre_votes_waiting != 0)) {
-        int from = __builtin_ctz(replica->pre_votes_waiting);
-        replica->pre_votes_waiting &= ~(1u << from);
+    while (UNLIKELY(replica->pre_votes->waiting != 0)) {
+        int from = __builtin_ctz(replica->pre_votes->waiting);
+        replica->pre_votes->waiting &= ~(1u << from);
         struct raft_event event = {.type = RAFT_EVENT_MESSAGE,
-                                   .message = &replica->pre_votes[from]};
+                                   .message = &replica->pre_votes->messages[from]};
         replica_raft_step(replica, &event);
     }
 }
@@ -188,7 +188,7 @@ static uint64_t snapshots_or_reload_us(const struct replica *replica) {
  * leader's heartbeats or the process's own beat, must not put it off for ever. */
 uint64_t replica_deadline_us(const struct replica *replica) {
     if (replica->snapshots.is_awaited) {
-        uint64_t next_us = replica->receiver.retry_us;
+        uint64_t next_us = replica->receiver->retry_us;
         uint64_t late_us = snapshots_or_reload_us(replica);
         if (next_us <= replica->now.now_us) next_us = replica->ticked_us + READ_RETRY_US;
         return late_us < next_us ? late_us : next_us;
@@ -197,7 +197,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
         return replica->more_recovered ? 0 : journal_deadline_us(replica->journal);
     }
     if (replica->state != REPLICA_RUNNING) return UINT64_MAX;
-    if (UNLIKELY(replica->pre_votes_waiting != 0)) return 0;
+    if (UNLIKELY(replica->pre_votes->waiting != 0)) return 0;
     bool can_apply = !replica->is_held && !replica->is_unloaded && !replica->halt.is_blocked;
     if (can_apply && replica->applied_index < raft_commit_index(replica->raft)) return 0;
     uint64_t seal = replica_seal_deadline_us(replica);

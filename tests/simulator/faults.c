@@ -560,7 +560,7 @@ static void spoil_load(struct world *world, struct node *node,
     node->spoiled_index = status->receive_position.index;
     if (!world_chance(world, node->is_witness ? 100 : 300)) return;
     world_trace(world, node->id, "n%u: the received snapshot goes bad", node->id);
-    simulated_disk_flip(node->disk, node->replica->receiver.name, status->receive_total - 1, 1);
+    simulated_disk_flip(node->disk, node->replica->receiver->name, status->receive_total - 1, 1);
 }
 
 void faults_when_fed(struct world *world, struct node *node) {

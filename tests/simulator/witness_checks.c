@@ -146,7 +146,7 @@ static bool has_bounded_log(const struct world *world, const struct node *node) 
     if (bound < node->log_retain) bound = node->log_retain;
     bound += world->replica_config.journal_segment_size_max + witnesses->largest_entry;
     uint64_t start = journal_start(replica_journal(node->replica)).index;
-    uint64_t retained = node->replica->catch_ups.retained_index;
+    uint64_t retained = node->replica->catch_ups->retained_index;
     uint64_t snapshot = node->replica->snapshots.position.index;
     if (retained != UINT64_MAX || !journal_can_compact(replica_journal(node->replica), snapshot))
         start = snapshot;

@@ -38,8 +38,8 @@ static const uint64_t TICKETS_OF_A_BOOT = (uint64_t)1 << 32;
  */
 
 bool replica_members_changed(struct replica *replica) {
-    bool changed = replica->membership.members_changed;
-    replica->membership.members_changed = false;
+    bool changed = replica->membership->members_changed;
+    replica->membership->members_changed = false;
     return changed;
 }
 
@@ -71,7 +71,7 @@ void replica_note_removed(struct replica *replica, uint64_t members_index) {
     bool runs = replica->raft != NULL && replica->state == REPLICA_RUNNING;
     if (!runs || replica->is_removed || !is_outside_at(replica, members_index)) return;
     note_removal(replica);
-    replica->membership.members_changed = true;
+    replica->membership->members_changed = true;
 }
 
 /* Under an id that is nobody's at present: it may be given to another node. */
@@ -81,16 +81,16 @@ static void forget_what_was_told(struct replica *replica, const struct members *
         compare_forget(&replica->digests.compare, id);
         compare_forget(&replica->digests.verified, id);
         /* A node that catches up is connected to members that its log has yet to add. */
-        bool has_left = (replica->membership.known & 1u << id) != 0;
+        bool has_left = (replica->membership->known & 1u << id) != 0;
         if (has_left || !replica->link_up[id]) replica->speaks[id] = 0;
         if (has_left) roles_forget(replica, id);
     }
-    replica->membership.known = members_all(members);
+    replica->membership->known = members_all(members);
 }
 
 void replica_note_members(struct replica *replica) {
     const struct members *members = raft_members(replica->raft);
-    replica->membership.members_changed = replica->roles.is_outdated = true;
+    replica->membership->members_changed = replica->roles.is_outdated = true;
     forget_what_was_told(replica, members);
     if (members->count > 1) journal_set_sync(replica->journal, replica->config.sync_shared);
     if (replica->state == REPLICA_RUNNING && raft_is_removed(replica->raft)) note_removal(replica);
@@ -168,7 +168,7 @@ static void settle_by(struct open_change *open, const struct members *members) {
 
 void replica_settle_changes(struct replica *replica, const struct members *members) {
     for (uint32_t i = 0; i < CHANGES_MAX && !members->joint; i++) {
-        struct open_change *open = &replica->membership.changes[i];
+        struct open_change *open = &replica->membership->changes[i];
         bool is_open = open->ticket != 0 && open->status.state == REPLICA_CHANGE_OPEN;
         if (is_open) settle_by(open, members);
     }
@@ -300,7 +300,7 @@ static bool is_awaited_still(const struct replica *replica, const struct awaited
 /* Whom this node is to replace; 0: nobody. */
 static uint32_t awaited_instead_of(const struct replica *replica, const struct member *wanted) {
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
-        const struct awaited_member *awaited = &replica->membership.awaited[i];
+        const struct awaited_member *awaited = &replica->membership->awaited[i];
         if (!is_awaited_still(replica, awaited)) continue;
         bool is_meant = is_at(&awaited->member, wanted) ||
                         memcmp(awaited->member.uuid, wanted->uuid, MEMBER_UUID_SIZE) == 0;
@@ -313,7 +313,7 @@ static uint32_t awaited_instead_of(const struct replica *replica, const struct m
  * let in without that task it would be one voter more beside the one that is lost. */
 static bool may_be_awaited(const struct replica *replica, struct change_verdict *until_known) {
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
-        const struct awaited_member *awaited = &replica->membership.awaited[i];
+        const struct awaited_member *awaited = &replica->membership->awaited[i];
         const struct member *member = &awaited->member;
         if (!is_awaited_still(replica, awaited) || has_uuid(member)) continue;
         *until_known = wait_for("");
@@ -329,7 +329,7 @@ static bool may_be_awaited(const struct replica *replica, struct change_verdict 
 static bool await_member(struct replica *replica, const struct replica_change *change) {
     struct awaited_member *free = NULL;
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
-        struct awaited_member *awaited = &replica->membership.awaited[i];
+        struct awaited_member *awaited = &replica->membership->awaited[i];
         bool is_the_one = is_at(&awaited->member, &change->member);
         if (is_the_one || !is_awaited_still(replica, awaited)) free = awaited;
         if (is_the_one) break;
@@ -507,7 +507,7 @@ static struct change_verdict judge_move(struct replica *replica, const struct qu
  * tickets in turn: the question comes again until that is there. */
 static bool is_certain(struct replica *replica, const struct question *question) {
     if (raft_has_lease(replica->raft, replica->now.now_us)) return true;
-    struct doubt *doubt = &replica->membership.doubts[question->from];
+    struct doubt *doubt = &replica->membership->doubts[question->from];
     bool is_covered = doubt->context != 0 && doubt->ticket - question->ticket < TICKETS_OF_A_BOOT;
     if (is_covered && replica_barrier_is_passed(replica, doubt->context)) return true;
     uint64_t context = replica_ask_for_index(replica); /* the one before may be lost */
@@ -595,13 +595,21 @@ enum error replica_accept_change(struct replica *replica, uint32_t from, struct 
     return ERROR_NONE;
 }
 
+/* NULL if it is 0, or has been released. */
+static struct open_change *find_change(struct replica *replica, uint64_t ticket) {
+    for (uint32_t i = 0; i < CHANGES_MAX; i++)
+        if (ticket != 0 && replica->membership->changes[i].ticket == ticket)
+            return &replica->membership->changes[i];
+    return NULL;
+}
+
 enum error replica_receive_changed(struct replica *replica, uint32_t from, struct bytes body) {
     if (body.size < CHANGED_SIZE) return ERROR_TRUNCATED;
     uint8_t state = (uint8_t)body.data[8], id = (uint8_t)body.data[9];
     struct bytes reason = bytes_slice(body, CHANGED_SIZE, SIZE_MAX);
     if (state > REPLICA_CHANGE_REFUSED || reason.size >= REPLICA_REASON_SIZE)
         return ERROR_MALFORMED;
-    struct open_change *open = replica_find_change(replica, load_u64(body.data));
+    struct open_change *open = find_change(replica, load_u64(body.data));
     bool is_wanted =
         open != NULL && open->status.state == REPLICA_CHANGE_OPEN && from == replica->known_leader;
     if (!is_wanted) return ERROR_NONE;
@@ -663,14 +671,14 @@ static void tend_change(struct replica *replica, struct open_change *open) {
 
 void replica_tend_changes(struct replica *replica) {
     for (uint32_t i = 0; i < CHANGES_MAX; i++)
-        if (replica->membership.changes[i].ticket != 0)
-            tend_change(replica, &replica->membership.changes[i]);
+        if (replica->membership->changes[i].ticket != 0)
+            tend_change(replica, &replica->membership->changes[i]);
 }
 
 uint64_t replica_changes_deadline_us(const struct replica *replica) {
     uint64_t deadline = UINT64_MAX;
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
-        const struct open_change *open = &replica->membership.changes[i];
+        const struct open_change *open = &replica->membership->changes[i];
         if (open->ticket == 0) continue;
         bool is_open = open->status.state == REPLICA_CHANGE_OPEN;
         uint64_t next = is_open ? replica->ticked_us + ASK_AGAIN_US : open->since_us + FORGET_US;
@@ -692,9 +700,9 @@ uint64_t replica_change_members(struct replica *replica, const struct replica_ch
     if (replica->state != REPLICA_RUNNING) return 0;
     struct open_change *open = NULL;
     for (uint32_t i = 0; i < CHANGES_MAX && open == NULL; i++)
-        if (replica->membership.changes[i].ticket == 0) open = &replica->membership.changes[i];
+        if (replica->membership->changes[i].ticket == 0) open = &replica->membership->changes[i];
     if (open == NULL) return 0;
-    *open = (struct open_change){.ticket = ++replica->membership.next_ticket,
+    *open = (struct open_change){.ticket = ++replica->membership->next_ticket,
                                  .change = *change,
                                  .since_us = replica->now.now_us};
     if (names_nobody(replica, change)) {
@@ -706,7 +714,7 @@ uint64_t replica_change_members(struct replica *replica, const struct replica_ch
 }
 
 struct replica_change_status replica_change_status(struct replica *replica, uint64_t ticket) {
-    struct open_change *open = replica_find_change(replica, ticket);
+    struct open_change *open = find_change(replica, ticket);
     if (open == NULL) {
         struct replica_change_status lost = {.state = REPLICA_CHANGE_LATE};
         snprintf(lost.reason, sizeof(lost.reason), "it was asked too long ago");
@@ -715,4 +723,10 @@ struct replica_change_status replica_change_status(struct replica *replica, uint
     struct replica_change_status status = open->status;
     if (status.state != REPLICA_CHANGE_OPEN) open->ticket = 0;
     return status;
+}
+
+void replica_change_forget(struct replica *replica, uint64_t ticket) {
+    struct open_change *open = find_change(replica, ticket);
+    bool ends = open != NULL && open->change.kind == REPLICA_REPLACE;
+    if (ends) open->ticket = 0;
 }

@@ -3,6 +3,43 @@
 
 #include "src/replica/session/session_internal.h"
 
+enum { CHANGES_MAX = 16 };
+
+/* A change of the members that was asked for on this node. */
+struct open_change {
+    uint64_t ticket; /* 0: free */
+    struct replica_change change;
+    struct replica_change_status status;
+    uint64_t since_us, asked_us; /* asked: the leader, last; 0: not yet */
+};
+
+/* Leader without a lease: a node's newest question about a change. */
+struct doubt {
+    uint64_t ticket;
+    uint64_t context; /* of the read index that was asked for when it came; 0: there is none */
+};
+/* Leader: who is to come in another one's place, for as long as somebody asks about it. */
+struct awaited_member {
+    struct member member; /* host, port, replaces; replaces 0: free */
+    uint64_t until_us;
+};
+
+/* changes.c */
+struct membership {
+    bool members_changed; /* to be told to the driver */
+    uint32_t known;       /* the members of the last configuration, as bits 1 << id */
+    struct open_change changes[CHANGES_MAX];
+    struct awaited_member awaited[CHANGES_MAX];
+    uint64_t next_ticket;
+    struct doubt doubts[RAFT_NODES_MAX + 1]; /* by the node that asks */
+};
+
+/* eviction_poll.c */
+struct eviction_poll {
+    uint32_t uses_awaited; /* bits 1 << id: eviction_poll.c */
+    uint64_t uses_asked_us;
+};
+
 /* --- announcements.c -------------------------------------------------------------------------- */
 void replica_announce_leader(struct replica *replica, const struct entry_header *first_entry);
 void replica_announce_members(struct replica *replica, const struct members *members);

@@ -1,7 +1,7 @@
 /* consensus_internal.h: driving the Raft core and proposing entries. */
 #pragma once
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/consensus/consensus_state.h"
 
 /* --- step.c ----------------------------------------------------------------------------------- */
 /* Carries its output on; returns why the event was refused, if it was. */

@@ -69,7 +69,7 @@ static void advance_timers(struct replica *replica, uint64_t limit_us) {
     /* A snapshot will replace the end of this log, whatever the cluster commits. */
     uint64_t commit = raft_commit_index(replica->raft);
     bool commits = raft_last_index(replica->raft) > commit &&
-                   replica->receiver.phase == REPLICA_RECEIVE_NOTHING && !replica->is_removed;
+                   !replica->callbacks->receives_snapshot(replica) && !replica->is_removed;
     advance(&availability->commit, commits, commit, step_us);
 }
 

@@ -37,8 +37,8 @@ static enum replica_obstacle lack_of_leader_or_room(const struct replica *replic
         return journal_is_full(replica->journal) ? OBSTACLE_NO_ROOM : OBSTACLE_NONE;
     if (!replica->link_up[replica->known_leader]) return OBSTACLE_NO_LEADER;
     if (journal_is_exhausted(replica->journal)) return OBSTACLE_NO_ROOM; /* It falls behind. */
-    return replica->now.now_us < replica->disk_full.leader_full_until_us ? OBSTACLE_NO_ROOM
-                                                                         : OBSTACLE_NONE;
+    return replica->now.now_us < replica->disk_full->leader_full_until_us ? OBSTACLE_NO_ROOM
+                                                                          : OBSTACLE_NONE;
 }
 
 enum replica_obstacle replica_obstacle(const struct replica *replica) {
@@ -74,8 +74,8 @@ const char *replica_no_room_text(const struct replica *replica) {
 const char *replica_write_refusal(const struct replica *replica) {
     if (replica->state != REPLICA_RUNNING || replica_obstacle(replica) != OBSTACLE_NO_ROOM)
         return NULL;
-    bool refuses = replica->leading ? replica->disk_full.nobody_has_room
-                                    : replica->disk_full.leader_refuses ||
+    bool refuses = replica->leading ? replica->disk_full->nobody_has_room
+                                    : replica->disk_full->leader_refuses ||
                                           (journal_is_exhausted(replica->journal) &&
                                            !disk_space_is_expected(replica));
     return refuses ? replica_no_room_text(replica) : NULL;
@@ -161,7 +161,7 @@ static struct bytes batch_image(const struct batch *batch) {
  * of it is proposed. */
 static void propose_own(struct replica *replica, struct batch *batch) {
     if (journal_is_full(replica->journal) && batch->instead == NULL) {
-        replica->disk_full.waits_for_room = true; /* The reserve is for what must be in the log. */
+        replica->disk_full->waits_for_room = true; /* The reserve is for what must be in the log. */
         return;
     }
     struct origin *origin = origins_find(&replica->tail_origins, replica->proposer.origin);

@@ -41,7 +41,7 @@ static void note_tail_entry(struct replica *replica, const char *image) {
     } else if (kind == REPLICA_ENTRY_CLOCK) {
         replica->clock_index = header.index;
     } else if (kind == REPLICA_ENTRY_MEMORY) {
-        replica->memory.entry_index = header.index;
+        replica->memory->entry_index = header.index;
     } else if (kind == REPLICA_ENTRY_HEARD) {
         replica->heard_index = header.index;
     }
@@ -51,7 +51,7 @@ void replica_begin_leading(struct replica *replica) {
     origins_copy(&replica->tail_origins, &replica->origins);
     replica->tick_index = replica->digests.verify_proposed = 0;
     replica->level_index = replica->clock_index = replica->heard_index = 0;
-    replica->memory.entry_index = 0;
+    replica->memory->entry_index = 0;
     memset(replica->released, 0, sizeof(replica->released));
     int64_t offset_ms = storages_offset_ms(replica->storages);
     uint64_t last = raft_last_index(replica->raft);

@@ -97,7 +97,7 @@ void replica_peer_speaks(struct replica *replica, uint32_t peer, uint32_t protoc
     if (protocol < LEVEL_OF_DISK_STATE) disk_watch_forget_report(replica, peer);
     /* An older node would take this one for a data node. */
     if (!replica->config.is_witness || protocol >= LEVEL_OF_WITNESSES) return;
-    replica->witness.is_rejected = true;
+    replica->witness->is_rejected = true;
     replica_fail(replica,
                  "a witness needs peer protocol version %u on every member, but node %u "
                  "supports only %u: upgrade that node first, or start this one with "

@@ -51,13 +51,13 @@ void roles_forget(struct replica *replica, uint32_t node) {
     replica->roles.reported &= ~(1u << node);
     replica->roles.reported_witnesses &= ~(1u << node);
     replica->roles.is_outdated = true;
-    replica->witness.reports[node].received_us = 0;
+    replica->witness->reports[node].received_us = 0;
 }
 
 /* A report may come from a process that has since been restarted as a data node. Such a process
  * cannot report again and again, so all of these nodes must do that. */
 static bool are_confirmed_witnesses(struct replica *replica, uint32_t nodes) {
-    struct role_confirmation *confirmation = &replica->witness.confirmation;
+    struct role_confirmation *confirmation = &replica->witness->confirmation;
     if ((nodes & ~confirmation->reported) != 0) return false;
     confirmation->reported = 0;
     confirmation->next_round_us = replica->now.now_us + CONFIRMATION_PAUSE_US;
@@ -73,11 +73,11 @@ static void fail_without_data_voter(struct replica *replica) {
     if (others == voters || (others & ~replica->roles.reported_witnesses) != 0 ||
         !raft_members_are_committed(replica->raft) ||
         replica->config.raft.joined_index > raft_members_index(replica->raft)) {
-        replica->witness.confirmation.rounds = 0;
+        replica->witness->confirmation.rounds = 0;
         return;
     }
     if (!are_confirmed_witnesses(replica, others)) return;
-    replica->witness.is_rejected = true;
+    replica->witness->is_rejected = true;
     replica_fail(replica, "no voter of the cluster is a data node: start this node with "
                           "raft-role data");
 }
@@ -108,14 +108,14 @@ void roles_tend(struct replica *replica) {
 }
 
 bool replica_role_is_rejected(const struct replica *replica) {
-    return replica->witness.is_rejected;
+    return replica->witness->is_rejected;
 }
 
 uint32_t replica_data_leader(const struct replica *replica) {
     if (replica->state != REPLICA_RUNNING) return 0;
     uint32_t leader = replica->known_leader;
     bool is_unreported =
-        replica->config.is_witness && replica->witness.reports[leader].received_us == 0;
+        replica->config.is_witness && replica->witness->reports[leader].received_us == 0;
     return is_unreported ? 0 : leader;
 }
 
@@ -131,11 +131,11 @@ enum error roles_receive_witness(struct replica *replica, uint32_t from, struct 
     if (body.size != WITNESS_BODY_SIZE || load_u64(body.data) > TIME_MAX_MS) return ERROR_MALFORMED;
     bool is_new = (replica->roles.reported_witnesses & 1u << from) == 0;
     roles_note(replica, from, true);
-    struct role_confirmation *confirmation = &replica->witness.confirmation;
+    struct role_confirmation *confirmation = &replica->witness->confirmation;
     if (replica->now.now_us >= confirmation->next_round_us) confirmation->reported |= 1u << from;
     log_clock_hear(&replica->clock, from, load_u64(body.data), replica->now.now_us);
     replica->keen_nodes &= ~(1u << from);
-    replica->witness.reports[from].received_us = 0;
+    replica->witness->reports[from].received_us = 0;
     if (is_new) roles_send_report(replica, from);
     return ERROR_NONE;
 }
@@ -180,7 +180,7 @@ void roles_send_report(struct replica *replica, uint32_t to) {
 }
 
 static void adopt_settings(struct replica *replica, struct bytes body) {
-    struct witness *witness = &replica->witness;
+    struct witness *witness = replica->witness;
     struct bytes host = bytes_slice(body, REPORT_HEAD_SIZE, SIZE_MAX);
     witness->settings_index = load_u64(body.data);
     witness->heartbeat_ms = load_u32(body.data + 16);
@@ -199,7 +199,7 @@ enum error roles_receive_report(struct replica *replica, uint32_t from, struct b
     if (!replica->config.is_witness) return ERROR_NONE; /* It was meant for an earlier process. */
 
     roles_note(replica, from, false);
-    struct data_report *report = &replica->witness.reports[from];
+    struct data_report *report = &replica->witness->reports[from];
     uint64_t snapshot_index = load_u64(body.data + 8);
     bool is_another = snapshot_index > report->snapshot_index &&
                       snapshot_index > replica->snapshots.position.index;
@@ -213,12 +213,12 @@ enum error roles_receive_report(struct replica *replica, uint32_t from, struct b
         report->access = CLUSTER_ACCESS_RESTRICTED;
     else if ((body.data[24] & REPORT_LACKS_USERS) == 0)
         report->access = CLUSTER_ACCESS_OPEN;
-    if (report->applied_index >= replica->witness.settings_index) adopt_settings(replica, body);
+    if (report->applied_index >= replica->witness->settings_index) adopt_settings(replica, body);
     return ERROR_NONE;
 }
 
 const struct source_state *replica_followed_source(const struct replica *replica) {
-    return replica->config.is_witness ? &replica->witness.source
+    return replica->config.is_witness ? &replica->witness->source
                                       : storages_source(replica->storages);
 }
 
@@ -227,7 +227,7 @@ enum cluster_access replica_cluster_access(const struct replica *replica) {
     enum cluster_access access = CLUSTER_ACCESS_UNKNOWN;
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         uint32_t node = members->at[i].id;
-        enum cluster_access reported = replica->witness.reports[node].access;
+        enum cluster_access reported = replica->witness->reports[node].access;
         if (reported > access && !replica_knows_as_witness(replica, node)) access = reported;
     }
     return access;

@@ -17,7 +17,7 @@ static bool differs(int64_t known, int64_t present) {
 }
 
 static int64_t room_within(const struct replica *replica, uint64_t capacity) {
-    return (int64_t)capacity - (int64_t)replica->memory.data_bytes;
+    return (int64_t)capacity - (int64_t)replica->memory->data_bytes;
 }
 
 static uint64_t free_capacity(struct member_memory member, uint64_t arriving_bytes) {
@@ -28,7 +28,7 @@ static uint64_t free_capacity(struct member_memory member, uint64_t arriving_byt
 /* --- capacities ------------------------------------------------------------------------------- */
 
 void smallest_member_send_capacity(struct replica *replica, uint32_t to) {
-    const struct member_memory *own = &replica->memory.members[replica->config.raft.id];
+    const struct member_memory *own = &replica->memory->members[replica->config.raft.id];
     if (own->process_bytes == 0 || to == replica->config.raft.id) return;
     struct replica_packet *packet = packet_create(to, false, PACKET_CAPACITY);
     buffer_append_u64(&packet->head, own->process_bytes);
@@ -45,14 +45,14 @@ enum error smallest_member_receive_capacity(struct replica *replica, uint32_t fr
                                    load_u64(body.data + 16), load_u64(body.data + 24)};
     if (member.process_bytes == 0 || member.capacity > (uint64_t)ALLOWANCE_BYTES_MAX)
         return ERROR_MALFORMED;
-    replica->memory.members[from] = member;
+    replica->memory->members[from] = member;
     smallest_member_update_log(replica);
     return ERROR_NONE;
 }
 
 /* Sent at once after a large change. The regular clock report repeats it. */
 static void announce_capacity(struct replica *replica, uint64_t capacity) {
-    struct cluster_memory *memory = &replica->memory;
+    struct cluster_memory *memory = replica->memory;
     if (!differs(room_within(replica, memory->announced), room_within(replica, capacity))) return;
     memory->announced = capacity;
     const struct members *members = raft_members(replica->raft);
@@ -69,7 +69,7 @@ static struct member_memory note_process(struct replica *replica,
                                          const struct replica_process *process) {
     CHECK(process->capacity <= (uint64_t)ALLOWANCE_BYTES_MAX);
     CHECK(process->data_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX);
-    struct cluster_memory *memory = &replica->memory;
+    struct cluster_memory *memory = replica->memory;
     struct member_memory own = {process->process_bytes, process->capacity, process->local_bytes,
                                 process->arriving_bytes};
     memory->members[replica->config.raft.id] = own;
@@ -95,7 +95,7 @@ void replica_report_process(struct replica *replica, const struct replica_proces
 static struct member_memory memory_of(const struct replica *replica, uint32_t node) {
     const struct memory_limit *logged = &storages_meter(replica->storages)->limit;
     if (UNLIKELY(replica->roles.in_effect & 1u << node)) return (struct member_memory){0};
-    struct member_memory reported = replica->memory.members[node];
+    struct member_memory reported = replica->memory->members[node];
     if (node != replica->config.raft.id && !replica->link_up[node])
         reported.local_bytes = reported.arriving_bytes = 0;
     if (reported.process_bytes != 0 || node != logged->node) return reported;
@@ -105,7 +105,7 @@ static struct member_memory memory_of(const struct replica *replica, uint32_t no
 /* Zeroed until this node has measured its memory. */
 static struct memory_limit present_limit(const struct replica *replica, uint64_t ignored_bytes) {
     struct memory_limit limit = {0};
-    if (replica->memory.members[replica->config.raft.id].process_bytes == 0) return limit;
+    if (replica->memory->members[replica->config.raft.id].process_bytes == 0) return limit;
     const struct members *members = raft_members(replica->raft);
     uint64_t arriving_bytes = 0;
     for (uint32_t i = 0; i < members->count; i++)
@@ -115,7 +115,7 @@ static struct memory_limit present_limit(const struct replica *replica, uint64_t
         uint32_t node = members->at[i].id;
         struct member_memory member = memory_of(replica, node);
         int64_t growth =
-            replica->memory.growth + room_within(replica, free_capacity(member, arriving_bytes));
+            replica->memory->growth + room_within(replica, free_capacity(member, arriving_bytes));
         if (member.process_bytes == 0 || (limit.node != 0 && growth >= limit.growth)) continue;
         limit = (struct memory_limit){node, member.process_bytes, member.capacity,
                                       allowance_clamp(growth)};
@@ -127,7 +127,7 @@ static struct memory_limit present_limit(const struct replica *replica, uint64_t
 static struct memory_limit limit_within_free_memory(const struct replica *replica) {
     struct memory_limit limit = present_limit(replica, 0);
     int64_t growth =
-        allowance_clamp((__int128)replica->memory.growth + fullest_member_room(replica));
+        allowance_clamp((__int128)replica->memory->growth + fullest_member_room(replica));
     if (growth < limit.growth) limit.growth = growth;
     return limit;
 }
@@ -151,8 +151,8 @@ struct memory_limit smallest_member_measure(struct replica *replica, uint64_t ig
 /* Growth is counted in logical sizes, and a value can take almost half as much again. */
 static struct memory_limit limit_for_log(const struct replica *replica) {
     struct memory_limit limit = limit_within_free_memory(replica);
-    if (limit.growth > replica->memory.growth)
-        limit.growth -= (limit.growth - replica->memory.growth) / 3;
+    if (limit.growth > replica->memory->growth)
+        limit.growth -= (limit.growth - replica->memory->growth) / 3;
     return limit;
 }
 
@@ -169,8 +169,8 @@ static bool is_outdated(const struct replica *replica, const struct memory_limit
 
 void smallest_member_update_log(struct replica *replica) {
     if (!replica->leading || storages_level(replica->storages) < LEVEL_OF_MEMORY ||
-        replica->memory.entry_index > replica->applied_index || journal_is_full(replica->journal) ||
-        replica_is_handing_over(replica))
+        replica->memory->entry_index > replica->applied_index ||
+        journal_is_full(replica->journal) || replica_is_handing_over(replica))
         return;
     /* The growth has been credited with deleted values that the measurement still includes. */
     if (storages_meter(replica->storages)->limit.node != 0 &&
@@ -180,7 +180,7 @@ void smallest_member_update_log(struct replica *replica) {
     if (limit.node == 0 || !is_outdated(replica, &limit)) return;
     struct buffer body = {0};
     memory_limit_save(&limit, &body);
-    replica->memory.entry_index =
+    replica->memory->entry_index =
         replica_propose(replica, REPLICA_ENTRY_MEMORY, buffer_bytes(&body));
     buffer_clear(&body);
 }

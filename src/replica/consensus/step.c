@@ -21,17 +21,9 @@ static void send_skips(struct replica *replica, const struct raft_message *appen
     replica_send(replica, packet, 0);
 }
 
-/* A node that is fetching a replaced snapshot is offered that one (snapshot_send.c). Otherwise it
- * would request the newest one after a restart, and again just after the install. A file that the
- * log no longer continues is of no use to it. */
 static void encode_offer(const struct replica *replica, struct raft_message offer,
                          struct buffer *out) {
-    const struct sent_file *sent = &replica->sender.files[offer.to];
-    if (sent->is_replaced && sent->file.position.index >= raft_base_index(replica->raft)) {
-        offer.as.snapshot.index = sent->file.position.index;
-        offer.as.snapshot.last_term = sent->file.position.term;
-        offer.as.snapshot.hash = sent->file.position.hash;
-    }
+    replica->callbacks->choose_offer(replica, &offer);
     raft_message_encode(&offer, out);
 }
 
@@ -79,15 +71,16 @@ void replica_note_leadership(struct replica *replica) {
     proposer_forget_request(&replica->proposer);
     replica->reads.asked_us = 0;
     replica->tick_asked_us = 0;
-    replica->disk_full.leader_full_until_us = 0;
+    replica->disk_full->leader_full_until_us = 0;
     if (leader != 0) replica_resend(replica, 0);
 }
 
 static void note_change(struct replica *replica, const struct raft_change *change) {
-    replica->reports.role_changes[replica->reports.role_changes_next++ % ROLE_CHANGES_MAX] =
+    replica->reports->role_changes[replica->reports->role_changes_next++ % ROLE_CHANGES_MAX] =
         *change;
-    if (replica->reports.role_changes_next - replica->reports.role_changes_first > ROLE_CHANGES_MAX)
-        replica->reports.role_changes_first++;
+    if (replica->reports->role_changes_next - replica->reports->role_changes_first >
+        ROLE_CHANGES_MAX)
+        replica->reports->role_changes_first++;
 }
 
 static void note_granted(struct replica *replica, const struct raft_read *read) {
@@ -126,7 +119,7 @@ enum raft_refusal replica_raft_step(struct replica *replica, struct raft_event *
         journal_fetch(replica->journal, &output.fetches[i]);
     }
     if (output.lapse != NULL) {
-        replica->reports.lapses[output.lapse->node] = *output.lapse;
+        replica->reports->lapses[output.lapse->node] = *output.lapse;
         replica->statistics.lapses++;
     }
     if (output.change != NULL) note_change(replica, output.change);
@@ -148,8 +141,8 @@ void replica_note_timing(struct replica *replica) {
     uint64_t election_us = (uint64_t)settings->raft_election_timeout * 1000;
     uint64_t heartbeat_us = (uint64_t)settings->raft_heartbeat_interval * 1000;
     if (replica->config.is_witness) {
-        election_us = (uint64_t)replica->witness.election_ms * 1000;
-        heartbeat_us = (uint64_t)replica->witness.heartbeat_ms * 1000;
+        election_us = (uint64_t)replica->witness->election_ms * 1000;
+        heartbeat_us = (uint64_t)replica->witness->heartbeat_ms * 1000;
     }
     if (election_us == 0) election_us = replica->own_timing.election_us;
     if (heartbeat_us == 0) heartbeat_us = replica->own_timing.heartbeat_us;
@@ -163,17 +156,17 @@ void replica_note_timing(struct replica *replica) {
 }
 
 bool replica_next_change(struct replica *replica, struct raft_change *change) {
-    if (replica->reports.role_changes_first == replica->reports.role_changes_next) return false;
+    if (replica->reports->role_changes_first == replica->reports->role_changes_next) return false;
     *change =
-        replica->reports.role_changes[replica->reports.role_changes_first++ % ROLE_CHANGES_MAX];
+        replica->reports->role_changes[replica->reports->role_changes_first++ % ROLE_CHANGES_MAX];
     return true;
 }
 
 bool replica_next_lapse(struct replica *replica, struct raft_lapse *lapse) {
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
-        if (replica->reports.lapses[node].node == 0) continue;
-        *lapse = replica->reports.lapses[node];
-        replica->reports.lapses[node].node = 0;
+        if (replica->reports->lapses[node].node == 0) continue;
+        *lapse = replica->reports->lapses[node];
+        replica->reports->lapses[node].node = 0;
         return true;
     }
     return false;

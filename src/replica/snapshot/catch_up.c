@@ -35,7 +35,7 @@ uint64_t catch_up_window_us(const struct replica *replica) {
 /* --- reports --------------------------------------------------------------------------------- */
 
 static void note(struct replica *replica, uint32_t node, struct catch_up_report report) {
-    struct catch_up *catch_up = &replica->catch_ups.nodes[node];
+    struct catch_up *catch_up = &replica->catch_ups->nodes[node];
     const struct catch_up_report *last = &catch_up->report;
     uint64_t now_us = replica->now.now_us;
     if (report.phase == CATCH_UP_NONE) {
@@ -88,13 +88,13 @@ enum error catch_up_receive_report(struct replica *replica, uint32_t from, struc
         return ERROR_MALFORMED;
     if (from != node && from != replica->known_leader) return ERROR_NONE; /* a former leader */
     note(replica, node, report);
-    if (from == node) replica->catch_ups.nodes[node].reports_itself = true;
+    if (from == node) replica->catch_ups->nodes[node].reports_itself = true;
     return ERROR_NONE;
 }
 
 void catch_up_note_request(struct replica *replica, const struct asked_part *ask) {
     /* A witness that does not report is only compacting its log. */
-    if (replica->catch_ups.nodes[ask->from].reports_itself ||
+    if (replica->catch_ups->nodes[ask->from].reports_itself ||
         replica_knows_as_witness(replica, ask->from))
         return;
     uint64_t end = ask->offset + ask->size;
@@ -106,7 +106,7 @@ void catch_up_note_request(struct replica *replica, const struct asked_part *ask
 }
 
 static void report_own_progress(struct replica *replica) {
-    const struct snapshot_receiver *receiver = &replica->receiver;
+    const struct snapshot_receiver *receiver = replica->receiver;
     struct catch_up_report report = {.phase = CATCH_UP_TRANSFER,
                                      .index = receiver->file.position.index,
                                      .done = receiver->written,
@@ -124,7 +124,7 @@ static void report_own_progress(struct replica *replica) {
 
 /* A voter that merely lags is not tracked: raft-log-retain is meant for it. */
 static void report_follower(struct replica *replica, const struct raft_peer_status *peer) {
-    const struct catch_up *catch_up = &replica->catch_ups.nodes[peer->id];
+    const struct catch_up *catch_up = &replica->catch_ups->nodes[peer->id];
     const struct catch_up_report *last = &catch_up->report;
     uint64_t now_us = replica->now.now_us, election_us = replica->config.raft.election_us;
     bool follows_log = peer->state != RAFT_PEER_SNAPSHOT && peer->match_index > 0 &&
@@ -149,7 +149,7 @@ static void report_follower(struct replica *replica, const struct raft_peer_stat
 }
 
 static void report_if_due(struct replica *replica) {
-    struct catch_ups *catch_ups = &replica->catch_ups;
+    struct catch_ups *catch_ups = replica->catch_ups;
     if (replica->now.now_us - catch_ups->reported_us < replica->config.raft.election_us / 2) return;
     catch_ups->reported_us = replica->now.now_us;
     report_own_progress(replica);
@@ -177,7 +177,7 @@ static bool is_viable(const struct replica *replica, const struct catch_up *catc
 }
 
 bool catch_up_retains(struct replica *replica, uint32_t node, const struct disk_budget *budget) {
-    struct catch_up *catch_up = &replica->catch_ups.nodes[node];
+    struct catch_up *catch_up = &replica->catch_ups->nodes[node];
     if (!is_viable(replica, catch_up)) return false;
     bool fits =
         !disk_space_is_urgent(replica) &&
@@ -187,14 +187,14 @@ bool catch_up_retains(struct replica *replica, uint32_t node, const struct disk_
 }
 
 void catch_up_tend(struct replica *replica) {
-    struct catch_ups *catch_ups = &replica->catch_ups;
+    struct catch_ups *catch_ups = replica->catch_ups;
     report_if_due(replica);
     uint32_t members = members_all(raft_members(replica->raft));
     catch_ups->retained_index = UINT64_MAX;
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
         struct catch_up *catch_up = &catch_ups->nodes[node];
         bool is_idle = catch_up->report.phase == CATCH_UP_NONE && !catch_up->is_retained &&
-                       replica->sender.files[node].file.size == 0;
+                       replica->sender->files[node].file.size == 0;
         if (LIKELY(is_idle) || node == replica->config.raft.id) continue;
         bool is_over =
             (members & 1u << node) == 0 || node == replica->known_leader ||
@@ -222,7 +222,7 @@ double catch_up_seconds_left(const struct catch_up *catch_up) {
 struct catch_up_status replica_catch_up_status(const struct replica *replica, uint32_t node) {
     const double seconds_max = 1e9;
     CHECK(node <= RAFT_NODES_MAX);
-    const struct catch_up *catch_up = &replica->catch_ups.nodes[node];
+    const struct catch_up *catch_up = &replica->catch_ups->nodes[node];
     uint64_t now_us = replica->now.now_us, window_us = catch_up_window_us(replica);
     if (catch_up->report.phase == CATCH_UP_NONE || now_us - catch_up->latest.at_us >= window_us)
         return (struct catch_up_status){.seconds_left = -1};
@@ -237,7 +237,7 @@ struct catch_up_status replica_catch_up_status(const struct replica *replica, ui
         .falls_behind = catch_up->report.phase == CATCH_UP_LOG && seconds < 0 &&
                         catch_up->latest.at_us - catch_up->older.at_us >= window_us,
         /* Only the leader knows for which node it slows them. */
-        .slows_writes = replica->leading ? replica->catch_ups.slowdown.node == node
+        .slows_writes = replica->leading ? replica->catch_ups->slowdown.node == node
                                          : replica->disk_space.rate != DISK_UNLIMITED,
         .lacks_space = replica->leading && catch_up->lacks_space,
     };

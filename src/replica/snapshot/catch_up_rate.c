@@ -21,7 +21,7 @@ enum {
 };
 
 static bool makes_progress(const struct replica *replica, uint32_t node) {
-    const struct catch_up *catch_up = &replica->catch_ups.nodes[node];
+    const struct catch_up *catch_up = &replica->catch_ups->nodes[node];
     return catch_up->is_retained && replica->link_up[node] &&
            replica->now.now_us - catch_up->progress_us < catch_up_window_us(replica);
 }
@@ -30,13 +30,13 @@ static bool makes_progress(const struct replica *replica, uint32_t node) {
 static double needed_rate(const struct replica *replica, const struct catch_up *catch_up) {
     const struct catch_up_sample *older = &catch_up->older, *latest = &catch_up->latest;
     if (latest->at_us - older->at_us < catch_up_window_us(replica) ||
-        older->at_us <= replica->catch_ups.throttled_us)
+        older->at_us <= replica->catch_ups->throttled_us)
         return 0;
     double seconds = (double)(latest->at_us - older->at_us) / 1e6;
     double written = (double)(latest->log_bytes - older->log_bytes), half = written / seconds / 2;
 
     if (catch_up->report.phase != CATCH_UP_LOG) {
-        if (replica->now.now_us < replica->catch_ups.paused_until_us) return 0;
+        if (replica->now.now_us < replica->catch_ups->paused_until_us) return 0;
         double retained = (double)journal_bytes_after(replica->journal, catch_up->report.index);
         double expected = retained + written / seconds * catch_up_seconds_left(catch_up);
         return expected >= (double)replica->disk_space.budget.catch_up_max ? half : 0;
@@ -51,15 +51,15 @@ static double needed_rate(const struct replica *replica, const struct catch_up *
 
 static void begin_if_needed(struct replica *replica) {
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
-        const struct catch_up *catch_up = &replica->catch_ups.nodes[node];
+        const struct catch_up *catch_up = &replica->catch_ups->nodes[node];
         double rate = makes_progress(replica, node) ? needed_rate(replica, catch_up) : 0;
         if (rate < ABOVE_LIMIT_DIVISOR) continue;
-        replica->catch_ups.slowdown = (struct slowdown){.node = node,
-                                                        .phase = catch_up->report.phase,
-                                                        .index = catch_up->report.index,
-                                                        .rate = (uint64_t)rate,
-                                                        .began_us = replica->now.now_us,
-                                                        .log_bytes = replica->snapshots.log_bytes};
+        replica->catch_ups->slowdown = (struct slowdown){.node = node,
+                                                         .phase = catch_up->report.phase,
+                                                         .index = catch_up->report.index,
+                                                         .rate = (uint64_t)rate,
+                                                         .began_us = replica->now.now_us,
+                                                         .log_bytes = replica->snapshots.log_bytes};
         return;
     }
 }
@@ -71,7 +71,7 @@ static bool was_in_vain(const struct slowdown *slowdown, const struct catch_up *
 }
 
 uint64_t catch_up_write_rate(struct replica *replica) {
-    struct catch_ups *catch_ups = &replica->catch_ups;
+    struct catch_ups *catch_ups = replica->catch_ups;
     struct slowdown *slowdown = &catch_ups->slowdown;
     if (replica->disk_space.rate != DISK_UNLIMITED) catch_ups->throttled_us = replica->now.now_us;
     if (slowdown->node == 0 && replica->leading) begin_if_needed(replica);

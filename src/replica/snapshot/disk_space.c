@@ -36,7 +36,7 @@ static struct disk_budget budget_with(const struct replica *replica, uint64_t sn
     return disk_budget_of(&(struct disk_usage){
         .capacity = space->is_measured ? capacity : DISK_UNLIMITED,
         .snapshot = snapshot_bytes,
-        .incoming = replica->receiver.file.size,
+        .incoming = replica->receiver->file.size,
         .dump = space->dump_bytes,
         .segment_min = config->journal_segment_size != 0 ? config->journal_segment_size
                                                          : JOURNAL_SEGMENT_SIZE_MIN,
@@ -60,7 +60,7 @@ void disk_space_init(struct replica *replica) {
                                               .batch_max = DISK_UNLIMITED,
                                               .rate = DISK_UNLIMITED,
                                               .open_bytes_max = DISK_UNLIMITED};
-    replica->catch_ups.retained_index = UINT64_MAX;
+    replica->catch_ups->retained_index = UINT64_MAX;
     compute_budget(replica);
 }
 
@@ -132,14 +132,14 @@ static uint64_t retained_index(const struct replica *replica) {
     uint64_t bytes = lower(replica->config.snapshot.log_retain, space->budget.retain);
     bool is_urgent = space->is_measured && disk_space_is_urgent(replica);
     return lower(journal_index_before(replica->journal, is_urgent ? 0 : bytes),
-                 replica->catch_ups.retained_index);
+                 replica->catch_ups->retained_index);
 }
 
 uint64_t disk_space_compaction_limit(const struct replica *replica) {
     uint64_t configured =
         journal_index_before(replica->journal, replica->config.snapshot.log_retain);
     uint64_t limit = lower(retained_index(replica), replica->disk_space.lagging_index);
-    return lower(limit > configured ? limit : configured, replica->catch_ups.retained_index);
+    return lower(limit > configured ? limit : configured, replica->catch_ups->retained_index);
 }
 
 static uint64_t waited_us(const struct replica *replica) {
@@ -162,7 +162,7 @@ static uint64_t slowest_follower_index(const struct replica *replica) {
     for (uint32_t i = 0; i < count; i++) {
         const struct raft_peer_status *peer = &peers[i];
         bool is_reachable = peer->is_heard && replica_peer_is_available(replica, peer);
-        bool is_tracked = replica->catch_ups.nodes[peer->id].report.phase != CATCH_UP_NONE;
+        bool is_tracked = replica->catch_ups->nodes[peer->id].report.phase != CATCH_UP_NONE;
         if (is_reachable && !is_tracked && !peer->leaving && (peer->unfit & RAFT_UNFIT_FULL) == 0)
             index = lower(index, peer->match_index);
     }
@@ -172,7 +172,7 @@ static uint64_t slowest_follower_index(const struct replica *replica) {
 /* Writes may be throttled until there is a snapshot, so a failure must not delay it for long. */
 static void retry_soon(struct replica *replica) {
     uint64_t *retry_us =
-        replica->config.is_witness ? &replica->receiver.retry_us : &replica->snapshots.retry_us;
+        replica->config.is_witness ? &replica->receiver->retry_us : &replica->snapshots.retry_us;
     *retry_us = lower(*retry_us, replica->now.now_us + RETRY_US);
 }
 
@@ -218,7 +218,7 @@ bool replica_disk_is_cramped(const struct replica *replica) {
 }
 
 bool disk_space_is_reserved_for_transfer(const struct replica *replica) {
-    return replica->receiver.file.size > replica->disk_space.budget.snapshot_after;
+    return replica->receiver->file.size > replica->disk_space.budget.snapshot_after;
 }
 
 /* --- throttling ------------------------------------------------------------------------------ */
@@ -286,11 +286,11 @@ void disk_space_tend(struct replica *replica) {
                   bytes_written(replica) - space->updated_bytes >= space->budget.segment_size / 2;
     if (LIKELY(!is_due) || replica->stopping) return;
 
-    uint64_t retained_before = replica->catch_ups.retained_index;
+    uint64_t retained_before = replica->catch_ups->retained_index;
     compute_budget(replica);
     catch_up_tend(replica);
     compute_budget(replica); /* It may have released a file. */
-    if (replica->catch_ups.retained_index > retained_before) replica_snapshots_look(replica);
+    if (replica->catch_ups->retained_index > retained_before) replica_snapshots_look(replica);
     journal_set_limits(replica->journal, &(struct journal_limits){
                                              .segment_size = space->budget.segment_size,
                                              .spares_up_to = space->budget.log_max,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "src/replica/halt/halt_internal.h"
+#include "src/replica/snapshot/snapshot_state.h"
 
 /* --- open_log.c ------------------------------------------------------------------------------- */
 void replica_create_raft(struct replica *replica);
@@ -113,6 +114,7 @@ bool replica_sender_keeps_for_witness(const struct replica *replica, uint32_t no
 void replica_sender_release(struct replica *replica, uint32_t node);
 /* The size of the replaced snapshots that are kept. */
 uint64_t replica_sender_kept_bytes(const struct replica *replica);
+void replica_sender_choose_offer(const struct replica *replica, struct raft_message *offer);
 void replica_sender_clear(struct replica *replica);
 
 /* --- catch_up.c ------------------------------------------------------------------------------- */

@@ -36,7 +36,7 @@ static uint64_t patience_us(const struct replica *replica, uint32_t tries) {
 
 /* While parts keep coming, the others are only waiting their turn on a slow link. */
 static uint64_t late_us(const struct replica *replica, const struct received_part *part) {
-    uint64_t heard_us = replica->receiver.heard_us;
+    uint64_t heard_us = replica->receiver->heard_us;
     return (part->asked_us > heard_us ? part->asked_us : heard_us) +
            patience_us(replica, part->tries);
 }
@@ -49,7 +49,7 @@ static bool parts_are_at_rest(const struct snapshot_receiver *receiver) {
 
 /* No disk call of an earlier attempt is under way. */
 static bool is_quiet(const struct replica *replica) {
-    if (!parts_are_at_rest(&replica->receiver)) return false;
+    if (!parts_are_at_rest(replica->receiver)) return false;
     return !replica->snapshots.requests[SLOT_RECEIPTS].open &&
            !replica_receiver_reads_back(replica);
 }
@@ -58,9 +58,9 @@ static bool is_quiet(const struct replica *replica) {
  */
 
 static void drop_load(struct replica *replica) {
-    snapshot_skim_destroy(replica->receiver.skim);
-    replica->receiver.skim = NULL;
-    struct storages *loaded = snapshot_load_end(&replica->receiver.load);
+    snapshot_skim_destroy(replica->receiver->skim);
+    replica->receiver->skim = NULL;
+    struct storages *loaded = snapshot_load_end(&replica->receiver->load);
     if (loaded == NULL) return;
     if (replica->state == REPLICA_RUNNING)
         storages_take_garbage(replica->storages, loaded);
@@ -69,7 +69,7 @@ static void drop_load(struct replica *replica) {
 }
 
 void replica_receiver_end(struct replica *replica, bool keep_file) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     drop_load(replica);
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++)
         if (receiver->parts[i].state == PART_ASKED) receiver->parts[i].state = PART_FREE;
@@ -87,7 +87,7 @@ void replica_receiver_end(struct replica *replica, bool keep_file) {
 }
 
 void replica_receiver_fail(struct replica *replica, const char *what) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     snprintf(receiver->problem, sizeof(receiver->problem), "%s", what);
     receiver->failed++;
     receiver->retry_us = replica->now.now_us + patience_us(replica, 0);
@@ -95,7 +95,7 @@ void replica_receiver_fail(struct replica *replica, const char *what) {
 }
 
 void replica_receiver_clear(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     storages_destroy(snapshot_load_end(&receiver->load));
     snapshot_skim_destroy(receiver->skim);
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++)
@@ -109,7 +109,7 @@ void replica_receiver_clear(struct replica *replica) {
  */
 
 static void ask(struct replica *replica, struct received_part *part) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     bool is_first = receiver->file.size == 0;
     struct snapshot_file file = receiver->file;
     if (is_first) file.position = receiver->wanted;
@@ -129,7 +129,7 @@ static void ask_for(struct replica *replica, struct received_part *part, uint64_
 }
 
 void replica_receiver_go_on(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++) {
         receiver->next_offset = replica_resume_next(replica, receiver->next_offset);
         if (receiver->next_offset >= receiver->file.size) return;
@@ -140,7 +140,7 @@ void replica_receiver_go_on(struct replica *replica) {
 }
 
 static void begin(struct replica *replica, const struct raft_wanted *wanted) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (replica->now.now_us < receiver->retry_us || !is_quiet(replica)) return;
     receiver->phase = REPLICA_RECEIVE_FETCHING;
     receiver->is_for_compaction = false;
@@ -156,7 +156,7 @@ static void begin(struct replica *replica, const struct raft_wanted *wanted) {
 
 /* Another node is asked from now on for what is missing. */
 static void turn_to(struct replica *replica, uint32_t node) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     receiver->node = node;
     receiver->term = raft_term(replica->raft);
     receiver->progress_us = replica->now.now_us;
@@ -168,13 +168,13 @@ static void turn_to(struct replica *replica, uint32_t node) {
 
 /* What was asked for over an older connection is lost, and was perhaps given long to come. */
 void replica_receiver_linked(struct replica *replica, uint32_t node) {
-    const struct snapshot_receiver *receiver = &replica->receiver;
+    const struct snapshot_receiver *receiver = replica->receiver;
     if (receiver->phase == REPLICA_RECEIVE_FETCHING && receiver->node == node)
         turn_to(replica, node);
 }
 
 void replica_receiver_want(struct replica *replica, const struct raft_wanted *wanted) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (replica->stopping) return;
     receiver->offered_until_us = replica->now.now_us + replica->config.raft.election_us;
     /* The leader retains its log only for a node that reports that it is catching up. */
@@ -191,7 +191,7 @@ void replica_receiver_want(struct replica *replica, const struct raft_wanted *wa
 }
 
 bool replica_receiver_fetch(struct replica *replica, uint32_t node, uint64_t index) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     CHECK(replica->config.is_witness && receiver->phase == REPLICA_RECEIVE_NOTHING);
     if (INJECTED(replica->config.planted_witness, WITNESS_PLANTED_OLDER_FILE)) index = 1;
     bool is_offered = replica->now.now_us < receiver->offered_until_us;
@@ -205,7 +205,7 @@ bool replica_receiver_fetch(struct replica *replica, uint32_t node, uint64_t ind
 
 /* What the first part tells: which file will come. False: the part is of no use. */
 static bool adopt_file(struct replica *replica, const struct snapshot_file *file) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     bool will_do = file->size >= FILE_SIZE_MIN && file->size < 1ull << 62 &&
                    file->position.index >= receiver->wanted.index;
     if (!will_do) return false;
@@ -228,7 +228,7 @@ static struct received_part *part_at(struct snapshot_receiver *receiver, uint64_
 
 static void write_part(struct replica *replica, struct received_part *part, struct bytes bytes,
                        struct chunk *chunk) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     uint32_t at = (uint32_t)(part - receiver->parts);
     part->state = PART_WRITING;
     part->check = snapshot_part_check(&receiver->file, part->offset, bytes);
@@ -244,7 +244,7 @@ static void write_part(struct replica *replica, struct received_part *part, stru
  * may have been given long to come, while nothing did. Only a part that was asked for once tells
  * that: another may be the answer to an earlier question, on a slow way. */
 static void ask_for_lost(struct replica *replica, uint64_t before_us) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++) {
         struct received_part *part = &receiver->parts[i];
         if (part->state == PART_ASKED && part->asked_us < before_us)
@@ -254,7 +254,7 @@ static void ask_for_lost(struct replica *replica, uint64_t before_us) {
 
 enum error replica_receive_part(struct replica *replica, uint32_t from, struct bytes body,
                                 struct chunk *chunk) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct snapshot_file file;
     if (body.size <= SNAPSHOT_PART_HEAD_SIZE) return ERROR_MALFORMED;
     snapshot_file_take(body.data, &file);
@@ -281,7 +281,7 @@ enum error replica_receive_part(struct replica *replica, uint32_t from, struct b
 }
 
 enum error replica_receive_gone(struct replica *replica, uint32_t from, struct bytes body) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct snapshot_file file;
     if (body.size != SNAPSHOT_FILE_SIZE) return ERROR_MALFORMED;
     snapshot_file_take(body.data, &file);
@@ -301,7 +301,7 @@ static bool all_is_written(const struct snapshot_receiver *receiver) {
 
 void replica_receiver_written(struct replica *replica, uint32_t slot,
                               const struct disk_completion *completion) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct received_part *part = &receiver->parts[slot - SLOT_PARTS];
     CHECK(part->state == PART_WRITING);
     chunk_release(part->chunk);
@@ -322,7 +322,7 @@ void replica_receiver_written(struct replica *replica, uint32_t slot,
 
 void replica_receiver_read_back(struct replica *replica, uint32_t at, const char *name,
                                 uint64_t offset, uint64_t size) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     uint64_t room = replica->config.snapshot_part_size; /* a pause of some milliseconds */
     CHECK(size <= room);
     if (receiver->rooms[at] == NULL) receiver->rooms[at] = memory_allocate(room);
@@ -339,7 +339,7 @@ bool replica_receiver_reads_back(const struct replica *replica) {
 }
 
 static void ask_next_piece(struct replica *replica, uint32_t at) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     uint64_t offset = receiver->read_asked;
     if (offset >= receiver->file.size) return;
     uint64_t size = snapshot_part_size(&receiver->file, offset, replica->config.snapshot_part_size);
@@ -348,7 +348,7 @@ static void ask_next_piece(struct replica *replica, uint32_t at) {
 }
 
 static void begin_pass(struct replica *replica, enum replica_receive_phase phase) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     receiver->phase = phase;
     receiver->read_asked = receiver->read_fed = receiver->load_us = 0;
     for (uint32_t i = 0; i < SNAPSHOT_READS; i++)
@@ -356,7 +356,7 @@ static void begin_pass(struct replica *replica, enum replica_receive_phase phase
 }
 
 void replica_receiver_synced(struct replica *replica, enum error error) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (receiver->phase != REPLICA_RECEIVE_SYNCING) return;
     if (error != ERROR_NONE) {
         replica_receiver_fail(replica, error_text(error));
@@ -375,7 +375,7 @@ static const char *check_position(const struct snapshot_receiver *receiver) {
 
 /* What a witness does instead of the second pass. NULL, or what is wrong. */
 static const char *take_head(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct snapshot_head head;
     enum error error = snapshot_skim_head(receiver->skim, &head);
     if (error != ERROR_NONE) return error_text(error);
@@ -387,7 +387,7 @@ static const char *take_head(struct replica *replica) {
 
 /* The first pass. NULL, or what is wrong. */
 static const char *check_piece(struct replica *replica, struct bytes piece) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     snapshot_skim_feed(receiver->skim, piece);
     if (receiver->read_fed + piece.size < receiver->file.size) return NULL;
     if (!snapshot_skim_is_intact(receiver->skim)) return "its checksum does not match";
@@ -402,7 +402,7 @@ static const char *load_piece(struct snapshot_receiver *receiver, struct bytes p
 
 void replica_receiver_read(struct replica *replica, uint32_t slot,
                            const struct disk_completion *completion) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (receiver->phase == REPLICA_RECEIVE_RESUMING)
         replica_resume_read(replica, slot - SLOT_LOAD, completion);
     bool checks = receiver->phase == REPLICA_RECEIVE_CHECKING;
@@ -434,7 +434,7 @@ void replica_receiver_read(struct replica *replica, uint32_t slot,
  */
 
 static void sync_file(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct disk_request request = {.call = DISK_WRITE, .sync = true, .offset = receiver->file.size};
     memcpy(request.name, receiver->name, sizeof(request.name));
     receiver->phase = REPLICA_RECEIVE_SYNCING;
@@ -447,7 +447,7 @@ static void sync_file(struct replica *replica) {
 }
 
 static void ask_again(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++) {
         struct received_part *part = &receiver->parts[i];
         if (part->state != PART_ASKED || replica->now.now_us < late_us(replica, part)) continue;
@@ -462,7 +462,7 @@ static bool has_applied(const struct replica *replica, uint64_t index) {
 }
 
 static void tend_fetch(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     bool is_silent = replica->now.now_us - receiver->progress_us >= GIVE_UP_AFTER_US;
     /* The log has come all the same. */
     bool has_come = !receiver->is_for_compaction && has_applied(replica, receiver->wanted.index);
@@ -478,7 +478,7 @@ static void tend_fetch(struct replica *replica) {
 
 /* The load begins when the old data is freed. A node that waits for its first state has none. */
 static void tend_unloading(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (!replica->snapshots.is_awaited) {
         if (replica->leading || has_applied(replica, receiver->file.position.index)) {
             replica_receiver_end(replica, false);
@@ -496,7 +496,7 @@ static void tend_unloading(struct replica *replica) {
 /* A witness keeps its log if that leads up to the file, so the log must be durable that far
  * (SAFETY 8). Otherwise it installs the file, which a leader cannot do. */
 static bool witness_may_adopt(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     const struct raft_position *end = &receiver->file.position;
     if (replica->snapshots.is_awaited) return true;
     if (replica->applied_index < end->index) {
@@ -513,7 +513,7 @@ static bool witness_may_adopt(struct replica *replica) {
 }
 
 void replica_receiver_tend(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (replica->stopping) return;
     /* Until the leader has learned of an install, it goes on offering its newest snapshot. */
     if (replica->raft != NULL && UNLIKELY(raft_is_restarting(replica->raft)))
@@ -532,14 +532,14 @@ static uint32_t next_founder(const struct replica *replica) {
     for (uint32_t i = 0; founders != NULL && i < founders->count; i++) {
         uint32_t id = founders->at[i].id;
         if (id == replica->config.raft.id || !replica->link_up[id]) continue;
-        if (id > replica->receiver.node) return id;
+        if (id > replica->receiver->node) return id;
         if (first == 0) first = id;
     }
     return first;
 }
 
 void replica_receiver_await(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     uint64_t silent_us = replica->now.now_us - receiver->progress_us;
     bool is_in_vain = receiver->phase == REPLICA_RECEIVE_FETCHING && receiver->file.size == 0 &&
                       silent_us >= patience_us(replica, 0);
@@ -554,7 +554,7 @@ void replica_receiver_await(struct replica *replica) {
 }
 
 uint64_t replica_receiver_deadline_us(const struct replica *replica) {
-    const struct snapshot_receiver *receiver = &replica->receiver;
+    const struct snapshot_receiver *receiver = replica->receiver;
     if (receiver->phase != REPLICA_RECEIVE_FETCHING) return UINT64_MAX;
     uint64_t first = receiver->progress_us + GIVE_UP_AFTER_US;
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++) {

@@ -33,7 +33,7 @@ static uint64_t part_size(const struct replica *replica) {
 static void put_head(const struct replica *replica, struct buffer *out) {
     size_t start = out->size;
     buffer_append(out, magic, sizeof(magic));
-    snapshot_file_put(out, &replica->receiver.file);
+    snapshot_file_put(out, &replica->receiver->file);
     buffer_append_u64(out, part_size(replica));
     buffer_append_u64(out, hash_bytes(bytes_of(out->data + start, out->size - start), 0));
 }
@@ -48,7 +48,7 @@ static bool head_fits(const struct replica *replica, struct bytes head) {
 }
 
 static uint64_t row_hash(const struct replica *replica, const char *row) {
-    return hash_bytes(bytes_of(row, ROW_SIZE - 8), replica->receiver.file.check);
+    return hash_bytes(bytes_of(row, ROW_SIZE - 8), replica->receiver->file.check);
 }
 
 struct receipt {
@@ -57,7 +57,7 @@ struct receipt {
 
 /* False: the receipts end there. */
 static bool take_row(const struct replica *replica, uint64_t at, struct receipt *receipt) {
-    const struct snapshot_receiver *receiver = &replica->receiver;
+    const struct snapshot_receiver *receiver = replica->receiver;
     struct bytes rest = bytes_slice(buffer_bytes(&receiver->receipts.found), at, ROW_SIZE);
     if (rest.size < ROW_SIZE) return false;
     *receipt = (struct receipt){load_u64(rest.data), load_u64(rest.data + 8)};
@@ -69,13 +69,13 @@ static bool take_row(const struct replica *replica, uint64_t at, struct receipt 
  */
 
 static bool has_part(const struct replica *replica, uint64_t offset) {
-    const struct snapshot_receipts *receipts = &replica->receiver.receipts;
+    const struct snapshot_receipts *receipts = &replica->receiver->receipts;
     uint64_t part = offset / part_size(replica);
     return part < receipts->part_count && receipts->has[part];
 }
 
 static void note_part(struct replica *replica, uint64_t offset) {
-    struct snapshot_receipts *receipts = &replica->receiver.receipts;
+    struct snapshot_receipts *receipts = &replica->receiver->receipts;
     uint64_t part = offset / part_size(replica);
     if (part >= receipts->part_count) {
         receipts->has = memory_resize(receipts->has, part + 1);
@@ -95,7 +95,7 @@ uint64_t replica_resume_next(const struct replica *replica, uint64_t offset) {
  */
 
 void replica_resume_note(struct replica *replica, uint64_t offset, uint64_t check) {
-    struct snapshot_receipts *receipts = &replica->receiver.receipts;
+    struct snapshot_receipts *receipts = &replica->receiver->receipts;
     char row[ROW_SIZE];
     store_u64(row, offset);
     store_u64(row + 8, check);
@@ -104,7 +104,7 @@ void replica_resume_note(struct replica *replica, uint64_t offset, uint64_t chec
 }
 
 static void write_receipts(struct replica *replica) {
-    struct snapshot_receipts *receipts = &replica->receiver.receipts;
+    struct snapshot_receipts *receipts = &replica->receiver->receipts;
     /* Until the first part names the file, any waiting rows are those of an earlier attempt. */
     bool is_due = receipts->name[0] != '\0' && receipts->waiting.size > 0 && !receipts->is_off &&
                   !replica->snapshots.requests[SLOT_RECEIPTS].open;
@@ -123,14 +123,14 @@ static void write_receipts(struct replica *replica) {
 
 void replica_resume_written(struct replica *replica, enum error error) {
     /* A gap would end them anyway. */
-    if (error != ERROR_NONE) replica->receiver.receipts.is_off = true;
+    if (error != ERROR_NONE) replica->receiver->receipts.is_off = true;
 }
 
 /* --- what is kept -------------------------------------------------------------------------------
  */
 
 static void drop_kept(struct replica *replica) {
-    struct snapshot_kept *kept = &replica->receiver.kept;
+    struct snapshot_kept *kept = &replica->receiver->kept;
     if (kept->name[0] == '\0') return;
     replica_snapshots_leave(replica, kept->name);
     replica_snapshots_leave(replica, kept->receipts);
@@ -138,7 +138,7 @@ static void drop_kept(struct replica *replica) {
 }
 
 void replica_resume_find(struct replica *replica, const struct disk_completion *listed) {
-    struct snapshot_kept *kept = &replica->receiver.kept;
+    struct snapshot_kept *kept = &replica->receiver->kept;
     *kept = (struct snapshot_kept){0};
     for (uint32_t i = 0; i < listed->file_count; i++) {
         struct snapshot_kept found = {.size = listed->files[i].size};
@@ -151,13 +151,13 @@ void replica_resume_find(struct replica *replica, const struct disk_completion *
 }
 
 bool replica_resume_keeps(const struct replica *replica, const char *name) {
-    const struct snapshot_kept *kept = &replica->receiver.kept;
+    const struct snapshot_kept *kept = &replica->receiver->kept;
     return kept->name[0] != '\0' &&
            (strcmp(name, kept->name) == 0 || strcmp(name, kept->receipts) == 0);
 }
 
 void replica_resume_set_aside(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (receiver->file.size == 0 || receiver->receipts.is_off) return;
     struct snapshot_kept kept = {.index = receiver->file.position.index,
                                  .size = receiver->receipts.size};
@@ -171,7 +171,7 @@ void replica_resume_set_aside(struct replica *replica) {
  */
 
 static void end_resume(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct snapshot_receipts *receipts = &receiver->receipts;
     receipts->size = receipts->row_next;
     receipts->found.size = 0;
@@ -185,7 +185,7 @@ static void end_resume(struct replica *replica) {
 }
 
 static void read_receipts(struct replica *replica) {
-    struct snapshot_receipts *receipts = &replica->receiver.receipts;
+    struct snapshot_receipts *receipts = &replica->receiver->receipts;
     uint64_t left = receipts->found_size - receipts->found.size;
     uint64_t size = left < part_size(replica) ? left : part_size(replica);
     replica_receiver_read_back(replica, 0, receipts->name, receipts->found.size, size);
@@ -193,7 +193,7 @@ static void read_receipts(struct replica *replica) {
 
 /* Reads the next part that has a receipt, or ends when none is being read any more. */
 static void read_next(struct replica *replica, uint32_t at) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct receipt receipt;
     if (take_row(replica, receiver->receipts.row_next, &receipt)) {
         receiver->receipts.rows[at] = receiver->receipts.row_next;
@@ -206,10 +206,10 @@ static void read_next(struct replica *replica, uint32_t at) {
 }
 
 static void take_receipts(struct replica *replica, const struct disk_completion *completion) {
-    struct snapshot_receipts *receipts = &replica->receiver.receipts;
+    struct snapshot_receipts *receipts = &replica->receiver->receipts;
     uint64_t wanted = replica->snapshots.requests[SLOT_LOAD].request.size;
     bool is_read = completion->error == ERROR_NONE && completion->size == wanted;
-    if (is_read) buffer_append(&receipts->found, replica->receiver.rooms[0], completion->size);
+    if (is_read) buffer_append(&receipts->found, replica->receiver->rooms[0], completion->size);
     if (is_read && receipts->found.size < receipts->found_size) {
         read_receipts(replica);
         return;
@@ -218,14 +218,14 @@ static void take_receipts(struct replica *replica, const struct disk_completion 
     bool fits = is_read && head_fits(replica, buffer_bytes(&receipts->found));
     receipts->row_next = fits ? HEAD_SIZE : 0;
     if (!fits) receipts->found.size = 0;
-    for (uint32_t i = 0; i < SNAPSHOT_READS && replica->receiver.phase == REPLICA_RECEIVE_RESUMING;
+    for (uint32_t i = 0; i < SNAPSHOT_READS && replica->receiver->phase == REPLICA_RECEIVE_RESUMING;
          i++)
         read_next(replica, i);
 }
 
 static void take_part(struct replica *replica, uint32_t at,
                       const struct disk_completion *completion) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct receipt receipt;
     CHECK(take_row(replica, receiver->receipts.rows[at], &receipt));
     struct bytes part = bytes_of(receiver->rooms[at], completion->size);
@@ -242,14 +242,14 @@ static void take_part(struct replica *replica, uint32_t at,
 
 void replica_resume_read(struct replica *replica, uint32_t at,
                          const struct disk_completion *completion) {
-    if (replica->receiver.receipts.is_found)
+    if (replica->receiver->receipts.is_found)
         take_part(replica, at, completion);
     else
         take_receipts(replica, completion);
 }
 
 bool replica_resume_begin(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     struct snapshot_receipts *receipts = &receiver->receipts;
     receipts->size = receipts->waiting.size = receipts->found.size = 0;
     receipts->is_off = receipts->is_found = false;
@@ -274,7 +274,7 @@ bool replica_resume_begin(struct replica *replica) {
 }
 
 void replica_resume_tend(struct replica *replica) {
-    const struct snapshot_receiver *receiver = &replica->receiver;
+    const struct snapshot_receiver *receiver = replica->receiver;
     bool is_useless = replica->applied_index >= receiver->kept.index;
     bool needs_room = replica->raft != NULL && journal_is_full(replica->journal);
     if (is_useless || needs_room) drop_kept(replica);
@@ -282,7 +282,7 @@ void replica_resume_tend(struct replica *replica) {
 }
 
 void replica_resume_clear(struct replica *replica) {
-    struct snapshot_receipts *receipts = &replica->receiver.receipts;
+    struct snapshot_receipts *receipts = &replica->receiver->receipts;
     buffer_clear(&receipts->waiting);
     buffer_clear(&receipts->writing);
     buffer_clear(&receipts->found);

@@ -103,7 +103,7 @@ bool replica_snapshot_may_begin(const struct replica *replica) {
     if (replica_loads_source(replica) &&
         !INJECTED(replica->config.planted_source, SOURCE_PLANTED_SNAPSHOT))
         return false;
-    bool receives = replica->receiver.phase > REPLICA_RECEIVE_FETCHING || replica->is_unloaded;
+    bool receives = replica->receiver->phase > REPLICA_RECEIVE_FETCHING || replica->is_unloaded;
     /* One that was received may be ahead of the state, if this node leads all the same. */
     bool has_come_as_far =
         replica->applied_index > 0 && replica->applied_index >= replica->snapshots.position.index;

@@ -33,7 +33,7 @@ enum { DOUBT_AGAIN_ELECTIONS = 4 };
 static const uint64_t DOUBT_AGAIN_MAX_US = 60 * 1000 * 1000;
 
 enum error replica_snapshot_asked(struct replica *replica, uint32_t from, struct bytes body) {
-    struct snapshot_sender *sender = &replica->sender;
+    struct snapshot_sender *sender = replica->sender;
     struct asked_part ask = {.from = from};
     if (body.size != SNAPSHOT_ASK_SIZE) return ERROR_MALFORMED;
     snapshot_file_take(body.data, &ask.file);
@@ -53,7 +53,7 @@ static bool is_the_one(const struct asked_part *ask, const struct snapshot_file 
 }
 
 static void doubt_file(struct replica *replica) {
-    struct snapshot_sender *sender = &replica->sender;
+    struct snapshot_sender *sender = replica->sender;
     uint64_t since_us = replica->now.now_us - sender->doubted_us;
     if (sender->doubt_pause_us > since_us) return;
     bool is_new = sender->doubt_pause_us == 0 || since_us >= DOUBT_AGAIN_MAX_US;
@@ -66,8 +66,8 @@ static void doubt_file(struct replica *replica) {
 
 /* It begins, perhaps once more. */
 static void note_beginning(struct replica *replica, const struct asked_part *ask) {
-    uint64_t *whole = &replica->sender.whole[ask->from];
-    const struct sent_file *sent = &replica->sender.files[ask->from];
+    uint64_t *whole = &replica->sender->whole[ask->from];
+    const struct sent_file *sent = &replica->sender->files[ask->from];
     if (sent->is_replaced && *whole == sent->generation + 1)
         replica_sender_release(replica, ask->from);
     else if (*whole == replica->snapshots.generation + 1)
@@ -76,7 +76,7 @@ static void note_beginning(struct replica *replica, const struct asked_part *ask
 }
 
 void replica_sender_forget(struct replica *replica, uint32_t peer) {
-    replica->sender.whole[peer] = 0;
+    replica->sender->whole[peer] = 0;
 }
 
 static void tell_gone(struct replica *replica, const struct asked_part *ask) {
@@ -89,14 +89,14 @@ static void tell_gone(struct replica *replica, const struct asked_part *ask) {
 
 /* A witness that reports no transfer follows the log, and needs only the file. */
 static bool fetches_for_compaction(const struct replica *replica, uint32_t node) {
-    enum catch_up_phase phase = replica->catch_ups.nodes[node].report.phase;
+    enum catch_up_phase phase = replica->catch_ups->nodes[node].report.phase;
     return replica_knows_as_witness(replica, node) &&
            (phase == CATCH_UP_NONE || phase == CATCH_UP_LOG);
 }
 
 bool replica_sender_keeps_for_witness(const struct replica *replica, uint32_t node,
                                       const struct disk_budget *budget) {
-    const struct snapshot_sender *sender = &replica->sender;
+    const struct snapshot_sender *sender = replica->sender;
     /* After the last part, only lost ones are requested. */
     uint64_t patience_us =
         sender->witness_sent_us[node] != 0 ? FED_US : catch_up_window_us(replica);
@@ -116,7 +116,7 @@ static uint32_t first_user(const struct snapshot_sender *sender, const struct sn
 void replica_sender_keep_file(struct replica *replica, char name[DISK_NAME_SIZE]) {
     struct disk_budget budget = disk_space_budget_if_kept(replica);
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
-        struct sent_file *sent = &replica->sender.files[node];
+        struct sent_file *sent = &replica->sender->files[node];
         if (sent->file.size == 0 || sent->is_replaced) continue;
         if (!catch_up_retains(replica, node, &budget) &&
             !replica_sender_keeps_for_witness(replica, node, &budget)) {
@@ -135,12 +135,12 @@ void replica_sender_rename_failed(struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
     struct snapshot_file present = {snapshots->position, snapshots->size, snapshots->check};
     uint32_t node;
-    while (!snapshots->is_unsure && (node = first_user(&replica->sender, &present)) != 0)
-        replica->sender.files[node].is_replaced = false;
+    while (!snapshots->is_unsure && (node = first_user(replica->sender, &present)) != 0)
+        replica->sender->files[node].is_replaced = false;
 }
 
 void replica_sender_release(struct replica *replica, uint32_t node) {
-    struct snapshot_sender *sender = &replica->sender;
+    struct snapshot_sender *sender = replica->sender;
     struct sent_file sent = sender->files[node];
     sender->files[node] = (struct sent_file){0};
     if (!sent.is_replaced || first_user(sender, &sent.file) != 0) return;
@@ -150,7 +150,7 @@ void replica_sender_release(struct replica *replica, uint32_t node) {
 }
 
 uint64_t replica_sender_kept_bytes(const struct replica *replica) {
-    const struct snapshot_sender *sender = &replica->sender;
+    const struct snapshot_sender *sender = replica->sender;
     uint64_t bytes = 0;
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
         const struct sent_file *sent = &sender->files[node];
@@ -161,7 +161,7 @@ uint64_t replica_sender_kept_bytes(const struct replica *replica) {
 
 /* The file that answers this request; size 0: there is none. */
 static struct sent_file find_file(const struct replica *replica, const struct asked_part *ask) {
-    const struct sent_file *sent = &replica->sender.files[ask->from];
+    const struct sent_file *sent = &replica->sender->files[ask->from];
     if (sent->is_replaced && is_the_one(ask, &sent->file)) return *sent;
     struct snapshot_file present = replica_snapshots_file(replica);
     if (!is_the_one(ask, &present)) return (struct sent_file){0};
@@ -177,18 +177,18 @@ static void begin_read(struct replica *replica, uint32_t at, const struct asked_
     /* The receiver has settled on this file. A witness takes the first one that it gets. */
     if (ask->file.size > 0 || fetches_for_compaction(replica, ask->from)) {
         if (!source->is_replaced) replica_sender_release(replica, ask->from);
-        replica->sender.files[ask->from] = *source;
-        replica->sender.files[ask->from].asked_us = replica->now.now_us;
+        replica->sender->files[ask->from] = *source;
+        replica->sender->files[ask->from].asked_us = replica->now.now_us;
         catch_up_note_request(replica, ask);
     }
-    replica->sender.reads[at].ask = *ask;
-    replica->sender.reads[at].source = *source;
-    replica->sender.reads[at].chunk = chunk_create(size);
+    replica->sender->reads[at].ask = *ask;
+    replica->sender->reads[at].source = *source;
+    replica->sender->reads[at].chunk = chunk_create(size);
     struct disk_request request = {.call = DISK_READ,
                                    .name = SNAPSHOT_NAME,
                                    .offset = ask->offset,
                                    .size = size,
-                                   .into = replica->sender.reads[at].chunk->data};
+                                   .into = replica->sender->reads[at].chunk->data};
     if (source->is_replaced) snapshot_sent_name(request.name, file->position.index, file->check);
     replica_own_request(replica, SLOT_SEND + at, &request);
 }
@@ -212,14 +212,14 @@ static uint64_t last_witness_part_us(const struct snapshot_sender *sender) {
  * A witness that has to wait asks again. */
 static bool may_ask_for_file(const struct replica *replica, uint32_t node) {
     if (!replica_knows_as_witness(replica, node)) return replica->leading;
-    uint64_t sent_us = last_witness_part_us(&replica->sender);
+    uint64_t sent_us = last_witness_part_us(replica->sender);
     bool feeds_witness =
         sent_us != 0 && replica->now.now_us - sent_us < replica->config.raft.election_us;
     return !replica->config.is_witness && !feeds_witness;
 }
 
 void replica_sender_tend(struct replica *replica) {
-    struct snapshot_sender *sender = &replica->sender;
+    struct snapshot_sender *sender = replica->sender;
     while (sender->count > 0) {
         struct snapshot_file file = replica_snapshots_file(replica);
         bool is_changing = file.size == 0 && replica->snapshots.position.index > 0;
@@ -253,7 +253,7 @@ static void send_part(struct replica *replica, const struct asked_part *ask,
     buffer_append_u64(&packet->head, snapshot_part_check(&file, ask->offset, part));
     packet_add_span(packet, part, chunk);
     replica_send(replica, packet, 0);
-    struct snapshot_sender *sender = &replica->sender;
+    struct snapshot_sender *sender = replica->sender;
     if (sender->fed_generation != replica->snapshots.generation)
         sender->fed_since_us = replica->now.now_us;
     sender->fed_generation = replica->snapshots.generation;
@@ -268,7 +268,7 @@ static void send_part(struct replica *replica, const struct asked_part *ask,
 
 void replica_sender_read(struct replica *replica, uint32_t slot,
                          const struct disk_completion *completion) {
-    struct snapshot_sender *sender = &replica->sender;
+    struct snapshot_sender *sender = replica->sender;
     uint32_t at = slot - SLOT_SEND;
     struct chunk *chunk = sender->reads[at].chunk;
     struct asked_part ask = sender->reads[at].ask;
@@ -289,7 +289,7 @@ void replica_sender_read(struct replica *replica, uint32_t slot,
 }
 
 bool replica_sender_is_busy(const struct replica *replica) {
-    const struct snapshot_sender *sender = &replica->sender;
+    const struct snapshot_sender *sender = replica->sender;
     uint64_t now_us = replica->now.now_us;
     uint64_t bound_us = FED_MAX_US + replica->snapshots.size * FED_MAX_US_PER_BYTE;
     uint64_t sent_us = last_witness_part_us(sender);
@@ -299,5 +299,16 @@ bool replica_sender_is_busy(const struct replica *replica) {
 
 void replica_sender_clear(struct replica *replica) {
     for (uint32_t i = 0; i < SEND_READS; i++)
-        chunk_release(replica->sender.reads[i].chunk);
+        chunk_release(replica->sender->reads[i].chunk);
+}
+
+/* A node that is fetching a replaced snapshot is offered that one. Otherwise it would request the
+ * newest one after a restart, and again just after the install. A file that the log no longer
+ * continues is of no use to it. */
+void replica_sender_choose_offer(const struct replica *replica, struct raft_message *offer) {
+    const struct sent_file *sent = &replica->sender->files[offer->to];
+    if (!sent->is_replaced || sent->file.position.index < raft_base_index(replica->raft)) return;
+    offer->as.snapshot.index = sent->file.position.index;
+    offer->as.snapshot.last_term = sent->file.position.term;
+    offer->as.snapshot.hash = sent->file.position.hash;
 }

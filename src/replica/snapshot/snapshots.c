@@ -223,7 +223,7 @@ static void tell_core(struct replica *replica) {
 /* What stands under the name is this node's state to be: the core decides whether it is ahead of
  * what there is (replica_snapshots_install()). */
 static void tell_installed(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (receiver->phase != REPLICA_RECEIVE_READY || replica->stopping) return;
     if (replica->config.is_witness && replica->applied_index >= receiver->file.position.index) {
         replica_receiver_end(replica, true); /* tell_core() follows. */
@@ -345,7 +345,7 @@ static uint64_t applied_bytes_after(const struct replica *replica, uint64_t inde
 
 void replica_snapshots_adopt(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     CHECK(replica_snapshots_may_adopt(replica) && receiver->phase == REPLICA_RECEIVE_READY);
     /* A witness may be replacing a corrupt file, in a cluster that is idle. */
     uint64_t index_min = snapshots->position.index + !receiver->is_for_compaction;
@@ -370,8 +370,8 @@ void replica_snapshots_adopt(struct replica *replica) {
 
 void replica_snapshots_install(struct replica *replica) {
     replica->statistics.snapshots_installed++;
-    replica_adopt_skips(replica, &replica->receiver.load.head.skips);
-    replica_replace_state(replica, applied_state_of_load(&replica->receiver.load));
+    replica_adopt_skips(replica, &replica->receiver->load.head.skips);
+    replica_replace_state(replica, applied_state_of_load(&replica->receiver->load));
     replica_halt_note_snapshot(replica);
 }
 
@@ -448,7 +448,7 @@ void replica_snapshots_completed(struct replica *replica, uint32_t slot,
 
 struct replica_snapshot_status replica_snapshot_status(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
-    const struct snapshot_receiver *receiver = &replica->receiver;
+    const struct snapshot_receiver *receiver = replica->receiver;
     return (struct replica_snapshot_status){
         .phase = snapshots->phase,
         .position = snapshots->position,
@@ -471,7 +471,7 @@ struct replica_snapshot_status replica_snapshot_status(const struct replica *rep
         .receives_failed = receiver->failed,
         .receive_problem = receiver->problem,
         .is_sending = replica_sender_is_busy(replica),
-        .reloads_failed = replica->reload.failed,
-        .reload_problem = replica->reload.problem,
+        .reloads_failed = replica->reload->failed,
+        .reload_problem = replica->reload->problem,
     };
 }

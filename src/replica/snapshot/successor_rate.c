@@ -35,14 +35,14 @@ static bool find_successor(const struct replica *replica, struct raft_peer_statu
         bool follows = (data_voters & 1u << peer->id) != 0 && peer->match_index > 0 &&
                        peer->state != RAFT_PEER_SNAPSHOT && (peer->unfit & RAFT_UNFIT_FULL) == 0 &&
                        replica_peer_is_available(replica, peer) &&
-                       replica->catch_ups.nodes[peer->id].report.phase == CATCH_UP_NONE;
+                       replica->catch_ups->nodes[peer->id].report.phase == CATCH_UP_NONE;
         if (follows && (best->id == 0 || peer->match_index > best->match_index)) *best = *peer;
     }
     return best->id != 0;
 }
 
 static void slow_down(struct replica *replica, uint32_t node) {
-    struct successor_pace *pace = &replica->successor_pace;
+    struct successor_pace *pace = replica->successor_pace;
     if (pace->node == 0) {
         double seconds = (double)(replica->now.now_us - pace->window_began_us) / 1e6;
         pace->full_rate =
@@ -56,7 +56,7 @@ static void slow_down(struct replica *replica, uint32_t node) {
 }
 
 static void begin_window(struct replica *replica, uint64_t missing_bytes) {
-    struct successor_pace *pace = &replica->successor_pace;
+    struct successor_pace *pace = replica->successor_pace;
     pace->window_began_us = replica->now.now_us;
     pace->last_index = raft_last_index(replica->raft);
     pace->log_bytes = replica->snapshots.log_bytes;
@@ -64,7 +64,7 @@ static void begin_window(struct replica *replica, uint64_t missing_bytes) {
 }
 
 static void end_window(struct replica *replica, const struct raft_peer_status *successor) {
-    struct successor_pace *pace = &replica->successor_pace;
+    struct successor_pace *pace = replica->successor_pace;
     uint64_t missing_bytes = journal_bytes_after(replica->journal, successor->match_index);
     bool falls_behind =
         successor->match_index < pace->last_index && missing_bytes >= pace->missing_bytes;
@@ -78,7 +78,7 @@ static void end_window(struct replica *replica, const struct raft_peer_status *s
 }
 
 uint64_t successor_write_rate(struct replica *replica) {
-    struct successor_pace *pace = &replica->successor_pace;
+    struct successor_pace *pace = replica->successor_pace;
     struct raft_peer_status successor;
     if (LIKELY(replica->roles.in_effect == 0) || !replica->leading ||
         !find_successor(replica, &successor)) {
@@ -95,5 +95,5 @@ uint64_t successor_write_rate(struct replica *replica) {
 }
 
 uint32_t replica_paced_successor(const struct replica *replica) {
-    return replica->successor_pace.node;
+    return replica->successor_pace->node;
 }

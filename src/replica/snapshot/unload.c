@@ -12,7 +12,7 @@ bool replica_is_unloaded(const struct replica *replica) {
 
 bool replica_may_unload(const struct replica *replica) {
     return !replica->leading && !storages_has_view(replica->storages) &&
-           replica->digests.verify_phase != VERIFY_RUNS && replica->reload.phase == RELOAD_IDLE;
+           replica->digests.verify_phase != VERIFY_RUNS && replica->reload->phase == RELOAD_IDLE;
 }
 
 void replica_unload(struct replica *replica) {
@@ -30,7 +30,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     CHECK(replica->is_unloaded || replica->config.is_witness);
     struct storages *old = replica->storages;
     replica->is_unloaded = false;
-    replica->reload.retry_us = 0;
+    replica->reload->retry_us = 0;
     replica->search.host->planted = replica->config.search.planted;
     replica_set_storages(replica, state.storages);
     *storages_statistics(replica->storages) = *storages_statistics(old);

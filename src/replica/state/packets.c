@@ -3,6 +3,11 @@
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
 
+struct waiting_packet {
+    struct replica_packet *packet;
+    uint64_t wait_for;
+};
+
 enum {
     HELD_MAX = 16384, /* packets that wait for the disk */
 };
@@ -89,4 +94,12 @@ struct replica_packet *replica_next_packet(struct replica *replica) {
     if (packet->next == NULL) replica->outgoing.packet_last = NULL;
     packet->next = NULL;
     return packet;
+}
+
+void replica_clear_packets(struct replica *replica) {
+    for (uint32_t i = 0; i < replica->outgoing.held_count; i++)
+        replica_packet_destroy(replica->outgoing.held[i].packet);
+    memory_release(replica->outgoing.held);
+    for (struct replica_packet *packet; (packet = replica_next_packet(replica)) != NULL;)
+        replica_packet_destroy(packet);
 }

@@ -43,15 +43,6 @@ enum { ARGS_ON_ROW = 64 };
 /* Ids of the commands that the intake itself carries out. */
 enum { ID_MULTI = 690, ID_EXEC, ID_DISCARD, ID_WATCH, ID_UNWATCH };
 
-struct waiting_packet {
-    struct replica_packet *packet;
-    uint64_t wait_for;
-};
-
-struct granted_read {
-    uint64_t context, index, stamp_ms;
-};
-
 /* A disk request of the replica's own. */
 struct own_request {
     struct disk_request request;
@@ -64,7 +55,6 @@ enum {
     SNAPSHOT_LEFTOVERS_MAX = 16,
     RECEIVE_WINDOW = 8, /* parts that are asked for or being written */
     SEND_READS = 4,
-    SEND_ASKS_MAX = 64,                       /* that wait for their turn */
     SNAPSHOT_PART_SIZE_MAX = 4 * 1024 * 1024, /* a node asks for no more at once */
 };
 
@@ -154,187 +144,9 @@ struct snapshots {
     uint32_t leftover_count;
 };
 
-enum { CHANGES_MAX = 16 };
-
-/* A change of the members that was asked for on this node. */
-struct open_change {
-    uint64_t ticket; /* 0: free */
-    struct replica_change change;
-    struct replica_change_status status;
-    uint64_t since_us, asked_us; /* asked: the leader, last; 0: not yet */
-};
-
-/* Leader without a lease: a node's newest question about a change. */
-struct doubt {
-    uint64_t ticket;
-    uint64_t context; /* of the read index that was asked for when it came; 0: there is none */
-};
-/* Leader: who is to come in another one's place, for as long as somebody asks about it. */
-struct awaited_member {
-    struct member member; /* host, port, replaces; replaces 0: free */
-    uint64_t until_us;
-};
-/* What an operator has asked on this node (operations.c). */
-struct open_operation {
-    uint64_t number; /* 0: free */
-    struct replica_operation operation;
-    uint64_t sent_us;
-    uint32_t sent_to; /* 0: to nobody yet */
-    bool answered;
-    struct replica_answer answer;
-};
 /* An entry VERIFY came with this version of the peer protocol. */
 enum { PROTOCOL_OF_VERIFY = 3 };
 enum verify_phase { VERIFY_NONE, VERIFY_DUE, VERIFY_RUNS };
-
-enum { OPERATIONS_MAX = 16, ROLE_CHANGES_MAX = 64 };
-
-/* What another node has asked for. */
-struct asked_part {
-    uint32_t from;
-    struct snapshot_file file; /* size 0: any that covers its position */
-    uint64_t offset;
-    uint32_t size;
-};
-
-/* The snapshot that another node is fetching. */
-struct sent_file {
-    struct snapshot_file file; /* size 0: none */
-    bool is_replaced;          /* it is no longer SNAPSHOT_NAME, but has snapshot_sent_name() */
-    uint64_t generation;       /* of struct snapshots, while it had that name */
-    uint64_t asked_us;         /* when a part of it was last requested */
-};
-
-/* snapshot_send.c */
-struct snapshot_sender {
-    struct sent_file files[RAFT_NODES_MAX + 1]; /* by node */
-    struct asked_part asks[SEND_ASKS_MAX];      /* a ring */
-    uint32_t first, count;
-    struct {
-        struct asked_part ask;
-        struct chunk *chunk; /* it is read into; NULL: free */
-        struct sent_file source;
-    } reads[SEND_READS];
-    uint64_t sent_us; /* when a part was last sent; 0: never */
-    /* By node: the same for a witness's compaction; 0 after its last part. */
-    uint64_t witness_sent_us[RAFT_NODES_MAX + 1];
-    /* By node: the generation of the file whose end it was sent last, plus one. */
-    uint64_t whole[RAFT_NODES_MAX + 1];
-    /* When a file was last replaced because a receiver began anew with it, and how long the next
-     * one then stays; pause 0: never. */
-    uint64_t doubted_us, doubt_pause_us;
-    uint64_t fed_since_us, fed_generation; /* when the first one of that file was */
-};
-
-enum part_state { PART_FREE, PART_ASKED, PART_WRITING };
-struct received_part {
-    enum part_state state;
-    uint64_t offset;
-    uint64_t asked_us;
-    uint32_t tries;
-    struct chunk *chunk; /* WRITING: holds the bytes */
-    struct bytes span;
-    uint64_t check; /* WRITING: as it came with them */
-};
-
-/* snapshot_resume.c: a file that has come in part, and that nobody asks for at present. */
-struct snapshot_kept {
-    char name[DISK_NAME_SIZE], receipts[DISK_NAME_SIZE]; /* "": none */
-    uint64_t index;                                      /* where the snapshot ends */
-    uint64_t size;                                       /* of the receipts */
-};
-/* Of the file that comes. */
-struct snapshot_receipts {
-    char name[DISK_NAME_SIZE];
-    uint64_t size;                  /* bytes, with what is being written */
-    struct buffer waiting, writing; /* to be written; lent to the disk */
-    struct bytes span;              /* `writing` */
-    bool is_off;                    /* they could not be written: none any more */
-
-    /* RESUMING. */
-    struct buffer found; /* the bytes of a former attempt's */
-    uint64_t found_size; /* how many there should be */
-    bool is_found;       /* all are read */
-    uint64_t row_next;   /* offset of the next row whose part is to be read */
-    uint64_t rows[SNAPSHOT_READS];
-    bool *has; /* by number of the part: it is there */
-    uint64_t part_count;
-};
-
-/* snapshot_receive.c */
-struct snapshot_receiver {
-    enum replica_receive_phase phase;
-    bool is_for_compaction;      /* a witness's, which has the entries of the snapshot already */
-    uint64_t offered_until_us;   /* no such fetch begins while the core needs a snapshot */
-    uint32_t node;               /* who is asked */
-    uint64_t term;               /* of the leader that named it */
-    struct raft_position wanted; /* as named */
-    struct snapshot_file file;   /* what comes; size 0: not known yet */
-    char name[DISK_NAME_SIZE];   /* that it is written under */
-    uint64_t next_offset, written;
-    uint64_t progress_us; /* when a part came */
-    uint64_t heard_us;    /* the same, or a duplicate of one */
-    struct received_part parts[RECEIVE_WINDOW];
-    struct snapshot_receipts receipts;
-    struct snapshot_kept kept;
-
-    /* The file is read twice: for its checksum, then into a new state. */
-    struct snapshot_skim *skim;
-    struct snapshot_load load;
-    uint64_t read_asked, read_fed;
-    uint64_t load_us; /* spent in the second pass */
-    char *rooms[SNAPSHOT_READS];
-
-    uint64_t retry_us; /* not before that, after a failure */
-    char problem[256]; /* of the last failure */
-    uint64_t failed;   /* how many there were */
-};
-
-/* catch_up.c */
-struct catch_up_report {
-    enum catch_up_phase phase;
-    uint64_t index;       /* the node needs the log after it */
-    uint64_t done, total; /* bytes of this phase */
-};
-struct catch_up_sample {
-    uint64_t at_us, left_bytes;
-    uint64_t log_bytes; /* snapshots.log_bytes */
-};
-struct catch_up {
-    struct catch_up_report report; /* the latest one */
-    /* Rates are measured from `older` to `latest`, over one to two windows of the same phase. */
-    struct catch_up_sample older, newer, latest;
-    uint64_t progress_us;
-    bool reports_itself;
-    bool is_retained; /* the log after report.index */
-    bool lacks_space; /* it was refused for that reason, at any time during this catch-up */
-};
-/* catch_up_rate.c */
-struct slowdown {
-    uint32_t node; /* 0: writes are not slowed down */
-    enum catch_up_phase phase;
-    uint64_t index;               /* of the node's report when it began */
-    uint64_t rate;                /* of the whole log, in bytes per second */
-    uint64_t began_us, log_bytes; /* snapshots.log_bytes at that time */
-};
-struct catch_ups {
-    struct catch_up nodes[RAFT_NODES_MAX + 1];
-    uint64_t reported_us;
-    uint64_t retained_index; /* the lowest one that is retained; UINT64_MAX: none */
-    struct slowdown slowdown;
-    uint64_t throttled_us;    /* when writes were last throttled, for any reason */
-    uint64_t paused_until_us; /* no slowdown for a snapshot begins before this time */
-};
-
-/* successor_rate.c */
-struct successor_pace {
-    uint32_t node; /* 0: writes are not slowed down */
-    uint32_t halvings, windows;
-    uint64_t full_rate; /* before the slowdown, in bytes per second */
-    uint64_t paused_until_us;
-    /* At the beginning of the present window. */
-    uint64_t window_began_us, last_index, log_bytes, missing_bytes;
-};
 
 /* roles.c. Sets of nodes are bits 1 << id. */
 struct roles {
@@ -343,70 +155,6 @@ struct roles {
     uint32_t in_effect;          /* replica_witnesses() as the core knows it */
     bool is_outdated;
     enum source_phase reported_phase; /* the last one that was sent to all witnesses */
-};
-
-/* What a data node last told this witness. */
-struct data_report {
-    uint64_t applied_index, snapshot_index;
-    uint32_t newer_snapshots; /* that it has written since this node's */
-    bool can_save, has_diverged;
-    enum cluster_access access; /* kept while its link is down */
-    uint64_t received_us;       /* 0: there is no report */
-};
-/* witness/fetch.c */
-struct witness_fetch {
-    uint64_t wanted_index;      /* 0: no snapshot is due */
-    uint64_t wanted_generation; /* of struct snapshots */
-    bool is_requested;          /* by replica_snapshot_ask(), which awaits an outcome */
-    uint32_t source, failed_source;
-    uint64_t sourced_us; /* when there was last a source that could write a file */
-    uint64_t wanted_us, asked_us;
-    uint64_t seen_generation, seen_failures;
-};
-/* witness/scrub.c */
-struct witness_scrub {
-    enum { SCRUB_IDLE, SCRUB_SNAPSHOT, SCRUB_LOG } phase;
-    bool is_reading;
-    uint64_t due_us;
-    uint64_t next, end;  /* offsets in the snapshot, or indexes */
-    uint64_t generation; /* of the snapshot */
-    struct snapshot_skim *skim;
-    char *room;
-    uint64_t completed, errors;
-};
-/* roles.c: consecutive rounds in which all other voters have reported that they are witnesses. */
-struct role_confirmation {
-    uint32_t rounds;
-    uint32_t reported;      /* the nodes that have done so in the present round */
-    uint64_t next_round_us; /* earlier reports do not count */
-};
-struct witness {
-    struct data_report reports[RAFT_NODES_MAX + 1]; /* by node */
-    uint64_t settings_index; /* the applied index of the report with the next three fields */
-    uint32_t heartbeat_ms, election_ms;
-    struct source_state source;
-    uint64_t disagreement_index;
-    bool is_rejected; /* replica_role_is_rejected() */
-    struct role_confirmation confirmation;
-    struct witness_fetch fetch;
-    struct witness_scrub scrub;
-};
-
-/* reload.c */
-enum reload_phase {
-    RELOAD_IDLE,
-    RELOAD_SNAPSHOT, /* a read of snapshot.rdb is open */
-    RELOAD_LOG,      /* between two fetches of entries */
-    RELOAD_FETCHING,
-};
-struct reload {
-    enum reload_phase phase;
-    struct snapshot_load load;
-    char *room; /* that SLOT_RELOAD reads into */
-    struct replay *replay;
-    uint64_t retry_us; /* no attempt before that, after a failure */
-    uint64_t failed;
-    char problem[320]; /* of the last failure */
 };
 
 /* disk_space.c */
@@ -497,32 +245,11 @@ struct deferral {
     int64_t withheld; /* the part of the ceiling that only a single command may use */
 };
 
-/* As in struct replica_process. Zeroed: not reported. */
-struct member_memory {
-    uint64_t process_bytes, capacity, local_bytes, arriving_bytes;
-};
-
-/* What this node knows about the members' memory (smallest_member.h); not replicated. */
-struct cluster_memory {
-    struct member_memory members[RAFT_NODES_MAX + 1];
-    uint64_t data_bytes;  /* as last measured */
-    int64_t growth;       /* of the meter at that time */
-    uint64_t announced;   /* its own free capacity at the last large change */
-    uint64_t entry_index; /* leader: the last MEMORY entry */
-};
-
 /* packets.c */
 struct outgoing_packets {
     struct replica_packet *packet_first, *packet_last;
     struct waiting_packet *held; /* packets that wait for the disk, in order of wait_for */
     uint32_t held_count, held_capacity;
-};
-
-/* step.c: role changes and lapses that the driver has not fetched yet */
-struct core_reports {
-    struct raft_change role_changes[ROLE_CHANGES_MAX]; /* to be told: a ring */
-    uint64_t role_changes_first, role_changes_next;
-    struct raft_lapse lapses[RAFT_NODES_MAX + 1]; /* by node; node 0: none to be told */
 };
 
 /* read_index.c, reads.c */
@@ -540,16 +267,6 @@ struct read_indexes {
     uint64_t oldest_login_barrier, oldest_login_us; /* provisional_login.c */
 };
 
-/* disk_full.c (SAFETY 15) */
-struct disk_full {
-    uint32_t unfit_told;   /* what the core was told of why this node should not lead */
-    bool waits_for_room;   /* leader: own sealed batches were not proposed */
-    bool nobody_has_room;  /* leader with a full disk: and there is nobody to hand over to */
-    uint64_t full_told_us; /* leader with a full disk: when the others were told last */
-    uint64_t leader_full_until_us; /* how long the leader's word counts that its disk is full */
-    bool leader_refuses;           /* and that nobody has room */
-};
-
 /* time.c */
 struct log_time {
     uint64_t clock_told_us;   /* when the others were last told of it */
@@ -561,22 +278,6 @@ struct log_time {
     uint64_t clock_ahead_ms;   /* see replica_clock_ahead_ms() */
 };
 
-/* changes.c */
-struct membership {
-    bool members_changed; /* to be told to the driver */
-    uint32_t known;       /* the members of the last configuration, as bits 1 << id */
-    struct open_change changes[CHANGES_MAX];
-    struct awaited_member awaited[CHANGES_MAX];
-    uint64_t next_ticket;
-    struct doubt doubts[RAFT_NODES_MAX + 1]; /* by the node that asks */
-};
-
-/* eviction_poll.c */
-struct eviction_poll {
-    uint32_t uses_awaited; /* bits 1 << id: eviction_poll.c */
-    uint64_t uses_asked_us;
-};
-
 /* digests.c */
 struct state_digests {
     struct compare compare;  /* rolling digests */
@@ -584,12 +285,6 @@ struct state_digests {
     enum verify_phase verify_phase;
     uint64_t verify_index;    /* of the entry, while its phase is not NONE */
     uint64_t verify_proposed; /* leader: of the last one */
-};
-
-/* operations.c */
-struct admin_requests {
-    struct open_operation operations[OPERATIONS_MAX]; /* by number, modulo */
-    uint64_t next_operation;
 };
 
 /* What earlier folders need of search/search_internal.h. */
@@ -607,6 +302,9 @@ struct replica_callbacks {
     void (*snapshot_installed)(struct replica *replica);
     /* For the core, or for a halted node. */
     void (*snapshot_wanted)(struct replica *replica, const struct raft_wanted *wanted);
+    /* Makes a RAFT_SNAPSHOT message name the file that its receiver is to fetch. */
+    void (*choose_offer)(const struct replica *replica, struct raft_message *offer);
+    bool (*receives_snapshot)(const struct replica *replica);
     void (*elected)(struct replica *replica);
     void (*members_changed)(struct replica *replica);
     void (*published)(void *replica, struct bytes channel, struct bytes text);
@@ -645,10 +343,10 @@ struct replica {
     uint64_t memory_index; /* the index applied when memory was looked at for a refusal */
     struct snapshots snapshots;
     struct disk_space disk_space;
-    struct snapshot_sender sender;
-    struct snapshot_receiver receiver;
-    struct catch_ups catch_ups;
-    struct reload reload;
+    struct snapshot_sender *sender;
+    struct snapshot_receiver *receiver;
+    struct catch_ups *catch_ups;
+    struct reload *reload;
     struct halt halt;
     struct state_digests digests;
     bool is_held; /* by its driver: nothing is applied */
@@ -658,10 +356,10 @@ struct replica {
 
     /* Members (changes.c). */
     struct members founders; /* config.raft.members points here */
-    struct membership membership;
+    struct membership *membership;
     bool is_removed;
 
-    struct core_reports reports;
+    struct core_reports *reports;
     uint64_t unreadable_index; /* no record of the log can be read there; 0: all is well */
     uint32_t fetches_failed_in_row;
 
@@ -671,7 +369,7 @@ struct replica {
     struct gather gather;
     struct pacing pacing;
     struct deferral deferral;
-    struct cluster_memory memory;
+    struct cluster_memory *memory;
     struct free_memory free_memory;
     uint64_t waiting_bytes; /* of all sessions' waiting reads and replies */
     struct client_memory client_memory;
@@ -697,9 +395,9 @@ struct replica {
     bool link_up[RAFT_NODES_MAX + 1];
     uint64_t unsynced_until_us[RAFT_NODES_MAX + 1]; /* durability.c; 0: that peer syncs */
     uint32_t speaks[RAFT_NODES_MAX + 1]; /* the peer protocol's version; 0: not heard of */
-    struct eviction_poll eviction_poll;
+    struct eviction_poll *eviction_poll;
 
-    struct disk_full disk_full;
+    struct disk_full *disk_full;
     struct availability availability;
 
     /* Log time (time.c). */
@@ -713,7 +411,7 @@ struct replica {
     struct session_list departing; /* for replica_order_departures() */
     struct session_list asking;    /* whose LOCAL commands have no answer yet: asked now and then */
 
-    struct admin_requests admin;
+    struct admin_requests *admin;
     struct search_link search;
 
     /* Other shards: node-local, owned, and NULL until they are needed. */
@@ -736,9 +434,7 @@ struct replica {
     bool turn_was_long; /* some of the paused wait for the next turn only */
     struct session_list paused;
 
-    /* Pre-votes that the next tick answers (timers.c). */
-    uint32_t pre_votes_waiting;                        /* bit 1 << sender */
-    struct raft_message pre_votes[RAFT_NODES_MAX + 1]; /* the newest of each sender */
+    struct pre_votes *pre_votes;
 
     /* Effects. */
     struct outgoing_packets outgoing;
@@ -751,8 +447,9 @@ struct replica {
     struct duration_buckets write_durations;
 
     struct roles roles;
-    struct successor_pace successor_pace;
-    struct witness witness;
+    struct successor_pace *successor_pace;
+    struct witness *witness;
+    struct witness_scrub *scrub;
 };
 
 /* --- requests --------------------------------------------------------------------------------- */
@@ -846,6 +543,7 @@ struct replica_packet *packet_create(uint32_t to, bool bulk, enum packet_kind ki
 void packet_add_span(struct replica_packet *packet, struct bytes span, struct chunk *chunk);
 /* Queues the held packets whose log writes are durable now. */
 void replica_release_held(struct replica *replica);
+void replica_clear_packets(struct replica *replica);
 
 /* apply_marker.running */
 static inline void replica_mark_running(struct replica *replica, uint32_t running) {
@@ -869,11 +567,6 @@ uint64_t replica_halt_key(const struct replica *replica);
 bool replica_halt_needs_snapshot(const struct replica *replica);
 /* Frees the scratch space if it has grown large. */
 void replica_trim_args(struct replica *replica);
-
-/* --- tickets.c -------------------------------------------------------------------------------- */
-/* NULL if the number or ticket is 0, or has been released. */
-struct open_operation *replica_find_operation(struct replica *replica, uint64_t number);
-struct open_change *replica_find_change(struct replica *replica, uint64_t ticket);
 
 /* --- own_requests.c --------------------------------------------------------------------------- */
 /* Another one has to take the place of the present one, or of a part of the log. */

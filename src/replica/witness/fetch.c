@@ -19,7 +19,7 @@ enum {
 /* --- when ------------------------------------------------------------------------------------- */
 
 static void want(struct replica *replica, uint64_t index) {
-    struct witness_fetch *fetch = &replica->witness.fetch;
+    struct witness_fetch *fetch = &replica->witness->fetch;
     if (index <= fetch->wanted_index) return;
     fetch->wanted_index = index;
     fetch->wanted_us = fetch->sourced_us = replica->now.now_us;
@@ -29,7 +29,7 @@ static void want(struct replica *replica, uint64_t index) {
 static uint64_t often_replaced_index(const struct replica *replica) {
     uint64_t index = 0;
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
-        const struct data_report *report = &replica->witness.reports[node];
+        const struct data_report *report = &replica->witness->reports[node];
         if (report->newer_snapshots >= DATA_SNAPSHOTS_MAX && report->snapshot_index > index)
             index = report->snapshot_index;
     }
@@ -38,12 +38,12 @@ static uint64_t often_replaced_index(const struct replica *replica) {
 
 static void note_requests(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
-    struct witness_fetch *fetch = &replica->witness.fetch;
+    struct witness_fetch *fetch = &replica->witness->fetch;
     uint64_t own = snapshots->position.index;
     uint64_t newest = replica->applied_index > own ? replica->applied_index : own;
     /* A request waits for the fetch before it. If it raised that one's index, frequent requests
      * would outdate each file before it is fetched. */
-    bool is_under_way = fetch->source != 0 && replica->witness.reports[fetch->source].can_save;
+    bool is_under_way = fetch->source != 0 && replica->witness->reports[fetch->source].can_save;
     if (newest == 0 || is_under_way) return;
     /* The file or a part of the log is in doubt, so another file is needed even at this index. */
     if (snapshots->is_wanted || (snapshots->is_unsure && fetch->wanted_index == 0)) {
@@ -74,7 +74,7 @@ static bool awaits_promotion(const struct replica *replica) {
 static void note_growth(struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
     uint64_t own = snapshots->position.index;
-    if (replica->witness.fetch.wanted_index != 0 || replica->applied_index <= own) return;
+    if (replica->witness->fetch.wanted_index != 0 || replica->applied_index <= own) return;
     uint64_t replaced_index = often_replaced_index(replica);
     if (replica->disk_space.wants_snapshot) {
         want(replica, replica->applied_index);
@@ -91,14 +91,14 @@ static void note_growth(struct replica *replica) {
 
 static void note_outcome(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
-    struct witness_fetch *fetch = &replica->witness.fetch;
+    struct witness_fetch *fetch = &replica->witness->fetch;
     if (fetch->seen_generation != snapshots->generation) {
         fetch->seen_generation = snapshots->generation;
         for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
-            replica->witness.reports[node].newer_snapshots = 0;
+            replica->witness->reports[node].newer_snapshots = 0;
     }
-    bool has_failed = fetch->seen_failures != replica->receiver.failed;
-    fetch->seen_failures = replica->receiver.failed;
+    bool has_failed = fetch->seen_failures != replica->receiver->failed;
+    fetch->seen_failures = replica->receiver->failed;
     if (fetch->wanted_index == 0) return;
     if (has_failed) {
         snapshots->last_error = ERROR_IO;
@@ -120,8 +120,8 @@ static void note_outcome(struct replica *replica) {
 /* 0: this node cannot supply the snapshot. An existing file is best, then a follower's. A node
  * that has been asked may be writing the file already, so it stays the source. */
 static uint32_t rate_source(const struct replica *replica, uint32_t node) {
-    const struct witness_fetch *fetch = &replica->witness.fetch;
-    const struct data_report *report = &replica->witness.reports[node];
+    const struct witness_fetch *fetch = &replica->witness->fetch;
+    const struct data_report *report = &replica->witness->reports[node];
     uint64_t now_us = replica->now.now_us;
     bool lags =
         report->applied_index < fetch->wanted_index && now_us - fetch->wanted_us >= APPLY_GRACE_US;
@@ -136,7 +136,7 @@ static uint32_t rate_source(const struct replica *replica, uint32_t node) {
 static uint32_t choose_source(const struct replica *replica) {
     const struct members *members = raft_members(replica->raft);
     uint32_t source = 0, best = 0;
-    for (uint32_t i = 0; i < members->count && replica->witness.disagreement_index == 0; i++) {
+    for (uint32_t i = 0; i < members->count && replica->witness->disagreement_index == 0; i++) {
         uint32_t rating = rate_source(replica, members->at[i].id);
         if (rating <= best) continue;
         best = rating;
@@ -146,9 +146,9 @@ static uint32_t choose_source(const struct replica *replica) {
 }
 
 static void fail_if_sourceless(struct replica *replica) {
-    struct witness_fetch *fetch = &replica->witness.fetch;
+    struct witness_fetch *fetch = &replica->witness->fetch;
     uint64_t patience_us = SOURCELESS_ELECTIONS * replica->config.raft.election_us;
-    if (fetch->source != 0 && replica->witness.reports[fetch->source].can_save)
+    if (fetch->source != 0 && replica->witness->reports[fetch->source].can_save)
         fetch->sourced_us = replica->now.now_us;
     if (!fetch->is_requested || replica->now.now_us - fetch->sourced_us < patience_us) return;
     fetch->is_requested = false;
@@ -158,18 +158,18 @@ static void fail_if_sourceless(struct replica *replica) {
 
 /* Asks at once, and again after each report of the source. */
 static void ask_source(struct replica *replica) {
-    struct witness_fetch *fetch = &replica->witness.fetch;
+    struct witness_fetch *fetch = &replica->witness->fetch;
     fetch->source = choose_source(replica);
     fail_if_sourceless(replica);
     if (fetch->source == 0 ||
-        replica->witness.reports[fetch->source].received_us <= fetch->asked_us)
+        replica->witness->reports[fetch->source].received_us <= fetch->asked_us)
         return;
     if (replica_receiver_fetch(replica, fetch->source, fetch->wanted_index))
         fetch->asked_us = replica->now.now_us;
 }
 
 void witness_fetch_tend(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_receiver *receiver = replica->receiver;
     if (replica->stopping || replica->is_removed) return;
     if (replica->snapshots.phase != REPLICA_SNAPSHOT_IDLE) return;
     note_requests(replica);
@@ -178,15 +178,15 @@ void witness_fetch_tend(struct replica *replica) {
     bool is_fetching = receiver->phase != REPLICA_RECEIVE_NOTHING && receiver->is_for_compaction;
     bool has_lost_source = is_fetching && receiver->phase == REPLICA_RECEIVE_FETCHING &&
                            rate_source(replica, receiver->node) == 0;
-    if (has_lost_source || (is_fetching && replica->witness.disagreement_index != 0))
+    if (has_lost_source || (is_fetching && replica->witness->disagreement_index != 0))
         replica_receiver_end(replica, false);
-    if (replica->witness.fetch.wanted_index != 0 && receiver->phase == REPLICA_RECEIVE_NOTHING)
+    if (replica->witness->fetch.wanted_index != 0 && receiver->phase == REPLICA_RECEIVE_NOTHING)
         ask_source(replica);
 }
 
 bool replica_is_compacting_by_fetch(const struct replica *replica) {
-    return replica->receiver.phase != REPLICA_RECEIVE_NOTHING &&
-           replica->receiver.is_for_compaction;
+    return replica->receiver->phase != REPLICA_RECEIVE_NOTHING &&
+           replica->receiver->is_for_compaction;
 }
 
 /* --- digests ---------------------------------------------------------------------------------- */
@@ -194,7 +194,7 @@ bool replica_is_compacting_by_fetch(const struct replica *replica) {
 /* While the data nodes differ, the witness's older snapshot and its log can show which is right. */
 void witness_note_digest(struct replica *replica, const struct compare *compare, uint32_t node,
                          uint64_t index) {
-    struct witness *witness = &replica->witness;
+    struct witness *witness = replica->witness;
     uint32_t voters = replica_data_voters(replica);
     if (compare_judge(compare, node, index, voters) == COMPARE_NO_MAJORITY) {
         if (index > witness->disagreement_index) witness->disagreement_index = index;

@@ -47,7 +47,7 @@ void witness_scan_entry(struct replica *replica, const char *image) {
 }
 
 struct witness_status replica_witness_status(const struct replica *replica) {
-    const struct witness *witness = &replica->witness;
+    const struct witness *witness = replica->witness;
     if (!replica->config.is_witness) return (struct witness_status){0};
     bool is_sourceless = witness->fetch.wanted_index != 0 && witness->fetch.source == 0;
     return (struct witness_status){
@@ -58,7 +58,7 @@ struct witness_status replica_witness_status(const struct replica *replica) {
         .sourceless_us = is_sourceless ? replica->now.now_us - witness->fetch.sourced_us : 0,
         .replaces_files = witness->fetch.wanted_generation != 0,
         .disagreement_index = witness->disagreement_index,
-        .scrubs = witness->scrub.completed,
-        .scrub_errors = witness->scrub.errors,
+        .scrubs = replica->scrub->completed,
+        .scrub_errors = replica->scrub->errors,
     };
 }

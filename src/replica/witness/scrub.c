@@ -10,11 +10,11 @@
 enum { BYTES_PER_US = 25 }; /* the rate of reading */
 
 static void pause_after(struct replica *replica, uint64_t bytes) {
-    replica->witness.scrub.due_us = replica->now.now_us + bytes / BYTES_PER_US;
+    replica->scrub->due_us = replica->now.now_us + bytes / BYTES_PER_US;
 }
 
 void witness_scrub_clear(struct replica *replica) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     snapshot_skim_destroy(scrub->skim);
     memory_release(scrub->room);
     scrub->skim = NULL;
@@ -24,7 +24,7 @@ void witness_scrub_clear(struct replica *replica) {
 /* --- the log ---------------------------------------------------------------------------------- */
 
 static void begin_log(struct replica *replica) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     uint64_t persisted = raft_persisted_index(replica->raft);
     witness_scrub_clear(replica);
     scrub->phase = SCRUB_LOG;
@@ -33,14 +33,14 @@ static void begin_log(struct replica *replica) {
 }
 
 static void finish(struct replica *replica) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     scrub->phase = SCRUB_IDLE;
     scrub->completed++;
     scrub->due_us = replica->now.now_us + replica->config.scrub_interval_us;
 }
 
 static void read_log(struct replica *replica) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     uint64_t start = journal_start(replica->journal).index;
     if (scrub->next <= start) scrub->next = start + 1;
     if (scrub->next > scrub->end || scrub->next > raft_persisted_index(replica->raft)) {
@@ -57,7 +57,7 @@ static void read_log(struct replica *replica) {
 
 /* replica_note_fetch() has seen the error, and declares the log unreadable if it persists. */
 void witness_scrub_fetched(struct replica *replica, const struct journal_fetched *fetched) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     CHECK(scrub->phase == SCRUB_LOG && scrub->is_reading);
     scrub->is_reading = false;
     scrub->next += fetched->error == ERROR_NONE ? fetched->entry_count : 0;
@@ -70,7 +70,7 @@ void witness_scrub_fetched(struct replica *replica, const struct journal_fetched
 /* --- the snapshot ----------------------------------------------------------------------------- */
 
 static void begin_snapshot(struct replica *replica) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     struct snapshot_file file = replica_snapshots_file(replica);
     if (file.size == 0) {
         begin_log(replica);
@@ -85,7 +85,7 @@ static void begin_snapshot(struct replica *replica) {
 }
 
 static void read_snapshot(struct replica *replica) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     uint64_t left = scrub->end - scrub->next, room = replica->config.snapshot_part_size;
     struct disk_request request = {.call = DISK_READ,
                                    .name = SNAPSHOT_NAME,
@@ -97,7 +97,7 @@ static void read_snapshot(struct replica *replica) {
 }
 
 void witness_scrub_read(struct replica *replica, const struct disk_completion *completion) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     CHECK(scrub->phase == SCRUB_SNAPSHOT && scrub->is_reading);
     scrub->is_reading = false;
     if (replica->state != REPLICA_RUNNING) return;
@@ -123,13 +123,13 @@ void witness_scrub_read(struct replica *replica, const struct disk_completion *c
 /* --- time ------------------------------------------------------------------------------------- */
 
 uint64_t witness_scrub_deadline_us(const struct replica *replica) {
-    const struct witness_scrub *scrub = &replica->witness.scrub;
+    const struct witness_scrub *scrub = replica->scrub;
     bool waits = replica->config.is_witness && !replica->stopping && !scrub->is_reading;
     return waits ? scrub->due_us : UINT64_MAX;
 }
 
 void witness_scrub_tend(struct replica *replica) {
-    struct witness_scrub *scrub = &replica->witness.scrub;
+    struct witness_scrub *scrub = replica->scrub;
     /* Start-up has just read both files. */
     if (scrub->due_us == 0) scrub->due_us = replica->now.now_us + replica->config.scrub_interval_us;
     if (replica->now.now_us < witness_scrub_deadline_us(replica)) return;

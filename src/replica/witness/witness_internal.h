@@ -3,6 +3,18 @@
 
 #include "src/replica/snapshot/snapshot_internal.h"
 
+/* scrub.c */
+struct witness_scrub {
+    enum { SCRUB_IDLE, SCRUB_SNAPSHOT, SCRUB_LOG } phase;
+    bool is_reading;
+    uint64_t due_us;
+    uint64_t next, end;  /* offsets in the snapshot, or indexes */
+    uint64_t generation; /* of the snapshot */
+    struct snapshot_skim *skim;
+    char *room;
+    uint64_t completed, errors;
+};
+
 /* --- scan.c ----------------------------------------------------------------------------------- */
 /* Takes the place of the apply. */
 void witness_scan_entry(struct replica *replica, const char *image);

@@ -372,7 +372,7 @@ Test(catch_up, a_restarted_sender_removes_the_kept_file, .init = begin_keeping) 
 }
 
 Test(catch_up, a_corrupt_kept_file_is_sent_only_once, .init = begin_keeping) {
-    const struct snapshot_file *file = &box.replicas[leader]->sender.files[NEW].file;
+    const struct snapshot_file *file = &box.replicas[leader]->sender->files[NEW].file;
     char name[DISK_NAME_SIZE];
     snapshot_sent_name(name, file->position.index, file->check);
     simulated_disk_flip(box.disks[leader], name, file->size - 100, 1);

@@ -149,7 +149,7 @@ Test(halt, a_node_that_reloads_its_data_skips_the_command_again, .fini = end) {
     replica_unload(box.replicas[follower]);
     replica_box_run(&box, SECOND_US);
     cr_expect_eq(replica_statistics(box.replicas[follower])->reloads, 1);
-    cr_expect_eq(box.replicas[follower]->reload.failed, 0);
+    cr_expect_eq(box.replicas[follower]->reload->failed, 0);
     expect_skipped(follower);
 }
 

@@ -867,7 +867,7 @@ static void expect_to_do_without(bool are_receipts_read) {
     uint64_t parts = receive_half(behind);
     end_process(behind);
     replica_box_boot(&box, behind);
-    const struct snapshot_receiver *receiver = &box.replicas[behind]->receiver;
+    const struct snapshot_receiver *receiver = box.replicas[behind]->receiver;
     box.cut[behind] = false;
     for (int i = 0; i < 100000; i++) {
         bool is_time = receiver->phase == REPLICA_RECEIVE_RESUMING &&
@@ -917,7 +917,7 @@ Test(transfer, without_receipts_nothing_outlives_the_attempt, .init = begin, .fi
 static void expect_to_fetch_once_more(enum replica_receive_phase phase) {
     uint32_t leader, behind;
     struct replica *replica = a_receiver(&leader, &behind);
-    const struct snapshot_receiver *receiver = &replica->receiver;
+    const struct snapshot_receiver *receiver = replica->receiver;
     box.cut[behind] = false;
     for (int i = 0; i < 100000 && (receiver->phase != phase || receiver->written == 0); i++)
         replica_box_run(&box, 10);
@@ -998,9 +998,9 @@ static struct cast fall_behind_with_data(void) {
 
 static void run_to_phase(const struct cast *cast, enum replica_receive_phase phase) {
     box.cut[cast->behind] = false;
-    for (int i = 0; i < 200000 && cast->replica->receiver.phase != phase; i++)
+    for (int i = 0; i < 200000 && cast->replica->receiver->phase != phase; i++)
         replica_box_run(&box, 10);
-    cr_assert_eq(cast->replica->receiver.phase, phase);
+    cr_assert_eq(cast->replica->receiver->phase, phase);
 }
 
 static void flip_last_data_byte(uint32_t node, const char *name) {
@@ -1012,7 +1012,7 @@ static void flip_last_data_byte(uint32_t node, const char *name) {
 /* The received file goes bad after its checksum was verified. */
 static void fail_the_load(const struct cast *cast) {
     run_to_phase(cast, REPLICA_RECEIVE_LOADING);
-    flip_last_data_byte(cast->behind, cast->replica->receiver.name);
+    flip_last_data_byte(cast->behind, cast->replica->receiver->name);
     run_to_phase(cast, REPLICA_RECEIVE_NOTHING);
     cr_assert_eq(replica_snapshot_status(cast->replica).receives_failed, 1);
     cr_assert(replica_is_unloaded(cast->replica));
@@ -1140,7 +1140,7 @@ Test(transfer, a_reload_that_does_not_restore_the_state_fails) {
 Test(transfer, a_received_file_that_shrinks_is_fetched_again, .init = begin, .fini = end) {
     struct cast cast = fall_behind_with_data();
     run_to_phase(&cast, REPLICA_RECEIVE_CHECKING);
-    simulated_disk_truncate(box.disks[cast.behind], cast.replica->receiver.name, 100);
+    simulated_disk_truncate(box.disks[cast.behind], cast.replica->receiver->name, 100);
     run_to_phase(&cast, REPLICA_RECEIVE_NOTHING);
     cr_expect_str_eq(replica_snapshot_status(cast.replica).receive_problem,
                      "its file is truncated");
@@ -1152,7 +1152,7 @@ Test(transfer, a_file_must_end_where_its_sender_said) {
         begin();
         struct cast cast = fall_behind_with_data();
         run_to_phase(&cast, REPLICA_RECEIVE_LOADING);
-        struct raft_position *told = &cast.replica->receiver.file.position;
+        struct raft_position *told = &cast.replica->receiver->file.position;
         ++*(field == 0 ? &told->index : field == 1 ? &told->term : &told->hash);
         run_to_phase(&cast, REPLICA_RECEIVE_NOTHING);
         cr_expect_str_eq(replica_snapshot_status(cast.replica).receive_problem,

@@ -234,7 +234,7 @@ Test(witness, completes_a_fetch_between_frequent_saves, .init = begin_slow_fetch
     for (uint32_t round = 0; round < 100 && snapshot_of(WITNESS).made == 0; round++)
         save_during_fetch();
     cr_expect_gt(snapshot_of(WITNESS).made, 0);
-    cr_expect_eq(box.replicas[follower]->catch_ups.retained_index, UINT64_MAX);
+    cr_expect_eq(box.replicas[follower]->catch_ups->retained_index, UINT64_MAX);
     box.delays = NULL;
     deliver_part_requests();
     run(5 * SECOND_US);

@@ -7,8 +7,8 @@
  * Pure. */
 #pragma once
 
+#include "src/replica/snapshot/snapshot_load.h"
 #include "src/replica/state/replica.h"
-#include "src/replica/state/snapshot_load.h"
 
 struct replay; /* Opaque. */
 

@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "src/lua/script_commands.h"
 #include "src/replica/snapshot/snapshot_internal.h"
-#include "src/replica/state/snapshot_packets.h"
+#include "src/replica/snapshot/snapshot_packets.h"
 #include "tests/simulator/disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -11,7 +11,8 @@ import re
 
 from purity import purity
 
-TOPS = ["raft", "storages", "storages/core", "storages/search", "storages/shards", "src/lua", "src/replica", "src/server"]
+TOPS = ["raft", "storages", "storages/core", "storages/search", "storages/shards",
+        "src/lua", "src/replica", "src/server"]
 FILES_MAX = 55
 ROW = re.compile(r"^\| `(\w+)/` \|([^|\n]*)\|", re.M)
 HAS_USES = "| Folder | Uses |"

@@ -5,8 +5,8 @@ import pytest
 
 from harness import build, seeds
 from harness.checks import check
-from purity import (alignment, compatibility, directives, event_names, layers, links, prefetches, purity, raft_commands,
-                    tools)
+from purity import (alignment, compatibility, directives, event_names, layers, links, owners, prefetches, purity,
+                    raft_commands, tools)
 from purity.tools import expect_none
 
 pytestmark = pytest.mark.no_sanitizers
@@ -47,6 +47,10 @@ def test_prefetches():
 
 def test_layers():
     expect_none(layers.complaints(build.ROOT, build.DIRECTORY))
+
+
+def test_owners():
+    expect_none(owners.complaints(build.ROOT))
 
 
 def test_event_names():

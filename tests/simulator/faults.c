@@ -1,6 +1,6 @@
 /* faults.c: misfortune. Each seed has its own subset of the kinds and its own pace, so that rare
  * combinations get a chance (Groce et al., "Swarm testing", 2012); in the end all is mended. */
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_state.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 

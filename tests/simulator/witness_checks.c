@@ -6,7 +6,7 @@
  *   4. It refuses data commands.
  *   5. At rest its log is bounded, its snapshot is intact, and its origin has replaced the one
  *      that it had as a data node. */
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_state.h"
 #include "tests/simulator/witnesses.h"
 
 enum { DRIFT_PERCENT = 3, TIME_TOLERANCE_MS = 1000 };

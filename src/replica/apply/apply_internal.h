@@ -128,6 +128,12 @@ bool apply_skips_speculative(struct apply *apply, const struct command_record *r
 /* At the end of a batch: proposes to put back the elements that no client got. */
 void apply_give_back(struct apply *apply);
 
+/* --- exec_conditions.c ------------------------------------------------------------------------ */
+/* Checks the user's permission to read the keys, then the conditions from left to right. If the
+ * result is false, EXEC's reply has been written: nil or an error. `session` may be NULL. */
+bool exec_conditions_hold(struct replica *replica, const struct command_record *guard,
+                          struct session *session, struct reply *reply);
+
 /* --- transaction.c ---------------------------------------------------------------------------- */
 /* Returns true, with an error reply, if this shard does not serve the slots of the transaction. */
 bool transaction_refuses_slots(struct apply *apply, const struct command_record *exec,

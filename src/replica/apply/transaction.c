@@ -3,7 +3,6 @@
  * A transaction with WATCH or with conditions begins with a guard record. If the guard does not
  * hold, no node runs any of its commands. */
 #include "src/replica/apply/apply_internal.h"
-#include "src/replica/session/exec_conditions.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"

@@ -2,7 +2,6 @@
  * shard can run them now. */
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/remote/remote_internal.h"
-#include "src/replica/session/exec_conditions.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/acl/users.h"

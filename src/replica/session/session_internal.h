@@ -149,6 +149,8 @@ void session_unwatch(struct replica *replica, struct session *session);
 /* The next EXEC has to be guarded; and whether it fails for certain. */
 bool session_watches(const struct session *session);
 bool session_watch_is_lost(struct replica *replica, const struct session *session);
+/* The EXEC that the client sent, rebuilt from its guard. Its arguments are in replica_args(). */
+struct request exec_of_guard(struct replica *replica, const struct command_record *guard);
 /* A guarded group's commands that are this node's affair: kept, run in their turn, dropped. */
 void session_keep_own(struct session *session, const struct request *request);
 /* They cannot change cluster settings. `reason` ends that error: "... in a transaction that". */

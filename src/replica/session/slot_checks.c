@@ -2,7 +2,6 @@
 #include "src/replica/session/slot_checks.h"
 
 #include "base/number.h"
-#include "src/replica/session/exec_conditions.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/core/cluster/slot_rules.h"

@@ -43,6 +43,18 @@ void session_run_watch(struct command_call *call) {
     reply_ok(call->reply);
 }
 
+struct request exec_of_guard(struct replica *replica, const struct command_record *guard) {
+    struct bytes *args = replica_args(replica, guard->count);
+    command_record_arguments(guard, args);
+    uint32_t count = 1 + guard_condition_words(args);
+    args += guard->count - count;
+    args[0] = BYTES("exec");
+    return (struct request){.command = command_by_id(replica->config.registry, ID_EXEC),
+                            .args = args,
+                            .count = count,
+                            .db = guard->db};
+}
+
 /* --- this node's own commands -------------------------------------------------------------------
  */
 

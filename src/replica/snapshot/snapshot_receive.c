@@ -18,8 +18,8 @@
 
 #include "base/memory.h"
 #include "src/replica/snapshot/snapshot_internal.h"
+#include "src/replica/snapshot/snapshot_packets.h"
 #include "src/replica/snapshot/snapshot_skim.h"
-#include "src/replica/state/snapshot_packets.h"
 
 enum {
     PATIENCE_ELECTIONS = 4,     /* before a part is asked for again, or after a failure all of it */

@@ -17,7 +17,7 @@
  * checksum. The first row that does not fit ends them. */
 #include "base/memory.h"
 #include "src/replica/snapshot/snapshot_internal.h"
-#include "src/replica/state/snapshot_packets.h"
+#include "src/replica/snapshot/snapshot_packets.h"
 
 enum { HEAD_SIZE = 8 + SNAPSHOT_FILE_SIZE + 8 + 8, ROW_SIZE = 24 };
 static const char magic[8] = {'h', 'a', 'm', 'o', 'k', 'r', 'c', '1'};

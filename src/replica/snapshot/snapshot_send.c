@@ -19,7 +19,7 @@
  * is replaced by another one. */
 #include "base/hash.h"
 #include "src/replica/snapshot/snapshot_internal.h"
-#include "src/replica/state/snapshot_packets.h"
+#include "src/replica/snapshot/snapshot_packets.h"
 
 /* A node that asked for nothing for so long is not being fed any more: the time in which one that
  * went down comes back, and goes on where it was. */

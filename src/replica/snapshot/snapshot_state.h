@@ -1,6 +1,7 @@
 /* snapshot_state.h: the transfer of snapshots, catch-ups and the reload. */
 #pragma once
 
+#include "src/replica/snapshot/snapshot_load.h"
 #include "src/replica/state/replica_internal.h"
 
 enum { SEND_ASKS_MAX = 64 }; /* that wait for their turn */

@@ -19,7 +19,6 @@
 #include "src/replica/state/proposer.h"
 #include "src/replica/state/replica.h"
 #include "src/replica/state/snapshot.h"
-#include "src/replica/state/snapshot_load.h"
 #include "src/replica/state/tracked_keys.h"
 #include "src/replica/state/watches.h"
 #include "src/replica/state/write_durations.h"
@@ -316,140 +315,193 @@ struct replica_callbacks {
     const struct gateway_callbacks *gateway; /* session/session_internal.h */
 };
 
+/* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. The
+ * types behind most pointers are defined in later folders, so that earlier ones cannot use them. */
 struct replica {
+    /* Written by: replica.c, clients.c, consensus/, session/tracking.c,
+     * snapshot/snapshot_schedule.c */
     struct replica_config config;
+
+    /* Written by: replica.c */
     const struct replica_callbacks *callbacks;
+    bool stopping;
+    bool expires_lazily;              /* no tick is proposed for keys alone */
+    struct replica_timing own_timing; /* of replica_config; in force is config.raft's */
+    struct members founders;          /* config.raft.members points here */
+    struct random random;
+    struct table *sessions; /* by id */
+
+    /* Written by: replica.c, consensus/consensus_internal.h, cluster/changes.c,
+     * snapshot/snapshots.c */
     struct replica_moment now;   /* of the event being handled */
     struct replica_moment first; /* of the turn's first event */
-    bool turn_begun;
-    uint64_t ticked_us; /* the last replica_tick() */
+
+    /* Written by: replica.c, recovery.c, state/replica_state.c */
     enum replica_state state;
     char trouble[768];
-    char damage[640]; /* what the journal found at the start; "": none */
-    bool stopping;
-    bool is_unloaded;    /* reload.c: `storages` has no keys and no scripts */
-    bool more_to_free;   /* detached values wait for turns without entries */
-    bool turn_had_input; /* some client's bytes came in this turn */
+    char damage[640];    /* what the journal found at the start; "": none */
     bool more_recovered; /* the journal has more for us at once */
 
+    /* The event-loop iteration. */
+    /* Written by: timers.c, clients.c, drain.c, events.c, consensus/consensus_internal.h */
+    bool turn_begun;
+    bool turn_had_input;  /* some client's bytes came in this turn */
+    uint64_t ticked_us;   /* the last replica_tick() */
+    uint64_t turn_log_us; /* snapshots.log_us at the end of the last turn */
+    uint64_t obstacle_us; /* since when the open batch can't be sealed; 0: it can */
+    bool is_held;         /* by its driver: nothing is applied */
+    uint64_t persisted_told;
+    bool link_up[RAFT_NODES_MAX + 1];
+    struct pre_votes *pre_votes;
+
+    /* Written by: snapshot/, recovery.c */
     struct raft *raft; /* NULL until the hard state is recovered */
     struct journal *journal;
+
+    /* The replicated state. */
+    /* Written by: state/replica_state.c, replay.c, snapshot/unload.c */
     struct storages *storages;
-    struct storages *early; /* of subscriptions.c, while the log is read; else NULL */
     struct origins origins; /* replicated state */
+
+    /* Written by: state/replica_internal.h */
     uint64_t applied_index;
-    uint64_t applied_term, applied_hash; /* of that entry */
-    uint64_t turn_log_us;                /* snapshots.log_us at the end of the last turn */
-    uint64_t memory_index; /* the index applied when memory was looked at for a refusal */
-    struct snapshots snapshots;
-    struct disk_space disk_space;
-    struct snapshot_sender *sender;
-    struct snapshot_receiver *receiver;
-    struct catch_ups *catch_ups;
-    struct reload *reload;
-    struct halt halt;
-    struct state_digests digests;
-    bool is_held; /* by its driver: nothing is applied */
-    uint64_t persisted_told;
+    uint64_t applied_term, applied_hash; /* of that entry; see replica_set_applied() */
 
-    struct replica_timing own_timing; /* of replica_config; in force is config.raft's */
-
-    /* Members (changes.c). */
-    struct members founders; /* config.raft.members points here */
-    struct membership *membership;
-    bool is_removed;
-
-    struct core_reports *reports;
-    uint64_t unreadable_index; /* no record of the log can be read there; 0: all is well */
-    uint32_t fetches_failed_in_row;
-
+    /* Written by: state/proposer */
     struct proposer proposer;
-    uint64_t obstacle_us; /* since when the open batch can't be sealed; 0: it can */
-    uint32_t pause_seen;  /* the newest CLIENT PAUSE that the open batch was looked through for */
+
+    /* Written by: state/ */
     struct gather gather;
     struct pacing pacing;
-    struct deferral deferral;
-    struct cluster_memory *memory;
-    struct free_memory free_memory;
-    uint64_t waiting_bytes; /* of all sessions' waiting reads and replies */
-    struct client_memory client_memory;
+    struct watches watches;
+    struct outgoing_packets outgoing;
+    struct bytes *args; /* scratch for decoding */
+    uint32_t args_capacity;
+    struct duration_buckets write_durations;
 
-    /* Leadership. */
-    struct origins tail_origins; /* leader: including the uncommitted tail */
-    bool leading;                /* as a data node: a witness proposes nothing */
+    /* Written by: consensus/step.c */
+    bool leading; /* as a data node: a witness proposes nothing */
     uint64_t leading_term;
     uint32_t known_leader; /* 0 also while a witness leads */
-    uint64_t led_us;       /* when there was one last; UINT64_MAX: its clients are given up */
-    bool was_sidelined;    /* liveness.c: its clients were released for that reason */
     uint64_t known_term;
-    uint64_t tick_index;                   /* the last tick proposed */
-    uint64_t level_index, clock_index;     /* the last LEVEL and CLOCK, likewise */
-    uint64_t heard_index;                  /* the last HEARD */
-    uint64_t released[RAFT_NODES_MAX + 1]; /* leader: by node: the origin in the last RELEASE */
-    bool tick_wanted;                      /* a read met a deadline */
-    uint64_t tick_asked_us;
-    bool expires_lazily;   /* no tick is proposed for keys alone */
-    uint32_t notify_nodes; /* bit set: in this drain something was committed that concerns them */
-    uint32_t keen_nodes;   /* likewise: want to hear of every commit at once */
-    uint32_t turned_away;  /* leader: bits of nodes whose batches it could not take just then */
-    bool link_up[RAFT_NODES_MAX + 1];
-    uint64_t unsynced_until_us[RAFT_NODES_MAX + 1]; /* durability.c; 0: that peer syncs */
-    uint32_t speaks[RAFT_NODES_MAX + 1]; /* the peer protocol's version; 0: not heard of */
-    struct eviction_poll *eviction_poll;
+    struct core_reports *reports;
 
+    /* Written by: consensus/ */
+    struct origins tail_origins;       /* leader: including the uncommitted tail */
+    uint64_t tick_index;               /* the last tick proposed */
+    uint64_t level_index, clock_index; /* the last LEVEL and CLOCK, likewise */
+    uint32_t keen_nodes;               /* bit set: they want to hear of every commit at once */
+    uint32_t turned_away; /* leader: bits of nodes whose batches it could not take just then */
+    uint64_t unsynced_until_us[RAFT_NODES_MAX + 1]; /* durability.c; 0: that peer syncs */
+    struct log_clock clock;                         /* from LEVEL_OF_DATES on */
+    struct cluster_memory *memory;
+    struct free_memory free_memory;
+
+    /* Written by: consensus/, cluster/ */
+    uint64_t heard_index;                /* leader: the last HEARD */
+    uint32_t speaks[RAFT_NODES_MAX + 1]; /* the peer protocol's version; 0: not heard of */
+
+    /* Written by: consensus/, apply/remote.c */
+    struct deferral deferral;
+
+    /* Written by: consensus/, witness/fetch.c */
+    struct witness *witness;
+
+    /* Written by: consensus/, replica.c, drain.c, events.c, timers.c */
     struct disk_full *disk_full;
     struct availability availability;
+    uint64_t tick_asked_us;
 
-    /* Log time (time.c). */
-    struct log_clock clock; /* from LEVEL_OF_DATES on */
+    /* Written by: consensus/time.c, replica.c, state/replica_internal.h, session/tracking.c */
     struct log_time time;
-    char refusal_text[512]; /* holds the text of a verdict that is not a constant */
 
-    /* Reads. */
+    /* Written by: consensus/, session/, replica.c, events.c */
     struct read_indexes reads;
+
+    /* Written by: session/, clients.c, replica.c */
+    uint64_t next_session;
     struct session_list readers;   /* whose reads wait for an index */
     struct session_list departing; /* for replica_order_departures() */
     struct session_list asking;    /* whose LOCAL commands have no answer yet: asked now and then */
+    struct session_list paused;
+    bool turn_was_long; /* some of the paused wait for the next turn only */
+    struct session *dirty_first, *dirty_last;
+    uint64_t waiting_bytes; /* of all sessions' waiting reads and replies */
+    struct client_memory client_memory;
+    struct tracking tracking;
+    uint32_t pause_seen;    /* the newest CLIENT PAUSE that the open batch was looked through for */
+    uint64_t memory_index;  /* the index applied when memory was looked at for a refusal */
+    struct storages *early; /* of subscriptions.c, while the log is read; else NULL */
+    const struct shard_member *successor; /* replica_redirect_clients(), or NULL */
 
-    struct admin_requests *admin;
+    /* Written by: search/ */
     struct search_link search;
 
-    /* Other shards: node-local, owned, and NULL until they are needed. */
+    /* Written by: cluster/, replica.c, recovery.c */
+    struct membership *membership;
+    bool is_removed;
+    uint64_t led_us;    /* when there was last a leader; UINT64_MAX: its clients are given up */
+    bool was_sidelined; /* liveness.c: its clients were released for that reason */
+    uint64_t released[RAFT_NODES_MAX + 1]; /* leader: by node: the origin in the last RELEASE */
+    struct eviction_poll *eviction_poll;
+
+    /* Written by: halt/, search/crashes.c, replica.c */
+    struct halt halt;
+
+    /* Written by: snapshot/ */
+    struct snapshot_sender *sender;
+    struct catch_ups *catch_ups;
+    struct successor_pace *successor_pace;
+    bool is_unloaded;          /* reload.c: `storages` has no keys and no scripts */
+    uint64_t unreadable_index; /* no record of the log can be read there; 0: all is well */
+    uint32_t fetches_failed_in_row;
+
+    /* Written by: snapshot/, witness/fetch.c */
+    struct snapshot_receiver *receiver;
+
+    /* Written by: snapshot/, witness/fetch.c, state/own_requests.c, halt/halt.c, events.c,
+     * recovery.c */
+    struct snapshots snapshots;
+
+    /* Written by: snapshot/, consensus/throttle.c */
+    struct disk_space disk_space;
+
+    /* Written by: snapshot/unload.c, reload.c, timers.c */
+    struct reload *reload;
+    bool more_to_free; /* detached values wait for turns without entries */
+
+    /* Written by: witness/scrub.c */
+    struct witness_scrub *scrub;
+
+    /* Other shards. The pointers are owned, and NULL until they are needed. */
+    /* Written by: shards/ */
     struct shard_links *shard_links;
     struct shard_relay *shard_relay;
-    struct gateway *gateway; /* takes the commands of standalone clients to their shards */
-    struct remote *remote;   /* serves the gateways of all shards */
-    uint64_t relay_serial;   /* of the last message for other shards (shards/relay.c) */
-    uint64_t remote_bytes;   /* of the results that `remote` keeps */
+    uint64_t relay_serial; /* of the last message for other shards (shards/relay.c) */
+
+    /* Written by: remote/, apply/remote.c, state/replica_state.c */
+    struct remote *remote; /* serves the gateways of all shards */
+    uint64_t remote_bytes; /* of the results that `remote` keeps */
     struct taps taps;
+
+    /* Written by: gateway/ */
+    struct gateway *gateway; /* takes the commands of standalone clients to their shards */
+
+    /* Written by: digests.c, consensus/leader.c, snapshot/unload.c */
+    struct state_digests digests;
+
+    /* Written by: operations.c */
+    struct admin_requests *admin;
+
+    /* Requests that are carried out later, scratch space, and counters. */
+    /* Written by: all */
+    bool tick_wanted;       /* a read met a deadline */
+    uint32_t notify_nodes;  /* bit set: in this drain something was committed that concerns them */
+    struct roles roles;     /* only `is_outdated`, outside consensus/roles.c */
+    char refusal_text[512]; /* holds the text of a verdict that is not a constant */
     char redirection_text[SLOT_REDIRECTION_SIZE]; /* the last MOVED */
-    const struct shard_member *successor;         /* replica_redirect_clients(), or NULL */
-
-    /* Sessions. */
-    struct table *sessions; /* by id */
-    struct watches watches;
-    struct tracking tracking;
-    uint64_t next_session;
-    struct session *dirty_first, *dirty_last;
-    bool turn_was_long; /* some of the paused wait for the next turn only */
-    struct session_list paused;
-
-    struct pre_votes *pre_votes;
-
-    /* Effects. */
-    struct outgoing_packets outgoing;
-
-    struct bytes *args; /* scratch for decoding */
-    uint32_t args_capacity;
-    struct random random;
     struct replica_statistics statistics;
     struct reply_error_counts error_counts;
-    struct duration_buckets write_durations;
-
-    struct roles roles;
-    struct successor_pace *successor_pace;
-    struct witness *witness;
-    struct witness_scrub *scrub;
 };
 
 /* --- requests --------------------------------------------------------------------------------- */

@@ -7,8 +7,7 @@
  * batch was committed and applied, a read's after its read index.
  *
  * Ownership: sessions belong to the replica from replica_client_open() to replica_client_close().
- * The fields below are open to the commands of src/server (CLIENT, HELLO, AUTH, …); those marked
- * (replica) are changed by the replica only. */
+ */
 #pragma once
 
 #include "base/buffer.h"
@@ -83,36 +82,81 @@ struct session_queries {
     int64_t due_ms;        /* and needs only the expiries up to this log time */
 };
 
+/* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
 struct session {
+    /* Written by: clients.c, ../server/ */
     uint64_t id;  /* CLIENT ID: unique on this node while the process lives */
     void *owner;  /* the driver's object */
     void *server; /* the driver's shared object: for the commands of src/server */
-
-    const struct command_registry *names; /* by which its commands are found */
-
-    uint8_t protocol; /* 2 or 3 */
-    uint8_t db;
-    uint32_t user; /* its number: storages/core/acl/users.h */
-    bool authenticated;
-    bool no_touch;      /* CLIENT NO-TOUCH */
-    bool is_bound;      /* (replica) rules say what its user may do: rights.h */
-    bool awaits_user;   /* who it is, is found out before its next command is judged: as by AUTH */
-    uint8_t reply_mode; /* enum session_reply_mode */
-    uint8_t ending;     /* enum session_ending */
+    const struct command_registry *names;              /* by which its commands are found */
+    uint8_t protocol;                                  /* 2 or 3 */
+    bool no_touch;                                     /* CLIENT NO-TOUCH */
+    bool monitors;                                     /* MONITOR */
     struct buffer name, library_name, library_version; /* CLIENT SETNAME, SETINFO */
+    /* The client is not a cluster client: it is never redirected, and the gateway takes its
+     * commands to their shards. The driver sets this before the first command. */
+    bool is_standalone;
+    uint64_t opened_us, last_active_us, input_bytes, output_bytes;
+    size_t input_peak; /* the largest size that the query buffer has had */
 
-    struct request_parser parser; /* (replica) */
-    struct buffer input;          /* (replica) the query buffer */
-    size_t input_consumed;        /* (replica) bytes of it that are parsed */
-    struct chunk *arrival;        /* (replica) what the query buffer lies in: arrival.h; or NULL */
-    struct buffer output;         /* replies that may leave */
-    size_t output_sent;           /* bytes at its front that the driver has sent but not removed */
-    bool has_overflowed;  /* (replica) it ends in an incomplete reply: send nothing more of it */
-    bool monitors;        /* MONITOR */
-    struct buffer answer; /* (replica) of its parked command, until the atomic unit has ended */
-    struct session_memory memory; /* (replica) */
+    /* Written by: clients.c, session/, ../server/ */
+    uint8_t db;
+    bool authenticated;
+    uint8_t reply_mode;   /* enum session_reply_mode */
+    struct buffer output; /* replies that may leave */
+    size_t output_sent;   /* bytes at its front that the driver has sent but not removed */
 
-    /* MULTI: (replica) */
+    /* Written by: state/session.h */
+    uint8_t ending; /* enum session_ending; see session_end() */
+
+    /* Written by: state/reply_queue */
+    struct reply_queue queue;
+
+    /* Written by: session/rights.c, session/provisional_login, state/session.h, clients.c */
+    uint32_t user;    /* its number: storages/core/acl/users.h */
+    bool is_bound;    /* rules say what its user may do: rights.h */
+    bool awaits_user; /* who it is, is found out before its next command is judged: as by AUTH */
+    uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */
+
+    /* Written by: session/, clients.c */
+    struct request_parser parser; /* */
+    struct buffer input;          /* the query buffer */
+    size_t input_consumed;        /* bytes of it that are parsed */
+    struct chunk *arrival;        /* what the query buffer lies in: arrival.h; or NULL */
+    bool has_overflowed;          /* it ends in an incomplete reply: send nothing more of it */
+    struct buffer answer;         /* of its parked command, until the atomic unit has ended */
+    const struct command *last_command;
+    uint64_t commands_processed;
+    uint32_t read_window;                     /* output.h */
+    bool was_held_by_window;                  /* since it last had no queued reads */
+    uint32_t speculation_limit;               /* speculation.h */
+    bool is_out_of_memory;                    /* its node, when it last sent a script */
+    struct wait wait;                         /* of its next command */
+    uint64_t freshness_barrier, freshness_us; /* freshness.c; barrier 0: it has needed none */
+    uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
+    bool subscribed_ever;
+    struct table *topics_planned[TOPIC_KINDS];   /* see subscriptions above; NULL: none */
+    const struct shard_member *parked_successor; /* its blocked command gets MOVED there; or NULL */
+    uint16_t parked_slot;                        /* of that command */
+    uint8_t departure;                           /* enum session_departure */
+    bool is_departure_ordered; /* a record behind its last wait removes it from the state */
+
+    /* Life and lists. A closed session lives on while batches refer to it. */
+    /* Written by: session/, clients.c, replica.c */
+    uint32_t references;
+    bool closed;
+    bool dirty;         /* in the list of sessions with new output */
+    bool is_postponed;  /* one of its writes waits for the end of CLIENT PAUSE */
+    bool holds;         /* has sent more, which waits until what is pending is answered */
+    bool paused;        /* in the list of those that stopped parsing at a bound */
+    bool reader;        /* in the list of those with reads that wait for an index */
+    bool waits_locally; /* a LOCAL command is first in line and has no answer yet */
+    bool asks;          /* in the list of those whose such commands are run again */
+    uint64_t ask_us;    /* not before that */
+    struct session *dirty_next;
+
+    /* MULTI. */
+    /* Written by: session/, apply/transaction.c */
     bool in_multi, multi_failed;
     bool multi_selects;    /* a SELECT is queued: later commands will run in multi_db */
     bool multi_runs_alone; /* a queued command does (command_runs_alone()), and so will EXEC */
@@ -121,67 +165,37 @@ struct session {
     uint32_t multi_count;
     struct buffer multi; /* encoded commands, see batch.h; the client field holds the name's case */
     struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */
+    struct buffer own;         /* a watched group's commands that are this node's affair, encoded */
+    size_t own_consumed;
 
-    /* WATCH: (replica) */
+    /* Written by: session/, gateway/, state/watches.c */
     struct watch *watches; /* watches.h; NULL: none */
     bool watch_is_hit;     /* one of the keys was touched, or nobody can tell */
     uint32_t
-        watches_open;  /* WATCHes without an answer: if one is refused, nobody can tell either */
-    struct buffer own; /* a watched group's commands that are this node's affair, encoded */
-    size_t own_consumed;
+        watches_open; /* WATCHes without an answer: if one is refused, nobody can tell either */
+    bool is_parked;   /* PENDING_PARKED is first, and alone, in the FIFO */
+    bool follows;     /* parked, or about to be, as a follower (waiters.h) */
+    struct session_memory memory; /* */
 
-    struct session_queries queries; /* (replica) */
+    /* Written by: session/, gateway/caches.c, apply/transaction.c,
+     * ../server/commands/tracking_commands.c */
+    uint8_t tracking;         /* bits of enum tracking_flag; 0: off */
+    uint64_t tracking_target; /* the client that hears in its place; 0: it does itself */
 
-    /* The client is not a cluster client: it is never redirected, and the gateway takes its
-     * commands to their shards. The driver sets this before the first command. */
-    bool is_standalone;
-    bool is_blocked_remotely;       /* (replica) its first command is blocked in the gateway */
-    uint16_t place;                 /* (replica) of the command just admitted: gateway/places.h */
-    struct gateway_client *gateway; /* (replica) owned; NULL until it is needed */
-    struct buffer remote_watches;   /* (replica) the keys that it watches through the gateway */
+    /* Written by: session/, consensus/forward.c */
+    bool subscribed_sealed; /* the cluster may know that it subscribes: its end has to be told */
 
-    uint8_t tracking;         /* (replica) bits of enum tracking_flag; 0: off */
-    uint64_t tracking_target; /* (replica) the client that hears in its place; 0: it does itself */
+    /* Written by: state/task.c, shards/catalog_wait.c */
+    struct task *task; /* of the command that waits for its reply (task.h); or NULL */
 
-    uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
+    /* Written by: search/ */
+    struct session_queries queries; /* */
 
-    struct reply_queue queue;
-    uint32_t read_window;       /* output.h */
-    bool was_held_by_window;    /* since it last had no queued reads */
-    uint32_t speculation_limit; /* speculation.h */
-
-    /* Facts for CLIENT LIST and INFO. */
-    const struct command *last_command;
-    uint64_t commands_processed, opened_us, last_active_us;
-    uint64_t input_bytes, output_bytes;
-    size_t input_peak; /* the largest size that the query buffer has had */
-
-    /* Life and lists (replica). A closed session lives on while batches refer to it. */
-    uint32_t references;
-    bool closed;
-    bool dirty;            /* in the list of sessions with new output */
-    bool is_parked;        /* PENDING_PARKED is first, and alone, in the FIFO */
-    bool follows;          /* parked, or about to be, as a follower (waiters.h) */
-    bool is_postponed;     /* one of its writes waits for the end of CLIENT PAUSE */
-    bool holds;            /* has sent more, which waits until what is pending is answered */
-    bool paused;           /* in the list of those that stopped parsing at a bound */
-    bool reader;           /* in the list of those with reads that wait for an index */
-    bool waits_locally;    /* a LOCAL command is first in line and has no answer yet */
-    bool asks;             /* in the list of those whose such commands are run again */
-    uint64_t ask_us;       /* not before that */
-    struct task *task;     /* of the command that waits for its reply (task.h); or NULL */
-    bool is_out_of_memory; /* its node, when it last sent a script */
-    struct wait wait;      /* of its next command */
-    uint64_t freshness_barrier, freshness_us;    /* freshness.c; barrier 0: it has needed none */
-    const struct shard_member *parked_successor; /* its blocked command gets MOVED there; or NULL */
-    uint16_t parked_slot;                        /* of that command */
-    uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */
-    bool subscribed_ever;
-    bool subscribed_sealed;    /* and the cluster may know it: its end has to be told */
-    uint8_t departure;         /* enum session_departure */
-    bool is_departure_ordered; /* a record behind its last wait removes it from the state */
-    struct table *topics_planned[TOPIC_KINDS]; /* see subscriptions above; NULL: none */
-    struct session *dirty_next;
+    /* Written by: gateway/ */
+    bool is_blocked_remotely;       /* its first command is blocked in the gateway */
+    uint16_t place;                 /* of the command just admitted: gateway/places.h */
+    struct gateway_client *gateway; /* owned; NULL until it is needed */
+    struct buffer remote_watches;   /* the keys that it watches through the gateway */
 };
 
 /* The driver closes the connection in this way, unless it already ends in a stricter one. */

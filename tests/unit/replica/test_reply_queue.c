@@ -103,7 +103,8 @@ Test(reply_queue, transitions_change_the_entries_that_they_name) {
         char after[16] = {0};
         for (uint32_t k = 0; k < queue.count; k++)
             after[k] = letter_of(reply_queue_at(&queue, k));
-        cr_expect_str_eq(after, cases[i].after, "case %zu: %s became %s", i, cases[i].before, after);
+        cr_expect_str_eq(after, cases[i].after, "case %zu: %s became %s", i, cases[i].before,
+                         after);
         reply_queue_clear(&queue);
     }
 }
@@ -136,7 +137,8 @@ static void push_numbered(struct reply_queue *queue) {
     struct buffer *stored = reply_queue_next_bytes(queue);
     memset(buffer_reserve(stored, size), (uint8_t)number, size);
     stored->size += size;
-    reply_queue_push(queue, (struct pending){.kind = PENDING_READ, .size = size, .context = number});
+    reply_queue_push(queue,
+                     (struct pending){.kind = PENDING_READ, .size = size, .context = number});
 }
 
 static void pop_numbered(struct reply_queue *queue) {

@@ -5,7 +5,7 @@
 
 #include "raft/core/raft_internal.h"
 #include "src/replica/node_internal.h"
-#include "src/replica/state/snapshot_packets.h"
+#include "src/replica/snapshot/snapshot_packets.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { SEGMENT_SIZE = 4096 };

@@ -181,7 +181,7 @@ Test(witness, compacts_only_after_its_promotion, .fini = end) {
     bool had_long_log = false;
     for (uint32_t step = 0; !is_voter(NEW); step++) {
         cr_assert_lt(step, 100000);
-        cr_assert_eq(joining->witness.fetch.wanted_index, 0, "at index %llu",
+        cr_assert_eq(joining->witness->fetch.wanted_index, 0, "at index %llu",
                      (unsigned long long)joining->applied_index);
         had_long_log |= joining->raft != NULL && snapshots_log_is_long(joining);
         replica_box_run(&box, 100);

@@ -1,5 +1,5 @@
 /* snapshot_load.c: see snapshot_load.h. */
-#include "src/replica/state/snapshot_load.h"
+#include "src/replica/snapshot/snapshot_load.h"
 
 #include "storages/core/keyspace/storages.h"
 

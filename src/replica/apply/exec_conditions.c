@@ -1,21 +1,10 @@
-/* exec_conditions.c: see exec_conditions.h. */
-#include "src/replica/session/exec_conditions.h"
-
-#include "src/replica/session/run.h"
+/* exec_conditions.c: evaluates the conditions of EXEC IFEQ, IFNE, NX and XX.
+ *
+ * They travel in the transaction's guard (watches.h), and every node evaluates them when it applies
+ * the guard, immediately before the first command (SAFETY 27). */
+#include "src/replica/apply/apply_internal.h"
 #include "storages/core/command/exec_condition.h"
 #include "storages/record/string_condition.h"
-
-struct request exec_of_guard(struct replica *replica, const struct command_record *guard) {
-    struct bytes *args = replica_args(replica, guard->count);
-    command_record_arguments(guard, args);
-    uint32_t count = 1 + guard_condition_words(args);
-    args += guard->count - count;
-    args[0] = BYTES("exec");
-    return (struct request){.command = command_by_id(replica->config.registry, ID_EXEC),
-                            .args = args,
-                            .count = count,
-                            .db = guard->db};
-}
 
 static enum condition_result evaluate(struct command_call *call, struct exec_condition condition) {
     const struct item *item = keyspace_find_silently(call, call->args[condition.key_at]);

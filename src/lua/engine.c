@@ -187,7 +187,7 @@ void engine_plant_leftover(struct engine *engine) {
 }
 
 static void restore(struct engine *engine, const struct image *image) {
-    if (UNLIKELY(engine->keeps_leftover)) {
+    if (INJECTED(engine->keeps_leftover, true)) {
         engine->keeps_leftover = false;
         return;
     }

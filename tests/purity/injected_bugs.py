@@ -4,11 +4,11 @@ import re
 
 from purity import purity
 
-BUG = r"[A-Z]+_PLANTED_\w+"
+BUG = r"[A-Z]+_(?:PLANTED|BUG)_\w+"
 # The macro, a value of an enum, and code that only sets or clears a bit.
 HARMLESS = re.compile(rf"\bINJECTED\([^()]*\)|{BUG}\s*=(?!=)|\|=\s*{BUG}|& ~\(uint32_t\){BUG}")
 # Tests of a whole set of bits.
-COMPARISON = r"[>.]planted\w*\s*(?:[!=]=|[?&])"
+COMPARISON = r"[>.](?:planted\w*|injected_bugs)\s*(?:[!=]=|[?&])"
 
 
 def complaints_about(path, text):

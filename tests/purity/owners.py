@@ -3,7 +3,8 @@
 In the structures of SHARED, a comment "Written by: A, B" names the owners of the fields after it: files, modules (the
 name without .c or .h) and folders, relative to src/replica. "all" allows every file. The check reads the text. A write
 is an assignment to the field or to a part of it, or a variable that points to it and is not const. Passing its
-address to a function is not, so the type's own functions remain the way to change it.
+address to a function is not, so the type's own functions remain the way to change it. Writes through a pointer inside
+an embedded structure, or through an element of an array of sessions, are not found.
 """
 import os
 import re
@@ -24,7 +25,7 @@ RESERVED = [
     (r"(?<!const )struct proposer \*", "state/proposer", "can change the proposer"),
 ]
 OWNERS = re.compile(r"/\* Written by: (.*?)\*/", re.S)
-PART = r"(?:\.\w+|\[[^\]]*\])*"
+PART = r"(?:\.\w+|\[(?:[^\[\]]|\[[^\]]*\])*\])*"
 ASSIGNMENT = r"\s*(?:(?:[-+*/|&^]|<<|>>)?=(?!=)|\+\+|--)"
 
 
@@ -45,7 +46,7 @@ def write_pattern(name, field, is_part):
     path = r"[\w.]*(?:(?:->|_)\w*)*?"
     assigned = place + (rf"(?:{PART}->\w+)?" if is_part else "") + PART
     address = rf"&{path}{place}" + (rf"|{path}{place}\s*;" if is_part else "")
-    return re.compile(rf"{assigned}{ASSIGNMENT}|(?:\+\+|--){path}{place}"
+    return re.compile(rf"{assigned}{ASSIGNMENT}|(?:\+\+|--){path}{place}|\bmem(?:set|cpy|move)\(&?{path}{place}"
                       rf"|(?<!const )\b(?:struct \w+|\w+_t|bool) \*\w+ =\s*(?:{address})")
 
 
@@ -53,6 +54,16 @@ def is_owner(path, owners):
     path = os.path.relpath(path, TOP)
     return any(owner in ("all", path, os.path.splitext(path)[0]) or (owner.endswith("/") and path.startswith(owner))
                for owner in owners)
+
+
+def with_usual_names(text):
+    """Gives the name of a shared structure to the variables that point to it, and to no others."""
+    for name, _ in SHARED:
+        if not re.search(rf"struct {name} \*", text) and re.search(rf"struct \w+ \*{name}\b", text):
+            text = re.sub(rf"\b{name}->", "other->", text)
+        for variable in set(re.findall(rf"(?<!const )struct {name} \*(\w+)\s*[=,);]", text)):
+            text = re.sub(rf"\b{variable}->", f"{name}->", text)
+    return text
 
 
 def writers(code, name, field, is_part):
@@ -63,7 +74,7 @@ def writers(code, name, field, is_part):
 
 def complaints_about(sources):
     """`sources` is {path: text}."""
-    code = {path: purity.COMMENT_OR_TEXT.sub(" ", text) for path, text in sources.items()}
+    code = {path: with_usual_names(purity.COMMENT_OR_TEXT.sub(" ", text)) for path, text in sources.items()}
     for name, header in SHARED:
         for field, (owners, is_part) in fields_of(sources[f"{TOP}/{header}"], name).items():
             if not owners:

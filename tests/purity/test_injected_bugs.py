@@ -23,6 +23,8 @@ def test_all_are_behind_the_macro():
     ("if (config.planted & RAFT_PLANTED_A) return;", True),
     ("if (RAFT_PLANTED_A == bugs) return;", True),
     ("if (raft->planted != 0) return;", True),
+    ("if (bugs & EFFECTS_BUG_A) return;", True),
+    ("if (effects.injected_bugs & 1) return;", True),
 ])
 def test_other_tests_of_a_bit_are_found(code, is_wrong):
     expect(bool(injected_bugs.complaints_about("a.c", code)), is_wrong, code)

@@ -21,7 +21,8 @@ WRITES = [
     "replica->applied = 1;", "replica->terms[i + 1] += 2;", "++step->replica->applied;", "replica->proposer.count--;",
     "replica->sender->files[1].size |= 2;", "uint64_t *applied = &replica->applied;",
     "struct sender *sender =\n link->replica->sender;", "call_session(call)->ending = 1;",
-    "client->session->ending = 1;",
+    "client->session->ending = 1;", "struct session *target = find(); target->ending = 1;",
+    "replica->terms[nodes[i]] = 1;", "memset(replica->terms, 0, size);",
 ]
 READS = [
     "if (replica->applied == 1) count = replica->applied;", "proposer_close(&replica->proposer);", "replica->counter++;",

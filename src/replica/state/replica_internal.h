@@ -442,8 +442,10 @@ struct replica {
     bool is_removed;
     uint64_t led_us;    /* when there was last a leader; UINT64_MAX: its clients are given up */
     bool was_sidelined; /* liveness.c: its clients were released for that reason */
-    uint64_t released[RAFT_NODES_MAX + 1]; /* leader: by node: the origin in the last RELEASE */
     struct eviction_poll *eviction_poll;
+
+    /* Written by: cluster/liveness.c, consensus/leader.c */
+    uint64_t released[RAFT_NODES_MAX + 1]; /* leader: by node: the origin in the last RELEASE */
 
     /* Written by: halt/, search/crashes.c, replica.c */
     struct halt halt;

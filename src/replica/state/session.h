@@ -119,12 +119,12 @@ struct session {
     uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */
 
     /* Written by: session/, clients.c */
-    struct request_parser parser; /* */
-    struct buffer input;          /* the query buffer */
-    size_t input_consumed;        /* bytes of it that are parsed */
-    struct chunk *arrival;        /* what the query buffer lies in: arrival.h; or NULL */
-    bool has_overflowed;          /* it ends in an incomplete reply: send nothing more of it */
-    struct buffer answer;         /* of its parked command, until the atomic unit has ended */
+    struct request_parser parser;
+    struct buffer input;   /* the query buffer */
+    size_t input_consumed; /* bytes of it that are parsed */
+    struct chunk *arrival; /* what the query buffer lies in: arrival.h; or NULL */
+    bool has_overflowed;   /* it ends in an incomplete reply: send nothing more of it */
+    struct buffer answer;  /* of its parked command, until the atomic unit has ended */
     const struct command *last_command;
     uint64_t commands_processed;
     uint32_t read_window;                     /* output.h */
@@ -175,7 +175,7 @@ struct session {
         watches_open; /* WATCHes without an answer: if one is refused, nobody can tell either */
     bool is_parked;   /* PENDING_PARKED is first, and alone, in the FIFO */
     bool follows;     /* parked, or about to be, as a follower (waiters.h) */
-    struct session_memory memory; /* */
+    struct session_memory memory;
 
     /* Written by: session/, gateway/caches.c, apply/transaction.c,
      * ../server/commands/tracking_commands.c */
@@ -189,7 +189,7 @@ struct session {
     struct task *task; /* of the command that waits for its reply (task.h); or NULL */
 
     /* Written by: search/ */
-    struct session_queries queries; /* */
+    struct session_queries queries;
 
     /* Written by: gateway/ */
     bool is_blocked_remotely;       /* its first command is blocked in the gateway */

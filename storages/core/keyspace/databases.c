@@ -96,7 +96,7 @@ static __attribute__((noinline, cold)) void meet_expired(struct command_call *ca
                                                          struct item *item) {
     struct storages *storages = call->storages;
     if (call->command->effect <= EFFECT_NONE || call->only_reads) return;
-    if (storages->effects.injected_bugs & EFFECTS_BUG_NO_DEL_IN_FIND) return;
+    if (INJECTED(storages->effects.injected_bugs, EFFECTS_BUG_NO_DEL_IN_FIND)) return;
     keyspace_expire_item(storages, call->db, item);
 }
 

@@ -589,7 +589,7 @@ static void run_served(struct command_call *call) {
         return;
     }
     bool is_on = storages->effects.state.is_on;
-    if (storages->effects.injected_bugs & EFFECTS_BUG_NO_EFFECT_IN_SERVE)
+    if (INJECTED(storages->effects.injected_bugs, EFFECTS_BUG_NO_EFFECT_IN_SERVE))
         storages->effects.state.is_on = false;
     changes_run(call);
     storages->effects.state.is_on = is_on;

@@ -136,15 +136,32 @@ static void read_allocator(struct memory_usage *usage) {
     usage->resident = jemalloc_figure("stats.resident");
 }
 
-void memory_give_back(void) {
+static void purge(void) {
     char name[32];
     snprintf(name, sizeof(name), "arena.%u.purge", (unsigned)MALLCTL_ARENAS_ALL);
     mallctl(name, NULL, NULL, NULL, 0);
 }
 
+/* jemalloc ignores a purge while its background thread is in one. Stopping the thread is the only
+ * way to wait for that. */
+static void purge_without_background_thread(void) {
+    bool was_on = false, is_on = false;
+    size_t size = sizeof(was_on);
+    mallctl("background_thread", &was_on, &size, &is_on, sizeof(is_on));
+    purge();
+    if (was_on) memory_give_back_in_background(true);
+}
+
+void memory_give_back(void) {
+    enum { LEFT_BYTES_MAX = 4 << 20 };
+    purge();
+    jemalloc_refresh();
+    if (memory_free_pages() > LEFT_BYTES_MAX) purge_without_background_thread();
+}
+
 /* Freed pages count against RLIMIT_DATA, and may be too small or in another thread's arena. */
 bool memory_reclaim(void) {
-    memory_give_back();
+    purge_without_background_thread();
     return true;
 }
 

@@ -547,6 +547,21 @@ def test_replacement(replacement):
         expect(client.info("rdb_last_bgsave_status"), "ok", "no snapshot has failed")
 
 
+def test_replacement_while_the_allocator_returns_pages(tmp_path, monkeypatch):
+    """jemalloc ignores a request to return its free pages while its own thread is returning some."""
+    trigger = tmp_path / "pause"
+    monkeypatch.setenv("LD_PRELOAD", build.preload("slow_purge"))
+    monkeypatch.setenv("HAMOK_SLOW_PURGE", str(trigger))
+    monkeypatch.setenv("MALLOC_CONF", "dirty_decay_ms:500")
+    with limited([400], "70%") as (node,):
+        client = Connection(node)
+        expect(client.ask("SAVE"), "+OK", "the first snapshot, which would wait for that thread")
+        trigger.touch()
+        await_fact(lambda: pipeline(client, [["SETRANGE", "k", MB, "x"], ["DEL", "k"]]) and not trigger.exists(),
+                   "the thread is suspended")
+        await_fact(lambda: replaces(client, *REPLACEMENTS[2][1:]), "the command runs")
+
+
 def test_restore_after_deletion():
     """The payload is compressed, so its size says nothing about the memory that it needs."""
     with limited([400], "70%") as (node,):

@@ -59,14 +59,22 @@ enum raft_planted {
     RAFT_PLANTED_WITNESS_GRANTS_READ = 1 << 24,
     /* A witness that leads transfers only to a node that is fit to lead. */
     RAFT_PLANTED_WITNESS_WANTS_FIT = 1 << 25,
+    /* A follower forgets its promise when the link to the leader closes (SAFETY 5). */
+    RAFT_PLANTED_CLOSE_ENDS_PROMISE = 1 << 26,
 };
 
-/* Of the journal, among the replica's. */
+/* Bits of journal_config.planted. */
 enum journal_planted {
     /* Whatever fails at the log's end counts as torn, and is cut off (SAFETY 11). */
-    JOURNAL_PLANTED_DAMAGE_IS_TORN = 1 << 24,
+    JOURNAL_PLANTED_DAMAGE_IS_TORN = 1 << 0,
     /* A vote file that can't be read counts as one that was never written (SAFETY 11). */
-    JOURNAL_PLANTED_VOTE_IS_EMPTY = 1 << 25,
+    JOURNAL_PLANTED_VOTE_IS_EMPTY = 1 << 1,
     /* In a file that is used again what an earlier segment wrote counts as the log's. */
-    JOURNAL_PLANTED_CELLS_ARE_AGELESS = 1 << 23,
+    JOURNAL_PLANTED_CELLS_ARE_AGELESS = 1 << 2,
+    /* A background sync counts for writes that began after it. */
+    JOURNAL_PLANTED_SYNC_COVERS_LATER = 1 << 3,
+    /* A write counts as persisted while an earlier one is in flight (SAFETY 8). */
+    JOURNAL_PLANTED_COMPLETE_OUT_OF_ORDER = 1 << 4,
+    /* Two writes of the same block are in flight together. */
+    JOURNAL_PLANTED_OVERLAP_SHARES_BLOCK = 1 << 5,
 };

@@ -52,6 +52,7 @@ enum raft_unfit {
     X(NONE, "")                                                                                    \
     X(STARTED, "no leader has been seen since start-up")                                           \
     X(SILENCE, "no heartbeat from node")                                                           \
+    X(CLOSED, "the connection was closed, and no heartbeat came from node")                        \
     X(ALONE, "it is the only voter")                                                               \
     X(PRE_VOTED, "it won the pre-vote")                                                            \
     X(ASKED, "leadership transfer from node")                                                      \
@@ -147,35 +148,37 @@ struct raft_hard_state {
 };
 
 enum raft_event_type {
-    RAFT_EVENT_TICK,        /* time has passed: timers run */
-    RAFT_EVENT_MESSAGE,     /* message (with entries, whose chunks the core holds for itself) */
-    RAFT_EVENT_PROPOSE,     /* leader only: appends the entry (type, body and opaque fields filled;
-                               the core seals term, index, stamp and hash) */
-    RAFT_EVENT_PERSISTED,   /* persist request `number` (and all before) is durable */
-    RAFT_EVENT_WRITTEN,     /* part of an open persist request is: a large one takes its time, and
-                               the disk does not stall */
-    RAFT_EVENT_APPLIED,     /* the state machine has applied up to `index` */
-    RAFT_EVENT_READ,        /* asks for a read index; answered once, in output.reads of this or a
-                               later step, with `context` (unique among the open ones) */
-    RAFT_EVENT_FETCHED,     /* entries read from the segments for output.fetches, or an error */
-    RAFT_EVENT_NOTIFY,      /* leader: tell `node` the commit index without delay */
-    RAFT_EVENT_CONNECTED,   /* the bulk link to `node` is new: what was on its way may be lost. Only
-                               saves time: it would be found out anyway */
-    RAFT_EVENT_TRANSFER,    /* leader: hand leadership to `node` as soon as it has the whole log;
-                               given up after timeout_us (0: an election timeout). 0: the best
-                               node there is. Refused: output.refusal */
-    RAFT_EVENT_KEEP,        /* leader: stop handing over, if TIMEOUT_NOW has not left yet */
-    RAFT_EVENT_UNFIT,       /* why this node should not lead has changed: `unfit` */
-    RAFT_EVENT_WITNESSES,   /* the other `nodes` that are known to be witnesses have changed. No
-                               quorum depends on this */
-    RAFT_EVENT_RESIGN,      /* it must not lead a moment longer: asks the best node there is to
-                               campaign, and is a follower */
-    RAFT_EVENT_PAUSED,      /* the clock behind now_us may have stood still: promises given before
-                               this moment may be over, and make no lease any more */
-    RAFT_EVENT_TIMING,      /* heartbeat_us and election_us are these from now on. Nodes may differ
-                               for a while: what binds is in the heartbeats (SAFETY 5) */
-    RAFT_EVENT_RECONFIGURE, /* leader: `members` (not joint) is to be the configuration; one
-                               change at a time. Refused: output.refusal */
+    RAFT_EVENT_TICK,      /* time has passed: timers run */
+    RAFT_EVENT_MESSAGE,   /* message (with entries, whose chunks the core holds for itself) */
+    RAFT_EVENT_PROPOSE,   /* leader only: appends the entry (type, body and opaque fields filled;
+                             the core seals term, index, stamp and hash) */
+    RAFT_EVENT_PERSISTED, /* persist request `number` (and all before) is durable */
+    RAFT_EVENT_WRITTEN,   /* part of an open persist request is: a large one takes its time, and
+                             the disk does not stall */
+    RAFT_EVENT_APPLIED,   /* the state machine has applied up to `index` */
+    RAFT_EVENT_READ,      /* asks for a read index; answered once, in output.reads of this or a
+                             later step, with `context` (unique among the open ones) */
+    RAFT_EVENT_FETCHED,   /* entries read from the segments for output.fetches, or an error */
+    RAFT_EVENT_NOTIFY,    /* leader: tell `node` the commit index without delay */
+    RAFT_EVENT_CONNECTED, /* the bulk link to `node` is new: what was on its way may be lost. Only
+                             saves time: it would be found out anyway */
+    RAFT_EVENT_DISCONNECTED, /* the link to `node` has closed. If it leads and stays silent, the
+                                election begins when the promise to it ends. Only saves time */
+    RAFT_EVENT_TRANSFER,     /* leader: hand leadership to `node` as soon as it has the whole log;
+                                given up after timeout_us (0: an election timeout). 0: the best
+                                node there is. Refused: output.refusal */
+    RAFT_EVENT_KEEP,         /* leader: stop handing over, if TIMEOUT_NOW has not left yet */
+    RAFT_EVENT_UNFIT,        /* why this node should not lead has changed: `unfit` */
+    RAFT_EVENT_WITNESSES,    /* the other `nodes` that are known to be witnesses have changed. No
+                                quorum depends on this */
+    RAFT_EVENT_RESIGN,       /* it must not lead a moment longer: asks the best node there is to
+                                campaign, and is a follower */
+    RAFT_EVENT_PAUSED,       /* the clock behind now_us may have stood still: promises given before
+                                this moment may be over, and make no lease any more */
+    RAFT_EVENT_TIMING,       /* heartbeat_us and election_us are these from now on. Nodes may differ
+                                for a while: what binds is in the heartbeats (SAFETY 5) */
+    RAFT_EVENT_RECONFIGURE,  /* leader: `members` (not joint) is to be the configuration; one
+                                change at a time. Refused: output.refusal */
     RAFT_EVENT_SNAPSHOT_DURABLE, /* a snapshot of this node's own that ends at `position`, applied
                                     and persisted here, is durable: it may be offered to peers */
     RAFT_EVENT_COMPACTED, /* the log now begins behind `index`, which raft_status.snapshot covers */

@@ -2,7 +2,11 @@
  *
  * A campaign has two rounds. In the pre-vote a node asks whether it could win, at no cost to
  * anybody; only with a majority of such answers it raises the term. So a node that was cut off
- * comes back without deposing a leader that others can hear. */
+ * comes back without deposing a leader that others can hear.
+ *
+ * A closed link proves nothing, because a proxy can close it. But a follower that has lost the link
+ * does not wait for the election timeout: it campaigns and grants pre-votes as soon as the leader
+ * has been silent for as long as it promised. */
 #include "raft/core/raft_internal.h"
 
 /* Whether all voters but this data node and its leader are witnesses. */
@@ -28,6 +32,7 @@ void raft_become_follower(struct raft *raft, uint64_t term, uint32_t leader) {
         raft->hard_state_dirty = true;
         raft->verified_index = 0;
         raft->leader_excuse = (struct raft_excuse){0};
+        raft->early_tries = 0;
         raft->forgotten_index = 0; /* Whatever was committed is below this term's first commit. */
     }
     if (raft->role != RAFT_FOLLOWER) raft_reset_election_timer(raft);
@@ -36,6 +41,45 @@ void raft_become_follower(struct raft *raft, uint64_t term, uint32_t leader) {
     raft->votes_granted = raft->votes_refused = 0;
     raft->lease_until_us = raft->confirmed_number = 0;
     raft->transfer_to = 0;
+}
+
+/* --- after the link to the leader has closed ------------------------------------------------- */
+
+enum { EARLY_TRIES = 3 }; /* The other voters' promises may end later than this node's. */
+
+/* The voters that campaign early, at intervals of half a heartbeat. */
+static uint32_t early_candidates(const struct raft *raft) {
+    return raft_all_voters(raft) & ~raft->witnesses & ~(1u << raft->leader);
+}
+
+static uint64_t turns_us(const struct raft *raft, uint32_t nodes) {
+    return (uint64_t)__builtin_popcount(nodes) * raft->config.heartbeat_us / 2;
+}
+
+/* From this time on its leader counts as failed. */
+static uint64_t leader_timeout_us(const struct raft *raft) {
+    if (LIKELY(!raft->suspects_leader)) return raft->heard_us + raft->config.election_us;
+    uint64_t promise_us = raft_promise_us(raft, 0), beats_us = 2 * raft->config.heartbeat_us;
+    return raft->heard_us + (promise_us > beats_us ? promise_us : beats_us);
+}
+
+void raft_plan_early_election(struct raft *raft) {
+    raft->suspects_leader = (raft->unlinked & 1u << raft->leader) != 0;
+    raft->early_tries = raft->suspects_leader ? EARLY_TRIES : 0;
+    if (LIKELY(!raft->suspects_leader)) return;
+    uint64_t free_us = leader_timeout_us(raft);
+    if (free_us < raft->promise_until_us) free_us = raft->promise_until_us;
+    if (free_us < raft->now_us) free_us = raft->now_us;
+    raft->early_us = free_us + raft->config.heartbeat_us / 10 +
+                     turns_us(raft, early_candidates(raft) & ((1u << raft->config.id) - 1));
+}
+
+void raft_on_disconnected(struct raft *raft, uint32_t node) {
+    raft->unlinked |= 1u << node;
+    if (raft->role != RAFT_FOLLOWER || node != raft->leader) return;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_CLOSE_ENDS_PROMISE))
+        raft->promise_until_us = raft->heard_us = 0;
+    raft_plan_early_election(raft);
 }
 
 /* --- campaigning ---------------------------------------------------------------------------- */
@@ -86,6 +130,7 @@ static void ask_voters(struct raft *raft, struct raft_message question) {
 static void campaign(struct raft *raft, enum raft_cause cause) {
     raft_because(raft, cause, raft->leader, 0);
     raft->role = RAFT_CANDIDATE;
+    raft->early_tries = 0;
     raft->leader = 0;
     raft->term++;
     raft->voted_for = raft->config.id;
@@ -109,8 +154,11 @@ static void pre_campaign(struct raft *raft) {
         return;
     }
     bool was_heard = raft->heard_us != 0;
-    raft_because(raft, was_heard ? RAFT_CAUSE_SILENCE : RAFT_CAUSE_STARTED, raft->leader,
+    enum raft_cause silence = raft->early_tries > 0 ? RAFT_CAUSE_CLOSED : RAFT_CAUSE_SILENCE;
+    raft_because(raft, was_heard ? silence : RAFT_CAUSE_STARTED, raft->leader,
                  was_heard ? raft->now_us - raft->heard_us : 0);
+    if (raft->early_tries > 0) raft->early_tries--;
+    raft->early_us = raft->now_us + turns_us(raft, early_candidates(raft));
     if (raft_is_witness(raft)) raft->is_needed = false;
     raft->role = RAFT_PRE_CANDIDATE;
     raft->leader = 0;
@@ -132,6 +180,8 @@ uint64_t raft_election_deadline_us(const struct raft *raft) {
     bool is_needed_witness = raft_is_witness(raft) && raft->is_needed;
     bool comes_last = raft->unfit != 0 && !raft_is_only_voter(raft) && !is_needed_witness;
     if (comes_last) deadline += 2 * raft->config.election_us;
+    if (UNLIKELY(raft->early_tries > 0) && raft->unfit == 0 && raft->early_us < deadline)
+        deadline = raft->early_us;
     if (deadline < raft->promise_until_us) deadline = raft->promise_until_us;
     if (deadline < raft->silence_until_us) deadline = raft->silence_until_us;
     return deadline;
@@ -146,11 +196,10 @@ bool raft_declines_election(const struct raft *raft, uint64_t now_us) {
 
 void raft_election_tick(struct raft *raft) {
     if (raft->now_us < raft_election_deadline_us(raft)) return;
-    if (raft_disk_is_stalled(raft)) {
-        raft_reset_election_timer(raft); /* It could not even make its vote durable. */
-        return;
-    }
-    if (!raft_is_only_voter(raft) && raft_was_absent(raft)) {
+    /* With a stalled disk it could not even make its vote durable. */
+    if (raft_disk_is_stalled(raft) || (!raft_is_only_voter(raft) && raft_was_absent(raft)) ||
+        (raft->early_tries > 0 && bears_with_leader(raft))) {
+        raft->early_tries = 0;
         raft_reset_election_timer(raft);
         return;
     }
@@ -179,7 +228,7 @@ static bool is_up_to_date(const struct raft *raft, uint64_t last_index, uint64_t
  * than the election timeout. */
 static bool hears_its_leader(const struct raft *raft) {
     if (INJECTED(raft->config.planted, RAFT_PLANTED_BREAK_PROMISE)) return false;
-    return raft->leader != 0 && raft->now_us - raft->heard_us < raft->config.election_us;
+    return raft->leader != 0 && raft->now_us < leader_timeout_us(raft);
 }
 
 /* By somebody who can't be elected, for lack of what this log has. */
@@ -194,11 +243,20 @@ static void note_need(struct raft *raft) {
 static void hasten_witness(struct raft *raft) {
     if (raft->role >= RAFT_CANDIDATE || raft->is_needed || bears_with_leader(raft)) return;
     uint32_t earlier = raft->witnesses & raft_all_voters(raft) & ((1u << raft->config.id) - 1);
-    uint64_t due_us = raft->leader == 0 ? 0 : raft->heard_us + raft->config.election_us;
+    uint64_t due_us = raft->leader == 0 ? 0 : leader_timeout_us(raft);
     if (due_us < raft->now_us) due_us = raft->now_us;
     raft->is_needed = true;
     raft->election_deadline_us =
         due_us + (uint64_t)__builtin_popcount(earlier) * (raft->config.election_us / 2);
+}
+
+/* Two early campaigns would split the vote, and the next election would wait for the timeout. */
+static void give_way(struct raft *raft, uint32_t candidate) {
+    if (raft->role == RAFT_PRE_CANDIDATE && candidate > raft->config.id) return;
+    raft->early_tries = 0;
+    if (raft->role != RAFT_PRE_CANDIDATE) return;
+    raft_because(raft, RAFT_CAUSE_LOST, 0, 0);
+    raft_become_follower(raft, raft->term, 0);
 }
 
 void raft_on_pre_vote(struct raft *raft, const struct raft_message *message) {
@@ -214,6 +272,7 @@ void raft_on_pre_vote(struct raft *raft, const struct raft_message *message) {
         hasten_witness(raft);
     else if (is_behind && would_lead && is_free)
         note_need(raft);
+    if (granted && would_lead && raft->early_tries > 0) give_way(raft, message->from);
     raft_send(raft, (struct raft_message){
                         .type = RAFT_PRE_VOTE_REPLY,
                         .to = message->from,

@@ -156,8 +156,13 @@ struct raft {
         heard_us;   /* when its leader was last heard, or it last led; 0: never since the start */
     bool is_needed; /* since then a voter would have led that lacks what this log has */
     uint64_t promise_until_us, silence_until_us; /* no vote before */
-    uint32_t votes_granted, votes_refused;       /* bit 1 << id */
-    struct raft_excuse leader_excuse;            /* of this term's leader */
+    uint32_t unlinked;                           /* bits of the nodes whose links have closed */
+    /* The link to the leader is down, so a shorter silence counts as its failure. */
+    bool suspects_leader;
+    uint8_t early_tries; /* pre-votes left before the election timeout, the next at early_us */
+    uint64_t early_us;
+    uint32_t votes_granted, votes_refused; /* bit 1 << id */
+    struct raft_excuse leader_excuse;      /* of this term's leader */
     uint64_t
         absent_us; /* when it was first found absent itself since it heard the leader; 0: not */
 
@@ -324,6 +329,9 @@ void raft_election_tick(struct raft *raft);
 uint64_t raft_election_deadline_us(const struct raft *raft);
 /* A candidate whose own vote has become durable counts it. */
 void raft_count_own_vote(struct raft *raft);
+void raft_on_disconnected(struct raft *raft, uint32_t node);
+/* After each message from the leader. */
+void raft_plan_early_election(struct raft *raft);
 /* True: a vote in a newer term that a promise forbids even to look at. */
 bool raft_vote_is_barred(const struct raft *raft, const struct raft_message *message);
 void raft_on_pre_vote(struct raft *raft, const struct raft_message *message);
@@ -337,6 +345,15 @@ void raft_on_timeout_now(struct raft *raft, const struct raft_message *message);
 void raft_on_busy(struct raft *raft, const struct raft_message *message);
 static inline bool raft_is_excused(const struct raft *raft, const struct raft_excuse *excuse) {
     return raft->now_us < excuse->until_us;
+}
+/* What a leader asks for: enough to keep its lease if one heartbeat is lost (SAFETY 5). */
+static inline uint64_t raft_promise_us(const struct raft *raft, uint64_t round_trip_us) {
+    const struct raft_config *config = &raft->config;
+    uint64_t slack_us = config->heartbeat_us / 5;
+    if (slack_us < 2 * round_trip_us) slack_us = 2 * round_trip_us;
+    uint64_t promise_us = 2 * config->heartbeat_us + config->lease_margin_us + slack_us;
+    if (promise_us > config->election_us) promise_us = config->election_us;
+    return promise_us < config->promise_max_us ? promise_us : config->promise_max_us;
 }
 /* A leader that was held up itself, and ticks late, has not listened meanwhile: true if so. */
 bool raft_forgive_own_absence(struct raft *raft);

@@ -100,11 +100,6 @@ void raft_lead(struct raft *raft) {
     beat(raft);
 }
 
-static uint64_t promise_us(const struct raft *raft) {
-    return raft->config.election_us < raft->config.promise_max_us ? raft->config.election_us
-                                                                  : raft->config.promise_max_us;
-}
-
 /* SAFETY 9: over two connections a heartbeat can overtake the entries it speaks of. What the peer
  * has ever acknowledged it has to have: else the heartbeat tells it that it has forgotten. */
 static uint64_t commit_for(const struct raft *raft, const struct raft_peer *peer) {
@@ -115,13 +110,16 @@ static uint64_t commit_for(const struct raft *raft, const struct raft_peer *peer
 
 static void send_heartbeat(struct raft *raft, struct raft_peer *peer, uint64_t number) {
     uint64_t commit = commit_for(raft, peer);
-    raft_send(raft, (struct raft_message){
-                        .type = RAFT_HEARTBEAT,
-                        .to = peer->id,
-                        .as.heartbeat = {.commit = commit,
-                                         .heartbeat = number,
-                                         .promise_us = number == 0 ? 0 : promise_us(raft)},
-                    });
+    raft_send(
+        raft,
+        (struct raft_message){
+            .type = RAFT_HEARTBEAT,
+            .to = peer->id,
+            .as.heartbeat = {.commit = commit,
+                             .heartbeat = number,
+                             .promise_us =
+                                 number == 0 ? 0 : raft_promise_us(raft, peer->round_trip_us)},
+        });
     if (commit > peer->commit_sent) peer->commit_sent = commit;
 }
 
@@ -204,7 +202,7 @@ static void send_append(struct raft *raft, struct raft_peer *peer, const struct 
                                       .previous_hash = run->previous_hash,
                                       .commit = raft->commit_index,
                                       .heartbeat = raft->heartbeat_number,
-                                      .promise_us = promise_us(raft)},
+                                      .promise_us = raft_promise_us(raft, peer->round_trip_us)},
                         .entries = run->count == 0 ? NULL : run->entries,
                         .entry_count = run->count,
                         .bulk = true,
@@ -619,6 +617,7 @@ static uint64_t hear_leader(struct raft *raft, uint32_t from, uint64_t asked_us,
         asked_us < raft->config.promise_max_us ? asked_us : raft->config.promise_max_us;
     uint64_t until_us = raft->now_us + promised_us;
     if (until_us > raft->promise_until_us) raft->promise_until_us = until_us;
+    raft_plan_early_election(raft);
     return promised_us;
 }
 

@@ -533,7 +533,11 @@ static void take_event(struct raft *raft, const struct raft_event *event) {
         raft_on_notify(raft, event->node);
         break;
     case RAFT_EVENT_CONNECTED:
+        raft->unlinked &= ~(1u << event->node);
         raft_on_connected(raft, event->node);
+        break;
+    case RAFT_EVENT_DISCONNECTED:
+        raft_on_disconnected(raft, event->node);
         break;
     case RAFT_EVENT_TRANSFER:
         raft_on_transfer(raft, event);

@@ -39,8 +39,7 @@ enum { JOURNAL_SEGMENT_SIZE_MIN = 1 << 20, JOURNAL_SEGMENT_SIZE_MAX = 64 << 20 }
 
 enum journal_sync {
     JOURNAL_SYNC_ALWAYS,   /* persisted means: survives a loss of power */
-    JOURNAL_SYNC_EVERYSEC, /* persisted means: handed to the kernel; synced once a second */
-    JOURNAL_SYNC_NEVER,    /* … synced when a segment ends, at idleness and at a clean stop */
+    JOURNAL_SYNC_EVERYSEC, /* persisted means: handed to the kernel; synced within a second */
 };
 
 enum { JOURNAL_ID_SIZE = 16 };
@@ -52,7 +51,7 @@ struct journal_config {
     uint32_t segment_size_min, segment_size_max;          /* 0: the limits above */
     uint32_t fragment_size; /* larger entries are stored in pieces; 0: CHUNK_SIZE */
     uint32_t write_size;    /* of one APPEND, about; 0: four times CHUNK_SIZE */
-    uint32_t writes_max;    /* APPENDs in flight; 0: two */
+    uint32_t writes_max;    /* APPENDs in flight, unless they overlap; 0: two */
     enum journal_sync sync;
     bool has_log;     /* it was READY once: a directory without vote or log is damage */
     uint32_t planted; /* bits of enum journal_planted; tests only */
@@ -222,6 +221,14 @@ bool journal_is_releasing_space(const struct journal *journal);
  * segments that the log needs no more are used again. */
 void journal_use_cells(struct journal *journal);
 
+/* Whether writes may be padded to whole blocks, which lets them overlap on a slow disk (overlap.h).
+ * Every version that may open this directory must know PAD records. */
+void journal_allow_padding(struct journal *journal, bool is_allowed);
+/* The time of one write while writes overlap, otherwise 0. */
+uint64_t journal_overlap_write_us(const struct journal *journal);
+/* The bytes of padding since the last call. */
+uint64_t journal_take_padding(struct journal *journal);
+
 /* How persisting is to be understood from now on (appendfsync set at run time). */
 void journal_set_sync(struct journal *journal, enum journal_sync sync);
 /* Writes that have not started yet are synced in any mode, until this entry is persisted. So that
@@ -229,8 +236,9 @@ void journal_set_sync(struct journal *journal, enum journal_sync sync);
 void journal_sync_through(struct journal *journal, uint64_t index);
 /* All that was written while it was not synced always has been synced since. */
 bool journal_is_synced(const struct journal *journal);
-/* The number of the last record that was written, and of the last one that was synced. */
-uint64_t journal_written_number(const struct journal *journal);
+/* Syncs what has been written so far at once. That is done when
+ * journal_synced_number() has reached the returned number. */
+uint64_t journal_request_sync(struct journal *journal);
 uint64_t journal_synced_number(const struct journal *journal);
 
 /* A clean stop: whatever is queued, then a last mark; CLOSED when done. Nothing may be persisted
@@ -272,6 +280,7 @@ void journal_answer_demand(struct journal *journal, bool is_granted);
 /* Figures for INFO and tests. */
 struct journal_figures {
     uint64_t segments, spare_segments, appends, append_bytes, marks, cuts, fragments;
+    uint64_t overlaps; /* APPENDs that started while another queue was writing */
     uint64_t removed, reused, set_aside, shrunk; /* segments */
 };
 struct journal_figures journal_figures(const struct journal *journal);

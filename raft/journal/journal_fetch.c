@@ -129,6 +129,7 @@ static bool fetch_record(struct journal *journal, struct journal_fetch *fetch,
     const char *payload = record->payload.data;
     switch (record->type) {
     case RECORD_MARK:
+    case RECORD_PAD:
         return true;
     case RECORD_CUT:
         pieces_clear(pieces);

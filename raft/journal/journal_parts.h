@@ -4,6 +4,7 @@
  *   journal_creation.c  segments made ahead of the log, and the reserve
  *   journal_shrinking.c limits on the log's files; oversized spares are replaced
  *   journal_writer.c    persist requests to records, records to APPENDs, marks
+ *   journal_syncing.c   the sync modes, and the background sync
  *   journal_reader.c    records out of segments, through a window that READs fill
  *   journal_pieces.c    an entry out of its pieces, whole or as a stub
  *   journal_recovery.c  the start: replay, torn tail or damage
@@ -14,6 +15,7 @@
 #include "base/random.h"
 #include "raft/journal/journal.h"
 #include "raft/journal/log_shape.h"
+#include "raft/journal/overlap.h"
 #include "raft/journal/record.h"
 #include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
@@ -25,7 +27,9 @@ enum {
     JOURNAL_SPARES_KEPT = 64,                  /* of files that the log has used already */
     JOURNAL_PIECE_MIN = 2 * ENTRY_HEADER_SIZE, /* of a large entry: the first holds its header */
     JOURNAL_MARK_US = 10 * 1000,
-    JOURNAL_SYNC_US = 1000 * 1000,
+    JOURNAL_SYNC_US = 500 * 1000, /* between two syncs, and again for one to complete */
+    JOURNAL_SYNC_BYTES = 2 << 20, /* keeps the sync short that a new segment must wait for */
+    JOURNAL_PADDED_WRITES = 64,   /* after one had to wait for another */
     JOURNAL_RETRY_US = 1000 * 1000,
 };
 
@@ -38,7 +42,8 @@ enum journal_request_kind {
     JOURNAL_REQUEST_FETCH,
     JOURNAL_REQUEST_CLEAR,
     JOURNAL_REQUEST_SHRINK,
-    JOURNAL_REQUEST_KINDS = 8,
+    JOURNAL_REQUEST_SYNC,
+    JOURNAL_REQUEST_KINDS,
 };
 
 struct journal_request {
@@ -164,6 +169,7 @@ struct journal_write {
     struct record_mark mark;
     char mark_record[RECORD_HEADER_SIZE + RECORD_MARK_SIZE];
     bool begins_segment, sync, is_empty, is_mark_only;
+    bool is_concurrent;  /* it started while a write was in flight in another queue */
     struct buffer heads; /* headers and cuts, in order; spans without data point here in the end */
     struct bytes *spans;
     uint32_t span_count, span_capacity;
@@ -187,12 +193,15 @@ struct journal_writer {
     struct journal_write *first, *last; /* in flight, then queued */
     struct journal_write *waiting;      /* the first that is not in flight */
     struct journal_write *recycled;
-    uint32_t in_flight;
+    uint32_t in_flight; /* a write that has completed counts until all before it have */
+    uint8_t queue;      /* of the write that started last */
+    uint32_t pads_left;
+    uint64_t padding_bytes; /* since journal_take_padding() */
+    struct overlap overlap;
     uint64_t ordinal, ordinal_done;
     uint64_t written_number, synced_number;
     uint64_t sync_index; /* entries up to this one are synced in any mode; 0: none */
     uint64_t lax_number; /* those before it may have been written without a sync */
-    uint64_t synced_us;
     uint64_t queued_bytes;
 
     uint64_t marked_number, marked_commit; /* what the last durable mark says */
@@ -222,6 +231,28 @@ bool writer_is_at_rest(const struct journal *journal);
 uint64_t writer_deadline_us(const struct journal *journal);
 /* After a write or a vote: which persist requests are durable now? */
 void writer_settle(struct journal *journal);
+
+/* --- syncing -------------------------------------------------------------------------------- */
+
+struct journal_syncing {
+    uint32_t segment;       /* of the write that completed last */
+    uint64_t bytes;         /* written since the last sync began */
+    uint64_t wanted_number; /* records up to this one are synced at once */
+    uint64_t number;        /* the last record that the sync in flight covers */
+    uint64_t began_us;
+    bool is_late; /* writes wait for it, so that a power failure loses at most a second */
+    struct journal_request request;
+};
+
+static inline bool syncing_is_busy(const struct journal_syncing *syncing) {
+    return syncing->request.is_wanted || syncing->request.is_open;
+}
+
+/* This write and all before it have completed. */
+void syncing_note_write(struct journal *journal, const struct journal_write *write);
+void syncing_tick(struct journal *journal);
+uint64_t syncing_deadline_us(const struct journal *journal);
+void syncing_completed(struct journal *journal, const struct disk_completion *completion);
 
 /* A call that the full disk refused, to be tried again. */
 struct journal_retry {
@@ -407,6 +438,7 @@ struct journal {
     bool is_damaged;
     bool append_waits; /* for room */
     bool uses_cells;   /* in segments planned from now on */
+    bool may_pad;
     struct log_shape shape;
 
     struct journal_vote vote;
@@ -414,6 +446,7 @@ struct journal {
     struct journal_creation creation;
     struct journal_shrinking shrinking;
     struct journal_writer writer;
+    struct journal_syncing syncing;
     struct journal_recovery recovery;
     struct journal_fetches fetches;
     struct journal_clearing clearing;

@@ -646,6 +646,7 @@ static const char *replay_record(struct journal *journal, const struct record *r
                                  struct log_place place) {
     struct journal_recovery *recovery = &journal->recovery;
     if (record->type == RECORD_MARK) return replay_mark(journal, record, place);
+    if (record->type == RECORD_PAD) return NULL;
     recovery->content_number = record->number;
     recovery->is_closed = false;
     switch (record->type) {

@@ -99,6 +99,7 @@ const struct disk_request *journal_next_request(struct journal *journal) {
     if (journal->state != JOURNAL_RECOVERING && journal->state != JOURNAL_READY) return NULL;
     const struct disk_request *request = journal_take(&journal->vote.request);
     if (request == NULL) request = writer_next_request(journal);
+    if (request == NULL) request = journal_take(&journal->syncing.request);
     if (request == NULL) request = recovery_next_request(journal);
     if (request == NULL) request = fetches_next_request(journal);
     if (request == NULL) request = shrinking_next_request(journal);
@@ -131,6 +132,9 @@ void journal_completed(struct journal *journal, const struct disk_completion *co
         return;
     case JOURNAL_REQUEST_SHRINK:
         shrinking_completed(journal, completion);
+        return;
+    case JOURNAL_REQUEST_SYNC:
+        syncing_completed(journal, completion);
         return;
     case JOURNAL_REQUEST_KINDS:
         break;
@@ -223,6 +227,7 @@ void journal_tick(struct journal *journal, uint64_t now_us) {
     journal_retry_tick(journal, &journal->creation.retry); /* The next request tries again. */
     journal_retry_tick(journal, &journal->clearing.retry);
     journal_retry_tick(journal, &journal->shrinking.retry);
+    syncing_tick(journal);
     writer_tick(journal);
 }
 
@@ -235,7 +240,9 @@ uint64_t journal_deadline_us(const struct journal *journal) {
     if (journal->state != JOURNAL_READY && !is_recovering) return UINT64_MAX;
     uint64_t deadlines[] = {
         is_recovering ? UINT64_MAX : writer_deadline_us(journal),
-        retry_deadline_us(&journal->vote.retry), retry_deadline_us(&journal->shrinking.retry),
+        is_recovering ? UINT64_MAX : syncing_deadline_us(journal),
+        retry_deadline_us(&journal->vote.retry),
+        retry_deadline_us(&journal->shrinking.retry),
         is_recovering ? UINT64_MAX : retry_deadline_us(&journal->clearing.retry),
         retry_deadline_us(is_recovering ? &journal->recovery.retry : &journal->creation.retry)};
     uint64_t first = UINT64_MAX;
@@ -286,7 +293,7 @@ struct journal_figures journal_figures(const struct journal *journal) {
 
 void journal_check(const struct journal *journal) {
     const struct journal_writer *writer = &journal->writer;
-    CHECK(writer->in_flight <= journal->config.writes_max);
+    CHECK(writer->in_flight <= journal->config.writes_max || writer->in_flight <= DISK_LOG_QUEUES);
     CHECK(writer->synced_number <= writer->written_number);
     CHECK(writer->persisted <= writer->persist_last);
     CHECK(journal->vote.version_durable <= journal->vote.version_open);

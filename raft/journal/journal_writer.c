@@ -3,9 +3,13 @@
  *
  * Records get their place, number and checksum as they come; what waits behind the writes in flight
  * grows into one write (group commit). A write is headed by a MARK, filled in when it starts: what
- * was durable by then. Writes start and complete in order. The first of a segment waits until all
- * before it is durable: so a segment that is in use vouches for the ones before it, and a crash
- * leaves at most one spare segment touched. */
+ * was durable by then. Writes start in order, and count as completed in order. The first of a
+ * segment waits until all before it is durable: so a segment that is in use vouches for the ones
+ * before it, and a crash leaves at most one spare segment touched.
+ *
+ * The disk writes whole blocks, so a write that begins in its predecessor's last block must follow
+ * it in the same queue. While writes contend for a slow disk, each is padded to the end of its
+ * block, and the next one starts at once in another queue. */
 #include "base/memory.h"
 #include "raft/journal/journal_parts.h"
 
@@ -158,7 +162,7 @@ static struct journal_write *write_with_room(struct journal *journal, size_t rec
 }
 
 /* Adds a record; the payload's bytes are held by the chunk, or stand in heads (chunk NULL). */
-static void put_record(struct journal *journal, struct journal_write *write, enum record_type type,
+static void add_record(struct journal *journal, struct journal_write *write, enum record_type type,
                        struct bytes payload, struct chunk *chunk) {
     struct journal_writer *writer = &journal->writer;
     struct record_place place = {.salt = journal->segments[writer->segment].salt,
@@ -176,10 +180,17 @@ static void put_record(struct journal *journal, struct journal_write *write, enu
     }
     size_t size = RECORD_HEADER_SIZE + payload.size;
     write->size += size;
-    write->is_mark_only = false;
-    write->last_number = writer->content_number = writer->number++;
+    write->last_number = writer->number++;
     writer->offset += size;
     writer->queued_bytes += size;
+}
+
+/* Adds a record that a later mark must declare durable. */
+static void put_record(struct journal *journal, struct journal_write *write, enum record_type type,
+                       struct bytes payload, struct chunk *chunk) {
+    add_record(journal, write, type, payload, chunk);
+    write->is_mark_only = false;
+    journal->writer.content_number = write->last_number;
 }
 
 /* --- persist requests ----------------------------------------------------------------------- */
@@ -432,50 +443,94 @@ uint64_t journal_queued_bytes(const struct journal *journal) {
     return journal->writer.queued_bytes;
 }
 
-void journal_set_sync(struct journal *journal, enum journal_sync sync) {
-    if (journal->config.sync != JOURNAL_SYNC_ALWAYS)
-        journal->writer.lax_number = journal->writer.number;
-    journal->config.sync = sync;
+/* --- overlapping ---------------------------------------------------------------------------- */
+
+void journal_allow_padding(struct journal *journal, bool is_allowed) {
+    journal->may_pad = is_allowed;
 }
 
-void journal_sync_through(struct journal *journal, uint64_t index) {
-    journal->writer.sync_index = index;
+/* A synced write does not cover unsynced ones in other queues. */
+uint64_t journal_overlap_write_us(const struct journal *journal) {
+    uint64_t write_us = overlap_write_us(&journal->writer.overlap);
+    return write_us != 0 && journal->may_pad && journal_is_synced(journal) ? write_us : 0;
 }
 
-uint64_t journal_written_number(const struct journal *journal) {
-    return journal->writer.written_number;
+uint64_t journal_take_padding(struct journal *journal) {
+    uint64_t bytes = journal->writer.padding_bytes;
+    journal->writer.padding_bytes = 0;
+    return bytes;
 }
 
-uint64_t journal_synced_number(const struct journal *journal) {
-    return journal->writer.synced_number;
+/* The first offset from this one on at which a block of the file begins. */
+static uint64_t block_boundary(const struct journal_segment *segment, uint64_t offset) {
+    uint64_t blocks = (segment_place(segment, offset) + DISK_APPEND_BLOCK - 1) / DISK_APPEND_BLOCK;
+    uint64_t place = blocks * DISK_APPEND_BLOCK;
+    return segment->has_cells ? sector_stamps_capacity(place) : place;
 }
 
-bool journal_is_synced(const struct journal *journal) {
-    const struct journal_writer *writer = &journal->writer;
-    if (journal->config.sync != JOURNAL_SYNC_ALWAYS) return false;
-    return writer->lax_number == 0 || writer->synced_number + 1 >= writer->lax_number;
+static bool could_overlap(const struct journal *journal, const struct journal_write *write) {
+    return journal_overlap_write_us(journal) != 0 && write->size <= OVERLAP_WRITE_BYTES &&
+           !write->is_empty;
+}
+
+static bool has_own_blocks(const struct journal *journal, const struct journal_write *write) {
+    const struct log_place *place = &write->place;
+    return block_boundary(&journal->segments[place->segment], place->offset) == place->offset ||
+           INJECTED(journal->config.planted, JOURNAL_PLANTED_OVERLAP_SHARES_BLOCK);
+}
+
+/* Only the last write can still grow. A client that writes alone causes no padding. */
+static void pad_write(struct journal *journal, struct journal_write *write) {
+    struct journal_writer *writer = &journal->writer;
+    if (!could_overlap(journal, write) || write != writer->last || writer->is_closing) return;
+    if (writer->in_flight > 0 && !writer->first->is_mark_only)
+        writer->pads_left = JOURNAL_PADDED_WRITES;
+    if (writer->pads_left == 0 || write->place.segment != writer->segment) return;
+    writer->pads_left--;
+    const struct journal_segment *segment = &journal->segments[writer->segment];
+    if (block_boundary(segment, writer->offset) == writer->offset) return;
+    uint64_t size = block_boundary(segment, writer->offset + RECORD_HEADER_SIZE) - writer->offset;
+    if (size > room(journal)) return;
+    char filler[DISK_APPEND_BLOCK];
+    memset(filler, 'P', sizeof(filler));
+    add_record(journal, write, RECORD_PAD, bytes_of(filler, size - RECORD_HEADER_SIZE), NULL);
+    writer->padding_bytes += size;
+}
+
+/* Returns false if the write has to wait. */
+static bool choose_queue(struct journal *journal, struct journal_write *write) {
+    struct journal_writer *writer = &journal->writer;
+    uint32_t busy = 0;
+    for (const struct journal_write *open = writer->first; open != write; open = open->next)
+        busy |= (uint32_t)open->request.is_open << open->request.call.queue;
+    if (could_overlap(journal, write) && has_own_blocks(journal, write)) {
+        if (writer->in_flight >= DISK_LOG_QUEUES) return false;
+        writer->queue = (uint8_t)__builtin_ctz(~busy);
+    } else if (writer->in_flight >= journal->config.writes_max) {
+        return false;
+    }
+    write->is_concurrent = (busy & ~(1u << writer->queue)) != 0;
+    journal->figures.overlaps += write->is_concurrent;
+    return true;
 }
 
 /* --- starting and completing ---------------------------------------------------------------- */
 
 static bool may_start(const struct journal *journal, const struct journal_write *write) {
     const struct journal_writer *writer = &journal->writer;
-    if (writer->in_flight == journal->config.writes_max) return false;
+    if (journal->syncing.is_late) return false;
     if (write->vote_version > journal->vote.version_durable) return false;
-    if (write->begins_segment && writer->in_flight > 0) return false;
+    if (write->begins_segment && (writer->in_flight > 0 || syncing_is_busy(&journal->syncing)))
+        return false;
     const struct journal_shrinking *shrinking = &journal->shrinking;
     if (shrinking->request.is_open && shrinking->segment == write->place.segment) return false;
     return journal->segments[write->place.segment].exists;
 }
 
-static bool wants_sync(struct journal *journal, const struct journal_write *write) {
-    struct journal_writer *writer = &journal->writer;
+static bool wants_sync(const struct journal *journal, const struct journal_write *write) {
+    const struct journal_writer *writer = &journal->writer;
     if (write->sync || journal->config.sync == JOURNAL_SYNC_ALWAYS) return true;
-    if (writer->sync_index != 0 && write->mark.last_index <= writer->sync_index) return true;
-    if (journal->config.sync == JOURNAL_SYNC_NEVER) return false;
-    if (journal->now_us - writer->synced_us < JOURNAL_SYNC_US) return false;
-    writer->synced_us = journal->now_us;
-    return true;
+    return writer->sync_index != 0 && write->mark.last_index <= writer->sync_index;
 }
 
 /* The commit index that a mark may tell. What is committed by now may be the successor of entries
@@ -519,13 +574,16 @@ const struct disk_request *writer_next_request(struct journal *journal) {
     struct journal_writer *writer = &journal->writer;
     struct journal_write *write = writer->waiting;
     if (journal->state != JOURNAL_READY || write == NULL || !may_start(journal, write)) return NULL;
+    if (!choose_queue(journal, write)) return NULL;
 
+    pad_write(journal, write);
     write_seal(journal, write);
     writer->waiting = write->next;
     writer->in_flight++;
     const struct journal_segment *segment = &journal->segments[write->place.segment];
     write->request.call = (struct disk_request){.call = DISK_APPEND,
                                                 .sync = write->sync,
+                                                .queue = writer->queue,
                                                 .sequence = segment_seal(segment),
                                                 .offset = write->place.offset,
                                                 .spans = write->spans,
@@ -546,12 +604,31 @@ static void note_mark(struct journal *journal, const struct journal_write *write
     if (write->mark.flags & RECORD_MARK_CLOSED) journal->state = JOURNAL_CLOSED;
 }
 
-void writer_completed(struct journal *journal, const struct disk_completion *completion) {
+static void retire_first_write(struct journal *journal) {
     struct journal_writer *writer = &journal->writer;
     struct journal_write *write = writer->first;
+    writer->first = write->next;
+    if (writer->first == NULL) writer->last = NULL;
+    writer->in_flight--;
+    if (write->ordinal > writer->ordinal_done) writer->ordinal_done = write->ordinal;
+    writer->written_number = write->last_number;
+    if (write->sync) writer->synced_number = write->last_number;
+    writer->queued_bytes -= write->size;
+    journal->finished++;
+    journal->figures.appends++;
+    journal->figures.append_bytes += write->size;
+    syncing_note_write(journal, write);
+    note_mark(journal, write);
+    write_recycle(writer, write);
+}
+
+void writer_completed(struct journal *journal, const struct disk_completion *completion) {
+    struct journal_writer *writer = &journal->writer;
     if (journal->state == JOURNAL_FAILED) return;
-    CHECK(write != NULL && write != writer->waiting && write->request.is_open);
-    CHECK(write->request.call.number == completion->number); /* They complete in order. */
+    struct journal_write *write = writer->first;
+    while (write != writer->waiting && write->request.call.number != completion->number)
+        write = write->next;
+    CHECK(write != writer->waiting && write->request.is_open);
     if (completion->error != ERROR_NONE) {
         journal_stop(journal, JOURNAL_FAILED, completion->error,
                      "%s: writing %llu bytes at offset %llu failed: %s", write->request.call.name,
@@ -559,18 +636,15 @@ void writer_completed(struct journal *journal, const struct disk_completion *com
                      error_text(completion->error));
         return;
     }
-    writer->first = write->next;
-    if (writer->first == NULL) writer->last = NULL;
-    writer->in_flight--;
-    writer->ordinal_done = write->ordinal;
-    writer->written_number = write->last_number;
-    if (write->sync) writer->synced_number = write->last_number;
-    writer->queued_bytes -= write->size;
-    journal->finished++;
-    journal->figures.appends++;
-    journal->figures.append_bytes += write->size;
-    note_mark(journal, write);
-    write_recycle(writer, write);
+    write->request.is_open = false;
+    if (completion->sync_us != 0 && !write->is_empty && write->size <= OVERLAP_WRITE_BYTES)
+        overlap_note_write(&writer->overlap, completion->sync_us, write->is_concurrent);
+    if (INJECTED(journal->config.planted, JOURNAL_PLANTED_COMPLETE_OUT_OF_ORDER) &&
+        write->ordinal > writer->ordinal_done)
+        writer->ordinal_done = write->ordinal;
+    /* Recovery stops at the first hole, so a write counts only with all before it. */
+    while (writer->first != writer->waiting && !writer->first->request.is_open)
+        retire_first_write(journal);
     writer_settle(journal);
     writer->rest_us = UINT64_MAX;
 }
@@ -578,7 +652,9 @@ void writer_completed(struct journal *journal, const struct disk_completion *com
 /* --- rest ----------------------------------------------------------------------------------- */
 
 static bool is_at_rest(const struct journal *journal) {
-    return journal->writer.first == NULL && journal->vote.version == journal->vote.version_durable;
+    return journal->writer.first == NULL &&
+           journal->vote.version == journal->vote.version_durable &&
+           !syncing_is_busy(&journal->syncing);
 }
 
 bool journal_is_writing(const struct journal *journal) {
@@ -592,28 +668,26 @@ static bool needs_mark(const struct journal *journal) {
            writer->marked_damaged != journal->is_damaged;
 }
 
-/* With nothing under way: first a sync, if one is missing, then a mark that tells of it. */
-static void writer_rest(struct journal *journal) {
-    struct journal_writer *writer = &journal->writer;
-    if (journal->state != JOURNAL_READY || !is_at_rest(journal)) return;
-    if (writer->synced_number < writer->written_number) {
-        write_sync_only(journal);
-    } else if (needs_mark(journal)) {
-        if (room(journal) < MARK_RECORD_SIZE) next_segment(journal);
-        struct journal_write *write = write_begin_marked(journal);
-        write->sync = true;
-        if (writer->is_closing) write->mark.flags |= RECORD_MARK_CLOSED;
-    }
+static bool is_synced_at_rest(const struct journal *journal) {
+    return is_at_rest(journal) && journal->writer.synced_number == journal->writer.written_number;
 }
 
 static bool wants_rest(const struct journal *journal) {
-    const struct journal_writer *writer = &journal->writer;
-    return is_at_rest(journal) &&
-           (writer->synced_number < writer->written_number || needs_mark(journal));
+    return is_synced_at_rest(journal) && needs_mark(journal);
+}
+
+/* When all is synced and nothing is in flight: a mark that declares it durable. */
+static void writer_rest(struct journal *journal) {
+    struct journal_writer *writer = &journal->writer;
+    if (journal->state != JOURNAL_READY || !wants_rest(journal)) return;
+    if (room(journal) < MARK_RECORD_SIZE) next_segment(journal);
+    struct journal_write *write = write_begin_marked(journal);
+    write->sync = writer->is_closing || writer->marked_damaged != journal->is_damaged;
+    if (writer->is_closing) write->mark.flags |= RECORD_MARK_CLOSED;
 }
 
 bool writer_is_at_rest(const struct journal *journal) {
-    return is_at_rest(journal) && !wants_rest(journal);
+    return is_synced_at_rest(journal) && !needs_mark(journal);
 }
 
 void writer_tick(struct journal *journal) {
@@ -635,7 +709,10 @@ uint64_t writer_deadline_us(const struct journal *journal) {
 
 void journal_close(struct journal *journal) {
     if (journal->state != JOURNAL_READY || journal->writer.is_closing) return;
-    journal->writer.is_closing = true;
+    struct journal_writer *writer = &journal->writer;
+    writer->is_closing = true;
+    journal_set_sync(journal, JOURNAL_SYNC_ALWAYS);
+    if (!journal_is_synced(journal)) write_sync_only(journal);
     writer_rest(journal);
 }
 

@@ -38,6 +38,8 @@ static bool size_fits_type(enum record_type type, size_t size) {
     case RECORD_MIDDLE:
     case RECORD_LAST:
         return size > 0;
+    case RECORD_PAD:
+        return true;
     }
     return false;
 }

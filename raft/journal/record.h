@@ -21,7 +21,8 @@
  *   CUT            entries above an index are void from here on
  *   ENTRY          an entry's image (entry.h)
  *   FIRST .. LAST  the pieces of the image of a large entry; the first holds its header whole.
- *                  Marks may stand between them. Pieces without a LAST are void. */
+ *                  Marks may stand between them. Pieces without a LAST are void.
+ *   PAD            fills a write up to the end of a block, with bytes that are not zero */
 #pragma once
 
 #include "base/bytes.h"
@@ -40,6 +41,7 @@ enum record_type {
     RECORD_FIRST = 0x54535246,
     RECORD_MIDDLE = 0x4c44444d,
     RECORD_LAST = 0x5453414c,
+    RECORD_PAD = 0x21444150, /* "PAD!" */
 };
 
 /* Where a record stands: what its checksum is keyed with. */

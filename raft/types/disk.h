@@ -4,9 +4,13 @@
  * the server with its log, file and reader threads (src/server/disk/disk.h), the simulator on a
  * simulated disk (tests/simulator/disk.h). A completion comes back with the request's number.
  *
- * Order: APPEND and REPLACE requests complete in the order in which they were submitted; so do
- * CREATE, WRITE, RENAME, REMOVE and LIST among themselves; so do READs. Between these three queues
- * there is no order: an emitter that needs one waits for the completion.
+ * Order: APPEND and REPLACE requests with the same `queue` complete in the order in which they were
+ * submitted; so do CREATE, WRITE, RENAME, REMOVE and LIST among themselves; so do READs. Between
+ * queues there is no order: an emitter that needs one waits for the completion.
+ *
+ * APPENDs that are open in different queues must name the same file, and must not share a block. An
+ * APPEND with `sync` makes itself and the earlier ones of its queue durable. If it has no spans, it
+ * also covers all that had completed when it was submitted.
  *
  * CREATE and REPLACE are atomic: they work on the name with ".new" behind it and rename at the end,
  * so a file is never seen half made under its own name. What a crash leaves under ".new" means
@@ -42,7 +46,7 @@
 #include "base/error.h"
 
 enum disk_call {
-    DISK_APPEND,  /* write the spans at offset of an existing file; all of it durable, if `sync` */
+    DISK_APPEND,  /* write the spans at offset of an existing file */
     DISK_CREATE,  /* a file of `size` bytes: the spans, then zeros really written, or what `old`
                      had; synced */
     DISK_REPLACE, /* a file of exactly the spans takes the place of the one there was; synced */
@@ -54,7 +58,7 @@ enum disk_call {
     DISK_LIST,    /* names and sizes of the directory's plain files, and the free space */
 };
 
-enum { DISK_APPEND_BLOCK = 4096 };
+enum { DISK_APPEND_BLOCK = 4096, DISK_LOG_QUEUES = 4 };
 
 /* With room for the zero byte and ".new". */
 enum { DISK_NAME_SIZE = 40 };
@@ -62,8 +66,8 @@ enum { DISK_NAME_SIZE = 40 };
 struct disk_request {
     uint64_t number; /* of the emitter's choosing; the journal's are below 2^63, others above */
     enum disk_call call;
-    bool
-        sync; /* APPEND, WRITE: false leaves the bytes to the kernel, or to a later one with true */
+    bool sync;     /* APPEND, WRITE: false leaves the bytes in the page cache */
+    uint8_t queue; /* APPEND: below DISK_LOG_QUEUES */
     char name[DISK_NAME_SIZE];
     char target[DISK_NAME_SIZE]; /* RENAME */
     char old[DISK_NAME_SIZE];    /* CREATE, RENAME: empty: none */
@@ -82,8 +86,9 @@ struct disk_file {
 
 struct disk_completion {
     uint64_t number;
-    enum error error;              /* DISK_FULL, IO, NOT_FOUND (READ, RENAME, REMOVE) */
-    uint64_t size;                 /* READ: how many bytes were read */
+    enum error error; /* DISK_FULL, IO, NOT_FOUND (READ, RENAME, REMOVE) */
+    uint64_t size;    /* READ: how many bytes were read */
+    uint64_t sync_us; /* APPEND: the time to write and sync it; 0: it had no sync of its own */
     const struct disk_file *files; /* LIST: lent for the time of the call; longer names left out */
     uint32_t file_count;
     bool has_free_bytes; /* LIST: the file system reports its free space */

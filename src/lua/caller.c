@@ -529,6 +529,10 @@ static void call_if_allowed(struct caller *caller, const struct bytes *args, uin
 
     char room[ACL_VERDICT_TEXT_SIZE];
     const char *refusal = why_refused(caller, command, args, count, room);
+    if (refusal != NULL && UNLIKELY(caller->outer->is_trial)) { /* The ACL log gets it once. */
+        caller->host.gives_up = caller->outer->has_failed = true;
+        return;
+    }
     if (refusal != NULL) {
         reply_error(reply, refusal);
         caller->errors++;

@@ -45,11 +45,9 @@ static bool is_known_to_read(const struct storages *storages, struct bytes name)
     return function != NULL && (function->flags & SHEBANG_NO_WRITES) != 0;
 }
 
-static bool fcall_likely_reads(const struct storages *storages, const struct bytes *args,
-                               uint32_t count) {
-    (void)count;
-    const struct function *function = look_up(storages, args[1]);
-    return function != NULL && habit_is_reading(function->habit);
+static enum read_odds fcall_likely_reads(const struct command_trial *trial) {
+    const struct function *function = look_up(trial->storages, trial->args[1]);
+    return function == NULL ? READS_UNLIKELY : habit_odds(function->habit);
 }
 
 static bool fcall_may_write(const struct storages *storages, const struct bytes *args,

@@ -148,19 +148,16 @@ static bool evalsha_may_write(const struct storages *storages, const struct byte
 
 /* Nearly all scripts that only read do not say so. Of a long text the name alone takes longer than
  * the log. */
-static bool eval_likely_reads(const struct storages *storages, const struct bytes *args,
-                              uint32_t count) {
+static enum read_odds eval_likely_reads(const struct command_trial *trial) {
     enum { TEXT_MAX = 1024 };
-    (void)count;
-    const struct script *script = args[1].size > TEXT_MAX ? NULL : find_text(storages, args[1]);
-    return script != NULL && habit_is_reading(script->habit);
+    struct bytes text = trial->args[1];
+    const struct script *script = text.size > TEXT_MAX ? NULL : find_text(trial->storages, text);
+    return script == NULL ? READS_UNLIKELY : habit_odds(script->habit);
 }
 
-static bool evalsha_likely_reads(const struct storages *storages, const struct bytes *args,
-                                 uint32_t count) {
-    (void)count;
-    const struct script *script = find_script(storages, args[1]);
-    return script != NULL && habit_is_reading(script->habit);
+static enum read_odds evalsha_likely_reads(const struct command_trial *trial) {
+    const struct script *script = find_script(trial->storages, trial->args[1]);
+    return script == NULL ? READS_UNLIKELY : habit_odds(script->habit);
 }
 
 static bool eval_ro_may_write(const struct storages *storages, const struct bytes *args,

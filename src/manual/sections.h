@@ -241,8 +241,8 @@
     DIRECTIVE(REQUIREPASS_FILE,                                                                    \
         "A file that contains requirepass. It is read at start-up, without one trailing newline.") \
     DIRECTIVE(USER,                                                                                \
-        "Defines a user, with the syntax of ACL SETUSER. An added, changed or removed line "    \
-        "applies to the whole cluster when the node restarts.")                          \
+        "Defines a user, with the syntax of ACL SETUSER. An added, changed or removed line "       \
+        "applies to the whole cluster when the node restarts.")                                    \
     DIRECTIVE(ACLFILE,                                                                             \
         "A file of user lines, as an alternative to user directives. ACL LOAD replaces the "       \
         "cluster's users with those in the file, and ACL SAVE writes them to it.")                 \
@@ -419,10 +419,9 @@
         "The Raft log is always enabled. An explicit yes makes appendfsync take effect.")          \
     DIRECTIVE(APPENDFSYNC,                                                                         \
         "When writes are synced to disk. It applies only to a single node with an explicit "       \
-        "appendonly yes. Otherwise every write is synced before its reply. CONFIG SET can only "   \
-        "change it to always.")                                                                    \
+        "appendonly yes. Otherwise every write is synced before its reply.")                       \
     DIRECTIVE(RAFT_FSYNC,                                                                          \
-        "If no, nothing is synced to disk. A power failure then loses acknowledged writes, and "   \
+        "If no, replies wait for no sync. A power failure then loses acknowledged writes, and "    \
         "the node must be replaced as if its disk were empty.")                                    \
     DIRECTIVE(SAVE,                                                                                \
         "Pairs of seconds and numbers of changes that trigger a dump. With them, a single node "   \

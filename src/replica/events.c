@@ -175,6 +175,9 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     if (!up) replica_sender_forget(replica, peer);
     if (!up) roles_forget(replica, peer);
     if (up && replica->snapshots.is_awaited) replica_receiver_await(replica);
+    if (!up && was_up && replica->state == REPLICA_RUNNING)
+        replica_raft_step(replica,
+                          &(struct raft_event){.type = RAFT_EVENT_DISCONNECTED, .node = peer});
     if (!up || was_up) return;
     replica_tell_unsynced(replica, peer);  /* also while it loads, to precede any acknowledgement */
     disk_watch_send_report(replica, peer); /* and to replace the report of an earlier process */
@@ -277,7 +280,7 @@ const struct disk_request *replica_next_disk(struct replica *replica) {
     if (own != NULL) return own;
     if (replica_snapshots_load(replica)) return NULL;
     const struct disk_request *request = journal_next_request(replica->journal);
-    if (request != NULL && request->call == DISK_APPEND)
+    if (request != NULL && request->call == DISK_APPEND && request->span_count > 0)
         pacing_note_write_began(&replica->pacing, replica->now.now_us);
     return request;
 }

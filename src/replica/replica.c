@@ -106,6 +106,7 @@ static struct replica *allocate(void) {
         struct replica replica;
         struct core_reports reports;
         struct disk_full disk_full;
+        struct contention contention;
         struct cluster_memory memory;
         struct witness witness;
         struct membership membership;
@@ -121,6 +122,7 @@ static struct replica *allocate(void) {
     } *all = memory_allocate_zeroed(sizeof(*all));
     all->replica.reports = &all->reports;
     all->replica.disk_full = &all->disk_full;
+    all->replica.contention = &all->contention;
     all->replica.memory = &all->memory;
     all->replica.witness = &all->witness;
     all->replica.membership = &all->membership;

@@ -1,5 +1,6 @@
 /* timers.c: ticks, the end of an event-loop iteration, and the time of the next tick. */
 #include "base/table.h"
+#include "src/replica/consensus/contention.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/remote/listening.h"
 #include "src/replica/search/search.h"
@@ -7,7 +8,8 @@
 #include "storages/core/keyspace/waiters.h"
 
 enum {
-    TICK_RETRY_US = 50 * 1000,
+    TICK_RETRY_US = 50 * 1000, /* unless the last request was answered */
+    EXPIRY_INTERVAL_MS = 100,  /* as in Redis */
     RESEND_AFTER_US = 1000 * 1000,
     GIVE_UP_FULL_US = 1000 * 1000, /* what was sealed, where no disk has room */
     RESEND_BYTES_PER_US = 10,      /* more time for a large window: a slow way is not a lost one */
@@ -15,16 +17,19 @@ enum {
     INDEXED_BY_TURN = 16384, /* keys, after cluster mode was turned on: about 0.3 ms */
 };
 
-/* When the leader has to move log time, if nothing else does. */
+/* When the leader has to move log time, if nothing else does. Every batch expires keys, and a read
+ * that meets a due key asks for a tick. So keys need one only when log time has stood still, unless
+ * they are left over from the last entry, or clients have them in their caches. */
 static int64_t next_tick_ms(const struct replica *replica) {
-    int64_t next_ms = storages_next_deadline_ms(replica->storages);
-    if (LIKELY(!replica->expires_lazily)) return next_ms;
-    /* DEBUG SET-ACTIVE-EXPIRE 0 holds back keys only. During a pause, next_ms omits fields too. */
-    int64_t wait_ms = waiters_next_deadline_ms(storages_waiters(replica->storages));
-    int64_t field_ms = field_schedule_next_ms(replica->storages);
-    int64_t effects_ms = storages_effects_deadline_ms(replica->storages);
-    if (effects_ms < wait_ms) wait_ms = effects_ms;
-    return field_ms >= next_ms && field_ms < wait_ms ? field_ms : wait_ms;
+    const struct storages *storages = replica->storages;
+    /* DEBUG SET-ACTIVE-EXPIRE 0 holds back keys only. */
+    int64_t expiry_ms = UNLIKELY(replica->expires_lazily) ? field_schedule_next_ms(storages)
+                                                          : storages_next_expiry_ms(storages);
+    int64_t logged_ms = storages_now_ms(storages);
+    bool is_tracked = replica->tracking.clients > 0 || replica->tracking_nodes != 0;
+    if (expiry_ms > logged_ms && expiry_ms - logged_ms < EXPIRY_INTERVAL_MS && !is_tracked)
+        expiry_ms = logged_ms + EXPIRY_INTERVAL_MS;
+    return storages_next_tick_ms(storages, expiry_ms);
 }
 
 static void tend_ticks(struct replica *replica) {
@@ -36,8 +41,10 @@ static void tend_ticks(struct replica *replica) {
         }
         replica->tick_wanted = false;
     } else if (replica->tick_wanted && replica->known_leader != 0 &&
-               replica->now.now_us - replica->tick_asked_us >= TICK_RETRY_US) {
+               (replica->now.now_us - replica->tick_asked_us >= TICK_RETRY_US ||
+                storages_now_ms(replica->storages) >= replica->tick_asked_ms)) {
         replica->tick_asked_us = replica->now.now_us;
+        replica->tick_asked_ms = replica_read_present_ms(replica);
         replica->tick_wanted = false;
         replica_send(replica, packet_create(replica->known_leader, true, PACKET_TICK), 0);
     }
@@ -111,6 +118,8 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
     replica->ticked_us = replica->now.now_us;
     if (replica->state == REPLICA_FOUNDING) return;
     if (storages_level(replica->storages) >= LEVEL_OF_CELLS) journal_use_cells(replica->journal);
+    journal_allow_padding(replica->journal, storages_level(replica->storages) >= LEVEL_OF_PADDING &&
+                                                !replica->disk_space.needs_compaction);
     journal_tick(replica->journal, replica->now.now_us);
     if (replica->snapshots.is_awaited) replica_receiver_await(replica);
     if (replica->state == REPLICA_RECOVERING) {
@@ -141,6 +150,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     if (replica->state == REPLICA_RUNNING) {
         disk_watch_tend(replica);
         replica_follow_own_clock(replica);
+        contention_begin_retries(replica);
         if (replica->paused.count > 0) replica_resume_paused(replica);
         if (UNLIKELY(replica->remote != NULL)) gateway_tend(replica);
         if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
@@ -226,6 +236,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (gateway < deadline) deadline = gateway;
     uint64_t search = replica_search_deadline_us(replica);
     if (search < deadline) deadline = search;
+    uint64_t contention = contention_deadline_us(replica);
+    if (contention < deadline) deadline = contention;
     uint64_t followers = replica_followers_deadline_us(replica);
     if (followers < deadline) deadline = followers;
     bool is_asked = replica->readers.count > 0 || replica->asking.count > 0;

@@ -478,6 +478,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     credentials_cron(server->credentials);
     login_log_cron(server);
     shard_log_cron(server);
+    status_log_slow_syncs(&server->event_loop->status_log, server);
     search_log_update(&server->event_loop->search_log, server);
     init_process_reap();
 }

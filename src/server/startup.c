@@ -75,18 +75,6 @@ static uint64_t random_u64(void) {
     return value;
 }
 
-static enum journal_sync sync_of(const struct config *config) {
-    switch ((enum config_sync)CONFIG_NUMBER(config, APPENDFSYNC)) {
-    case CONFIG_SYNC_EACH_SECOND:
-        return JOURNAL_SYNC_EVERYSEC;
-    case CONFIG_SYNC_NEVER:
-        return JOURNAL_SYNC_NEVER;
-    case CONFIG_SYNC_ALWAYS:
-        break;
-    }
-    return JOURNAL_SYNC_ALWAYS;
-}
-
 /* SAFETY 5. The same for all nodes and all times: a node that comes back with another election
  * time-out keeps the promise that it has forgotten. */
 static const uint64_t promise_max_us = 400 * 1000;
@@ -148,9 +136,9 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.witness_users = initial_users_of_witness(server);
     wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
     wanted.protocol = (uint32_t)CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL);
-    wanted.sync = sync_of(config);
+    wanted.sync = server_sync_mode(config);
     wanted.sync_shared =
-        CONFIG_IS_ON(config, RAFT_FSYNC) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_NEVER;
+        CONFIG_IS_ON(config, RAFT_FSYNC) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_EVERYSEC;
     wanted.inflight_batches_max = (size_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BATCHES);
     wanted.inflight_bytes_max = server_transient_limits(server).inflight_bytes;
     wanted.unsealed_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_UNSEALED_TIMEOUT) * 1000;

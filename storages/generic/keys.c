@@ -17,6 +17,7 @@
 #include "storages/core/keyspace/work.h"
 #include "storages/core/rdb/rdb_codec.h"
 #include "storages/core/rdb/rdb_effect.h"
+#include "storages/core/trials/no_ops.h"
 #include "storages/filter/filter_access.h"
 #include "storages/generic/object_encoding.h"
 #include "storages/record/record.h"
@@ -607,6 +608,7 @@ static const struct command commands[] = {
      .run = run_del,
      .arity = -2,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = -1, .step = 1},
@@ -626,6 +628,7 @@ static const struct command commands[] = {
      .run = run_del,
      .arity = -2,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = -1, .step = 1},

@@ -4,6 +4,7 @@
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/trials/no_ops.h"
 #include "storages/queue/queue_commands.h"
 
 static const char *pop_event(enum queue_end end) {
@@ -295,6 +296,7 @@ static const struct command commands[] = {
      .run = run_lpop,
      .arity = -2,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -311,6 +313,7 @@ static const struct command commands[] = {
      .run = run_rpop,
      .arity = -2,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -328,6 +331,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 5,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_source,
      .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
@@ -346,6 +350,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_source,
      .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
@@ -364,6 +369,7 @@ static const struct command commands[] = {
      .run = run_lmpop,
      .arity = -4,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_MOVABLEKEYS | COMMAND_NEVER_GROWS,
      .keys = {.first = 0, .last = 0, .step = 0, .numkeys_at = 1},

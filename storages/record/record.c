@@ -16,6 +16,7 @@
 #include "storages/core/keyspace/prefetch.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/work.h"
+#include "storages/core/trials/no_ops.h"
 #include "storages/record/set_options.h"
 
 static const char too_large[] = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
@@ -574,6 +575,7 @@ static const struct command commands[] = {
      .run = run_set,
      .arity = -3,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_set_nx,
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_ADDS_ARGUMENTS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -594,6 +596,7 @@ static const struct command commands[] = {
      .run = run_setnx,
      .arity = 3,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_with_key,
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST | COMMAND_ADDS_ARGUMENTS,
      .keys = {.first = 1, .last = 1, .step = 1},

@@ -9,6 +9,7 @@
 #include "storages/core/keyspace/scan.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/structures/settings.h"
+#include "storages/core/trials/no_ops.h"
 #include "storages/set/set.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
@@ -502,6 +503,7 @@ static const struct command commands[] = {
      .run = run_spop,
      .arity = -2,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = 1, .step = 1},

@@ -6,6 +6,7 @@
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/trials/no_ops.h"
 #include "storages/sorted_set/sorted_set_commands.h"
 
 static bool refuse(struct command_call *call, const char *text) {
@@ -212,6 +213,7 @@ static const struct command commands[] = {
      .run = run_zpopmin,
      .arity = -2,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -228,6 +230,7 @@ static const struct command commands[] = {
      .run = run_zpopmax,
      .arity = -2,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -244,6 +247,7 @@ static const struct command commands[] = {
      .run = run_zmpop,
      .arity = -4,
      .place = COMMAND_LOG,
+     .likely_reads = no_op_without_keys,
      .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_MOVABLEKEYS | COMMAND_NEVER_GROWS,
      .keys = {.first = 0, .last = 0, .step = 0, .numkeys_at = 1},

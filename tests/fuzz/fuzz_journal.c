@@ -156,8 +156,8 @@ static void put_entry(struct writer *writer, struct input *input, bool in_pieces
 }
 
 static void put_raw(struct writer *writer, struct input *input) {
-    static const enum record_type types[] = {RECORD_MARK,  RECORD_CUT,    RECORD_ENTRY,
-                                             RECORD_FIRST, RECORD_MIDDLE, RECORD_LAST};
+    static const enum record_type types[] = {RECORD_MARK,   RECORD_CUT,  RECORD_ENTRY, RECORD_FIRST,
+                                             RECORD_MIDDLE, RECORD_LAST, RECORD_PAD};
     enum record_type type = types[take(input) % COUNT_OF(types)];
     put_record(writer, type, take_bytes(input, take(input)));
 }

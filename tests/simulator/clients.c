@@ -726,11 +726,17 @@ static void ask_object(struct world *world, struct client *client, struct buffer
     bool is_timed = commands[0].call == HISTORY_PSET || commands[0].call == HISTORY_PGET;
     if (is_timed && count == 1 && world_chance(world, 500))
         commands[count++] = (struct history_command){.call = HISTORY_DEADLINE};
-    /* Alone it would count from what its node takes for the present. */
-    if (commands[0].call == HISTORY_DEADLINE && count == 1)
-        commands[count++] = (struct history_command){.call = HISTORY_PGET};
-    if (commands[0].call == HISTORY_FIELD_DEADLINE && count == 1)
-        commands[count++] = (struct history_command){.call = HISTORY_FIELD_GET};
+    bool has_deadline = false, writes = false;
+    for (uint32_t i = 0; i < count; i++) {
+        has_deadline |=
+            commands[i].call == HISTORY_DEADLINE || commands[i].call == HISTORY_FIELD_DEADLINE;
+        writes |= history_call_writes(commands[i].call);
+    }
+    /* Outside the log it would count from what its node takes for the present. */
+    if (has_deadline && !writes) {
+        count += count < HISTORY_GROUP_MAX;
+        commands[count - 1] = (struct history_command){.call = HISTORY_NOTHING};
+    }
     ask(world, client, out, object, commands, count);
 }
 

@@ -35,6 +35,7 @@ struct log_walk {
     uint64_t durable_number; /* the last mark's */
     uint64_t mark_offset;    /* that mark */
     uint64_t mark_segment;
+    uint64_t last_number; /* of the last valid record */
 };
 
 /* A segment's file as its log has it. */
@@ -42,6 +43,7 @@ struct log_file {
     struct buffer log; /* header and records */
     uint64_t sequence;
     bool has_cells;
+    bool is_durable_part; /* set by the caller: what is not synced reads as before */
 };
 
 /* False: there is none. */
@@ -49,7 +51,9 @@ static bool read_log(const struct simulated_disk *disk, uint64_t sequence, struc
     char name[DISK_NAME_SIZE];
     struct bytes bytes;
     segment_name(name, sequence);
-    if (!simulated_disk_file(disk, name, &bytes)) return false;
+    if (!(file->is_durable_part ? simulated_disk_durable_file : simulated_disk_file)(disk, name,
+                                                                                     &bytes))
+        return false;
     file->sequence = sequence;
     file->log.size = 0;
     buffer_append_bytes(&file->log, bytes);
@@ -96,8 +100,22 @@ static void walk_segment(const struct log_file *file, struct log_walk *walk, uin
             walk->mark_segment = file->sequence;
         }
         offset += record.size;
+        walk->last_number = number;
         if (number <= number_max) *end = place_in_file(file, offset - 1) + 1;
     }
+}
+
+uint64_t damage_last_durable_record(struct simulated_disk *disk) {
+    const struct disk_file *files;
+    struct log_walk walk = {0};
+    struct log_file file = {.is_durable_part = true};
+    uint64_t sequence, last = 0, end;
+    for (uint32_t i = simulated_disk_list(disk, &files); i-- > 0;)
+        if (segment_name_read(files[i].name, &sequence) && sequence > last) last = sequence;
+    for (sequence = last; sequence > 0 && walk.last_number == 0; sequence--)
+        if (read_log(disk, sequence, &file)) walk_segment(&file, &walk, UINT64_MAX, &end);
+    buffer_clear(&file.log);
+    return walk.last_number;
 }
 
 static void add_segments(struct regions *regions, const struct simulated_disk *disk,

@@ -11,7 +11,7 @@
 #include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 
-enum { SECTOR_SIZE = 512, QUEUES = 3, QUEUE_MAX = 256, MAPPED_SIZE_MIN = 1 << 20 };
+enum { SECTOR_SIZE = 512, QUEUE_MAX = 256, CACHE_SPEED = 20, MAPPED_SIZE_MIN = 1 << 20 };
 
 /* How far a CREATE or a REPLACE has come (raft/types/disk.h). */
 enum stage {
@@ -23,7 +23,7 @@ enum stage {
     STAGES
 };
 
-enum queue { QUEUE_WRITES, QUEUE_FILES, QUEUE_READS };
+enum queue { QUEUE_WRITES, QUEUE_FILES = DISK_LOG_QUEUES, QUEUE_READS, QUEUES };
 
 static const uint8_t queue_of[] = {
     [DISK_APPEND] = QUEUE_WRITES, [DISK_REPLACE] = QUEUE_WRITES, [DISK_CREATE] = QUEUE_FILES,
@@ -36,7 +36,8 @@ struct file {
     char name[DISK_NAME_SIZE];
     struct buffer kernel, durable;
     struct buffer before;         /* REPLACE: what it took the place of */
-    uint8_t *dirty;               /* one a sector */
+    uint8_t *dirty;               /* for each sector: 0, or 1 + the queue that wrote it */
+    uint8_t queue;                /* of the APPEND that is being carried out */
     size_t dirty_low, dirty_high; /* none outside of these */
     size_t synced_size;           /* its size when it was synced last */
     bool may_vanish;              /* made without a sync of the directory */
@@ -52,7 +53,8 @@ struct unsure_name {
 
 struct request {
     struct disk_request call;
-    uint64_t due_us;
+    uint64_t began_us, due_us;
+    size_t covered_sectors; /* a sync without spans: dirty_high when it was submitted */
 };
 
 struct simulated_disk {
@@ -178,7 +180,7 @@ static void file_write(struct file *file, uint64_t offset, struct bytes bytes) {
     if (bytes.size == 0) return;
     memcpy(file->kernel.data + offset, bytes.data, bytes.size);
     size_t low = offset / SECTOR_SIZE, high = sector_count(offset + bytes.size);
-    memset(file->dirty + low, 1, high - low);
+    memset(file->dirty + low, 1 + file->queue, high - low);
     if (file->dirty_low == file->dirty_high) {
         file->dirty_low = low;
         file->dirty_high = high;
@@ -203,6 +205,16 @@ static void file_sync(struct file *file) {
         if (file->dirty[i]) sector_settle(file, i, true);
     file->dirty_low = file->dirty_high = 0;
     file->synced_size = file->kernel.size;
+}
+
+/* No more than the contract promises: the sectors of one queue, and those below `covered`. */
+static void file_sync_queue(struct file *file, uint8_t queue, size_t covered) {
+    for (size_t i = file->dirty_low; i < file->dirty_high; i++)
+        if (file->dirty[i] == 1 + queue || (file->dirty[i] != 0 && i < covered))
+            sector_settle(file, i, true);
+    while (file->dirty_low < file->dirty_high && !file->dirty[file->dirty_low])
+        file->dirty_low++;
+    if (file->dirty_low == file->dirty_high) file_sync(file);
 }
 
 /* --- names ---------------------------------------------------------------------------------- */
@@ -354,24 +366,35 @@ void simulated_disk_hang(struct simulated_disk *disk, bool hangs) {
 }
 
 bool simulated_disk_holds_log_write(const struct simulated_disk *disk) {
-    for (uint32_t i = 0; disk->hangs && i < disk->counts[QUEUE_WRITES]; i++) {
-        uint32_t at = (disk->heads[QUEUE_WRITES] + i) % QUEUE_MAX;
-        if (disk->queues[QUEUE_WRITES][at].call.number < 1ull << 63) return true;
-    }
+    for (uint32_t queue = 0; disk->hangs && queue < DISK_LOG_QUEUES; queue++)
+        for (uint32_t i = 0; i < disk->counts[queue]; i++)
+            if (disk->queues[queue][(disk->heads[queue] + i) % QUEUE_MAX].call.number < 1ull << 63)
+                return true;
     return false;
+}
+
+static uint64_t idle_from_us(struct simulated_disk *disk, uint32_t queue, uint64_t now_us) {
+    uint32_t count = disk->counts[queue];
+    uint64_t due_us = count == 0 ? 0 : queue_at(disk, queue, count - 1)->due_us;
+    return due_us > now_us ? due_us : now_us;
 }
 
 void simulated_disk_submit(struct simulated_disk *disk, const struct disk_request *request,
                            uint64_t now_us) {
-    uint32_t queue = queue_of[request->call];
-    uint32_t count = disk->counts[queue];
-    CHECK(count < QUEUE_MAX);
-    uint64_t start_us = now_us;
-    if (count > 0 && queue_at(disk, queue, count - 1)->due_us > start_us)
-        start_us = queue_at(disk, queue, count - 1)->due_us;
-    disk->counts[queue]++;
-    *queue_at(disk, queue, count) =
-        (struct request){.call = *request, .due_us = start_us + delay_us(disk, request->call)};
+    uint32_t queue = queue_of[request->call] + request->queue;
+    CHECK(disk->counts[queue] < QUEUE_MAX);
+    struct request added = {.call = *request, .began_us = idle_from_us(disk, queue, now_us)};
+    uint64_t start_us = added.began_us;
+    for (uint32_t i = 0; disk->config.is_serial && queue < DISK_LOG_QUEUES && i < DISK_LOG_QUEUES;
+         i++)
+        start_us = idle_from_us(disk, i, start_us);
+    bool is_append = request->call == DISK_APPEND;
+    bool is_cached = is_append && !request->sync;
+    added.due_us = start_us + delay_us(disk, request->call) / (is_cached ? CACHE_SPEED : 1);
+    const struct file *file =
+        is_append && request->span_count == 0 ? file_of(disk, request->name) : NULL;
+    if (file != NULL) added.covered_sectors = file->dirty_high;
+    *queue_at(disk, queue, disk->counts[queue]++) = added;
 }
 
 static uint64_t span_bytes(const struct disk_request *call) {
@@ -433,15 +456,17 @@ static void write_spans(struct file *file, const struct disk_request *call) {
     }
 }
 
-static enum error run_append(struct simulated_disk *disk, const struct disk_request *call,
+static enum error run_append(struct simulated_disk *disk, const struct request *request,
                              bool sync) {
+    const struct disk_request *call = &request->call;
     struct file *file = file_of(disk, call->name);
     if (file == NULL) return ERROR_NOT_FOUND;
     disk->figures.appends++;
     if (happens(disk, disk->config.append_errors_per_mille)) return ERROR_IO;
     check_appendable(file, call);
+    file->queue = call->queue;
     write_spans(file, call);
-    if (sync) file_sync(file);
+    if (sync) file_sync_queue(file, call->queue, request->covered_sectors);
     disk->figures.syncs += sync;
     return ERROR_NONE;
 }
@@ -644,12 +669,15 @@ static void run_list(struct simulated_disk *disk, struct disk_completion *comple
     completion->free_bytes = completion->has_free_bytes ? free_bytes(disk) : 0;
 }
 
-static void run(struct simulated_disk *disk, const struct disk_request *call,
+static void run(struct simulated_disk *disk, const struct request *request,
                 struct disk_completion *completion) {
+    const struct disk_request *call = &request->call;
     *completion = (struct disk_completion){.number = call->number};
     switch (call->call) {
     case DISK_APPEND:
-        completion->error = run_append(disk, call, call->sync);
+        completion->error = run_append(disk, request, call->sync);
+        if (call->sync && request->due_us >= request->began_us)
+            completion->sync_us = request->due_us - request->began_us + 1;
         break;
     case DISK_CREATE:
     case DISK_REPLACE:
@@ -691,7 +719,7 @@ bool simulated_disk_poll(struct simulated_disk *disk, uint64_t now_us,
                          struct disk_completion *completion) {
     uint32_t queue = next_queue(disk);
     if (queue == QUEUES || queue_at(disk, queue, 0)->due_us > now_us) return false;
-    run(disk, &queue_at(disk, queue, 0)->call, completion);
+    run(disk, queue_at(disk, queue, 0), completion);
     disk->heads[queue] = (disk->heads[queue] + 1) % QUEUE_MAX;
     disk->counts[queue]--;
     return true;
@@ -716,7 +744,7 @@ static void interrupt_queue(struct simulated_disk *disk, uint32_t queue) {
     for (uint32_t i = 0; i < started; i++) {
         const struct disk_request *call = &queue_at(disk, queue, i)->call;
         if (call->call == DISK_APPEND) {
-            if (run_append(disk, call, false) != ERROR_NONE) break;
+            if (run_append(disk, queue_at(disk, queue, i), false) != ERROR_NONE) break;
         } else if (call->call == DISK_CREATE || call->call == DISK_REPLACE) {
             interrupt_whole_file(disk, call);
         } else if (call->call == DISK_WRITE) {
@@ -768,6 +796,14 @@ bool simulated_disk_file(const struct simulated_disk *disk, const char *name, st
     const struct file *file = file_of(disk, name);
     if (file == NULL) return false;
     *bytes = buffer_bytes(&file->kernel);
+    return true;
+}
+
+bool simulated_disk_durable_file(const struct simulated_disk *disk, const char *name,
+                                 struct bytes *bytes) {
+    const struct file *file = file_of(disk, name);
+    if (file == NULL) return false;
+    *bytes = buffer_bytes(&file->durable);
     return true;
 }
 

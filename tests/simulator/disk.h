@@ -1,6 +1,6 @@
 /* disk.h: a disk in memory that loses what a real one may lose.
  *
- * It keeps the contract of raft/types/disk.h: three queues, each in order. What is written is in
+ * It keeps the contract of raft/types/disk.h: each queue is in order. What is written is in
  * the "kernel" first; a sync makes it durable. simulated_disk_power_loss() decides for every sector
  * of 512 bytes that was written and not synced whether it is old or new; requests not completed
  * may have happened in part. simulated_disk_kill() is the end of the process alone: the kernel
@@ -16,7 +16,7 @@
 
 struct simulated_disk_config {
     uint64_t seed;
-    uint64_t delay_min_us, delay_max_us; /* of APPEND, REPLACE; READs take a tenth */
+    uint64_t delay_min_us, delay_max_us; /* READs take a tenth, unsynced APPENDs a twentieth */
     uint32_t slow_per_mille;             /* requests that take slow_us more */
     uint64_t slow_us;
     uint32_t append_errors_per_mille, read_errors_per_mille; /* ERROR_IO */
@@ -29,6 +29,7 @@ struct simulated_disk_config {
     bool replace_is_full; /* REPLACE says DISK_FULL: it needs room for a second file */
     bool rename_is_full;  /* RENAME does: the directory needs another block */
     bool lacks_links;     /* RENAME ignores `old` */
+    bool is_serial;       /* the log's queues take turns */
 };
 
 struct simulated_disk;
@@ -62,6 +63,9 @@ void simulated_disk_kill(struct simulated_disk *disk);
 
 /* What a process would read; lent until the file changes. False: no such file. */
 bool simulated_disk_file(const struct simulated_disk *disk, const char *name, struct bytes *bytes);
+/* Likewise, but only what no power loss can take. */
+bool simulated_disk_durable_file(const struct simulated_disk *disk, const char *name,
+                                 struct bytes *bytes);
 /* Changes bytes, or makes the file, behind everyone's back; durable at once. */
 void simulated_disk_put(struct simulated_disk *disk, const char *name, uint64_t offset,
                         struct bytes bytes);

@@ -182,16 +182,26 @@ static void join(struct world *world, uint32_t from, uint32_t to) {
              (struct event){.kind = EVENT_LINK, .to = from, .from = to, .value = 1});
 }
 
-static void reset_link(struct world *world) {
-    uint32_t a = victim(world)->id, b = world_any_node(world);
-    if (a == b) return;
+static void close_link(struct world *world, uint32_t a, uint32_t b, uint64_t down_us) {
     for (uint32_t value = 0; value < 2; value++) {
-        uint64_t at_us = world->now_us + world_between(world, 0, 2000) + value * 3000;
+        uint64_t at_us = world->now_us + world_between(world, 0, 2000) + value * down_us;
         world_at(world, at_us,
                  (struct event){.kind = EVENT_LINK, .to = a, .from = b, .value = value});
         world_at(world, at_us,
                  (struct event){.kind = EVENT_LINK, .to = b, .from = a, .value = value});
     }
+}
+
+/* One link; or, as when a proxy restarts, all links of a leader that goes on running. */
+static void reset_link(struct world *world) {
+    uint32_t a = victim(world)->id, b = world_any_node(world), leader = world_leader(world);
+    if (leader == 0 || !world_chance(world, 300)) {
+        if (a != b) close_link(world, a, b, 3000);
+        return;
+    }
+    uint64_t down_us = world_between(world, 3000, world->replica_config.raft.election_us);
+    for (uint32_t id = 1; id <= world->node_count; id++)
+        if (id != leader && world->nodes[id].exists) close_link(world, leader, id, down_us);
 }
 
 /* --- sieges ---------------------------------------------------------------------------------- */

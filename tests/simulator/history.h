@@ -122,7 +122,8 @@ enum history_result_kind {
     X(FIELD_DEL, true, "HDEL y# f", INTEGER)                                                       \
     X(FIELD_GET, false, "HGET y# f", TEXT)                                                         \
     X(FIELD_DEADLINE, false, "HPTTL y# FIELDS 1 f", ONE_INTEGER)                                   \
-    X(FIELD_OTHER, true, "HSETEX y# PX ~ FIELDS 1 ? @", INTEGER)
+    X(FIELD_OTHER, true, "HSETEX y# PX ~ FIELDS 1 ? @", INTEGER)                                   \
+    X(NOTHING, false, "DEL never#", INTEGER) /* takes its transaction through the log */
 #define HISTORY_ENUMERATOR(name, writes, request, result) HISTORY_##name,
 enum history_call { HISTORY_CALLS(HISTORY_ENUMERATOR) HISTORY_CALL_COUNT };
 #undef HISTORY_ENUMERATOR

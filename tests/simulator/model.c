@@ -556,6 +556,7 @@ _Static_assert(HISTORY_FIELD_DEADLINE - HISTORY_FIELD_SET == HISTORY_DEADLINE - 
 /* --- operations ----------------------------------------------------------------------------- */
 
 static struct history_result run_command(struct run *run, const struct history_command *command) {
+    if (command->call == HISTORY_NOTHING) return integer(0);
     if (command->call >= HISTORY_FIELD_SET) return run_field(run, command);
     run->timed = &run->key;
     if (command->call >= HISTORY_PSET) return run_timed(run, command);

@@ -97,6 +97,8 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->snapshot_parts_sent += statistics->snapshot_parts_sent;
     figures->snapshot_parts_resumed += statistics->snapshot_parts_resumed;
     figures->log_cuts += statistics->log_cuts;
+    const struct journal *journal = replica_journal(node->replica);
+    if (journal != NULL) figures->overlapped_writes += journal_figures(journal).overlaps;
     struct replica_snapshot_status snapshot = replica_snapshot_status(node->replica);
     if (node->is_witness) {
         struct witness_status witness = replica_witness_status(node->replica);
@@ -123,8 +125,16 @@ static void drop_snapshot(struct node *node) {
     node->snapshot.size = 0;
 }
 
+/* It may have acknowledged writes that are not synced. */
+static bool defers_syncs(const struct node *node) {
+    const struct journal *journal = replica_journal(node->replica);
+    return node->world->replica_config.sync != JOURNAL_SYNC_ALWAYS &&
+           (journal == NULL || !journal_is_synced(journal));
+}
+
 void node_kill(struct world *world, struct node *node, bool power_loss) {
     if (node->replica == NULL) return;
+    power_loss &= !defers_syncs(node); /* The checkers allow no loss. */
     world_trace(world, node->id, "n%u %s", node->id, power_loss ? "loses power" : "is killed");
     if (power_loss) {
         simulated_disk_power_loss(node->disk);
@@ -294,7 +304,9 @@ static void hand_over_read(struct world *world, struct node *node) {
     node->read_connection = NULL;
     world_trace(world, node->read_size, "n%u reads %zu bytes of client %u", node->id,
                 node->read_size, connection->client);
+    node->parses_at_index = replica_applied_index(node->replica);
     replica_client_received(node->replica, connection->session, node->read_size, node->read_moment);
+    node->parses_at_index = 0;
 }
 
 /* The snapshot's file grows by a piece, as long or short as a write may be; the last is synced. */
@@ -324,6 +336,18 @@ static void note_snapshot_written(struct world *world, struct node *node, enum e
     replica_snapshot_written(node->replica, error, size, node_moment(world, node));
 }
 
+/* WAITAOF, joining nodes and the marks in the log rely on this number. */
+static void check_background_sync(struct world *world, struct node *node, uint64_t before) {
+    if (replica_state(node->replica) != REPLICA_RUNNING) return;
+    uint64_t synced = journal_synced_number(replica_journal(node->replica));
+    if (synced <= before || damage_count(world) > 0) return;
+    world->result->figures.background_syncs++;
+    uint64_t durable = damage_last_durable_record(node->disk);
+    if (durable < synced)
+        world_violation(world, "n%u counts record %llu as synced, but only %llu is durable",
+                        node->id, (unsigned long long)synced, (unsigned long long)durable);
+}
+
 static void take_disk(struct world *world, struct node *node) {
     struct disk_completion completion;
     if (!simulated_disk_poll(node->disk, world->now_us, &completion)) return;
@@ -336,7 +360,14 @@ static void take_disk(struct world *world, struct node *node) {
     world_trace(world, completion.number, "n%u: disk request %llu is done%s%s", node->id,
                 (unsigned long long)completion.number, completion.error == ERROR_NONE ? "" : ": ",
                 completion.error == ERROR_NONE ? "" : error_text(completion.error));
+    uint64_t synced =
+        defers_syncs(node) ? journal_synced_number(replica_journal(node->replica)) : UINT64_MAX;
     replica_disk_completed(node->replica, &completion, node_moment(world, node));
+    if (synced != UINT64_MAX) check_background_sync(world, node, synced);
+    if (world->replica_config.sync != JOURNAL_SYNC_ALWAYS &&
+        replica_state(node->replica) == REPLICA_RUNNING && world_chance(world, 5))
+        replica_set_sync(node->replica,
+                         world_chance(world, 300) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_EVERYSEC);
 }
 
 /* The driver does not believe timers that come late in their turn: the next one begins with what
@@ -501,8 +532,8 @@ static void operate(struct world *world, struct node *node) {
  */
 bool world_defers(const struct world *world) {
     const struct world_options *options = world->options;
-    return options->seed % 3 == 0 &&
-           (options->planted_raft | options->planted_replica | options->planted_witness) == 0;
+    return options->seed % 3 == 0 && (options->planted_raft | options->planted_replica |
+                                      options->planted_journal | options->planted_witness) == 0;
 }
 
 /* The members differ in size, report late, and are at times nearly full or full. */

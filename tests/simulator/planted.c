@@ -6,7 +6,7 @@
 
 #define IN_RAFT(BIT) .raft = RAFT_PLANTED_##BIT
 #define IN_REPLICA(BIT) .replica = REPLICA_PLANTED_##BIT
-#define IN_JOURNAL(BIT) .replica = JOURNAL_PLANTED_##BIT
+#define IN_JOURNAL(BIT) .journal = JOURNAL_PLANTED_##BIT
 #define IN_SEARCH(BIT) .search = SEARCH_PLANTED_##BIT
 #define IN_SHARDS(BIT) .shards = SHARD_PLANTED_##BIT
 #define IN_GATEWAY(BIT) .gateway = GATEWAY_PLANTED_##BIT
@@ -22,6 +22,7 @@ const struct planted_bug planted_bugs[] = {
     {"lease-from-reply", "rule 5", IN_RAFT(LEASE_FROM_REPLY), .seeds_max = 150},
     {"keep-lease", "rule 5", IN_RAFT(KEEP_LEASE), .seeds_max = 200},
     {"break-promise", "rule 5", IN_RAFT(BREAK_PROMISE), .seeds_max = 200, .needs_sieges = true},
+    {"close-ends-promise", "rule 5", IN_RAFT(CLOSE_ENDS_PROMISE), .seeds_max = 200},
     {"read-unconfirmed", "Raft 6.4", IN_RAFT(READ_UNCONFIRMED), .seeds_max = 200},
     {"new-quorum-only", "thesis 4.3", IN_RAFT(NEW_QUORUM_ONLY), .seeds_max = 90},
     {"count-learners", "thesis 4.2", IN_RAFT(COUNT_LEARNERS), .seeds_max = 90},
@@ -42,6 +43,9 @@ const struct planted_bug planted_bugs[] = {
     {"damage-is-torn", "rule 11", IN_JOURNAL(DAMAGE_IS_TORN), .seeds_max = 400},
     {"vote-is-empty", "rule 11", IN_JOURNAL(VOTE_IS_EMPTY), .seeds_max = 3000},
     {"cells-are-ageless", "rule 11", IN_JOURNAL(CELLS_ARE_AGELESS), .seeds_max = 400},
+    {"sync-covers-later-writes", "rule 14", IN_JOURNAL(SYNC_COVERS_LATER), .seeds_max = 200},
+    {"complete-out-of-order", "rule 8", IN_JOURNAL(COMPLETE_OUT_OF_ORDER), .seeds_max = 400},
+    {"overlap-shares-block", "rule 8", IN_JOURNAL(OVERLAP_SHARES_BLOCK), .seeds_max = 60},
     {"install-drops-suffix", "Raft 7", IN_RAFT(INSTALL_DROPS_SUFFIX), .seeds_max = 1500},
     {"install-goes-back", "rule 13", IN_RAFT(INSTALL_GOES_BACK), .seeds_max = 3000},
     {"cut-early", "rule 13", IN_REPLICA(CUT_EARLY), .seeds_max = 400},
@@ -49,6 +53,9 @@ const struct planted_bug planted_bugs[] = {
     {"deny-installed", "rule 19", IN_REPLICA(DENY_INSTALLED), .seeds_max = 200},
     {"read-before-applied", "rule 2", IN_REPLICA(READ_BEFORE_APPLIED), .seeds_max = 30},
     {"local-clock", "rule 3, RedisRaft's Using.md", IN_REPLICA(LOCAL_CLOCK), .seeds_max = 30},
+    {"trial-ignores-due-key", "rule 3", IN_REPLICA(TRIAL_IGNORES_DUE_KEY), .seeds_max = 300},
+    {"no-op-without-read-index", "rule 2", IN_REPLICA(NO_OP_WITHOUT_READ_INDEX), .seeds_max = 150},
+    {"no-op-overtakes-own-write", "rule 1", IN_REPLICA(NO_OP_OVERTAKES), .seeds_max = 60},
     {"local-seed", "design 4", IN_REPLICA(LOCAL_SEED), .seeds_max = 60},
     {"snapshot-ahead", "rule 8, RedisRaft 43", IN_REPLICA(SNAPSHOT_AHEAD), .seeds_max = 3000},
     {"serve-in-unit", "Redis's MULTI", IN_REPLICA(SERVE_IN_UNIT), .seeds_max = 60},

@@ -13,6 +13,7 @@ struct planted_bug {
      * median. Those below PLANTED_CHEAP are looked for in every build. */
     uint32_t seeds_max;
     uint32_t shards;  /* bits of enum shard_planted; these bugs are sought with several shards */
+    uint32_t journal; /* bits of enum journal_planted */
     uint32_t witness; /* bits of enum witness_planted */
     uint32_t search;  /* bits of enum search_planted; these bugs are sought with --search */
     uint32_t gateway; /* bits of enum gateway_planted; these bugs are sought with --standalone */

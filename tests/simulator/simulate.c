@@ -244,6 +244,9 @@ static uint64_t report(const struct options *options, const struct totals *total
                        (options->world.has_standalone && totals->seeds < FEW_STANDALONE_SEEDS) ||
                        (options->world.has_search && totals->seeds < FEW_SEEDS &&
                         strncmp(rows[i].name, "queries_", 8) != 0);
+        bool needs_single_node = strcmp(rows[i].name, "background_syncs") == 0;
+        is_rare |= needs_single_node && (totals->seeds < FEW_SEEDS || options->world.nodes > 1 ||
+                                         options->world.witnesses == WITNESSES_ALWAYS);
         bool may_be_none = is_rare || strcmp(rows[i].name, "undecided") == 0 ||
                            strcmp(rows[i].name, "shards_reconnected") == 0 ||
                            strcmp(rows[i].name, "ails: none") == 0;
@@ -426,6 +429,7 @@ static void plant(struct world_options *world, const struct planted_bug *bug) {
     world->planted_replica = bug->replica;
     world->planted_shards = bug->shards;
     world->planted_witness = bug->witness;
+    world->planted_journal = bug->journal;
     world->planted_search = bug->search;
     world->planted_gateway = bug->gateway;
 }

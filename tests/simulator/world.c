@@ -162,13 +162,20 @@ static void happen(struct world *world, struct event *event) {
 
 /* --- setting up ----------------------------------------------------------------------------- */
 
+/* Their writes are slow and steady, so the log overlaps them. */
+static bool has_cloud_disks(const struct world *world) {
+    return random_mix(world->options->seed ^ 0xc10d) % 4 == 0;
+}
+
 static void choose_config(struct world *world) {
     struct replica_config *config = &world->replica_config;
     replica_config_defaults(config);
     config->registry = world->registry;
+    config->observer = due_keys_observer();
     config->planted = world->options->planted_replica;
     config->raft.planted = world->options->planted_raft;
     config->planted_witness = world->options->planted_witness;
+    config->planted_journal = world->options->planted_journal;
     config->raft.members = &world->founders;
     /* Short elections against the same disks, delays and pauses: more changes of power. */
     if (world_chance(world, 700)) {
@@ -207,6 +214,13 @@ static void choose_config(struct world *world) {
     config->journal_segment_size_max = config->journal_segment_size << world_below(world, 2);
     config->snapshot.log_retain = world_chance(world, 700) ? 0 : 1024u << world_below(world, 6);
     config->snapshot_part_size = 64u << world_below(world, 7);
+    if (world->node_count == 1 && random_mix(world->options->seed ^ 0x5ec) % 2 == 0)
+        config->sync = JOURNAL_SYNC_EVERYSEC;
+    if (!has_cloud_disks(world)) return;
+    /* Padding makes each write a block. */
+    config->journal_segment_size = config->journal_segment_size_max = 128 << 10;
+    if (config->snapshot.log_min < 1 << 20)
+        config->snapshot.log_min = config->snapshot.log_min * 16 + (128 << 10);
 }
 
 static uint32_t choose_node_count(struct world *world) {
@@ -328,6 +342,11 @@ void world_make_node(struct world *world, uint32_t id, uint64_t uuid, struct raf
         .delay_max_us = world_between(world, 100, 3000),
     };
     node->disk_config.volume_bytes = choose_volume_bytes(world, id);
+    if (has_cloud_disks(world)) {
+        node->disk_config.delay_min_us = 800;
+        node->disk_config.delay_max_us += 800;
+        node->disk_config.is_serial = node->disk_config.seed % 8 == 0;
+    }
     node->disk = simulated_disk_create(&node->disk_config);
 }
 

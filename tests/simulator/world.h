@@ -17,6 +17,7 @@
  *   cluster_mode.c  turns cluster-enabled on and off
  *   pausing.c  sends CLIENT PAUSE and CLIENT UNPAUSE
  *   hanging.c  what must hold while a disk hangs
+ *   due_keys.c  no key is served after the leader's clock has reached its expiry
  *   witnesses.h  seeds with witnesses: roles.c, witness_checks.c, witness_stages.c
  *   checks.c   what must hold after each step
  *   shards/    runs several worlds as the shards of one cluster (coordinator.h)
@@ -123,6 +124,8 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(digests_compared)                                                                            \
     X(lost_sectors)                                                                                \
     X(files_reused)                                                                                \
+    X(overlapped_writes)                                                                           \
+    X(background_syncs)                                                                            \
     X(jobs_taken)                                                                                  \
     X(jobs_lost)                                                                                   \
     X(entries_taken)                                                                               \
@@ -269,6 +272,7 @@ struct world_options {
     uint32_t planted_raft, planted_replica; /* for the replicas only */
     uint32_t planted_shards;                /* enum shard_planted */
     uint32_t planted_witness;               /* enum witness_planted */
+    uint32_t planted_journal;               /* enum journal_planted */
     uint32_t planted_search;                /* enum search_planted */
     uint32_t planted_gateway;               /* enum gateway_planted */
     enum witness_choice witnesses;
@@ -437,7 +441,8 @@ struct node {
     uint64_t checked_snapshot; /* the index of this process's snapshot */
 
     /* checks.c */
-    bool recovered; /* has been compared with what was durable when the process ended */
+    uint64_t parses_at_index; /* the applied index while a client's bytes are passed in; else 0 */
+    bool recovered;           /* has been compared with what was durable when the process ended */
     uint64_t durable_index, durable_term;
     uint64_t settled_index, settled_term; /* committed and durable, when no restart was open */
     struct members members; /* in force there after the last step, or when its process ended */
@@ -665,6 +670,8 @@ bool damage_is_open(const struct world *world);
 void damage_note_repair(struct world *world, struct node *node);
 /* It runs, and neither votes nor leads until what it has lost is there again. */
 bool damage_is_mute(const struct node *node);
+/* The number of the log record up to which a power loss would take nothing. */
+uint64_t damage_last_durable_record(struct simulated_disk *disk);
 
 /* clients.c */
 struct clients *clients_create(struct world *world);
@@ -892,6 +899,9 @@ void presence_client_lost(struct world *world, uint32_t client);
 /* Called once for each entry, in log order. `image` is NULL if it has left memory. `leader`: of
  * the entry's term. */
 void presence_note_committed(struct world *world, const char *image, uint32_t leader);
+
+/* due_keys.c */
+const struct replica_observer *due_keys_observer(void);
 
 /* hanging.c */
 void hanging_register_commands(

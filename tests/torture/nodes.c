@@ -105,6 +105,7 @@ void node_start(struct nodes *nodes, int number) {
     CHECK(node->pid == 0 && node->place->mounted);
     memset(node->board, 0, sizeof(*node->board));
     atomic_store(&node->board->cache_is_volatile, node->cache_is_volatile);
+    atomic_store(&node->board->is_cloud_volume, nodes->has_cloud_volumes);
     const char *all[ARGUMENTS_MAX] = {nodes_server_path(),
                                       "--port",
                                       "6379",

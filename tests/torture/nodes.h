@@ -26,7 +26,7 @@ struct nodes {
     struct lab *lab;
     int count;
     int data_count; /* The data nodes come first, and the others are witnesses. */
-    bool has_shim;
+    bool has_shim, has_cloud_volumes;
     struct node at[TORTURE_NODES_MAX];
     char list[TORTURE_PATH_MAX];            /* as --cluster takes it */
     const char *options[NODES_OPTIONS_MAX]; /* for every node, NULL at the end */

@@ -112,6 +112,72 @@ static bool power_loss_of_all(const struct stage *stage) {
     return all_serve_and_equal(stage);
 }
 
+enum { WRITERS = 12 };
+
+/* Sends an increment without waiting for it, after it has read the reply to the one before. */
+static void increment_again(redisContext *client, bool is_first, long long *acknowledged) {
+    redisReply *reply = NULL;
+    if (!is_first && redisGetReply(client, (void **)&reply) != REDIS_OK) return;
+    if (reply != NULL && reply->type == REDIS_REPLY_INTEGER && reply->integer > *acknowledged)
+        *acknowledged = reply->integer;
+    if (reply != NULL) freeReplyObject(reply);
+    int is_sent = 0;
+    (void)redisAppendCommand(client, "INCR counter");
+    (void)redisBufferWrite(client, &is_sent);
+}
+
+static bool all_overlap(const struct stage *stage) {
+    char text[32];
+    for (int i = 0; i < SCENARIO_NODES; i++)
+        if (!node_info(stage->nodes, i, "raft_log_overlapped_appends", text, sizeof(text)) ||
+            strtoull(text, NULL, 10) == 0)
+            return false;
+    return true;
+}
+
+/* Returns with writes in flight. False: they never overlapped. */
+static bool write_until_overlap(const struct stage *stage, redisContext **clients,
+                                long long *acknowledged) {
+    enum { PASSES = 50, TRIES = 40 };
+    bool overlaps = false;
+    for (int pass = 0; pass < PASSES * TRIES; pass++) {
+        for (int i = 0; i < WRITERS; i++)
+            if (clients[i] != NULL) increment_again(clients[i], pass == 0, acknowledged);
+        if (pass % PASSES != PASSES - 1) continue;
+        if (overlaps) return true;
+        overlaps = all_overlap(stage);
+    }
+    return false;
+}
+
+static bool power_loss_in_overlapping_writes(const struct stage *stage) {
+    const bool all[TORTURE_NODES_MAX] = {true, true, true};
+    stage->nodes->has_cloud_volumes = true;
+    for (int i = 0; i < SCENARIO_NODES; i++)
+        atomic_store(&stage->nodes->at[i].board->is_cloud_volume, true);
+    for (int round = 0; round < 3; round++) {
+        redisContext *clients[WRITERS];
+        long long acknowledged = 0;
+        for (int i = 0; i < WRITERS; i++)
+            clients[i] = node_connect_for_data(stage->nodes, i % SCENARIO_NODES);
+        bool overlaps = write_until_overlap(stage, clients, &acknowledged);
+        nodes_lose_power(stage->nodes, all);
+        for (int i = 0; i < WRITERS; i++)
+            if (clients[i] != NULL) redisFree(clients[i]);
+        nodes_regain_power(stage->nodes, all);
+        if (!overlaps) return fail(stage, "the writes of some node never overlapped");
+        if (!all_serve_and_equal(stage)) return false;
+        long long count = ask_number(stage, follower_of(stage), "GET counter");
+        if (count < acknowledged)
+            return fail(stage, "%lld increments were acknowledged, %lld are there", acknowledged,
+                        count);
+    }
+    for (int i = 0; i < SCENARIO_NODES; i++)
+        if (node_logged(stage->nodes, i, 0, "corrupt"))
+            return fail(stage, "node %d takes a torn tail for corruption", i + 1);
+    return true;
+}
+
 /* Fewer are left; or one disk held more than the others, and its node sees that they forgot. */
 static bool power_loss_is_noticed(const struct stage *stage) {
     long long acknowledged, count = count_after_power_loss(stage, &acknowledged);
@@ -558,6 +624,7 @@ static const struct scenario {
     const char *const *options;
 } scenarios[] = {
     {"all nodes lose power: nothing acknowledged is lost", power_loss_of_all, NULL},
+    {"the same while log writes overlap", power_loss_in_overlapping_writes, NULL},
     {"the same without syncs: the loss is noticed", power_loss_is_noticed, no_syncs},
     {"all nodes lose power while the cluster is founded", power_loss_while_founding, NULL},
     {"a node that is cut off reads nothing old", cut_off_node_reads_nothing_old, NULL},

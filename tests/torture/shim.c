@@ -50,6 +50,9 @@ static void stall(void) {
     uint32_t stall_ms = board == NULL ? 0 : atomic_load(&board->sync_stall_ms);
     struct timespec time = {.tv_sec = stall_ms / 1000, .tv_nsec = stall_ms % 1000 * 1000000l};
     if (stall_ms > 0) nanosleep(&time, NULL);
+    if (board == NULL || !atomic_load(&board->is_cloud_volume)) return;
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    nanosleep(&(struct timespec){.tv_nsec = (1000 + time.tv_nsec % 2000) * 1000}, NULL);
 }
 
 ssize_t pwritev64v2(int fd, const struct iovec *spans, int count, off_t offset, int flags) {

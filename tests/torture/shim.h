@@ -30,7 +30,8 @@ struct shim_switch {
 
 struct shim_board {
     struct shim_switch calls[SHIM_CALL_COUNT];
-    _Atomic uint32_t sync_stall_ms; /* each sync of data takes so much longer */
+    _Atomic uint32_t sync_stall_ms;   /* each sync of data takes so much longer */
+    _Atomic uint32_t is_cloud_volume; /* and 1 to 3 ms more, so that log writes overlap */
     /* The disk has a cache that forgets. A loop device has none: what was written past the page
      * cache stays, synced or not. So here nothing is, and the page cache is what forgets. */
     _Atomic uint32_t cache_is_volatile;

@@ -84,6 +84,7 @@ static void set_up(struct round *round) {
     for (int i = 0; i < round->node_count; i++)
         settings.caches_are_volatile[i] = all_forget || random_below(&random, 2) == 0;
     round->nodes = nodes_create(round->lab, &settings);
+    round->nodes->has_cloud_volumes = round->seed % 2 == 0;
     struct wire_host hosts[LAB_HOSTS_MAX];
     for (int i = 0; i <= round->node_count; i++) {
         const struct place *place =

@@ -35,9 +35,11 @@ void apply_origin(struct replica *replica, const struct entry_header *header, st
     }
 }
 
-/* Waiting for more commands pays off only if a batch costs a round trip to other nodes. */
+/* Waiting for more commands pays off only if a batch costs a round trip to other nodes, and
+ * the next one would have to wait for it. */
 static void note_answered(struct replica *replica, const struct batch *batch) {
-    if (raft_members(replica->raft)->count == 1) return;
+    if (raft_members(replica->raft)->count == 1 || journal_overlap_write_us(replica->journal) != 0)
+        return;
     struct gather_group answered = {batch_commands(batch), batch->body_size}, waiting = {0};
     if (replica->proposer.open != NULL)
         waiting = (struct gather_group){batch_commands(replica->proposer.open),

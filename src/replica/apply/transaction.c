@@ -3,6 +3,7 @@
  * A transaction with WATCH or with conditions begins with a guard record. If the guard does not
  * hold, no node runs any of its commands. */
 #include "src/replica/apply/apply_internal.h"
+#include "src/replica/consensus/contention.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
@@ -39,7 +40,9 @@ static void apply_guard(struct apply *apply, const struct command_record *guard)
     transaction->waits_for_guard = false;
     transaction->guard = *guard;
     transaction->is_skipped = true;
-    if (!guard_holds(replica->storages, args, guard->count)) {
+    uint32_t hit = guard_find_hit(replica->storages, args, guard->count);
+    contention_note_guard(replica, apply->header.origin, args, guard->count, hit);
+    if (hit != 0) {
         reply_null_array(&transaction->reply);
     } else if (exec_conditions_hold(replica, guard, transaction->session, &transaction->reply)) {
         transaction->is_skipped = false;

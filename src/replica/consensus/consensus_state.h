@@ -16,6 +16,20 @@ struct core_reports {
     struct raft_lapse lapses[RAFT_NODES_MAX + 1]; /* by node; node 0: none to be told */
 };
 
+enum { CONTENDED_KEYS = 256 };
+
+/* contention.h */
+struct contention {
+    uint64_t forgotten_us; /* the latest of any key */
+    uint64_t retry_us;     /* when a delayed WATCH may go on */
+    struct contended_key {
+        uint64_t hash, forgotten_us;
+        uint32_t failed;  /* bits of other nodes, since this one last succeeded */
+        uint32_t awaited; /* bits of those that go first, until turn_ends_us */
+        uint64_t turn_ends_us;
+    } keys[CONTENDED_KEYS];
+};
+
 /* disk_full.c (SAFETY 15) */
 struct disk_full {
     uint32_t unfit_told;   /* what the core was told of why this node should not lead */

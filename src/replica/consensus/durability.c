@@ -37,18 +37,22 @@ uint32_t replica_syncing_peers(const struct replica *replica) {
     return peers;
 }
 
-void replica_sync_always(struct replica *replica) {
-    replica->config.sync = JOURNAL_SYNC_ALWAYS;
-    if (replica->journal != NULL) journal_set_sync(replica->journal, JOURNAL_SYNC_ALWAYS);
+void replica_set_sync(struct replica *replica, enum journal_sync sync) {
+    if (sync == replica->config.sync) return;
+    replica->config.sync = sync;
+    bool is_alone =
+        replica->raft == NULL ? replica->config.is_alone : raft_members(replica->raft)->count == 1;
+    if (replica->journal != NULL && (is_alone || sync == JOURNAL_SYNC_ALWAYS))
+        journal_set_sync(replica->journal, sync);
 }
 
-bool replica_has_synced(const struct replica *replica, uint64_t index, uint64_t *ticket) {
+bool replica_has_synced(struct replica *replica, uint64_t index, uint64_t *ticket) {
     if (replica->state != REPLICA_RUNNING) return false;
     if (*ticket == 0) {
         struct raft_status status;
         raft_get_status(replica->raft, &status);
         if (status.persisted_index < index) return false;
-        *ticket = journal_written_number(replica->journal);
+        *ticket = journal_request_sync(replica->journal);
     }
     return journal_synced_number(replica->journal) >= *ticket;
 }

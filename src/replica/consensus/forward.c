@@ -96,7 +96,8 @@ static uint64_t open_batch_free_us(const struct replica *replica) {
     if (storages_level(replica->storages) < LEVEL_OF_PAUSE_ORDER) return UINT64_MAX;
     struct pacing_window window = {.count = replica->proposer.inflight_count,
                                    .oldest_sealed_us = replica->proposer.oldest->sealed_us,
-                                   .newest_sealed_us = replica->proposer.newest->sealed_us};
+                                   .newest_sealed_us = replica->proposer.newest->sealed_us,
+                                   .overlap_write_us = journal_overlap_write_us(replica->journal)};
     uint64_t paced_us = pacing_next_us(&replica->pacing, window, replica->now.now_us);
     return paced_us > throttled_us ? paced_us : throttled_us;
 }

@@ -135,6 +135,7 @@ enum error roles_receive_witness(struct replica *replica, uint32_t from, struct 
     if (replica->now.now_us >= confirmation->next_round_us) confirmation->reported |= 1u << from;
     log_clock_hear(&replica->clock, from, load_u64(body.data), replica->now.now_us);
     replica->keen_nodes &= ~(1u << from);
+    replica->tracking_nodes &= ~(1u << from);
     replica->witness->reports[from].received_us = 0;
     if (is_new) roles_send_report(replica, from);
     return ERROR_NONE;

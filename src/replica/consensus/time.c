@@ -6,15 +6,20 @@
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
+#include "storages/core/keyspace/waiters.h"
 
 enum {
     TELL_US = 250 * 1000,
+    KEEN_US = 5 * 1000 * 1000, /* A stream reader that was served usually blocks again. */
     CLOCK_BODY_SIZE = 8,
     TOLD_BODY_SIZE = 17,
     EXPIRED_BY_CLOCK = 4096,
     PAUSE_MS = 20,      /* less than the lease's margin */
     WALL_LEAD_MS = 500, /* below LEVEL_OF_DATES: what a wall clock may jump ahead at once */
 };
+
+/* Why a node wants to learn of each commit at once. Older versions test only for zero. */
+enum { KEEN_TRACKS = 1, KEEN_READS_STREAMS = 2 };
 
 static bool keeps_dates(const struct replica *replica) {
     return storages_level(replica->storages) >= LEVEL_OF_DATES;
@@ -140,20 +145,26 @@ void replica_tell_clock(struct replica *replica, uint32_t to) {
     struct replica_packet *packet = packet_create(to, false, PACKET_CLOCK);
     buffer_append_u64(&packet->head, replica->clock.is_known ? replica_present_ms(replica) : 0);
     buffer_append_u64(&packet->head, replica->now.wall_ms);
-    buffer_append_byte(&packet->head, replica->tracking.clients > 0);
+    /* Local reads cannot ask for a tick, because they do not know the leader's time. */
+    bool tracks = replica->tracking.clients > 0 || replica->config.read_mode == REPLICA_READ_LOCAL;
+    int keen = (tracks ? KEEN_TRACKS : 0) |
+               (replica->now.now_us < replica->time.keen_until_us ? KEEN_READS_STREAMS : 0);
+    buffer_append_byte(&packet->head, (char)keen);
     replica_send(replica, packet, 0);
 }
 
 enum error replica_receive_clock(struct replica *replica, uint32_t from, struct bytes body) {
     if (body.size != TOLD_BODY_SIZE) return ERROR_MALFORMED;
     uint64_t log_ms = load_u64(body.data), wall_ms = load_u64(body.data + 8);
-    bool is_keen = body.data[16] != 0;
+    uint8_t keen = (uint8_t)body.data[16];
     if (log_ms > TIME_MAX_MS || wall_ms > TIME_MAX_MS) return ERROR_MALFORMED;
     roles_note(replica, from, false);
     if (replica->config.is_witness) return ERROR_NONE;
     log_clock_hear(&replica->clock, from, wall_ms, replica->now.now_us);
-    replica->keen_nodes =
-        is_keen ? replica->keen_nodes | 1u << from : replica->keen_nodes & ~(1u << from);
+    uint32_t node = 1u << from;
+    if (keen != 0) replica->notify_nodes |= node & ~replica->keen_nodes; /* of the last commit */
+    replica->keen_nodes = (replica->keen_nodes & ~node) | (keen != 0 ? node : 0);
+    replica->tracking_nodes = (replica->tracking_nodes & ~node) | (keen & KEEN_TRACKS ? node : 0);
     bool counts = from == replica->known_leader || !replica->clock.is_known;
     if (log_ms > 0 && counts && !replica->leading)
         log_clock_follow_report(&replica->clock, log_ms, replica->now.now_us);
@@ -189,8 +200,13 @@ void replica_follow_own_clock(struct replica *replica) {
     move_wall_time(replica);
 }
 
+static bool has_stream_readers(const struct replica *replica) {
+    return UNLIKELY(waiters_count(storages_followers(replica->storages)) > 0);
+}
+
 void replica_tend_clock(struct replica *replica) {
     if (replica->now.now_us < replica_clock_deadline_us(replica)) return;
+    if (has_stream_readers(replica)) replica->time.keen_until_us = replica->now.now_us + KEEN_US;
     const struct members *members = raft_members(replica->raft);
     replica->time.clock_told_us = replica->now.now_us;
     hear_own_clock(replica);
@@ -206,7 +222,9 @@ void replica_tend_clock(struct replica *replica) {
 
 uint64_t replica_clock_deadline_us(const struct replica *replica) {
     bool tells = keeps_dates(replica) || replica->roles.in_effect != 0;
-    return tells ? replica->time.clock_told_us + TELL_US : UINT64_MAX;
+    if (!tells) return UINT64_MAX;
+    if (has_stream_readers(replica) && replica->now.now_us >= replica->time.keen_until_us) return 0;
+    return replica->time.clock_told_us + TELL_US;
 }
 
 bool replica_read_clock(struct bytes body, int64_t *offset_ms) {

@@ -27,7 +27,8 @@ static void take_guard(struct reading *reading, const struct command_record *gua
     struct request_args args;
     command_record_arguments(guard, request_args_init(&args, guard));
     if (guard_is_sound(args.at, guard->count))
-        reading->is_watch_hit = !guard_holds(reading->replica->storages, args.at, guard->count);
+        reading->is_watch_hit =
+            guard_find_hit(reading->replica->storages, args.at, guard->count) != 0;
     else
         reading->reader.is_malformed = true;
     request_args_clear(&args);

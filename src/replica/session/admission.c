@@ -5,6 +5,7 @@
  * had no effect, and goes through all checks again. */
 #include "src/replica/session/admission.h"
 
+#include "src/replica/consensus/contention.h"
 #include "src/replica/session/driver_checks.h"
 #include "src/replica/session/module_checks.h"
 #include "src/replica/session/node_checks.h"
@@ -59,6 +60,18 @@ static struct verdict check_queued_commands(struct replica *replica, struct sess
     return verdict;
 }
 
+/* The command could run now, but a short wait serves it, or other clients, better. */
+static struct verdict check_timing(struct replica *replica, struct session *session,
+                                   const struct request *request) {
+    if (UNLIKELY(request->command->id == ID_WATCH) && !session->in_multi &&
+        contention_delays_watch(replica, request, session->last_active_us))
+        return verdict_wait(REASON_CONTENTION);
+    if (may_be_tried(replica, session, request->command) &&
+        session_trial_waits(replica, session, request))
+        return verdict_wait(REASON_READ_INDEX);
+    return verdict_run();
+}
+
 struct verdict session_admit(struct replica *replica, struct session *session,
                              const struct request *request) {
     const struct command *command = request->command;
@@ -79,6 +92,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_client_pause(replica, session, request);
     if (passes(verdict)) verdict = check_request_size(replica, session, request);
     if (passes(verdict)) verdict = check_queries(replica, session, request);
+    if (passes(verdict)) verdict = check_timing(replica, session, request);
     if (passes(verdict) || verdict.kind == VERDICT_WAIT || command->module == 0) return verdict;
     return prefer_unknown_command(replica, session, command, verdict);
 }
@@ -108,6 +122,9 @@ bool session_wait_is_over(const struct replica *replica, const struct session *s
                session->user == USER_OPERATOR || replica_is_cut_off(replica);
     case REASON_SLOT_MIGRATION:
         return !session_slot_is_unchanged(replica, session);
+    case REASON_READ_INDEX:
+        return replica_barrier_is_passed(replica, session->freshness_barrier) ||
+               replica->now.now_us - session->freshness_us >= READ_RETRY_US;
     default:
         /* The other waits are short, so their checks simply run in each event-loop iteration. */
         return true;

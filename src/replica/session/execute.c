@@ -97,7 +97,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     if (UNLIKELY(call.instead != NULL) && !write_substitute(replica, session, request, &call))
         return false;
     session->follows = call.is_parked;
-    if (UNLIKELY(call.is_trial) && (call.has_failed || call.deadline_met_ms != 0)) {
+    if (UNLIKELY(call.is_trial) && (call.has_failed || trial_met_due_key(replica, &call))) {
         discard_run(replica, session, &call, before);
         return false;
     }

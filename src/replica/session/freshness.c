@@ -1,4 +1,4 @@
-/* freshness.c: whether this node's state is recent enough to refuse a command.
+/* freshness.c: whether this node's state is recent enough to refuse or try a command.
  *
  * A refusal reveals state, as a read does. So before a node refuses a command because of users,
  * memory or slots, it obtains a read index and applies the log up to there. */
@@ -11,7 +11,8 @@ bool session_is_outdated(struct replica *replica, struct session *session) {
                         replica_outage(replica) != OUTAGE_OWN_DISK;
     if (!can_catch_up || replica_may_read_at_once(replica)) return false;
     /* One barrier serves all commands that arrived before it began. */
-    if (session->freshness_barrier == 0 || session->freshness_us < session->last_active_us) {
+    if (session->freshness_barrier == 0 || session->freshness_bytes != session->input_bytes) {
+        session->freshness_bytes = session->input_bytes;
         session->freshness_barrier = replica_barrier_begin(replica);
         session->freshness_us = replica->now.now_us;
         replica_add_reader(replica, session);
@@ -22,6 +23,6 @@ bool session_is_outdated(struct replica *replica, struct session *session) {
 
 bool session_is_current(struct replica *replica, const struct session *session) {
     if (replica_may_read_at_once(replica)) return true;
-    return session->freshness_barrier != 0 && session->freshness_us >= session->last_active_us &&
+    return session->freshness_barrier != 0 && session->freshness_bytes == session->input_bytes &&
            replica_barrier_is_passed(replica, session->freshness_barrier);
 }

@@ -12,7 +12,6 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
-#include "src/replica/session/query_buffer.h"
 #include "src/replica/session/rejections.h"
 #include "src/replica/session/reply_mode.h"
 #include "src/replica/session/session_internal.h"
@@ -23,8 +22,6 @@
 
 static bool take_command(struct replica *replica, struct session *session);
 static bool route(struct replica *replica, struct session *session, const struct request *request);
-static bool try_as_read(struct replica *replica, struct session *session,
-                        const struct request *request);
 static bool take_session_command(struct replica *replica, struct session *session,
                                  const struct request *request);
 static void take_local(struct replica *replica, struct session *session,
@@ -192,7 +189,9 @@ static bool route(struct replica *replica, struct session *session, const struct
     }
     switch (session_place_of(replica, session, request)) {
     case COMMAND_LOG:
-        if (!try_as_read(replica, session, request)) session_write(replica, session, request);
+        if (LIKELY(!may_be_tried(replica, session, command)) ||
+            !session_try_as_read(replica, session, request))
+            session_write(replica, session, request);
         break;
     case COMMAND_READ:
         session_read(replica, session, request);
@@ -272,23 +271,6 @@ void session_read(struct replica *replica, struct session *session, const struct
     }
     session_push_read(replica, session, request);
     if (may_block(request)) session_wait_for_last(session);
-}
-
-/* A script that has only read so far is tried without the log. Returns true if it was answered.
- * The reply queue must be empty, because the script may have to be logged after all. */
-static bool try_as_read(struct replica *replica, struct session *session,
-                        const struct request *request) {
-    const struct command *command = request->command;
-    if (LIKELY(command->likely_reads == NULL) || session->queue.count > 0 ||
-        session->is_out_of_memory || !replica_may_read_at_once(replica) ||
-        !command->likely_reads(replica->storages, request->args, request->count))
-        return false;
-    struct request trial = *request;
-    trial.is_trial = true;
-    if (!session_run(replica, session, &trial, false, 0)) return false;
-    replica->statistics.reads_immediate++;
-    replica->statistics.reads_lease++;
-    return true;
 }
 
 /* --- a node-local command: without the log ---------------------------------------------------- */

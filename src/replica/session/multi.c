@@ -87,15 +87,8 @@ void multi_refuse(struct replica *replica, struct session *session, const struct
 /* --- the group ---------------------------------------------------------------------------------
  */
 
-/* A queued command. The caller clears `args`. */
-struct queued {
-    struct request request;
-    struct request_args args;
-    bool is_local; /* touches only this node */
-};
-
-static bool multi_next(const struct replica *replica, const struct session *session,
-                       struct bytes *rest, struct queued *queued) {
+bool multi_next(const struct replica *replica, const struct session *session, struct bytes *rest,
+                struct queued *queued) {
     struct command_record record;
     if (!command_record_take(rest, &record)) return false;
     const struct command *command = command_by_id(replica->config.registry, record.id);
@@ -350,7 +343,7 @@ static bool take_exec(struct replica *replica, struct session *session,
     if (is_watched ? session_watch_is_lost(replica, session) : is_empty) return false;
     if (UNLIKELY(subscriptions_are_early(replica) || replica->config.is_witness))
         run_early(replica, session, exec->silent);
-    else
+    else if (!session_try_transaction(replica, session, exec))
         append_group(replica, session, exec);
     multi_end(replica, session);
     return true;

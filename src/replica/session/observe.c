@@ -20,6 +20,7 @@ static void saw(struct command_witness *witness, const struct command_call *call
                                         .count = call->count,
                                         .db = call->db,
                                         .in_script = true,
+                                        .is_tentative = own->is_trial,
                                         .errors = errors};
     if (was_refused) {
         replica_note_refused_call(own->replica, own->session, call);
@@ -33,7 +34,7 @@ void replica_observe_script(const struct replica *replica, struct session *sessi
                             struct command_call *call, uint64_t name_case, uint64_t began_ns,
                             struct script_observer *observer) {
     if (session == NULL || replica->config.observer == NULL) return;
-    *observer = (struct script_observer){{saw}, replica, session, began_ns};
+    *observer = (struct script_observer){{saw}, replica, session, began_ns, call->is_trial};
     call->witness = &observer->witness;
     struct replica_observed observed = {.command = call->command,
                                         .args = call->args,

@@ -1,11 +1,11 @@
-/* query_buffer.c: see query_buffer.h. */
-#include "src/replica/session/query_buffer.h"
-
+/* query_buffer.c: the memory of a session's query buffer. */
 #include "base/memory.h"
+#include "src/replica/session/arrival.h"
 #include "src/replica/session/client_memory.h"
 
 /* The buffer grows to the full size of an argument that lacks more than LARGE_ARGUMENT_BYTES. */
 enum { READ_BYTES_DEFAULT = 16 << 10, LARGE_ARGUMENT_BYTES = 32 << 10 };
+enum { QUERY_BUFFER_KEPT_BYTES = 64 << 10 };
 
 /* The unparsed rest may be large, so it moves only when more than half of the buffer is consumed.
  */
@@ -53,4 +53,14 @@ char *session_input_room(struct session *session, size_t *size) {
     char *at = buffer_reserve(&session->input, room);
     *size = session->input.capacity - session->input.size;
     return at;
+}
+
+void session_trim_input(struct session *session) {
+    bool is_empty = session->input_consumed == session->input.size;
+    if (is_empty) session->input.size = session->input_consumed = 0;
+    if (session->arrival != NULL && (is_empty || session->input_consumed > 0)) {
+        arrival_end(session);
+    } else if (is_empty && session->input.capacity > QUERY_BUFFER_KEPT_BYTES) {
+        buffer_clear(&session->input);
+    }
 }

@@ -13,7 +13,7 @@ enum run_context {
     RUN_APPLY,       /* a committed record */
     RUN_CONDITIONS,  /* those of an EXEC, in the apply */
     RUN_SOURCE,      /* a command of a followed Redis, in the apply */
-    RUN_READ,        /* a read, or the trial of a script, outside the log */
+    RUN_READ,        /* a read, or a trial (trials.c), outside the log */
     RUN_REMOTE_READ, /* the same for a gateway */
     RUN_FANOUT,      /* a command that the gateway replaces with other commands for the shards */
     RUN_LOCAL,       /* a node-local command or a task that is first in the reply queue */
@@ -154,11 +154,22 @@ RUN_INLINE MUST_USE enum run_check run_begin(struct replica *replica, enum run_c
 }
 
 /* Whether a read has seen a key that has expired by the leader's clock, but not yet by log time.
- * Its reply then does not count, and a tick is requested (SAFETY 3). */
+ * Its reply then does not count (SAFETY 3). */
+static inline bool run_met_due_key(struct replica *replica, const struct command_call *call) {
+    return UNLIKELY(call->deadline_met_ms != 0) &&
+           call->deadline_met_ms <= replica_read_present_ms(replica);
+}
+
+/* The same, and requests a tick if so. */
 static inline bool run_needs_tick(struct replica *replica, const struct command_call *call) {
-    if (LIKELY(call->deadline_met_ms == 0) ||
-        call->deadline_met_ms > replica_read_present_ms(replica))
-        return false;
+    if (!run_met_due_key(replica, call)) return false;
     replica->tick_wanted = true;
     return true;
+}
+
+/* A trial needs no tick, because it goes to the log instead. */
+static inline bool trial_met_due_key(struct replica *replica, const struct command_call *call) {
+    if (replica->config.read_mode == REPLICA_READ_LOCAL) return call->deadline_met_ms != 0;
+    return run_met_due_key(replica, call) &&
+           !INJECTED(replica->config.planted, REPLICA_PLANTED_TRIAL_IGNORES_DUE_KEY);
 }

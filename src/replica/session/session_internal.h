@@ -2,6 +2,7 @@
 #pragma once
 
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/state/request_record.h"
 
 /* Whether the command touches only this node or its connection, and neither keys nor the log. */
 static inline bool command_is_node_local(const struct command *command) {
@@ -88,6 +89,7 @@ struct script_observer {
     const struct replica *replica;
     struct session *session;
     uint64_t began_ns;
+    bool is_trial;
 };
 
 /* `began_ns`: as the program begins, by observe_begin(). */
@@ -386,6 +388,16 @@ static inline bool request_has_conditions(const struct request *request) {
     return UNLIKELY(request->command->takes_conditions) && request->count > 1;
 }
 
+/* A queued command. The caller clears `args`. */
+struct queued {
+    struct request request;
+    struct request_args args;
+    bool is_local; /* touches only this node */
+};
+/* Takes the next command from `rest`, a part of session->multi. */
+bool multi_next(const struct replica *replica, const struct session *session, struct bytes *rest,
+                struct queued *queued);
+
 /* Whether the command is an EXEC that will try to run the queued commands. */
 static inline bool session_executes_transaction(const struct session *session,
                                                 const struct command *command) {
@@ -398,6 +410,30 @@ static inline bool session_executes_transaction(const struct session *session,
 struct verdict session_log_substitute(struct replica *replica, struct session *session,
                                       const struct request *request,
                                       const struct command_call *call);
+
+/* --- query_buffer.c --------------------------------------------------------------------------- */
+
+/* After parsing. Resets a buffer that is fully consumed, and frees a large one. */
+void session_trim_input(struct session *session);
+
+/* --- trials.c --------------------------------------------------------------------------------- */
+
+/* The reply queue must be empty, because the command may have to be logged after all. */
+static inline bool may_be_tried(const struct replica *replica, const struct session *session,
+                                const struct command *command) {
+    return (session->queue.count == 0 ||
+            INJECTED(replica->config.planted, REPLICA_PLANTED_NO_OP_OVERTAKES)) &&
+           (command->likely_reads != NULL || command->id == ID_EXEC);
+}
+
+/* The last admission check: whether the command is worth a wait for a read index. */
+bool session_trial_waits(struct replica *replica, struct session *session,
+                         const struct request *request);
+/* These return true if the command, or the transaction of this EXEC, was answered. */
+bool session_try_as_read(struct replica *replica, struct session *session,
+                         const struct request *request);
+bool session_try_transaction(struct replica *replica, struct session *session,
+                             const struct request *exec);
 
 /* --- freshness.c ------------------------------------------------------------------------------ */
 /* True while the client has pending commands, or this node may lack a write that was acknowledged

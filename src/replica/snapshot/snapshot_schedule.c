@@ -6,7 +6,7 @@
 
 void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t apply_us) {
     struct snapshots *snapshots = &replica->snapshots;
-    snapshots->log_bytes += entry_size(image);
+    snapshots->log_bytes += entry_size(image) + journal_take_padding(replica->journal);
     snapshots->log_us += apply_us;
     if (entry_index(image) > snapshots->position.index) return;
     snapshots->snapshot_bytes = snapshots->log_bytes;

@@ -1,6 +1,8 @@
 /* pacing.c: see pacing.h. */
 #include "src/replica/state/pacing.h"
 
+#include "raft/types/disk.h"
+
 enum { WRITE_SMOOTHING = 8, COMMIT_SMOOTHING = 16 };
 
 static uint64_t higher(uint64_t a, uint64_t b) {
@@ -30,9 +32,11 @@ void pacing_note_commit(struct pacing *pacing, uint64_t duration_us) {
 }
 
 uint64_t pacing_next_us(const struct pacing *pacing, struct pacing_window window, uint64_t now_us) {
-    if (pacing->is_writing || window.count >= PACING_WINDOW_MAX) return UINT64_MAX;
-    uint64_t interval_us = higher(pacing->write_us, PACING_INTERVAL_MIN_US);
-    if (pacing->commit_us < 2 * interval_us) return UINT64_MAX;
+    if (window.count >= PACING_WINDOW_MAX) return UINT64_MAX;
+    bool overlaps = window.overlap_write_us != 0;
+    uint64_t interval_us = overlaps ? window.overlap_write_us / DISK_LOG_QUEUES : pacing->write_us;
+    interval_us = higher(interval_us, PACING_INTERVAL_MIN_US);
+    if (!overlaps && (pacing->is_writing || pacing->commit_us < 2 * interval_us)) return UINT64_MAX;
     interval_us = higher(interval_us, pacing->commit_us / PACING_WINDOW_MAX);
     uint64_t next_us = window.newest_sealed_us + interval_us;
     /* The leader may be gone. Commands that are not sealed can still be refused for certain. */

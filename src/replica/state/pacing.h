@@ -3,7 +3,8 @@
  * While a batch is on the disks, a second one would only queue behind it and make the groups
  * smaller. While it crosses a slow network, the disks are idle, and a second one saves its clients
  * the rest of that round trip. The node tells the cases apart by comparing how long its batches
- * take to commit with how long its own log writes take.
+ * take to commit with how long its own log writes take. If the log overlaps its writes, batches
+ * follow each other at intervals that keep all its queues evenly busy.
  *
  * Pure; times are in microseconds. */
 #pragma once
@@ -26,6 +27,7 @@ struct pacing { /* All zero at first. */
 struct pacing_window {
     uint32_t count; /* at least 1 */
     uint64_t oldest_sealed_us, newest_sealed_us;
+    uint64_t overlap_write_us; /* journal_overlap_write_us() */
 };
 
 /* A log write was passed to the disk. */

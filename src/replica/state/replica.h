@@ -68,6 +68,9 @@ enum replica_planted {
         1 << 21, /* what was received takes the name and the state's place before it is durable */
     REPLICA_PLANTED_DENY_INSTALLED =
         1 << 22, /* SAFETY 19: what an installed snapshot may contain is told as not executed */
+    REPLICA_PLANTED_TRIAL_IGNORES_DUE_KEY = 1 << 23,    /* SAFETY 3, in session/trials.c */
+    REPLICA_PLANTED_NO_OP_WITHOUT_READ_INDEX = 1 << 24, /* SAFETY 2, likewise */
+    REPLICA_PLANTED_NO_OP_OVERTAKES = 1 << 25,          /* SAFETY 1, likewise */
     REPLICA_PLANTED_READ_BEFORE_APPLIED =
         1 << 26, /* SAFETY 2: a granted read runs though its index is not applied yet */
     REPLICA_PLANTED_LOCAL_CLOCK = 1 << 27, /* SAFETY 3: keys expire by this node's own clock */
@@ -90,6 +93,7 @@ struct replica_observed {
     uint8_t db;
     bool in_script;     /* a script has called it */
     bool in_group;      /* it is part of a transaction */
+    bool is_tentative;  /* its script may have to begin once more */
     uint32_t errors;    /* error replies among its reply */
     size_t reply_bytes; /* 0 if the reply is not sent, or comes later */
     uint64_t took_ns;   /* running it: not waiting for the log, not reading or writing sockets */
@@ -216,6 +220,7 @@ struct replica_config {
     uint64_t tracked_keys_max; /* tracking.h; 0: no limit */
     uint32_t planted;
     uint32_t planted_source;  /* enum source_planted */
+    uint32_t planted_journal; /* enum journal_planted */
     uint32_t planted_witness; /* enum witness_planted */
     struct shard_config shards;
     struct search_config search;
@@ -305,8 +310,8 @@ void replica_client_close(struct replica *replica, struct session *session);
 void replica_client_push(struct replica *replica, struct session *session, struct bytes message);
 /* CONFIG SET of what replica_config began with; for what is parsed from now on. */
 void replica_set_query_limit(struct replica *replica, size_t query_buffer_limit);
-/* A single node syncs every write from now on. Requires that sync_shared does. */
-void replica_sync_always(struct replica *replica);
+/* Changes replica_config.sync, the mode of a node without peers. */
+void replica_set_sync(struct replica *replica, enum journal_sync sync);
 void replica_set_gateway_config(struct replica *replica, struct gateway_config config);
 void replica_set_output_limits(struct replica *replica, struct replica_output_limits limits);
 /* Evicts clients at once if they are above it. A new replica has no limit. */
@@ -601,9 +606,9 @@ bool replica_may_read_at_once(struct replica *replica);
 uint64_t replica_barrier_begin(struct replica *replica);
 bool replica_barrier_is_passed(const struct replica *replica, uint64_t barrier);
 
-/* Whether this node has synced its log up to `index`. Keep *ticket, 0 at first, between calls, so
- * that later writes are not waited for. */
-bool replica_has_synced(const struct replica *replica, uint64_t index, uint64_t *ticket);
+/* Whether this node has synced its log up to `index`; if not, a sync begins. Keep *ticket, 0 at
+ * first, between calls, so that later writes are not waited for. */
+bool replica_has_synced(struct replica *replica, uint64_t index, uint64_t *ticket);
 /* The nodes, as bits 1 << id, that sync an entry before they acknowledge it. */
 uint32_t replica_syncing_peers(const struct replica *replica);
 

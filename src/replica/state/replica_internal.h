@@ -269,6 +269,7 @@ struct read_indexes {
 /* time.c */
 struct log_time {
     uint64_t clock_told_us;   /* when the others were last told of it */
+    uint64_t keen_until_us;   /* it had blocked stream readers shortly before this time */
     uint64_t present_told_ms; /* the latest present that a reply was counted from */
     uint64_t
         present_told_us; /* the moment (replica->now) it was found out for; 0: state is newer */
@@ -391,6 +392,8 @@ struct replica {
     uint64_t tick_index;               /* the last tick proposed */
     uint64_t level_index, clock_index; /* the last LEVEL and CLOCK, likewise */
     uint32_t keen_nodes;               /* bit set: they want to hear of every commit at once */
+    uint32_t tracking_nodes;           /* those of them with client-side caches or local reads */
+    struct contention *contention;
     uint32_t turned_away; /* leader: bits of nodes whose batches it could not take just then */
     uint64_t unsynced_until_us[RAFT_NODES_MAX + 1]; /* durability.c; 0: that peer syncs */
     struct log_clock clock;                         /* from LEVEL_OF_DATES on */
@@ -411,6 +414,7 @@ struct replica {
     struct disk_full *disk_full;
     struct availability availability;
     uint64_t tick_asked_us;
+    int64_t tick_asked_ms; /* the log time that this request was for */
 
     /* Written by: consensus/time.c, replica.c, state/replica_internal.h, session/tracking.c */
     struct log_time time;

@@ -133,6 +133,7 @@ struct session {
     bool is_out_of_memory;                    /* its node, when it last sent a script */
     struct wait wait;                         /* of its next command */
     uint64_t freshness_barrier, freshness_us; /* freshness.c; barrier 0: it has needed none */
+    uint64_t freshness_bytes;                 /* input_bytes when that barrier began */
     uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
     bool subscribed_ever;
     struct table *topics_planned[TOPIC_KINDS];   /* see subscriptions above; NULL: none */

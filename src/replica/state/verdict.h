@@ -18,6 +18,8 @@ enum verdict_reason {
     REASON_NONE,
     REASON_EARLIER_COMMANDS,  /* it must not overlap with the client's pending commands */
     REASON_STALE_STATE,       /* this node may lag, so it cannot decide yet (freshness.c) */
+    REASON_READ_INDEX,        /* it will probably be answered as a read (trials.c) */
+    REASON_CONTENTION,        /* other nodes' clients go first with this WATCH (contention.h) */
     REASON_NOT_ALLOWED,       /* wrong arguments, or not allowed on this connection */
     REASON_PERMISSION,        /* ACL */
     REASON_NO_LOGIN,          /* the client has not authenticated */

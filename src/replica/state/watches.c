@@ -174,18 +174,22 @@ uint32_t guard_condition_words(const struct bytes *args) {
     return load_u32(args[0].data + GUARD_FIRST_SIZE);
 }
 
-bool guard_holds(const struct storages *storages, const struct bytes *args, uint32_t count) {
+struct watched_key guard_read_key(struct bytes arg) {
+    uint8_t db = (uint8_t)arg.data[0], flags = (uint8_t)arg.data[1];
+    struct bytes key = bytes_slice(arg, GUARD_KEY_HEAD, SIZE_MAX);
+    return (struct watched_key){.hash = watch_ring_hash(db, key),
+                                .db = db,
+                                .was_there = (flags & GUARD_WAS_THERE) != 0,
+                                .had_expired = (flags & GUARD_HAD_EXPIRED) != 0,
+                                .key = key};
+}
+
+uint32_t guard_find_hit(const struct storages *storages, const struct bytes *args, uint32_t count) {
     uint64_t since = load_u64(args[0].data);
     uint32_t keys_end = count - guard_condition_words(args);
     for (uint32_t i = 1; i < keys_end; i++) {
-        uint8_t db = (uint8_t)args[i].data[0], flags = (uint8_t)args[i].data[1];
-        struct bytes key = bytes_slice(args[i], GUARD_KEY_HEAD, SIZE_MAX);
-        struct watched_key watched = {.hash = watch_ring_hash(db, key),
-                                      .db = db,
-                                      .was_there = (flags & GUARD_WAS_THERE) != 0,
-                                      .had_expired = (flags & GUARD_HAD_EXPIRED) != 0,
-                                      .key = key};
-        if (watched_is_hit(storages, since, &watched)) return false;
+        struct watched_key watched = guard_read_key(args[i]);
+        if (watched_is_hit(storages, since, &watched)) return i;
     }
-    return true;
+    return 0;
 }

@@ -50,8 +50,9 @@ enum { GUARD_KEY_HEAD = 2 /* database, flags */ };
 void guard_write_head(uint64_t touches, struct guard_conditions conditions, struct buffer *out);
 size_t guard_key_size(const struct watched_key *watched);
 void guard_write_key(const struct watched_key *watched, struct buffer *out);
+struct watched_key guard_read_key(struct bytes arg); /* It borrows from `arg`. */
 bool guard_is_sound(const struct bytes *args, uint32_t count);
 /* How many of a sound guard's last arguments are the words of conditions. */
 uint32_t guard_condition_words(const struct bytes *args);
-/* None of the watched keys was touched since. */
-bool guard_holds(const struct storages *storages, const struct bytes *args, uint32_t count);
+/* The first argument whose key was touched since; 0: the guard holds. */
+uint32_t guard_find_hit(const struct storages *storages, const struct bytes *args, uint32_t count);

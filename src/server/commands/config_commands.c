@@ -210,14 +210,19 @@ static bool take_pairs(struct command_call *call, struct config *wanted) {
     return done;
 }
 
+static bool is_fixed_at_start(const struct config *config, enum config_id id) {
+    if (id == CONFIG_APPENDFSYNC_ROW) return !config->takes_appendfsync;
+    return (config_rows[id].flags & CONFIG_AT_START) != 0;
+}
+
 static const char *why_without_effect(const struct config *config, const struct config *wanted,
                                       enum config_id id) {
     if ((config_rows[id].flags & CONFIG_REFUSED) != 0) return NULL; /* what it says is so */
-    if ((config_rows[id].flags & CONFIG_AT_START) == 0) return config_rows[id].note;
-    if (config_is_equal(config, wanted, id) || asks_for_syncs(wanted, id)) return NULL;
+    if (!is_fixed_at_start(config, id)) return config_rows[id].note;
+    if (config_is_equal(config, wanted, id)) return NULL;
     if (id == CONFIG_IO_THREADS_ROW) return "it applies only at start-up";
-    return "it applies only at start-up, on a single node with appendonly yes; otherwise every "
-           "write is synced before its reply";
+    return "only a single node that was started with appendonly yes may sync less often than "
+           "before each reply";
 }
 
 /* What is accepted although it changes nothing is said in the log, and not shown as if it counted.
@@ -233,7 +238,7 @@ static void note_without_effect(struct command_call *call, struct config *wanted
                                  : bytes_slice(call->args[i + 1], 0, 128);
         log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: CONFIG SET %s %.*s (%s)",
                  config_rows[id].name, (int)value.size, value.data, why);
-        if (config_rows[id].flags & CONFIG_AT_START)
+        if (is_fixed_at_start(&server->config, id))
             wanted->values[id].number = server->config.values[id].number;
     }
 }

@@ -1003,7 +1003,8 @@ int64_t config_maxmemory(const struct config *config) {
 void config_settle(struct config *config, bool alone) {
     bool chosen = CONFIG_IS_GIVEN(config, APPENDONLY) && CONFIG_IS_ON(config, APPENDONLY);
     CONFIG_NUMBER(config, APPENDONLY) = 1;
-    if (!alone || !chosen) CONFIG_NUMBER(config, APPENDFSYNC) = CONFIG_SYNC_ALWAYS;
+    config->takes_appendfsync = alone && chosen && CONFIG_IS_ON(config, RAFT_FSYNC);
+    if (!config->takes_appendfsync) CONFIG_NUMBER(config, APPENDFSYNC) = CONFIG_SYNC_ALWAYS;
     if (!CONFIG_IS_ON(config, RAFT_FSYNC)) CONFIG_NUMBER(config, APPENDFSYNC) = CONFIG_SYNC_NEVER;
 }
 

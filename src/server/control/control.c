@@ -304,6 +304,11 @@ static enum config_id new_invalid_host(const struct server *server, const struct
     return id;
 }
 
+enum journal_sync server_sync_mode(const struct config *config) {
+    return CONFIG_NUMBER(config, APPENDFSYNC) == CONFIG_SYNC_ALWAYS ? JOURNAL_SYNC_ALWAYS
+                                                                    : JOURNAL_SYNC_EVERYSEC;
+}
+
 /* All hooks of directives that differ between the config and `wanted`; undone in reverse order when
  * one fails. */
 bool server_reconfigure(struct server *server, const struct config *wanted,
@@ -332,8 +337,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted,
         server_look_at_memory(server);
         evictor_report(server->evictor);
         server_tell_unfit(server);
-        if (CONFIG_NUMBER(wanted, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
-            replica_sync_always(server->replica);
+        replica_set_sync(server->replica, server_sync_mode(wanted));
         return true;
     }
     credentials_clear(&contexts);

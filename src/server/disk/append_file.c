@@ -27,10 +27,11 @@ struct append_file {
     void *context;
     int fd;
     bool syncs_by_write; /* a write with RWF_DSYNC is durable when it returns */
-    uint64_t size;       /* of the file: nothing is written behind it */
-    uint64_t sequence;   /* its cells are sealed with this; 0: it has none */
-    char *buffer;        /* the file from `start` on, `used` bytes of it */
-    uint64_t start;      /* a multiple of BLOCK_SIZE */
+    bool can_be_direct, is_direct;
+    uint64_t size;     /* of the file: nothing is written behind it */
+    uint64_t sequence; /* its cells are sealed with this; 0: it has none */
+    char *buffer;      /* the file from `start` on, `used` bytes of it */
+    uint64_t start;    /* a multiple of BLOCK_SIZE */
     size_t used;
     bool has_news;     /* the buffer holds bytes that are not written */
     bool has_unsynced; /* something may be written and not durable */
@@ -49,9 +50,14 @@ struct append_file *append_file_create(bool (*await_room)(void *context), void *
     return file;
 }
 
+void append_file_close(struct append_file *file) {
+    if (file->fd >= 0) close(file->fd);
+    file->fd = -1;
+}
+
 void append_file_destroy(struct append_file *file) {
     if (file == NULL) return;
-    if (file->fd >= 0) close(file->fd);
+    append_file_close(file);
     munmap(file->buffer, BUFFER_SIZE);
     memory_release(file);
 }
@@ -71,23 +77,33 @@ static bool is_known_to_sync(int fd) {
 }
 
 /* Some file systems take O_DIRECT and refuse whatever is done with it then: an overlay above one
- * that has none. The buffer is free for a try. */
+ * that has none. The buffer is free for a try. That read waits for the device, so one success
+ * counts for all later files. */
 static void choose_directness(struct append_file *file) {
-    if (file->size % BLOCK_SIZE != 0 || !write_directly(file->fd, true)) return;
-    if (pread(file->fd, file->buffer, BLOCK_SIZE, 0) < 0) (void)write_directly(file->fd, false);
+    file->is_direct = file->size % BLOCK_SIZE == 0 && write_directly(file->fd, true);
+    if (file->is_direct && !file->can_be_direct && pread(file->fd, file->buffer, BLOCK_SIZE, 0) < 0)
+        file->is_direct = !write_directly(file->fd, false);
+    file->can_be_direct = file->is_direct;
+}
+
+void append_file_use_cache(struct append_file *file, bool uses_cache) {
+    bool is_direct = file->can_be_direct && !uses_cache;
+    if (is_direct != file->is_direct && write_directly(file->fd, is_direct))
+        file->is_direct = is_direct;
 }
 
 bool append_file_open(struct append_file *file, int directory, const char *name,
                       uint64_t sequence) {
     struct stat status;
-    if (file->fd >= 0) close(file->fd);
+    append_file_close(file);
     file->fd = open_file(directory, name, O_RDWR);
     if (file->fd < 0 || fstat(file->fd, &status) != 0) return false;
     file->size = (uint64_t)status.st_size;
+    /* Others may have written to it, unless this is the same segment again. */
+    file->has_unsynced |= sequence == 0 || sequence != file->sequence;
     file->sequence = sequence;
     file->start = file->used = 0;
     file->has_news = false;
-    file->has_unsynced = true; /* by whoever had it open before */
     file->syncs_by_write = is_known_to_sync(file->fd);
     choose_directness(file);
     return true;
@@ -109,6 +125,7 @@ static ssize_t write_some(struct append_file *file, struct iovec span, uint64_t 
         if (written >= 0) return written;
         if (errno == EINVAL && (fcntl(file->fd, F_GETFL) & O_DIRECT)) {
             if (!write_directly(file->fd, false)) return -1;
+            file->can_be_direct = file->is_direct = false;
         } else if (is_unknown(errno) && *sync) {
             *sync = file->syncs_by_write = false; /* The caller syncs. */
         } else if (errno != EINTR) {

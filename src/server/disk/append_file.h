@@ -1,11 +1,11 @@
-/* append_file.h: the log file that is being appended to, written past the page cache.
+/* append_file.h: the log file that is being appended to.
  *
  * A sync of what the page cache holds costs more than the write itself: dirty pages are looked for,
  * written, waited for. So bytes are gathered in a buffer of whole blocks and leave in one direct
  * write that is durable when it returns. The last block is written again with what is added to it,
  * as the page cache would have done. A file system that knows no direct writes gets the same calls
  * without them; one that is not known to make a write durable by itself is asked for a sync as
- * well.
+ * well. Writes that need no sync go to the page cache, and so do not wait for the device.
  *
  * Appends to a file follow each other, and behind them the file holds zeros: the rest of the last
  * block is written as such. All calls are of one thread; after a false one errno tells why. */
@@ -25,6 +25,10 @@ void append_file_destroy(struct append_file *file); /* NULL is allowed. */
  * that has cells (raft/journal/sector_stamps.h), 0 if it has none: then offsets are those of its
  * log. */
 bool append_file_open(struct append_file *file, int directory, const char *name, uint64_t sequence);
+void append_file_close(struct append_file *file); /* It need not be open. */
+
+/* Whether the following writes go to the page cache. After an open they do not. */
+void append_file_use_cache(struct append_file *file, bool uses_cache);
 
 /* Adds bytes at an offset; they may stay in the buffer until append_file_finish(). */
 bool append_file_put(struct append_file *file, uint64_t offset, struct bytes bytes);

@@ -1,4 +1,4 @@
-/* disk.c: three lanes, each a ring of requests, a thread, and a ring of completions.
+/* disk.c: one lane for each queue: a ring of requests, a thread, and a ring of completions.
  *
  * A ring has one producer and one consumer, so an acquire and a release on its two counters are
  * enough. A lane's thread that finds nothing sleeps on its counter (futex); the loop sleeps on an
@@ -35,7 +35,7 @@
 
 enum {
     RING_SIZE = DISK_OPEN_MAX,
-    LANES = 3,
+
     SPANS_AT_ONCE = 1024,
     ZERO_SLICE = 256 << 10, /* an append may wait for one: docs/internals/performance.md */
     PATH_SIZE = 64,
@@ -46,7 +46,7 @@ enum {
 _Static_assert(sizeof(struct bytes) == sizeof(struct iovec), "spans are handed to pwritev as is");
 _Static_assert(offsetof(struct bytes, size) == offsetof(struct iovec, iov_len), "likewise");
 
-enum lane_name { LANE_LOG, LANE_FILES, LANE_READER };
+enum lane_name { LANE_LOG, LANE_FILES = DISK_LOG_QUEUES, LANE_READER, LANES };
 
 static const enum lane_name lane_of[] = {
     [DISK_APPEND] = LANE_LOG,  [DISK_REPLACE] = LANE_LOG,  [DISK_CREATE] = LANE_FILES,
@@ -63,27 +63,30 @@ struct lane {
     _Atomic uint32_t sleeps;
     struct disk_request requests[RING_SIZE];
     struct disk_completion completions[RING_SIZE];
+
+    /* Log lanes: the file written last stays open until another takes its place. */
+    struct append_file *append_file;
+    char append_name[DISK_NAME_SIZE]; /* empty: none */
+    uint32_t append_generation;
+    bool awaits_room;
 };
 
 struct disk {
     const struct log *log;
     int directory, lock, event;
-    _Atomic bool ends, is_told, awaits_room;
+    _Atomic bool ends, is_told;
+    _Atomic uint32_t lanes_awaiting_room;
     _Atomic uint32_t generation; /* of names: changed by CREATE, RENAME, REMOVE and REPLACE */
-    struct lane lanes[LANES];
-    /* The log file written last: kept open until another takes its place. */
-    struct append_file *append_file;
-    char append_name[DISK_NAME_SIZE]; /* empty: none */
-    uint32_t append_generation;
-    struct disk_file *list; /* of the last LIST */
+    struct lane *lanes[LANES];   /* NULL: not started yet */
+    bool lacks_threads;
+    char append_name[DISK_NAME_SIZE]; /* of the APPEND submitted last */
+    uint32_t appending_lanes;         /* bits: those that may have that file open */
+    struct disk_file *list;           /* of the last LIST */
     char *zeros;
     struct disk_keeper keeper; /* zeroed: none */
 
-    _Atomic uint64_t appends, append_bytes, syncs, reads, read_bytes, sync_us_last, sync_us_max;
-    /* How long each sync took, from the log thread to the loop's. Every one belongs to a completion
-     * that is not polled yet, so they fit. */
-    uint64_t sync_us[RING_SIZE];
-    uint64_t syncs_taken;
+    _Atomic uint64_t appends, append_bytes, reads, read_bytes;
+    uint64_t syncs, sync_us_last, sync_us_max; /* counted by the loop, like the next two */
     struct histogram sync_times;
     struct duration_buckets sync_durations;
 };
@@ -172,16 +175,22 @@ static uint64_t now_us(void) {
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-/* --- the log lane ---------------------------------------------------------------------------- */
+/* --- the log lanes --------------------------------------------------------------------------- */
 
-static void open_for_appends(struct disk *disk, const struct disk_request *request) {
+static void open_for_appends(struct lane *lane, const struct disk_request *request) {
+    const struct disk *disk = lane->disk;
     uint32_t generation = atomic_load(&disk->generation);
     const char *name = request->name;
-    if (disk->append_generation == generation && strcmp(disk->append_name, name) == 0) return;
-    if (!append_file_open(disk->append_file, disk->directory, name, request->sequence))
+    if (lane->append_generation == generation && strcmp(lane->append_name, name) == 0) return;
+    if (!append_file_open(lane->append_file, disk->directory, name, request->sequence))
         end_process(disk, "open", name);
-    snprintf(disk->append_name, sizeof(disk->append_name), "%s", name);
-    disk->append_generation = generation;
+    snprintf(lane->append_name, sizeof(lane->append_name), "%s", name);
+    lane->append_generation = generation;
+}
+
+/* Such a request comes from close_previous_file(), and its completion is not passed on. */
+static bool is_close(const struct disk_request *request) {
+    return request->call == DISK_APPEND && request->name[0] == '\0';
 }
 
 /* Which names a directory has durably after this failed nobody knows, and asking again may be told
@@ -236,17 +245,23 @@ static const struct disk_request *request_at(const struct lane *lane, uint32_t c
 /* The log thread waits, and all behind it; the loop is told, and refuses what would need the log.
  * False: the disk closes, and what waits has not been acknowledged. */
 static bool await_room(void *context) {
-    struct disk *disk = context;
-    if (!atomic_exchange(&disk->awaits_room, true)) tell_loop(disk);
+    struct lane *lane = context;
+    struct disk *disk = lane->disk;
+    if (!lane->awaits_room) {
+        lane->awaits_room = true;
+        atomic_fetch_add(&disk->lanes_awaiting_room, 1);
+        tell_loop(disk);
+    }
     struct timespec pause = {.tv_nsec = ROOM_PAUSE_MS * 1000 * 1000};
     nanosleep(&pause, NULL);
     return !atomic_load(&disk->ends);
 }
 
-static void note_room(struct disk *disk) {
-    if (!atomic_load_explicit(&disk->awaits_room, memory_order_relaxed)) return;
-    atomic_store(&disk->awaits_room, false);
-    tell_loop(disk);
+static void note_room(struct lane *lane) {
+    if (!lane->awaits_room) return;
+    lane->awaits_room = false;
+    atomic_fetch_sub(&lane->disk->lanes_awaiting_room, 1);
+    tell_loop(lane->disk);
 }
 
 /* Where await_room() gave up the process is on its way out, and leaves what a crash leaves. */
@@ -257,43 +272,40 @@ static enum error fail_append(const struct disk *disk, const char *call, const c
 }
 
 /* Writes what is gathered, and syncs it if asked to. */
-static enum error finish_appends(struct disk *disk, bool sync) {
-    uint64_t start_us = now_us();
-    if (!append_file_finish(disk->append_file, sync))
-        return fail_append(disk, sync ? "writing and syncing" : "writing", disk->append_name);
-    if (!sync) return ERROR_NONE;
-    uint64_t took_us = now_us() - start_us;
-    disk->sync_us[atomic_load(&disk->syncs) % RING_SIZE] = took_us;
-    atomic_fetch_add(&disk->syncs, 1);
-    atomic_store(&disk->sync_us_last, took_us);
-    if (took_us > atomic_load(&disk->sync_us_max)) atomic_store(&disk->sync_us_max, took_us);
-    return ERROR_NONE;
+static void finish_appends(struct lane *lane, bool sync, struct disk_completion *completion) {
+    uint64_t start_us = sync ? now_us() : 0;
+    if (!append_file_finish(lane->append_file, sync))
+        completion->error =
+            fail_append(lane->disk, sync ? "writing and syncing" : "writing", lane->append_name);
+    else if (sync)
+        completion->sync_us = now_us() - start_us + 1;
 }
 
 /* APPENDs to one file, as many as wait: all written, then synced once. */
-static uint32_t run_appends(struct lane *lane, uint32_t waiting, enum error *error) {
+static uint32_t run_appends(struct lane *lane, uint32_t waiting, struct disk_completion *last) {
     struct disk *disk = lane->disk;
     const struct disk_request *first = request_at(lane, lane->taken);
-    open_for_appends(disk, first);
+    open_for_appends(lane, first);
+    append_file_use_cache(lane->append_file, !first->sync);
     uint32_t count = 0;
     uint64_t bytes = 0;
     bool sync = false;
-    while (count < waiting && *error == ERROR_NONE) {
+    while (count < waiting && last->error == ERROR_NONE) {
         const struct disk_request *request = request_at(lane, lane->taken + count);
         if (request->call != DISK_APPEND || strcmp(request->name, first->name) != 0) break;
         uint64_t offset = request->offset;
         for (uint32_t i = 0; i < request->span_count; i++) {
-            if (!append_file_put(disk->append_file, offset, request->spans[i]))
-                *error = fail_append(disk, "writing", first->name);
+            if (!append_file_put(lane->append_file, offset, request->spans[i]))
+                last->error = fail_append(disk, "writing", first->name);
             offset += request->spans[i].size;
         }
         bytes += offset - request->offset;
         sync |= request->sync;
         count++;
     }
-    if (*error == ERROR_NONE) *error = finish_appends(disk, sync);
-    if (*error != ERROR_NONE) return count;
-    note_room(disk);
+    if (last->error == ERROR_NONE) finish_appends(lane, sync, last);
+    if (last->error != ERROR_NONE) return count;
+    note_room(lane);
     atomic_fetch_add(&disk->append_bytes, bytes);
     atomic_fetch_add(&disk->appends, count);
     return count;
@@ -303,17 +315,20 @@ static uint32_t run_appends(struct lane *lane, uint32_t waiting, enum error *err
 static uint32_t run_log(struct lane *lane, uint32_t waiting) {
     const struct disk_request *request = request_at(lane, lane->taken);
     uint32_t count = 1;
-    enum error error = ERROR_NONE;
-    if (request->call == DISK_APPEND) {
-        count = run_appends(lane, waiting, &error);
+    struct disk_completion last = {0};
+    if (is_close(request)) {
+        append_file_close(lane->append_file);
+        lane->append_name[0] = '\0';
+    } else if (request->call == DISK_APPEND) {
+        count = run_appends(lane, waiting, &last);
     } else {
-        error = replace(lane->disk, request);
+        last.error = replace(lane->disk, request);
     }
-    for (uint32_t i = 0; i < count; i++) {
-        struct disk_completion completion = {.number = request_at(lane, lane->taken + i)->number,
-                                             .error = error};
-        lane_done(lane, &completion);
-    }
+    for (uint32_t i = 0; i < count; i++)
+        lane_done(lane,
+                  &(struct disk_completion){.number = request_at(lane, lane->taken + i)->number,
+                                            .error = last.error,
+                                            .sync_us = i + 1 == count ? last.sync_us : 0});
     return count;
 }
 
@@ -637,21 +652,43 @@ static void *reader_thread(void *lane) {
 
 /* --- life ------------------------------------------------------------------------------------ */
 
-static void *(*const thread_mains[LANES])(void *) = {
-    [LANE_LOG] = log_thread, [LANE_FILES] = file_thread, [LANE_READER] = reader_thread};
-static const char *const thread_names[LANES] = {
-    [LANE_LOG] = "hamok-log", [LANE_FILES] = "hamok-files", [LANE_READER] = "hamok-reader"};
+static void lane_destroy(struct lane *lane) {
+    if (lane == NULL) return;
+    append_file_destroy(lane->append_file);
+    memory_release(lane);
+}
+
+/* NULL if there is no thread for it. */
+static struct lane *lane_start(struct disk *disk, const char *name, void *(*run)(void *)) {
+    struct lane *lane = memory_allocate_zeroed(sizeof(*lane));
+    lane->disk = disk;
+    if (run == log_thread) lane->append_file = append_file_create(await_room, lane);
+    if (thread_start(&lane->thread, name, run, lane)) return lane;
+    lane_destroy(lane);
+    return NULL;
+}
 
 static void start_threads(struct disk *disk) {
     if (!priority_try())
         log_line(disk->log, LOG_LEVEL_NOTICE,
                  "This process may not change thread priorities because of a system-call filter: "
                  "new log segments and snapshots are written at normal priority");
-    for (int i = 0; i < LANES; i++) {
-        struct lane *lane = &disk->lanes[i];
-        lane->disk = disk;
-        CHECK(thread_start(&lane->thread, thread_names[i], thread_mains[i], lane));
+    disk->lanes[LANE_LOG] = lane_start(disk, "hamok-log", log_thread);
+    disk->lanes[LANE_FILES] = lane_start(disk, "hamok-files", file_thread);
+    disk->lanes[LANE_READER] = lane_start(disk, "hamok-reader", reader_thread);
+    CHECK(disk->lanes[LANE_LOG] != NULL && disk->lanes[LANE_FILES] != NULL &&
+          disk->lanes[LANE_READER] != NULL);
+}
+
+/* A further log lane takes 2 MB of address space, so it starts with its first request. If it
+ * cannot, the first lane takes its requests from then on, which only makes them wait longer. */
+static uint32_t lane_for(struct disk *disk, const struct disk_request *request) {
+    uint32_t at = lane_of[request->call] + request->queue;
+    if (disk->lanes[at] == NULL && !disk->lacks_threads) {
+        disk->lanes[at] = lane_start(disk, "hamok-log", log_thread);
+        disk->lacks_threads = disk->lanes[at] == NULL;
     }
+    return disk->lanes[at] == NULL ? LANE_LOG : at;
 }
 
 /* A record lock: it is the process's, so a forked child does not have it, and who asks is told the
@@ -704,7 +741,8 @@ static void disk_free(struct disk *disk) {
     for (size_t i = 0; i < COUNT_OF(descriptors); i++)
         if (descriptors[i] >= 0) close(descriptors[i]);
     memory_release(disk->list);
-    append_file_destroy(disk->append_file);
+    for (int i = 0; i < LANES; i++)
+        lane_destroy(disk->lanes[i]);
     if (disk->zeros != NULL) munmap(disk->zeros, ZERO_SLICE);
     memory_release(disk);
 }
@@ -729,7 +767,6 @@ enum error disk_open(const char *directory, const struct log *log, struct disk *
     look_at_directory(disk, directory);
     disk->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     CHECK(disk->event >= 0);
-    disk->append_file = append_file_create(await_room, disk);
     /* Only read, so it takes no memory; and it begins with a page, as direct writes demand. */
     disk->zeros = mmap(NULL, ZERO_SLICE, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     CHECK(disk->zeros != MAP_FAILED);
@@ -742,7 +779,8 @@ void disk_close(struct disk *disk) {
     if (disk == NULL) return;
     atomic_store(&disk->ends, true);
     for (int i = 0; i < LANES; i++) {
-        struct lane *lane = &disk->lanes[i];
+        struct lane *lane = disk->lanes[i];
+        if (lane == NULL) continue;
         /* The word slept on does not change, so one wake might come before the sleep: `ends` is
          * looked at in between, and the thread says when it sleeps. */
         while (pthread_tryjoin_np(lane->thread, NULL) != 0) {
@@ -764,8 +802,7 @@ int disk_descriptor(const struct disk *disk) {
     return disk->event;
 }
 
-void disk_submit(struct disk *disk, const struct disk_request *request) {
-    struct lane *lane = &disk->lanes[lane_of[request->call]];
+static void lane_submit(struct lane *lane, const struct disk_request *request) {
     uint32_t submitted = atomic_load_explicit(&lane->submitted, memory_order_relaxed);
     CHECK(submitted - lane->polled < RING_SIZE);
     lane->requests[submitted % RING_SIZE] = *request;
@@ -773,27 +810,50 @@ void disk_submit(struct disk *disk, const struct disk_request *request) {
     if (atomic_load(&lane->sleeps)) wake(&lane->submitted);
 }
 
+/* An idle lane must not keep a segment open: its space could be neither released nor reused. */
+static void close_previous_file(struct disk *disk, const struct disk_request *next,
+                                uint32_t next_lane) {
+    for (uint32_t i = 0; i < DISK_LOG_QUEUES; i++)
+        if (i != next_lane && (disk->appending_lanes & 1u << i) != 0)
+            lane_submit(disk->lanes[i], &(struct disk_request){.call = DISK_APPEND});
+    disk->appending_lanes = 0;
+    memcpy(disk->append_name, next->name, sizeof(disk->append_name));
+}
+
+void disk_submit(struct disk *disk, const struct disk_request *request) {
+    CHECK(request->queue < (request->call == DISK_APPEND ? DISK_LOG_QUEUES : 1));
+    uint32_t lane = lane_for(disk, request);
+    if (request->call == DISK_APPEND) {
+        if (strcmp(request->name, disk->append_name) != 0) close_previous_file(disk, request, lane);
+        disk->appending_lanes |= 1u << lane;
+    }
+    lane_submit(disk->lanes[lane], request);
+}
+
+static void count_sync(struct disk *disk, uint64_t took_us) {
+    disk->syncs++;
+    disk->sync_us_last = took_us;
+    if (took_us > disk->sync_us_max) disk->sync_us_max = took_us;
+    histogram_add(&disk->sync_times, took_us * 1000);
+    duration_buckets_add(&disk->sync_durations, took_us, 1);
+}
+
 static bool poll_lanes(struct disk *disk, struct disk_completion *completion) {
     for (int i = 0; i < LANES; i++) {
-        struct lane *lane = &disk->lanes[i];
-        if (atomic_load(&lane->done) == lane->polled) continue;
+        struct lane *lane = disk->lanes[i];
+        if (lane == NULL) continue;
+        uint32_t done = atomic_load(&lane->done);
+        while (lane->polled != done && is_close(request_at(lane, lane->polled)))
+            lane->polled++;
+        if (lane->polled == done) continue;
         *completion = lane->completions[lane->polled++ % RING_SIZE];
+        if (completion->sync_us != 0) count_sync(disk, completion->sync_us);
         return true;
     }
     return false;
 }
 
-static void take_sync_times(struct disk *disk) {
-    uint64_t syncs = atomic_load(&disk->syncs);
-    for (; disk->syncs_taken < syncs; disk->syncs_taken++) {
-        uint64_t took_us = disk->sync_us[disk->syncs_taken % RING_SIZE];
-        histogram_add(&disk->sync_times, took_us * 1000);
-        duration_buckets_add(&disk->sync_durations, took_us, 1);
-    }
-}
-
 bool disk_poll(struct disk *disk, struct disk_completion *completion) {
-    take_sync_times(disk);
     if (poll_lanes(disk, completion)) return true;
     /* Nothing is left: the next completion has to tell again; then looks once more for one that
      * came before. In this order no completion stays untold; a telling too many does no harm. */
@@ -810,25 +870,30 @@ void disk_wait(struct disk *disk, int timeout_ms) {
 }
 
 bool disk_awaits_room(const struct disk *disk) {
-    return atomic_load_explicit(&disk->awaits_room, memory_order_relaxed);
+    return atomic_load_explicit(&disk->lanes_awaiting_room, memory_order_relaxed) > 0;
 }
 
 uint32_t disk_open_requests(const struct disk *disk) {
     uint32_t count = 0;
     for (int i = 0; i < LANES; i++)
-        count += atomic_load_explicit(&disk->lanes[i].submitted, memory_order_relaxed) -
-                 disk->lanes[i].polled;
+        if (disk->lanes[i] != NULL)
+            count += atomic_load_explicit(&disk->lanes[i]->submitted, memory_order_relaxed) -
+                     disk->lanes[i]->polled;
     return count;
+}
+
+uint64_t disk_append_count(const struct disk *disk) {
+    return atomic_load(&disk->appends);
 }
 
 struct disk_figures disk_figures(const struct disk *disk) {
     return (struct disk_figures){.appends = atomic_load(&disk->appends),
                                  .append_bytes = atomic_load(&disk->append_bytes),
-                                 .syncs = atomic_load(&disk->syncs),
+                                 .syncs = disk->syncs,
                                  .reads = atomic_load(&disk->reads),
                                  .read_bytes = atomic_load(&disk->read_bytes),
-                                 .sync_us_last = atomic_load(&disk->sync_us_last),
-                                 .sync_us_max = atomic_load(&disk->sync_us_max)};
+                                 .sync_us_last = disk->sync_us_last,
+                                 .sync_us_max = disk->sync_us_max};
 }
 
 uint64_t disk_sync_us(const struct disk *disk, double percent) {
@@ -841,5 +906,5 @@ const struct duration_buckets *disk_sync_durations(const struct disk *disk) {
 
 void disk_reset_sync_times(struct disk *disk) {
     memset(&disk->sync_times, 0, sizeof(disk->sync_times));
-    atomic_store(&disk->sync_us_max, 0);
+    disk->sync_us_max = 0;
 }

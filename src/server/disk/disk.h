@@ -1,6 +1,6 @@
 /* disk.h: disk requests (raft/types/disk.h) carried out with system calls, off the event loop.
  *
- * Three threads, one for each queue of the contract: the log thread (APPEND, REPLACE) takes all
+ * One thread for each queue of the contract: a log thread (APPEND, REPLACE) takes all
  * that is waiting, writes it and syncs each file once; the file thread (CREATE, WRITE, RENAME,
  * REMOVE, LIST) makes segments, at low priority and in slices, so that filling never delays an
  * append for long; the reader thread (READ) serves slow peers and the recovery. Requests and
@@ -62,6 +62,9 @@ bool disk_awaits_room(const struct disk *disk);
 
 /* Requests submitted and not yet polled. */
 uint32_t disk_open_requests(const struct disk *disk);
+
+/* The APPENDs so far. Any thread may call this. */
+uint64_t disk_append_count(const struct disk *disk);
 
 struct disk_figures {
     uint64_t appends, append_bytes, syncs, reads, read_bytes;

@@ -22,7 +22,7 @@ enum { PAUSE_TIMES = 3 };
 static const uint64_t pause_max_us = 10 * 1000;
 
 static void let_log_write(struct paced_writer *paced, uint64_t took_us) {
-    uint64_t appends = disk_figures(paced->disk).appends;
+    uint64_t appends = disk_append_count(paced->disk);
     bool is_written = appends != paced->appends;
     paced->appends = appends;
     if (!is_written) return;

@@ -952,6 +952,7 @@ static void print_snapshot_state(const struct info_facts *facts, struct buffer *
 }
 
 DEFINE_NUMBER(log_appends, disk_figures(facts->server->disk).appends)
+DEFINE_NUMBER(log_overlaps, journal_figures(replica_journal(facts->server->replica)).overlaps)
 DEFINE_NUMBER(log_append_bytes, disk_figures(facts->server->disk).append_bytes)
 DEFINE_NUMBER(log_syncs, disk_figures(facts->server->disk).syncs)
 DEFINE_NUMBER(sync_us_last, disk_figures(facts->server->disk).sync_us_last)
@@ -1114,6 +1115,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_log_memory_bytes", log_memory),
     LINES(print_memory_limit),
     NUMBER("raft_log_appends", log_appends),
+    NUMBER("raft_log_overlapped_appends", log_overlaps),
     NUMBER("raft_log_append_bytes", log_append_bytes),
     NUMBER("raft_log_syncs", log_syncs),
     NUMBER("raft_fsync_usec_last", sync_us_last),

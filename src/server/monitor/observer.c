@@ -18,6 +18,7 @@ struct observer {
     struct command_log logs[COMMAND_LOG_KINDS];
     struct latency_samples latencies[LATENCY_EVENTS];
     struct buffer script;      /* for monitors: the script that runs, and what it has called */
+    struct buffer tentative;   /* struct counted_call: what it has called in a trial */
     struct buffer name;        /* scratch space of shown_name() */
     struct precheck *precheck; /* NULL until it is needed */
 };
@@ -37,6 +38,7 @@ void observer_destroy(struct observer *observer) {
     for (enum command_log_kind kind = 0; kind < COMMAND_LOG_KINDS; kind++)
         command_log_trim(&observer->logs[kind], 0);
     buffer_clear(&observer->script);
+    buffer_clear(&observer->tentative);
     buffer_clear(&observer->name);
     memory_release(observer);
 }
@@ -325,6 +327,7 @@ static void observer_begins(struct session *session, const struct replica_observ
     struct server *server = session->server;
     struct buffer *script = &server->observer->script;
     buffer_clear(script);
+    server->observer->tentative.size = 0;
     if (session->owner != NULL && observer_prechecks(server))
         precheck_script_begins(precheck_of(server->observer), observed);
     if (session->owner != NULL && server->monitor_count > 0)
@@ -369,23 +372,51 @@ static void note_seldom(struct server *server, struct session *session,
     precheck_ran(precheck_of(server->observer), &rules, observed);
 }
 
+struct counted_call {
+    uint64_t took_ns;
+    uint16_t id;
+    bool has_failed;
+};
+
+static inline void count_call(struct server *server, struct counted_call call) {
+    struct command_figures *figures = &server->observer->figures[call.id];
+    figures->calls++;
+    figures->time_ns += call.took_ns;
+    figures->failed += call.has_failed;
+    if (!CONFIG_IS_ON(&server->config, LATENCY_TRACKING)) return;
+    /* The histograms of all commands would take most of a small node's reserve. */
+    if (UNLIKELY(figures->latencies == NULL) &&
+        memory_state_of(server->process_memory, server->free_memory) == MEMORY_OPEN) {
+        figures->latencies = memory_allocate_zeroed(sizeof(*figures->latencies));
+        server->statistics.histogram_bytes += memory_usable_size(figures->latencies);
+    }
+    if (LIKELY(figures->latencies != NULL)) histogram_add(figures->latencies, call.took_ns);
+}
+
+/* The calls of a trial count when its script has ended. Returns true if this one was put off. */
+static __attribute__((noinline)) bool count_script(struct server *server, struct counted_call call,
+                                                   bool is_tentative) {
+    enum { TENTATIVE_BYTES_MAX = 64 << 10 };
+    struct buffer *tentative = &server->observer->tentative;
+    if (is_tentative && tentative->size < TENTATIVE_BYTES_MAX) {
+        buffer_append(tentative, &call, sizeof(call));
+        return true;
+    }
+    for (size_t at = 0; at < tentative->size; at += sizeof(call)) {
+        memcpy(&call, tentative->data + at, sizeof(call));
+        count_call(server, call);
+    }
+    tentative->size = 0;
+    return false;
+}
+
 static void observer_ran(struct session *session, const struct replica_observed *observed) {
     struct server *server = session->server;
     if (session->owner == NULL) return; /* the server asks itself (cluster_settings.c) */
-    struct command_figures *figures = &server->observer->figures[observed->command->id];
-    figures->calls++;
-    figures->time_ns += observed->took_ns;
-    figures->failed += observed->errors > 0;
-    if (CONFIG_IS_ON(&server->config, LATENCY_TRACKING)) {
-        /* The histograms of all commands would take most of a small node's reserve. */
-        if (UNLIKELY(figures->latencies == NULL) &&
-            memory_state_of(server->process_memory, server->free_memory) == MEMORY_OPEN) {
-            figures->latencies = memory_allocate_zeroed(sizeof(*figures->latencies));
-            server->statistics.histogram_bytes += memory_usable_size(figures->latencies);
-        }
-        if (LIKELY(figures->latencies != NULL))
-            histogram_add(figures->latencies, observed->took_ns);
-    }
+    struct counted_call call = {observed->took_ns, observed->command->id, observed->errors > 0};
+    bool may_wait = observed->is_tentative || (observed->command->flags & COMMAND_SCRIPTED) != 0;
+    if (LIKELY(!may_wait) || !count_script(server, call, observed->is_tentative))
+        count_call(server, call);
     uint64_t slower_us = (uint64_t)CONFIG_NUMBER(&server->config, SLOWLOG_LOG_SLOWER_THAN);
     bool is_slow = observed->took_ns / 1000 >= slower_us; /* a negative one is beyond all */
     if (UNLIKELY(is_slow || server->monitor_count > 0 ||

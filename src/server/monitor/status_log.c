@@ -127,6 +127,29 @@ void status_log_disk(struct status_log *logged, const struct server *server) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "Disk space is available again: writes resume");
 }
 
+static bool is_configured_as_cache(const struct config *config) {
+    bool saves_never = CONFIG_IS_GIVEN(config, SAVE) && CONFIG_STRING(config, SAVE)[0] == '\0';
+    bool evicts = CONFIG_NUMBER(config, MAXMEMORY_POLICY) != EVICT_NOTHING;
+    return (saves_never || evicts) && !config->takes_appendfsync;
+}
+
+void status_log_slow_syncs(struct status_log *logged, const struct server *server) {
+    enum { SYNCS_MIN = 100, SLOW_US = 500 };
+    if (logged->has_rated_syncs || disk_figures(server->disk).syncs < SYNCS_MIN) return;
+    logged->has_rated_syncs = true;
+    uint64_t median_us = disk_sync_us(server->disk, 50);
+    if (median_us < SLOW_US || !is_configured_as_cache(&server->config) ||
+        CONFIG_NUMBER(&server->config, APPENDFSYNC) != CONFIG_SYNC_ALWAYS ||
+        identity_known(&server->identity).count > 1)
+        return;
+    log_line(
+        &server->log, LOG_LEVEL_NOTICE,
+        "Each write waits %.1f ms for the disk. If this node is a cache that may lose its last "
+        "second in a power failure, restart it with \"appendonly yes\" and \"appendfsync "
+        "everysec\"",
+        (double)median_us / 1000);
+}
+
 static void log_fullest_member(const struct server *server, enum memory_condition condition) {
     static const char *const consequences[] = {
         [MEMORY_IS_LOW] = "is nearly full: delete keys, or give that node more memory",

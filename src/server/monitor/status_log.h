@@ -10,7 +10,7 @@
 /* The values that were logged last, so that each change is logged once. Starts zeroed. */
 struct status_log {
     uint64_t progress_us; /* time of the last progress line */
-    bool disk_is_full;
+    bool disk_is_full, has_rated_syncs;
     enum memory_condition memory;
     bool host_is_short, has_loaded_to_reserve;
     uint64_t memory_us; /* time of the last line about those */
@@ -28,6 +28,8 @@ void status_log_progress(struct status_log *logged, const struct server *server)
 void status_log_recovery(const struct server *server);
 /* The disk is full, or has space again. */
 void status_log_disk(struct status_log *logged, const struct server *server);
+/* Once: a single node is configured like a cache, and its writes wait for slow syncs. */
+void status_log_slow_syncs(struct status_log *logged, const struct server *server);
 /* After a look at memory: a member is nearly full, full, or has room again. */
 void status_log_memory(struct status_log *logged, const struct server *server);
 /* Entries that a peer needs cannot be read from this node's Raft log. */

@@ -180,6 +180,22 @@ struct command_call {
     const struct command_registry *registry; /* for COMMAND and container HELP; may be NULL else */
 };
 
+/* A command that could run as a read, on a state that is current at `present_ms` in log time. */
+struct command_trial {
+    const struct command *command;
+    const struct storages *storages;
+    const struct bytes *args;
+    uint32_t count;
+    uint8_t db;
+    int64_t present_ms;
+};
+
+enum read_odds {
+    READS_UNLIKELY,
+    READS_NOW,    /* on this state, or in its latest runs */
+    READS_ALWAYS, /* a script that has never written */
+};
+
 typedef void command_function(struct command_call *call);
 
 /* Ids are below this. It can rise, because it is never stored: a record has 16 bits for its id, and
@@ -212,9 +228,9 @@ struct command {
     /* With COMMAND_BLOCKING: the option without which the command never blocks. NULL: it may always
      * block. Where it runs as a READ, it blocks on its client's node alone (waiters.h). */
     const char *waits_with;
-    /* LOG, or NULL: says that it has only read so far. Then it is tried as a READ first where
-     * nobody has to wait for that (command_call.is_trial). */
-    bool (*likely_reads)(const struct storages *storages, const struct bytes *args, uint32_t count);
+    /* LOG, or NULL: whether to try it as a READ first (command_call.is_trial). Only a script can
+     * give up such a trial. For other commands, this must prove that nothing changes. */
+    enum read_odds (*likely_reads)(const struct command_trial *trial);
     uint64_t flags; /* enum command_flag */
     /* With COMMAND_MAY_REPLICATE, or NULL: true if its first argument names what writes nothing.
      * May make the node find out what that is. */

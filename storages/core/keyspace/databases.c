@@ -115,7 +115,7 @@ static inline struct item *find(struct command_call *call, struct bytes key, boo
     if (may_change && item != NULL) table_touch(table, position);
     if (item != NULL && !call->command->looks_only && !call->no_touch)
         key_usage_note(&call->storages->access, item);
-    if (call->command->place == COMMAND_READ || call->only_reads) {
+    if (call->command->place == COMMAND_READ || (call->only_reads && !call->is_trial)) {
         statistics->keyspace_hits += item != NULL;
         statistics->keyspace_misses += item == NULL;
         if (item == NULL && is_signalled) signal_miss(call, key);

@@ -120,21 +120,28 @@ uint64_t storages_expire(struct storages *storages, uint64_t max) {
     return expired;
 }
 
-int64_t storages_next_deadline_ms(const struct storages *storages) {
+int64_t storages_next_expiry_ms(const struct storages *storages) {
     uint8_t db;
-    int64_t wait_ms = waiters_next_deadline_ms(storages->waiters);
-    const struct pause *pause = &storages->pause;
-    if (UNLIKELY(pause->mode != PAUSE_NONE)) /* No key expires meanwhile. */
-        return pause->until_ms < wait_ms ? pause->until_ms : wait_ms;
-    if (UNLIKELY(source_is_followed(&storages->source))) return wait_ms; /* Nor does one here. */
     const struct item *span = first_to_expire(storages, storages->spanned, false, &db);
     const struct item *date = first_to_expire(storages, storages->dated, true, &db);
     int64_t span_ms = span == NULL ? INT64_MAX : item_expiry(span)->deadline_ms;
     int64_t date_ms = date == NULL ? INT64_MAX : storages_log_ms(storages, item_deadline(date));
     int64_t field_ms = field_schedule_next_ms(storages);
-    int64_t effects_ms = storages_effects_deadline_ms(storages);
-    if (effects_ms < span_ms) span_ms = effects_ms;
-    if (wait_ms < span_ms) span_ms = wait_ms;
     if (field_ms < span_ms) span_ms = field_ms;
     return span_ms < date_ms ? span_ms : date_ms;
+}
+
+int64_t storages_next_tick_ms(const struct storages *storages, int64_t expiry_ms) {
+    int64_t wait_ms = waiters_next_deadline_ms(storages->waiters);
+    const struct pause *pause = &storages->pause;
+    if (UNLIKELY(pause->mode != PAUSE_NONE)) /* No key expires meanwhile. */
+        return pause->until_ms < wait_ms ? pause->until_ms : wait_ms;
+    if (UNLIKELY(source_is_followed(&storages->source))) return wait_ms; /* Nor does one here. */
+    int64_t effects_ms = storages_effects_deadline_ms(storages);
+    if (effects_ms < wait_ms) wait_ms = effects_ms;
+    return wait_ms < expiry_ms ? wait_ms : expiry_ms;
+}
+
+int64_t storages_next_deadline_ms(const struct storages *storages) {
+    return storages_next_tick_ms(storages, storages_next_expiry_ms(storages));
 }

@@ -43,9 +43,12 @@ int64_t storages_log_ms(const struct storages *storages, struct deadline deadlin
  * time, in an order that is equal on every node: part of the apply of a tick or batch entry.
  * Due hash fields get what is left of `max`. Returns how many keys and fields. */
 uint64_t storages_expire(struct storages *storages, uint64_t max);
-/* The earliest deadline of all keys, fields and waiters in log time, INT64_MAX if none: the
- * leader's tick timer. */
+/* The earliest deadline of all keys, fields and waiters in log time, INT64_MAX if none. */
 int64_t storages_next_deadline_ms(const struct storages *storages);
+/* That of keys and fields alone, even while they may not be deleted. */
+int64_t storages_next_expiry_ms(const struct storages *storages);
+/* The leader's tick timer, if it wants to delete keys and fields at `expiry_ms`. */
+int64_t storages_next_tick_ms(const struct storages *storages, int64_t expiry_ms);
 /* The part of it that is due to the replication stream's next PING or its end (effects.h). */
 int64_t storages_effects_deadline_ms(const struct storages *storages);
 

@@ -10,25 +10,35 @@
 
 #include "base/buffer.h"
 #include "base/sha1.h"
+#include "storages/core/command/command.h"
 
 struct storages;
 struct table;
 
 /* What the runs of a program have done so far, as this node saw them: no part of the state. */
 struct habit {
-    uint8_t reads; /* runs that called nothing that may write; HABIT_WRITES: one has */
+    uint8_t reads;   /* runs in a row that called nothing that may write; it saturates */
+    uint8_t backoff; /* how often such a series has misled */
+    bool has_written;
 };
-enum { HABIT_READS = 8, HABIT_WRITES = 255 };
+enum { HABIT_READS = 8, HABIT_BACKOFF_MAX = 3 };
 
-static inline bool habit_is_reading(struct habit habit) {
-    return habit.reads == HABIT_READS;
+static inline enum read_odds habit_odds(struct habit habit) {
+    if (habit.reads < HABIT_READS << habit.backoff) return READS_UNLIKELY;
+    return habit.has_written ? READS_NOW : READS_ALWAYS;
 }
 
 static inline void habit_note(struct habit *habit, bool may_have_written) {
-    if (may_have_written)
-        habit->reads = HABIT_WRITES;
-    else if (habit->reads < HABIT_READS)
+    if (may_have_written) {
+        if (habit_odds(*habit) != READS_UNLIKELY && habit->backoff < HABIT_BACKOFF_MAX)
+            habit->backoff++;
+        habit->reads = 0;
+        habit->has_written = true;
+    } else if (habit->reads < UINT8_MAX) {
         habit->reads++;
+    } else {
+        habit->backoff = 0;
+    }
 }
 
 enum { SCRIPTS_EVICTABLE_MAX = 500 };

@@ -294,7 +294,7 @@ static bool has_setting(int node, const char *directive, const char *value) {
 static redisContext *connect_confirmed(int node) {
     redisContext *client = node_connect(cluster, node);
     cr_assert_eq(ask_integer(client, "DBSIZE"), 0);
-    cr_assert_eq(ask_integer(client, "DEL absent"), 0);
+    cr_assert_eq(ask_integer(client, "PERSIST absent"), 0);
     return client;
 }
 
@@ -497,7 +497,7 @@ Test(operations, the_log_says_why_nobody_leads, .init = begin, .fini = end) {
     int next = leads(leader) ? leader : follower, last = leader + follower - next;
     node_await_serving(cluster, last);
     node_signal(cluster, next, SIGKILL);
-    node_await_log(cluster, last, "no heartbeat from node");
+    node_await_log(cluster, last, "the connection was closed, and no heartbeat came from node");
     AWAIT(shows(last, "raft", "raft_leader_id", "0"));
     redisContext *client = node_connect(cluster, last);
     for (int i = 0; i < 3; i++) {

@@ -76,7 +76,7 @@ def compact(node):
     client = Connection(node)
     index = figure(client, "raft_current_index")
     while figure(client, "raft_first_index") <= index:
-        client.do("DEL", FILLER)
+        client.do("PERSIST", FILLER)
         client.ask("RAFT SNAPSHOT")
 
 

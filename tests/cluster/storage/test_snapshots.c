@@ -126,7 +126,7 @@ Test(snapshots, only_changes_count_for_the_next_save, .fini = end) {
     cr_expect_eq(ask_integer(client, "SETBIT bits 7 1"), 0);
     cr_expect_eq(ask_integer(client, "SETBIT bits 7 1"), 1);
     cr_expect_eq(ask_integer(client, "PUBLISH channel message"), 0);
-    cr_expect_eq(ask_integer(client, "DEL none"), 0);
+    cr_expect_eq(ask_integer(client, "PERSIST none"), 0);
     cr_expect_eq(ask_integer(client, "EVAL %s 0", "return redis.call('strlen', 'bits')"), 1);
     cr_expect_eq(shown("rdb_changes_since_last_save"), 1);
     cr_expect(ask_is(client, "OK", "FLUSHALL"));

@@ -36,9 +36,10 @@ async function connectRedis(port) {
 async function connectIoredis(port) {
   const { Redis } = await import("ioredis");
   // Commands without an answer are told as such and not sent again: an INCR might count twice.
+  // With retries left at a reconnection, ioredis would never settle them.
   const client = new Redis({
     host: "127.0.0.1", port, autoResendUnfulfilledCommands: false, enableOfflineQueue: false,
-    retryStrategy: () => 20, lazyConnect: true,
+    maxRetriesPerRequest: 0, retryStrategy: () => 20, lazyConnect: true,
   });
   client.on("error", () => {});
   await client.connect();

@@ -41,7 +41,7 @@ struct node {
     struct simulated_disk *disk;
     struct journal *journal;
     struct journal_config config;
-    bool uses_cells;
+    bool uses_cells, overlaps;
     uint64_t now_us;
     uint64_t persist_number;
 
@@ -167,6 +167,16 @@ static void node_rest(struct node *node) {
     }
 }
 
+/* Lets time pass, with the completions and ticks that are due in it. */
+static void node_pass(struct node *node, uint64_t duration_us) {
+    uint64_t end_us = node->now_us + duration_us;
+    do {
+        journal_tick(node->journal, node->now_us);
+        node_submit(node);
+    } while (simulated_disk_deadline_us(node->disk) <= end_us && node_step(node));
+    node->now_us = end_us;
+}
+
 /* As long as it takes until what the disk refused is tried again. */
 static void node_wait(struct node *node) {
     for (int i = 0; i < 30; i++) {
@@ -190,6 +200,7 @@ static void node_start(struct node *node) {
     node->config.seed = random_mix(node->config.seed);
     node->journal = journal_create(&node->config);
     if (node->uses_cells) journal_use_cells(node->journal);
+    journal_allow_padding(node->journal, node->overlaps);
 }
 
 /* Starts the journal and replays; verifies what comes against the log. */
@@ -578,12 +589,16 @@ static void crash_life(struct node *node, struct random *random, struct crash_to
         if (random_below(random, 12) == 0) crash_compact(node, random);
         if (random_below(random, 4) == 0) crash_fetch(node, random);
         if (random_below(random, 60) == 0) crash_restart(node, random);
-        if (random_below(random, 40) == 0) crash_limit(node, random);
+        if (random_below(random, 40) == 0 && !node->overlaps) crash_limit(node, random);
         if (random_below(random, 3) != 0) node_step(node);
         if (random_below(random, 10) == 0) {
             node->now_us += random_below(random, 12000);
             journal_tick(node->journal, node->now_us);
         }
+    }
+    for (int i = 0; node->overlaps && i < 4; i++) {
+        node_append(node, 1, 100);
+        node_pass(node, random_below(random, 1000));
     }
     node_submit(node);
     uint32_t first = acknowledged_state(node);
@@ -2190,8 +2205,7 @@ Test(journal, syncs_as_it_is_told) {
     static const struct {
         enum journal_sync sync;
         uint64_t least, most; /* syncs of 40 writes in 4 seconds */
-    } cases[] = {
-        {JOURNAL_SYNC_ALWAYS, 40, 60}, {JOURNAL_SYNC_EVERYSEC, 3, 5}, {JOURNAL_SYNC_NEVER, 0, 0}};
+    } cases[] = {{JOURNAL_SYNC_ALWAYS, 40, 60}, {JOURNAL_SYNC_EVERYSEC, 7, 9}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct node *node = node_create(19);
         node->config.segment_size_min = node->config.segment_size_max = 65536;
@@ -2209,11 +2223,13 @@ Test(journal, syncs_as_it_is_told) {
         }
         uint64_t syncs = simulated_disk_figures(node->disk).syncs - before;
         cr_expect(syncs >= cases[i].least && syncs <= cases[i].most, "%d: %d", (int)i, (int)syncs);
-        node_rest(node);
+        node->now_us += 1000000;
+        journal_tick(node->journal, node->now_us);
+        node_run(node);
         simulated_disk_power_loss(node->disk);
         node_drop(node);
         cr_assert_eq(node_recover(node), JOURNAL_READY);
-        cr_expect_eq(node->recovered, 41, "at rest all is durable");
+        cr_expect_eq(node->recovered, 41, "after a second all is durable");
         node_destroy(node);
     }
 }
@@ -2222,7 +2238,7 @@ Test(journal, without_syncs_loses_an_end_and_nothing_else) {
     uint64_t lost = 0;
     for (uint64_t seed = 1; seed <= 100; seed++) {
         struct node *node = node_create(seed);
-        node->config.sync = JOURNAL_SYNC_NEVER;
+        node->config.sync = JOURNAL_SYNC_EVERYSEC;
         cr_assert_eq(node_recover(node), JOURNAL_READY);
         for (uint64_t i = 0; i < 10 + seed % 20; i++) {
             node_append(node, 1, 200);
@@ -2246,7 +2262,7 @@ Test(journal, syncs_what_it_had_left_to_the_kernel_once_it_has_to) {
     uint64_t changed_segment = 0;
     for (uint64_t seed = 1; seed <= 60; seed++) {
         struct node *node = node_create(seed);
-        node->config.sync = JOURNAL_SYNC_NEVER;
+        node->config.sync = JOURNAL_SYNC_EVERYSEC;
         cr_assert_eq(node_recover(node), JOURNAL_READY);
         for (uint64_t i = 0; i < 1 + seed % 6; i++)
             node_append(node, 1, 300);
@@ -2268,6 +2284,170 @@ Test(journal, syncs_what_it_had_left_to_the_kernel_once_it_has_to) {
         node_destroy(node);
     }
     cr_expect_gt(changed_segment, 0);
+}
+
+static struct node *node_on_slow_disk(uint64_t seed, struct simulated_disk_config disk) {
+    struct node *node = node_create(seed);
+    node->config.segment_size_min = node->config.segment_size_max = 1 << 20;
+    node->config.write_size = 0;
+    node->overlaps = true;
+    simulated_disk_configure(node->disk, &disk);
+    cr_assert_eq(node_recover(node), JOURNAL_READY);
+    node_append(node, 1, 100);
+    node_rest(node);
+    return node;
+}
+
+static const struct simulated_disk_config cloud_disk = {.delay_min_us = 1500, .delay_max_us = 2500};
+
+/* An entry every 500 us. Returns the mean time until one is persisted. */
+static uint64_t write_steadily(struct node *node, uint32_t count) {
+    uint64_t waited_us = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        node_append(node, 1, 100);
+        for (int step = 0; step < 5; step++) {
+            waited_us += 100 * (node->persist_number - journal_persisted(node->journal));
+            node_pass(node, 100);
+        }
+    }
+    return waited_us / count;
+}
+
+Test(journal, writes_do_not_wait_for_a_background_sync_until_it_is_late) {
+    struct node *node = node_on_slow_disk(1, cloud_disk);
+    journal_set_sync(node->journal, JOURNAL_SYNC_EVERYSEC);
+    cr_expect_leq(write_steadily(node, 50), 200);
+    simulated_disk_configure(node->disk, &(struct simulated_disk_config){.delay_min_us = 3000000,
+                                                                         .delay_max_us = 3000000});
+    uint64_t number = journal_request_sync(node->journal);
+    node_pass(node, 0);
+    simulated_disk_configure(node->disk, &cloud_disk);
+    cr_expect_leq(write_steadily(node, 50), 200);
+
+    node_pass(node, 500000);
+    node_pass(node, 0);
+    node_append(node, 1, 100);
+    node_pass(node, 1500000);
+    cr_expect_lt(journal_persisted(node->journal), node->persist_number, "the loss stays bounded");
+    cr_expect_lt(journal_synced_number(node->journal), number);
+    node_pass(node, 1000000);
+    cr_expect_eq(journal_persisted(node->journal), node->persist_number);
+    cr_expect_geq(journal_synced_number(node->journal), number);
+    node_destroy(node);
+}
+
+Test(journal, a_requested_sync_survives_a_power_loss_while_the_mode_changes) {
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        struct random random;
+        random_init(&random, seed);
+        struct node *node = node_on_slow_disk(seed, cloud_disk);
+        uint64_t number = 0, requested = 0, durable = 0;
+        for (uint64_t steps = random_below(&random, 600); steps > 0; steps--) {
+            if (random_below(&random, 40) == 0)
+                journal_set_sync(node->journal, (enum journal_sync)random_below(&random, 2));
+            node_append(node, 1, (uint32_t)random_below(&random, 6000));
+            node_pass(node, random_below(&random, 1000));
+            if (journal_is_synced(node->journal)) durable = journal_persisted(node->journal);
+            if (journal_synced_number(node->journal) < number) continue;
+            if (requested > durable) durable = requested;
+            requested = journal_persisted(node->journal);
+            number = journal_request_sync(node->journal);
+        }
+        simulated_disk_power_loss(node->disk);
+        node_drop(node);
+        cr_assert_eq(node_recover(node), JOURNAL_READY, "%s", journal_problem(node->journal));
+        cr_assert_geq(node->recovered, durable, "seed %llu", (unsigned long long)seed);
+        node_destroy(node);
+    }
+}
+
+/* --- tests: overlapping writes -------------------------------------------------------------- */
+
+Test(journal, overlaps_writes_only_where_that_is_faster) {
+    const struct {
+        const char *name;
+        struct simulated_disk_config disk;
+        uint64_t percent_max, overlaps_min, overlaps_max;
+    } cases[] = {
+        {"cloud volume", cloud_disk, 80, 1400, 2000},
+        {"fast disk", {.delay_min_us = 100, .delay_max_us = 600}, 103, 0, 0},
+        {"serial device",
+         {.delay_min_us = 1500, .delay_max_us = 2500, .is_serial = true},
+         105,
+         1,
+         60},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct node *node = node_on_slow_disk(1, cases[i].disk);
+        struct node *plain = node_on_slow_disk(1, cases[i].disk);
+        journal_allow_padding(plain->journal, false);
+        uint64_t percent = 100 * write_steadily(node, 2000) / write_steadily(plain, 2000);
+        uint64_t overlaps = journal_figures(node->journal).overlaps;
+        cr_expect(percent <= cases[i].percent_max && overlaps >= cases[i].overlaps_min &&
+                      overlaps <= cases[i].overlaps_max,
+                  "%s: %d %% of the time, %d overlaps", cases[i].name, (int)percent, (int)overlaps);
+        cr_expect_eq(journal_take_padding(plain->journal), 0);
+        node_destroy(node);
+        node_destroy(plain);
+    }
+}
+
+Test(journal, pads_nothing_for_a_lone_writer) {
+    struct node *node = node_on_slow_disk(1, cloud_disk);
+    for (uint64_t i = 0; i < 200; i++) {
+        node_append(node, 1, 100);
+        node_pass(node, 6000);
+        node_pass(node, i * 50);
+    }
+    cr_expect_gt(journal_overlap_write_us(node->journal), 0);
+    cr_expect_eq(journal_take_padding(node->journal), 0);
+    node_destroy(node);
+}
+
+Test(journal, overlapping_writes_lose_nothing_that_was_acknowledged) {
+    struct crash_totals totals = {0};
+    uint64_t overlapping_lives = 0;
+    for (uint64_t seed = 1; seed <= 80; seed++) {
+        struct random random;
+        random_init(&random, seed);
+        struct node *node = node_on_slow_disk(
+            seed, (struct simulated_disk_config){.delay_min_us = 600, .delay_max_us = 4000});
+        for (int life = 0; life < 3; life++) {
+            write_steadily(node, 100);
+            node_run(node);
+            overlapping_lives += journal_figures(node->journal).overlaps > 0;
+            crash_life(node, &random, &totals);
+        }
+        node_destroy(node);
+    }
+    cr_expect_gt(overlapping_lives, 200);
+    cr_expect_gt(totals.torn, 20, "the disk tore %llu", (unsigned long long)totals.torn);
+}
+
+/* Padding has no zeros, so a flipped bit in it does not look like a torn write either. */
+Test(journal, tells_corruption_in_overlapped_writes_from_a_torn_tail) {
+    static const char zeros[RECORD_SECTOR_SIZE];
+    struct node *node = node_on_slow_disk(1, cloud_disk);
+    write_steadily(node, 80);
+    node_rest(node);
+    cr_assert_gt(journal_figures(node->journal).overlaps, 10);
+    node_drop(node);
+    uint64_t last_mark = end_of_file(node, FIRST_LOG) - DISK_APPEND_BLOCK;
+    for (uint64_t at = last_mark - 6 * DISK_APPEND_BLOCK; at < last_mark;
+         at += RECORD_SECTOR_SIZE) {
+        for (int is_lost = 0; is_lost < 2; is_lost++) {
+            struct node damaged = *node;
+            damaged.disk = simulated_disk_copy(node->disk);
+            if (is_lost)
+                simulated_disk_put(damaged.disk, FIRST_LOG, at, bytes_of(zeros, sizeof(zeros)));
+            else
+                simulated_disk_flip(damaged.disk, FIRST_LOG, at + 100, 4);
+            cr_assert_eq(node_recover(&damaged), JOURNAL_DAMAGED, "%llu", (unsigned long long)at);
+            node_drop(&damaged);
+            simulated_disk_destroy(damaged.disk);
+        }
+    }
+    node_destroy(node);
 }
 
 /* --- tests: the bytes ----------------------------------------------------------------------- */

@@ -10,6 +10,6 @@ executable('tests', [
     'test_smallest_member.c',
     'test_snapshot.c', 'test_source.c', 'test_source_simulation.c', 'test_speculation.c', 'test_stalled_disk.c',
     'test_subscriptions.c', 'test_task.c', 'test_time.c', 'test_tracking.c', 'test_transfer.c', 'test_watch.c',
-    'test_witness.c', '../../simulator/source_model.c',
+    'test_trials.c', 'test_witness.c', '../../simulator/source_model.c',
   ],
   dependencies: [criterion, replica, cluster_fixtures, storages_fixtures], override_options: quickly)

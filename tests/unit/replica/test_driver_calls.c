@@ -236,7 +236,7 @@ Test(driver_calls, a_write_is_synced_only_after_the_disk_has_it, .init = begin_o
 }
 
 static void never_sync(struct replica_config *config) {
-    config->sync = config->sync_shared = JOURNAL_SYNC_NEVER;
+    config->sync = config->sync_shared = JOURNAL_SYNC_EVERYSEC;
 }
 
 Test(driver_calls, a_peer_without_syncs_does_not_count, .init = begin_three, .fini = end) {

@@ -7,7 +7,7 @@
 
 static const uint64_t never = UINT64_MAX;
 
-Test(pacing, batches_overlap_only_while_they_wait_for_the_network) {
+Test(pacing, batches_overlap_only_if_the_log_has_time_for_them) {
     const struct {
         const char *name;
         uint64_t write_us, commit_us;
@@ -15,17 +15,19 @@ Test(pacing, batches_overlap_only_while_they_wait_for_the_network) {
         struct pacing_window window;
         uint64_t now_us, next_us;
     } cases[] = {
-        {"nothing measured", 0, 0, false, {1, 1000, 1000}, 1600, never},
-        {"near nodes", 200, 600, false, {1, 1000, 1000}, 1550, never},
-        {"distant nodes", 200, 3000, false, {1, 1000, 1000}, 1200, 1500},
-        {"the interval has passed", 200, 3000, false, {2, 1000, 1500}, 2400, 2000},
-        {"the disk is busy", 200, 3000, true, {1, 1000, 1000}, 1600, never},
-        {"slow disks, near nodes", 2000, 3000, false, {1, 1000, 1000}, 3100, never},
-        {"slow disks, distant nodes", 2000, 6000, false, {1, 1000, 1000}, 3100, 3000},
-        {"a long trip is divided evenly", 200, 80000, false, {1, 1000, 1000}, 1200, 11000},
-        {"the window is full", 200, 3000, false, {PACING_WINDOW_MAX, 1000, 4500}, 5000, never},
-        {"the oldest is overdue", 200, 3000, false, {1, 1000, 1000}, 7000, never},
-        {"the oldest will be overdue", 200, 3000, false, {2, 1000, 6600}, 6700, never},
+        {"nothing measured", 0, 0, false, {1, 1000, 1000, 0}, 1600, never},
+        {"near nodes", 200, 600, false, {1, 1000, 1000, 0}, 1550, never},
+        {"distant nodes", 200, 3000, false, {1, 1000, 1000, 0}, 1200, 1500},
+        {"the interval has passed", 200, 3000, false, {2, 1000, 1500, 0}, 2400, 2000},
+        {"the disk is busy", 200, 3000, true, {1, 1000, 1000, 0}, 1600, never},
+        {"slow disks, near nodes", 2000, 3000, false, {1, 1000, 1000, 0}, 3100, never},
+        {"slow disks, distant nodes", 2000, 6000, false, {1, 1000, 1000, 0}, 3100, 3000},
+        {"a long trip is divided evenly", 200, 80000, false, {1, 1000, 1000, 0}, 1200, 11000},
+        {"overlapping writes", 2000, 2000, true, {1, 1000, 1000, 2000}, 1100, 1500},
+        {"very slow overlapping writes", 8000, 8000, true, {1, 1000, 1000, 8000}, 1100, 3000},
+        {"the window is full", 200, 3000, false, {PACING_WINDOW_MAX, 1000, 4500, 0}, 5000, never},
+        {"the oldest is overdue", 200, 3000, false, {1, 1000, 1000, 0}, 7000, never},
+        {"the oldest will be overdue", 200, 3000, false, {2, 1000, 6600, 0}, 6700, never},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct pacing pacing = {.is_writing = cases[i].is_writing,

@@ -113,3 +113,46 @@ Test(pre_vote, is_granted_without_delay_if_the_leader_is_dead) {
         replica_box_clear(&box);
     }
 }
+
+/* --- after the links to the leader have closed --------------------------------------------------
+ */
+
+static void close_links(uint32_t to) {
+    for (uint32_t node = 1; node <= box.count; node++)
+        if (node != to)
+            replica_peer_link(box.replicas[node], to, false, replica_box_moment(&box, node));
+}
+
+Test(pre_vote, a_crashed_leader_is_replaced_when_the_promise_ends) {
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        replica_box_init(&box, seed % 2 == 0 ? 3 : 5);
+        box.boots = seed * 100;
+        leader = replica_box_start(&box);
+        /* In short steps, because the box holds back what a timer sends until the next one. */
+        for (uint64_t ms = 0; ms < 1500 + seed * 7; ms++)
+            replica_box_run(&box, MILLISECOND);
+        term = raft_term(raft_of(leader));
+        uint64_t killed_us = box.now_us;
+        replica_box_kill(&box, leader);
+        close_links(leader);
+        while (replica_box_leader(&box) == 0 && box.now_us < killed_us + SECOND)
+            replica_box_run(&box, MILLISECOND);
+        uint64_t took_ms = (box.now_us - killed_us) / MILLISECOND;
+        cr_assert(took_ms >= 100 && took_ms <= 170, "seed %d: %d ms", (int)seed, (int)took_ms);
+        cr_expect_eq(raft_term(raft_of(replica_box_leader(&box))), term + 1, "no split vote");
+        replica_box_clear(&box);
+    }
+}
+
+Test(pre_vote, a_leader_stays_if_it_is_heard_or_only_a_minority_has_lost_it) {
+    begin(1);
+    replica_peer_link(box.replicas[rival], leader, false, replica_box_moment(&box, rival));
+    replica_box_run(&box, SECOND);
+    box.cut[leader] = true; /* a pause */
+    replica_box_run(&box, 250L * MILLISECOND);
+    box.cut[leader] = false;
+    replica_box_run(&box, SECOND);
+    cr_expect_eq(replica_box_leader(&box), leader);
+    cr_expect_eq(raft_term(raft_of(leader)), term);
+    replica_box_clear(&box);
+}

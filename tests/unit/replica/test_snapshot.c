@@ -435,9 +435,9 @@ Test(snapshot, a_failed_one_leaves_the_present_one_and_is_removed) {
 }
 
 static void run_to_phase(struct replica_box *box, enum replica_snapshot_phase phase) {
-    for (int i = 0; i < 1000; i++) {
+    for (int i = 0; i < 4000; i++) {
         if (replica_snapshot_status(box->replicas[1]).phase == phase) return;
-        replica_box_run(box, 20);
+        replica_box_run(box, 5); /* less than any read takes */
     }
     cr_assert_fail("phase %d never came", phase);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "src/replica/state/replica_internal.h"
 #include "src/replica/state/watches.h"
 #include "tests/unit/fixtures/replica_box.h"
 
@@ -414,4 +415,36 @@ Test(watch, a_guard_with_malformed_conditions_is_refused) {
     };
     for (size_t i = 0; i < COUNT_OF(guards); i++)
         cr_expect_eq(guard_is_sound(guards[i].args, guards[i].count), guards[i].is_sound, "%zu", i);
+}
+
+/* A transaction on the follower fails in the log, because the leader's came first. */
+static void fail_on_follower(struct box_client *first, struct box_client *other) {
+    struct box_client *both[] = {first, other};
+    for (int i = 0; i < 2; i++) {
+        box_client_send(&box, both[i], "WATCH unrelated k\r\n");
+        cr_assert(box_client_expect(&box, both[i], "+OK\r\n"));
+    }
+    for (int i = 0; i < 2; i++)
+        box_client_send(&box, both[i], "MULTI\r\nSET k 1\r\nEXEC\r\n");
+    cr_assert(box_client_expect(&box, first, "+OK\r\n+QUEUED\r\n" DONE));
+    cr_assert(box_client_expect(&box, other, "+OK\r\n+QUEUED\r\n" NIL));
+}
+
+Test(watch, a_node_that_keeps_winning_lets_another_go_first_but_not_for_long) {
+    uint32_t leader = replica_box_begin(&box, 3);
+    struct box_client *first = replica_box_client(&box, leader);
+    struct box_client *other = replica_box_client(&box, leader % 3 + 1);
+    fail_on_follower(first, other);
+    box_client_send(&box, first, "WATCH unrelated k\r\nMULTI\r\nSET k 1\r\nEXEC\r\n");
+    for (int i = 0; i < 1000 && first->session->queue.count > 0; i++)
+        replica_box_run(&box, 50);
+
+    box_client_send(&box, first, "WATCH unrelated\r\nWATCH k\r\n");
+    replica_box_run(&box, 100);
+    cr_expect_eq(box.replicas[leader]->watches.count, 1, "only the contended key waits");
+    replica_box_run(&box, SECOND / 10);
+    cr_expect_eq(box.replicas[leader]->watches.count, 2, "the other client has not tried again");
+    box_client_close(&box, first);
+    box_client_close(&box, other);
+    replica_box_clear(&box);
 }

@@ -167,7 +167,7 @@ static void lose_power(uint32_t group) {
 Test(shard_migration, survives_a_power_failure_with_lazy_fsync, .init = begin, .fini = end) {
     close_client();
     for (uint32_t group = A; group <= B; group++) {
-        box.groups[group].sync = JOURNAL_SYNC_NEVER;
+        box.groups[group].sync = JOURNAL_SYNC_EVERYSEC;
         lose_power(group);
     }
     for (uint32_t source = A, round = 0; round < 4; round++, source = !source) {
@@ -180,13 +180,13 @@ Test(shard_migration, survives_a_power_failure_with_lazy_fsync, .init = begin, .
 }
 
 static bool is_synced(uint32_t group) {
-    const struct journal *journal = shard_box_replica(&box, group)->journal;
-    return journal_synced_number(journal) == journal_written_number(journal);
+    struct journal *journal = shard_box_replica(&box, group)->journal;
+    return journal_synced_number(journal) == journal_request_sync(journal);
 }
 
 Test(shard_migration, other_writes_stay_unsynced_with_lazy_fsync, .init = begin, .fini = end) {
     close_client();
-    box.groups[B].sync = JOURNAL_SYNC_NEVER;
+    box.groups[B].sync = JOURNAL_SYNC_EVERYSEC;
     lose_power(B);
     shard_box_migrate(&box, A, B, moving);
     for (int i = 0; i < 2; i++)
@@ -196,10 +196,10 @@ Test(shard_migration, other_writes_stay_unsynced_with_lazy_fsync, .init = begin,
 
 Test(shard_migration, nothing_is_synced_without_raft_fsync, .init = begin, .fini = end) {
     close_client();
-    box.groups[B].sync = JOURNAL_SYNC_NEVER;
+    box.groups[B].sync = JOURNAL_SYNC_EVERYSEC;
     lose_power(B);
     struct replica *target = shard_box_replica(&box, B);
-    target->config.sync_shared = JOURNAL_SYNC_NEVER;
+    target->config.sync_shared = JOURNAL_SYNC_EVERYSEC;
     uint64_t synced = journal_synced_number(target->journal);
     shard_box_migrate(&box, A, B, moving);
     cr_expect_eq(journal_synced_number(target->journal), synced);

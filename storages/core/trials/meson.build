@@ -1,0 +1,3 @@
+storages_sources += files(
+  'no_ops.c',
+)

@@ -1,0 +1,202 @@
+/* test_trials.c: commands that change nothing are answered without the log, on any node; and keys
+ * that expire do not keep the log busy. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "src/replica/consensus/consensus_internal.h"
+#include "tests/unit/fixtures/replica_box.h"
+
+enum { MILLISECOND = 1000 };
+
+static struct replica_box box;
+static uint32_t leader;
+
+static void begin(void) {
+    leader = replica_box_begin(&box, 3);
+    replica_box_run(&box, 1000L * MILLISECOND);
+}
+
+static void end(void) {
+    replica_box_clear(&box);
+}
+
+static uint64_t last_index(void) {
+    return raft_last_index(replica_raft(box.replicas[leader]));
+}
+
+/* Returns whether the commands have added to the log. */
+static bool logs(struct box_client *client, const char *commands, const char *replies) {
+    uint64_t before = last_index();
+    box_client_send(&box, client, commands);
+    cr_expect(box_client_expect(&box, client, replies), "%s", commands);
+    return last_index() > before;
+}
+
+#define QUEUED_2 "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
+
+Test(trials, only_commands_that_change_nothing_skip_the_log, .init = begin, .fini = end) {
+    static const struct {
+        const char *commands, *replies;
+        bool is_logged;
+    } cases[] = {
+        {"SET lock b NX\r\n", "$-1\r\n", false},
+        {"SET lock b nx PX 100\r\n", "$-1\r\n", false},
+        {"SET lock b EX 100 NX\r\n", "$-1\r\n", false},
+        {"SET lock b NX EX 0\r\n", "-ERR invalid expire time in 'set' command\r\n", false},
+        {"SETNX lock b\r\n", ":0\r\n", false},
+        {"DEL none nor\r\n", ":0\r\n", false},
+        {"UNLINK none\r\n", ":0\r\n", false},
+        {"LPOP none\r\n", "$-1\r\n", false},
+        {"RPOP none 2\r\n", "*-1\r\n", false},
+        {"LMPOP 2 none nor LEFT\r\n", "*-1\r\n", false},
+        {"LMOVE none lock LEFT RIGHT\r\n", "$-1\r\n", false},
+        {"RPOPLPUSH none nor\r\n", "$-1\r\n", false},
+        {"SPOP none\r\n", "$-1\r\n", false},
+        {"ZPOPMIN none\r\n", "*0\r\n", false},
+        {"ZPOPMAX none 3\r\n", "*0\r\n", false},
+        {"ZMPOP 1 none MIN\r\n", "*-1\r\n", false},
+        {"MULTI\r\nGET lock\r\nLLEN lock\r\nEXEC\r\n",
+         QUEUED_2 "*2\r\n$1\r\na\r\n-" REPLY_WRONG_TYPE "\r\n", false},
+        {"MULTI\r\nDBSIZE\r\nEXISTS none\r\nEXEC\r\n", QUEUED_2 "*2\r\n:1\r\n:0\r\n", false},
+        {"SET lock a EX 100\r\n", "+OK\r\n", true},
+        {"SET lock a XX KEEPTTL\r\n", "+OK\r\n", true},
+        {"SET other a NX\r\n", "+OK\r\n", true},
+        {"DEL none other\r\n", ":1\r\n", true},
+        {"LPOP lock\r\n", "-" REPLY_WRONG_TYPE "\r\n", true},
+        {"LMPOP 9 none LEFT\r\n", "-ERR syntax error\r\n", true},
+        {"RPUSH list a\r\nLPOP list\r\n", ":1\r\n$1\r\na\r\n", true},
+        {"MULTI\r\nGET lock\r\nDEL none\r\nEXEC\r\n", QUEUED_2 "*2\r\n$1\r\na\r\n:0\r\n", true},
+        {"WATCH lock\r\nMULTI\r\nGET lock\r\nEXEC\r\n",
+         "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\na\r\n", true},
+    };
+    for (uint32_t node = 1; node <= 3; node++) {
+        struct box_client *client = replica_box_client(&box, node);
+        cr_assert(logs(client, "SET lock a EX 100\r\n", "+OK\r\n"));
+        for (size_t i = 0; i < COUNT_OF(cases); i++)
+            cr_expect_eq(logs(client, cases[i].commands, cases[i].replies), cases[i].is_logged,
+                         "node %u: %s", node, cases[i].commands);
+        box_client_close(&box, client);
+    }
+}
+
+Test(trials, a_follower_that_lags_logs_what_only_seemed_to_change_nothing, .init = begin,
+     .fini = end) {
+    uint32_t follower = leader % 3 + 1;
+    struct box_client *writer = replica_box_client(&box, leader);
+    struct box_client *client = replica_box_client(&box, follower);
+    box.starved[follower] = true;
+    cr_assert(logs(writer, "RPUSH jobs a\r\n", ":1\r\n"));
+    box_client_send(&box, client, "LPOP jobs\r\n");
+    replica_box_run(&box, 10L * MILLISECOND);
+    box.starved[follower] = false;
+    cr_expect(box_client_expect(&box, client, "$1\r\na\r\n"));
+    box_client_close(&box, writer);
+    box_client_close(&box, client);
+}
+
+Test(trials, a_key_that_is_due_is_gone_before_its_tick, .init = begin, .fini = end) {
+    static const char *const cases[][2] = {
+        {"SET lock b NX\r\n", "+OK\r\n"},
+        {"MULTI\r\nGET lock\r\nEXISTS lock\r\nEXEC\r\n", QUEUED_2 "*2\r\n$-1\r\n:0\r\n"},
+        {"MULTI\r\nKEYS *\r\nDBSIZE\r\nEXEC\r\n", QUEUED_2 "*2\r\n*0\r\n:0\r\n"},
+        {"EVAL \"return redis.call('exists', 'lock')\" 0\r\n", ":0\r\n"},
+    };
+    for (uint32_t node = 1; node <= 3; node++) {
+        struct box_client *client = replica_box_client(&box, node);
+        for (int run = 0; run < 9; run++)
+            (void)logs(client, cases[3][0], ":0\r\n");
+        for (size_t i = 0; i < COUNT_OF(cases); i++) {
+            cr_assert(logs(client, "SET lock a PX 20\r\n", "+OK\r\n"));
+            replica_box_run(&box, 30L * MILLISECOND);
+            cr_expect(logs(client, cases[i][0], cases[i][1]), "node %u: %s", node, cases[i][0]);
+        }
+        box_client_close(&box, client);
+    }
+}
+
+Test(trials, a_hash_whose_last_field_is_due_is_gone, .init = begin, .fini = end) {
+    struct box_client *client = replica_box_client(&box, leader);
+    cr_assert(logs(client, "HSETEX lock PX 20 FIELDS 1 f v\r\n", ":1\r\n"));
+    replica_box_run(&box, 30L * MILLISECOND);
+    cr_expect(logs(client, "SETNX lock a\r\n", ":1\r\n"));
+    box_client_close(&box, client);
+}
+
+/* It reads, and writes if the key is missing. */
+#define CACHING                                                                                    \
+    "EVAL \"return redis.call('get', 'k') or redis.call('set', 'k', 1, 'ex', 100) and '1'\" 0\r\n"
+
+static int runs_until_it_is_a_read(struct box_client *client) {
+    cr_assert(logs(client, "UNLINK k\r\nSET other 1\r\n" CACHING, ":1\r\n+OK\r\n$1\r\n1\r\n"));
+    int runs = 0;
+    while (runs < 1000 && logs(client, CACHING, "$1\r\n1\r\n"))
+        runs++;
+    return runs;
+}
+
+Test(trials, a_script_that_has_written_becomes_a_read_again_with_backoff, .init = begin,
+     .fini = end) {
+    struct box_client *client = replica_box_client(&box, leader % 3 + 1);
+    cr_assert(logs(client, "SET k 1\r\n", "+OK\r\n"));
+    static const int expected[] = {8, 16, 32, 64, 64};
+    for (size_t i = 0; i < COUNT_OF(expected); i++)
+        cr_expect_eq(runs_until_it_is_a_read(client), expected[i]);
+    box_client_close(&box, client);
+}
+
+static void read_locally(struct replica_config *config) {
+    config->read_mode = REPLICA_READ_LOCAL;
+}
+
+Test(trials, local_reads_do_not_make_writes_or_transactions_stale, .fini = end) {
+    replica_box_init(&box, 3);
+    box.configure = read_locally;
+    leader = replica_box_start(&box);
+    struct box_client *client = replica_box_client(&box, leader % 3 + 1);
+    cr_expect(logs(client, "LPOP none\r\n", "$-1\r\n"));
+    cr_expect(logs(client, "MULTI\r\nGET a\r\nGET b\r\nEXEC\r\n", QUEUED_2 "*2\r\n$-1\r\n$-1\r\n"));
+    replica_box_run(&box, 1000L * MILLISECOND);
+    cr_assert(logs(client, "SET k 1 PX 10\r\n", "+OK\r\n"));
+    for (int step = 0; step < 20; step++)
+        replica_box_run(&box, MILLISECOND);
+    cr_expect_not(logs(client, "GET k\r\n", "$-1\r\n"), "it has expired in time");
+    box_client_close(&box, client);
+}
+
+Test(trials, expiring_keys_take_ten_ticks_a_second, .init = begin, .fini = end) {
+    struct box_client *client = replica_box_client(&box, leader);
+    cr_assert(logs(client, "EVAL \"for i = 1, 1000 do redis.call('set', i, 1, 'px', i) end\" 0\r\n",
+                   "$-1\r\n"));
+    uint64_t before = last_index(), began_us = box.now_us;
+    struct storages *storages = replica_storages(box.replicas[leader]);
+    while (storages_next_expiry_ms(storages) != INT64_MAX &&
+           box.now_us < began_us + 1200L * MILLISECOND)
+        replica_box_run(&box, 10L * MILLISECOND);
+    cr_expect_eq(storages_next_expiry_ms(storages), INT64_MAX);
+    cr_expect_leq(last_index() - before, 11);
+    box_client_close(&box, client);
+}
+
+/* The box holds back what a timer sends until the next step. */
+static void run_in_steps(int milliseconds) {
+    for (int step = 0; step < milliseconds * 10; step++)
+        replica_box_run(&box, MILLISECOND / 10);
+}
+
+Test(trials, a_blocked_stream_reader_on_a_follower_waits_for_no_heartbeat, .init = begin,
+     .fini = end) {
+    struct box_client *writer = replica_box_client(&box, leader);
+    struct box_client *reader = replica_box_client(&box, leader % 3 + 1);
+    for (int i = 1; i <= 9; i++) {
+        char line[64];
+        box_client_send(&box, reader, "XREAD BLOCK 0 STREAMS s $\r\n");
+        run_in_steps(17);
+        size_t before = reader->replies.size;
+        snprintf(line, sizeof(line), "XADD s %d-1 f v\r\n", i);
+        box_client_send(&box, writer, line);
+        run_in_steps(3);
+        cr_expect_gt(reader->replies.size, before, "entry %d", i);
+    }
+    box_client_close(&box, writer);
+    box_client_close(&box, reader);
+}

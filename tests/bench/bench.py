@@ -18,6 +18,7 @@ import time
 
 sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
+import cloud
 import cluster_mode
 import consensus
 import discovery
@@ -247,6 +248,8 @@ def measure_throughput(options, report):
 PARTS = {
     "workloads": workloads.measure_workloads,
     "witness": witness.measure_witness,
+    "cloud": cloud.measure_cloud,
+    "everysec": cloud.measure_everysec,
     "peers": peers.measure_peers,
     "etcd": consensus.measure_etcd,
     "latency": latency.measure_latency,
@@ -286,7 +289,8 @@ PARTS = {
 }
 # The options that a part cannot run without. By default, such a part runs only if they are given.
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
-         "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"]}
+         "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"],
+         "cloud": ["--valkey"], "everysec": ["--redis-8"]}
 
 
 class Report:
@@ -410,7 +414,8 @@ def parse_options(arguments):
     parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
-                        help="workloads, witness, peers, etcd, io-threads, standalone: the length of one run")
+                        help="workloads, witness, peers, etcd, io-threads, standalone: the length of one run; "
+                             "cloud, everysec: a third of it")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
                         help="peers, etcd, latency, io-threads, shards, migration, backup, standalone: "
                              "the number of keys")
@@ -446,6 +451,7 @@ def parse_options(arguments):
     parser.add_argument("--mix", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--load", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--delay", required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--slow-disk", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--storages", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--packages", required=True, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
@@ -475,7 +481,7 @@ def measure_part(options, report, part):
 
 def main(arguments):
     options = parse_options(arguments)
-    hidden = ("--server=", "--mix=", "--load=", "--delay=", "--storages=", "--packages=")
+    hidden = ("--server=", "--mix=", "--load=", "--delay=", "--slow-disk=", "--storages=", "--packages=")
     shown = [a for a in arguments if not a.startswith(hidden)]
     for program in ("redis-server", "redis-benchmark"):
         if shutil.which(program) is None:

@@ -46,9 +46,15 @@ def version(program):
     return re.search(r"(?:v=|Version: )(\d+\.\d+)", output).group(1)
 
 
-def redis(options, directives=()):
-    return Contender(f"Redis {version(options.redis_8)}",
-                     lambda: servers.start_redis(None, directives, options.redis_8))
+def redis(options, directives=(), syncs=None):
+    name = f"Redis {version(options.redis_8)}" + (f", fsync {syncs}" if syncs else "")
+    return Contender(name, lambda: servers.start_redis(syncs, directives, options.redis_8))
+
+
+def redis_pair(options, directives=()):
+    """What Sentinel's users run: a primary and a replica, each with `appendfsync everysec`."""
+    return Contender(f"Redis {version(options.redis_8)} with a replica",
+                     lambda: servers.start_redis_pair(directives, options.redis_8))
 
 
 def valkey(options, syncs=None, directives=()):

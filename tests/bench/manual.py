@@ -8,7 +8,8 @@ CHART, RECALL_CHART = PAGE.with_name("throughput.svg"), PAGE.with_name("vectors.
 # Parts that format their blocks themselves, with Report.block().
 OWN_BLOCKS = {"peers": ["peers", "peers-ratios", "peers-cpu"], "io-threads": ["io-threads"], "etcd": ["etcd"],
               "latency": ["latency"], "workloads": ["workloads", "workloads-cpu"],
-              "witness": ["witness", "witness-cluster"], "vectors": ["vectors"]}
+              "witness": ["witness", "witness-cluster"], "vectors": ["vectors"],
+              "cloud": ["cloud", "cloud-devices"], "everysec": ["everysec"]}
 COLUMNS = {
     "failover": ["Failovers", "Median", "Fastest", "Slowest"],
     "transfer": ["Cause", "Median ms", "Longest ms"],

@@ -2,6 +2,7 @@ executable('mix', 'mix.c', include_directories: root, dependencies: [base, hired
 executable('load', 'load.c', 'load_etcd.c', 'load_resp.c', '../../storages/core/slots/key_slot.c',
   include_directories: root, dependencies: [base, meson.get_compiler('c').find_library('m')])
 executable('delay', 'delay.c', include_directories: root, dependencies: base)
+shared_library('slow_disk', 'slow_disk.c', override_options: ['b_sanitize=none'])
 
 # The following are built on demand.
 # The log's writes and syncs a second, and its replay.

@@ -9,7 +9,7 @@ import servers
 from figures import FAILURES, Summary, Void, expect, fields
 
 FAILOVERS = 20
-GOAL_FAILOVER_S = (0.7, 1.5)  # median, longest
+GOAL_FAILOVER_S = (0.2, 1.5)  # median, longest
 GOAL_TRANSFER_MS = 50
 KEYS = 1_000_000
 CLIENTS = 50
@@ -32,6 +32,7 @@ def increment_when_served(connection):
 def failover_s(cluster):
     """From kill -9 of the leader to the first write acknowledged by a surviving node."""
     leader = cluster.leader()
+    time.sleep(0.5)  # A node that has just started does not vote yet.
     survivor = random.choice([node for node in cluster.nodes if node is not leader])
     with survivor.connect() as connection:
         connection.call("INCR", "acknowledged")

@@ -226,6 +226,20 @@ def start_redis(syncs=None, directives=(), program="redis-server"):
     return Cluster("redis", [Node(command, port, os.path.join(directory, "data"))], directory)
 
 
+def start_redis_pair(directives, program):
+    """The replica gets no requests, so it counts like a witness: with its CPU time only."""
+    directives = [*directives, "--repl-diskless-sync-delay", "0"]
+    cluster = start_redis("everysec", directives, program)
+    (port,) = free_ports(1)
+    data = os.path.join(cluster.directory, "replica")
+    cluster.witnesses = [Node([program, "--port", str(port), "--save", "", "--appendonly", "yes", "--appendfsync",
+                               "everysec", "--dir", data, "--replicaof", "127.0.0.1", str(cluster.nodes[0].port),
+                               *directives], port, data)]
+    cluster.await_true(lambda: "state=online" in cluster.nodes[0].info("replication").get("slave0", ""), 30,
+                       "the replica does not connect")
+    return cluster
+
+
 def start_other(options, count):
     """What Hamok is compared with: Redis, or the build that --beside names."""
     if options.beside is None:

@@ -1,4 +1,4 @@
-"""A job queue, locks, a rate limiter, lists and a stream, compared with Redis 8 and with Valkey that syncs."""
+"""A job queue, locks, a rate limiter, lists and a stream, compared with Redis 8 with a replica, and others."""
 import contextlib
 
 import applications
@@ -6,9 +6,8 @@ import contenders
 from applications import MAXMEMORY
 from contenders import median, ratio, thousands
 
-# The least throughput relative to Redis 8 without persistence: of one node, and of two data nodes and a witness.
-GOALS = {"BullMQ": (0.9, 0.7), "Lock script": (1.1, 0.75), "Limiter script": (1.3, 0.75), "RPUSH": (0.9, 0.55),
-         "XADD": (1.1, 0.75)}
+# The least throughput of two data nodes and a witness, relative to a Redis primary with a replica.
+GOAL = 1.1
 
 
 def measure_programs(options, everyone):
@@ -22,23 +21,21 @@ def measure_programs(options, everyone):
 
 
 def measure_workloads(options, report):
-    redis = contenders.redis(options, MAXMEMORY)
-    ours = {count: contenders.hamok(options, count, MAXMEMORY) for count in options.nodes}
-    if 3 in ours:
-        ours["2 + 1"] = contenders.with_witness(options, MAXMEMORY)
-    others = [contenders.valkey(options, "always", MAXMEMORY), *ours.values()]
-    cells = measure_programs(options, [redis, *others])
+    pair, with_witness = contenders.redis_pair(options, MAXMEMORY), contenders.with_witness(options, MAXMEMORY)
+    others = [*([with_witness] if 3 in options.nodes else []),
+              *(contenders.hamok(options, count, MAXMEMORY) for count in reversed(options.nodes)),
+              contenders.valkey(options, "always", MAXMEMORY), contenders.redis(options, MAXMEMORY)]
+    cells = measure_programs(options, [pair, *others])
 
-    report.block("workloads", f"Throughput relative to {redis.name}",
-                 ["Workload", f"{redis.name}, per second", *(one.name for one in others)],
-                 [[name, thousands(runs[redis]), *(ratio(runs[one], runs[redis]).text() for one in others)]
+    report.block("workloads", f"Throughput relative to {pair.name}",
+                 ["Workload", f"{pair.name}, per second", *(one.name for one in others)],
+                 [[name, thousands(runs[pair]), *(ratio(runs[one], runs[pair]).text() for one in others)]
                   for name, runs in cells.items()])
-    report.block("workloads-cpu", "CPU µs per job or request", ["Workload", *(one.name for one in (redis, *others))],
-                 [[name, *(f"{median(runs[one], 'cpu_us'):.2f}" for one in (redis, *others))]
+    report.block("workloads-cpu", "CPU µs per job or request", ["Workload", *(one.name for one in (pair, *others))],
+                 [[name, *(f"{median(runs[one], 'cpu_us'):.2f}" for one in (pair, *others))]
                   for name, runs in cells.items()])
     for name, runs in cells.items():
-        for layout, goal in zip((1, "2 + 1"), GOALS[name]):
-            if layout in ours:
-                seen = ratio(runs[ours[layout]], runs[redis])
-                report.judge(f"{ours[layout].name}, {name}, relative to {redis.name}", f"at least {goal}",
-                             seen.text(), seen.median >= goal)
+        if with_witness in runs:
+            seen = ratio(runs[with_witness], runs[pair])
+            report.judge(f"{with_witness.name}, {name}, relative to {pair.name}", f"at least {GOAL}", seen.text(),
+                         seen.median >= GOAL)

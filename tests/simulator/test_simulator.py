@@ -20,7 +20,7 @@ MODES = {
     "plain": Mode([], "regressions.txt", 30, 8, 150),
     "shards": Mode(["--shards"], "shards/regressions.txt", 60, 10, 80),
     "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 80),
-    "witness": Mode(["--witness", "--first", 131], None, 60, 0, 40),
+    "witness": Mode(["--witness", "--first", 151], None, 60, 0, 40),
     "search": Mode(["--search"], None, 20, 2, 40),
 }
 

@@ -2,7 +2,9 @@ executable('mix', 'mix.c', include_directories: root, dependencies: [base, hired
 executable('load', 'load.c', 'load_etcd.c', 'load_resp.c', '../../storages/core/slots/key_slot.c',
   include_directories: root, dependencies: [base, meson.get_compiler('c').find_library('m')])
 executable('delay', 'delay.c', include_directories: root, dependencies: base)
-shared_library('slow_disk', 'slow_disk.c', override_options: ['b_sanitize=none'])
+if get_option('b_sanitize') == 'none'
+  shared_library('slow_disk', 'slow_disk.c')
+endif
 
 # The following are built on demand.
 # The log's writes and syncs a second, and its replay.

@@ -110,7 +110,8 @@ bool fanout_advance(struct replica *replica, struct unit *unit) {
     struct request_args args;
     struct request request = {0};
     (void)request_args_init(&args, &record);
-    if (!unit->fanout->is_preparation)
+    bool has_request = !unit->fanout->is_preparation;
+    if (has_request)
         request =
             request_of_record(command_by_id(replica->config.registry, record.id), &record, args.at);
     struct reply reply = unit_begin_reply(unit);
@@ -123,7 +124,8 @@ bool fanout_advance(struct replica *replica, struct unit *unit) {
                                .reply = &reply,
                                .unit = unit,
                                .added = &unit->parts};
-    bool is_finished = is_refused(&step) || unit->fanout->step(unit->fanout, &step);
+    bool is_finished =
+        (has_request && is_refused(&step)) || unit->fanout->step(unit->fanout, &step);
     CHECK(!is_finished || unit->parts == NULL);
     request_args_clear(&args);
     bool is_too_large = reply.overflowed || unit->outcome == OUTCOME_TOO_LARGE;

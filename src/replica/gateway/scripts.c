@@ -273,10 +273,8 @@ static void release_supply(struct fanout *fanout) {
 
 struct fanout *script_supply_create(const struct unit *unit) {
     struct script_supply *supply = memory_allocate_zeroed(sizeof(*supply));
-    supply->fanout = (struct fanout){.step = step_supply,
-                                     .release = release_supply,
-                                     .is_judged_by_shards = true,
-                                     .is_preparation = true};
+    supply->fanout =
+        (struct fanout){.step = step_supply, .release = release_supply, .is_preparation = true};
     supply->shard = unit->route->shard;
     supply->rest = unit->records;
     return &supply->fanout;

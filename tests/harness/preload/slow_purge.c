@@ -6,12 +6,14 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 int munmap(void *address, size_t size) {
     const char *trigger = getenv("HAMOK_SLOW_PURGE");
     char thread[16] = "";
     (void)prctl(PR_GET_NAME, thread);
-    if (trigger != NULL && strcmp(thread, "jemalloc_bg_thd") == 0 && unlink(trigger) == 0) sleep(3);
+    if (trigger != NULL && strcmp(thread, "jemalloc_bg_thd") == 0 && unlink(trigger) == 0)
+        (void)nanosleep(&(struct timespec){.tv_sec = 3}, NULL);
     return (int)syscall(SYS_munmap, address, size);
 }

@@ -334,6 +334,22 @@ tests:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations: {summary: "a reports that a disk lost synced data. See its server log."}
 
+  - name: "HamokScriptCutShort: every node counts it, and the leader reports it"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_partial_scripts_total{instance="a"}', values: '0 0 1x70'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x72'}
+      - {series: 'hamok_partial_scripts_total{instance="b"}', values: '0 0 1x70'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '0x72'}
+    alert_rule_test:
+      - {alertname: HamokScriptCutShort, eval_time: 1m}
+      - alertname: HamokScriptCutShort
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "A script on a made only a part of its writes. See the server log."}
+      - {alertname: HamokScriptCutShort, eval_time: 65m}
+
   - name: "HamokSaveFailed: b is a real Redis"
     interval: 1m
     input_series:

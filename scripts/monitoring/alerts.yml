@@ -239,6 +239,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last snapshot or backup of {{ $labels.instance }} failed."
+      - alert: HamokScriptCutShort
+        expr: increase(hamok_partial_scripts_total[1h]) > 0 and hamok_is_leader == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "A script on {{ $labels.instance }} made only a part of its writes. See the server log."
       - alert: HamokMemoryNearLimit
         expr: >-
           redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9 and hamok_members

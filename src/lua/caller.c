@@ -20,6 +20,7 @@
 #include "storages/core/keyspace/script_clock.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
+#include "storages/core/scripts/scripts.h"
 #include "storages/core/slots/key_slot.h"
 #include "storages/core/structures/settings.h"
 #include "storages/generic/enabled_modules.h"
@@ -591,6 +592,17 @@ static void caller_log(struct engine_host *host, int level, struct bytes text) {
     check_messages((struct caller *)(void *)host);
 }
 
+static bool caller_interrupt(struct engine_host *host) {
+    struct caller *caller = (struct caller *)(void *)host;
+    const struct script_watch *watch = storages_script_watch(caller->outer->storages);
+    if (watch->interrupt == NULL) return false;
+    caller->script.is_logged = !caller->outer->only_reads;
+    caller->script.has_written = caller->has_written;
+    caller->is_killed = watch->interrupt(watch->driver, &caller->script);
+    CHECK(!caller->is_killed || !caller->script.is_logged);
+    return caller->is_killed;
+}
+
 void caller_keep_slot(struct caller *caller) {
     const struct command_call *outer = caller->outer;
     struct slot_request request = {
@@ -605,6 +617,8 @@ void caller_init(struct caller *caller, struct command_call *outer, bool is_read
         .host = {.call = caller_call,
                  .check = caller_check,
                  .log = caller_log,
+                 .interrupt = caller_interrupt,
+
                  .room = caller_room(outer->storages)},
         .outer = outer,
         .db = outer->db,

@@ -5,6 +5,7 @@
 #include "src/lua/vm/engine.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/command/command.h"
+#include "storages/core/scripts/script_watch.h"
 
 struct caller {
     struct engine_host host;
@@ -15,6 +16,8 @@ struct caller {
     bool may_take_memory;  /* although there is none left (allow-oom) */
     bool keeps_slot;       /* in cluster mode: all its keys must be in `scope` */
     struct slot_scope scope;
+    struct running_script script; /* runner.c sets what stays the same during the run */
+    bool is_killed;
     uint64_t first_digest;        /* the rolling digest when the program began */
     uint64_t first_message_bytes; /* outbox.message_bytes then */
     bool exceeds_maxmemory;       /* by so much that it was stopped, without a reply */

@@ -29,6 +29,7 @@ static void on_count(lua_State *lua, lua_Debug *activation) {
     uint64_t toll = engine->heap->toll;
     engine->heap->toll = 0;
     engine_charge(engine, toll + costs_instructions(engine, (uint64_t)lua_gethookcount(lua)));
+    engine_allow_interrupt(engine);
 }
 
 /* In steps: some machines count what could be written as used. */
@@ -414,6 +415,12 @@ void engine_reply_out_of_room(struct engine_room room, struct reply *reply) {
 
 static void reply_stopped(const struct engine *engine, enum engine_outcome outcome) {
     const struct engine_run *run = engine->run;
+    if (outcome == ENGINE_KILLED) {
+        struct bytes name = run->program.is_library ? run->function : run->program.name;
+        reply_error_format(run->reply, "ERR Script killed by user with SCRIPT KILL... script: %.*s",
+                           (int)name.size, name.data);
+        return;
+    }
     if (outcome == ENGINE_ROOM) {
         engine_reply_out_of_room(engine->room, run->reply);
         return;
@@ -445,6 +452,7 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     restore(engine, image);
     engine->run = run;
     engine->budget = run->budget;
+    engine_plan_interrupt(engine);
     engine->buffer_bytes = 0;
     engine_set_room(engine, run->host->room);
     engine->protocol = 2;
@@ -466,6 +474,7 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     }
     engine->exit = NULL;
     engine->run = NULL;
+    engine->interrupt_below = 0;
     release_memory(engine);
     buffer_trim(&engine->reply);
     buffer_trim(&engine->lengths);

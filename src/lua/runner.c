@@ -91,6 +91,20 @@ static void record_run_until_query(const struct caller *caller, const struct eng
     storages_mix_digest(storages, caller->logged_budget_left);
 }
 
+/* NULL if the script has run to its end, or has raised an error of its own. */
+static const char *why_cut_short(const struct caller *caller, const struct engine_run *run) {
+    if (caller->exceeds_maxmemory || run->outcome == ENGINE_ROOM) return "the memory limit";
+    if (run->outcome == ENGINE_MEMORY) return "lua-memory";
+    return run->outcome == ENGINE_BUDGET ? "lua-write-budget" : NULL;
+}
+
+static void report_if_partial(const struct caller *caller, const struct engine_run *run) {
+    const struct script_watch *watch = storages_script_watch(caller->outer->storages);
+    const char *reason = why_cut_short(caller, run);
+    if (reason != NULL && caller->host.has_changed && watch->left_partial != NULL)
+        watch->left_partial(watch->driver, &caller->script, reason);
+}
+
 bool runner_run(struct command_call *call, const struct engine_program *program,
                 struct bytes function, uint32_t key_count, const struct shebang *shebang) {
     bool writes_nothing = (shebang->flags & SHEBANG_NO_WRITES) != 0;
@@ -122,6 +136,9 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     struct caller caller;
     caller_init(&caller, call, must_not_write || writes_nothing);
     caller.may_take_memory = may_take_memory;
+    caller.script = (struct running_script){.name = program->is_library ? function : program->name,
+                                            .user = call->user,
+                                            .is_function = program->is_library};
     if (is_cluster && shebang->is_there && (shebang->flags & SHEBANG_ALLOW_CROSS_SLOT_KEYS) == 0)
         caller_keep_slot(&caller);
     struct engine_run run = {
@@ -148,6 +165,9 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     else if (UNLIKELY(caller.exceeds_maxmemory))
         reply_error(call->reply, "OOM the script was stopped: its keys far exceed 'maxmemory'; "
                                  "what it wrote stays");
+    if (UNLIKELY(run.outcome != ENGINE_DONE)) report_if_partial(&caller, &run);
+    /* A read that has met an expired key would run again. */
+    if (UNLIKELY(caller.is_killed)) call->deadline_met_ms = 0;
     work->done = began + run.spent; /* which includes the work of its calls */
     call->only_ran = storages_rolling_digest(call->storages) == caller.first_digest;
     if (caller.errors > run.repeated_errors) call->caught = caller.errors - run.repeated_errors;

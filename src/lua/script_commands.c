@@ -220,8 +220,7 @@ static void run_flush(struct command_call *call) {
     reply_ok(call->reply);
 }
 
-/* None can be running: who asks is heard between two commands. What never ends is ended by its
- * budget. */
+/* While a script runs, the server answers this command itself (src/server/busy.c). */
 void script_run_kill(struct command_call *call) {
     reply_error(call->reply, "NOTBUSY No scripts in execution right now.");
 }

@@ -114,7 +114,7 @@ bool replica_has_interrupted(const struct replica *replica) {
 
 void replica_go_on(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
-    replica_resume_paused(replica);
+    replica_resume_interrupted(replica);
 }
 
 void replica_client_sent(struct replica *replica, struct session *session,

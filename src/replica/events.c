@@ -31,6 +31,9 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
     if (is_backlog_full && message.entry_count > 0) return ERROR_NONE;
     if (UNLIKELY(replica->disk_space.drops_entries) && message.entry_count > 0) return ERROR_NONE;
     replica->statistics.busy_heard += message.type == RAFT_BUSY;
+    if (UNLIKELY(message.type == RAFT_BUSY) && from == replica->known_leader &&
+        message.as.busy.busy_us >= replica_timing(replica).election_us)
+        replica->leader_busy_us = replica->now.now_us;
     if (UNLIKELY(message.type == RAFT_PRE_VOTE)) { /* See answer_pre_votes(). */
         replica->pre_votes->messages[from] = message;
         replica->pre_votes->waiting |= 1u << from;

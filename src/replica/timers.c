@@ -95,8 +95,8 @@ static void tend_window(struct replica *replica) {
         replica_resend(replica, 0);
     }
     if (!proposer_has_open_records(&replica->proposer)) return;
-    bool waits_in_vain = obstacle != OBSTACLE_NONE && now - replica->proposer.open->opened_us >=
-                                                          replica->config.unsealed_wait_us;
+    bool waits_in_vain =
+        obstacle != OBSTACLE_NONE && replica_is_overdue(replica, replica->proposer.open->opened_us);
     if (waits_in_vain || is_refused) replica_fail_unsealed(replica);
 }
 
@@ -138,10 +138,9 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
     replica_tend_changes(replica);
     replica_pump_asking(replica, false);
     replica_tend_followers(replica);
-    if (replica_oldest_read_us(replica) != UINT64_MAX &&
-        replica->now.now_us - replica_oldest_read_us(replica) >= replica->config.unsealed_wait_us) {
+    uint64_t oldest_us = replica_oldest_read_us(replica);
+    if (oldest_us != UINT64_MAX && replica_is_overdue(replica, oldest_us))
         replica_fail_old_reads(replica, replica->config.unsealed_wait_us);
-    }
 }
 
 void replica_turn_end(struct replica *replica, struct replica_moment moment) {

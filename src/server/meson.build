@@ -280,6 +280,7 @@ server_sources = files(
   'shards/shard_replies.c',
   'shards/shard_summary.c',
   'shards/shard_view.c',
+  'busy.c',
   'server.c',
   'startup.c',
   'startup_check.c',

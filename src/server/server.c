@@ -360,7 +360,8 @@ static void end_turn(struct server *server) {
     bool stop_goes_on = server_tend_stop(server);
     sentinel_tend(server);
     set_replica_timer(server);
-    if (stop_goes_on || psync_goes_on || graphs_go_on || gate_opened || flushed == FLUSHED_SLICE)
+    if (stop_goes_on || psync_goes_on || graphs_go_on || gate_opened || flushed == FLUSHED_SLICE ||
+        clients_have_peeked(server))
         ev_idle_start(server->loop, &server->event_loop->no_wait);
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))
@@ -417,6 +418,7 @@ static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int ev
     struct server *server = watcher->data;
     server->wall_ms = wall_clock_ms();
     server->turn_began_us = clock_us();
+    server->busy.exit_us = 0;
     watchdog_turn_begins(server->watchdog, server->turn_began_us);
     if (config_maxmemory(&server->config) == 0) return;
     if (!maxmemory_look_is_due(server, server->turn_began_us)) return;
@@ -488,21 +490,13 @@ static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int event
     (void)events;
     struct server *server = watcher->data;
     bool interrupts = watcher->signum == SIGINT;
-    const struct config *config = &server->config;
-    const char *how = interrupts ? CONFIG_STRING(config, SHUTDOWN_ON_SIGINT)
-                                 : CONFIG_STRING(config, SHUTDOWN_ON_SIGTERM);
-    struct stop_options options = {.now = strstr(how, "now") != NULL,
-                                   .safe = strstr(how, "safe") != NULL,
-                                   .force = strstr(how, "force") != NULL};
-    options.nosave = strstr(how, "nosave") != NULL;
-    options.save = !options.nosave && strstr(how, "save") != NULL;
+    struct stop_options options = stop_options_of_signal(server, watcher->signum);
     const char *name = interrupts ? "SIGINT" : "SIGTERM";
-    const char *reason = server_why_not_stop(server, options);
+    const char *reason = server_why_ignore_signal(server, options);
     if (reason != NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING, "Not shutting down on %s: %s", name, reason);
         return;
     }
-    options.failover = strstr(how, "failover") != NULL; /* as far as possible */
     log_line(&server->log, LOG_LEVEL_WARNING, "Received %s, shutting down...", name);
     server_stop(server, options);
 }

@@ -7,6 +7,7 @@
 #include "src/server/acl/initial_users.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
+#include "src/server/busy.h"
 #include "src/server/client/client.h"
 #include "src/server/client/file_command.h"
 #include "src/server/client/io_setup.h"
@@ -43,6 +44,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
+#include "src/server/peer/watchdog.h"
 #include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/last_run.h"
@@ -130,6 +132,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.seed = random_u64();
     wanted.hash_seed = random_u64();
     wanted.script_region = server->script_region;
+    wanted.script_watch = busy_script_watch(server);
     wanted.registry = server->registry;
     wanted.has_log = server->identity.phase == IDENTITY_VOTING;
     wanted.is_witness = config_is_witness(config);
@@ -241,7 +244,7 @@ static bool open_process(struct server *server, struct buffer *error) {
     server->cluster_settings = cluster_settings_create();
     thread_limit_stacks();
     memory_give_back_in_background(CONFIG_IS_ON(&server->config, JEMALLOC_BG_THREAD));
-    server->loop = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV);
+    server->loop = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV | EVFLAG_SIGNALFD); /* busy.c */
     if (server->loop == NULL) {
         buffer_append_format(error, "can't use epoll: %s", strerror(errno));
         return false;
@@ -276,6 +279,8 @@ static bool open_identity(struct server *server, struct buffer *error) {
 }
 
 static void create_parts_before_replica(struct server *server) {
+    server->watchdog =
+        watchdog_create((uint64_t)CONFIG_NUMBER(&server->config, RAFT_HEARTBEAT_INTERVAL) * 1000);
     server->membership = membership_create();
     server->admission = admission_create();
     server->readiness = readiness_create();
@@ -382,6 +387,8 @@ void server_close(struct server *server) {
     tls_worker_destroy(server->greeter);
     credentials_destroy(server->credentials);
     cluster_close(server);
+    watchdog_destroy(server->watchdog);
+    server->watchdog = NULL;
     bind_names_destroy(server->bind_names);
     readiness_destroy(server->readiness);
     admission_destroy(server->admission);

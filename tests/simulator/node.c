@@ -43,6 +43,24 @@ uint64_t node_clock_us(const struct world *world, const struct node *node) {
 
 /* --- life ----------------------------------------------------------------------------------- */
 
+/* Commands take no time here, so a turn becomes long after a random number of them. */
+static bool has_used_up_turn(void *driver, const struct session *session) {
+    (void)session;
+    struct node *node = driver;
+    if (node->commands_left == 0) return true;
+    node->commands_left--;
+    return false;
+}
+
+static void configure_long_turns(const struct world *world, struct node *node,
+                                 struct replica_config *config) {
+    node->commands_left = UINT32_MAX;
+    node->has_long_turns = random_mix(world->options->seed ^ 0x7099) % 4 == 0;
+    if (!node->has_long_turns) return;
+    config->driver = node;
+    config->turn_is_long = has_used_up_turn;
+}
+
 void node_start(struct world *world, struct node *node) {
     if (node->replica != NULL || node->is_dead || !node->exists) return;
     struct replica_config config = world->replica_config;
@@ -59,6 +77,7 @@ void node_start(struct world *world, struct node *node) {
     config.apply_marker = &node->marker;
     config.shards.context = node;
     roles_configure(world, node, &config);
+    configure_long_turns(world, node, &config);
     node->boots++;
     node->phase = PHASE_IDLE;
     node->ready_us = world->now_us;
@@ -573,11 +592,19 @@ static void report_memory(struct world *world, struct node *node) {
     if (world->coordinator == NULL && world->replicating == NULL) report_free_memory(world, node);
 }
 
+static void begin_long_turn(struct world *world, struct node *node) {
+    node->commands_left = world_chance(world, 300) ? (uint32_t)world_below(world, 6) : UINT32_MAX;
+    if (!replica_has_interrupted(node->replica)) return;
+    world->result->figures.interrupted_turns++;
+    replica_go_on(node->replica, node_moment(world, node));
+}
+
 static void step(struct world *world, struct node *node) {
     switch (node->phase) {
     case PHASE_IDLE:
         node->owes_tick |= turn_is_long(world, node);
         node->turn_began_us = world->now_us;
+        if (node->has_long_turns) begin_long_turn(world, node);
         operate(world, node);
         cluster_mode_check(world, node);
         if (world->crashing != NULL) crashing_tend(world, node);

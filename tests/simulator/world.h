@@ -103,6 +103,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(operators_asked)                                                                             \
     X(verifications)                                                                               \
     X(busy_heard)                                                                                  \
+    X(interrupted_turns)                                                                           \
     X(calm_seeds)                                                                                  \
     X(nodes_added)                                                                                 \
     X(nodes_replaced)                                                                              \
@@ -384,8 +385,10 @@ struct node {
     uint32_t doom_in;
     enum doom_place doom_place; /* which effects these are */
     uint64_t pause_us;
-    uint64_t turn_began_us;           /* by the world's clock */
-    bool owes_tick;                   /* the last turn was long */
+    uint64_t turn_began_us; /* by the world's clock */
+    bool owes_tick;         /* the last turn was long */
+    bool has_long_turns;
+    uint32_t commands_left;           /* until this turn counts as long */
     uint64_t busy_until_us;           /* inside one long turn until then */
     uint64_t held_until_us;           /* the same, or it stood still */
     struct replica_presence presence; /* as of the last turn's end */

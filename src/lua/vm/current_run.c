@@ -40,11 +40,23 @@ void engine_stop_at_buffer_limit(struct engine *engine) {
                 engine_buffer_limit(engine) < engine->config.memory ? ENGINE_ROOM : ENGINE_MEMORY);
 }
 
+void engine_plan_interrupt(struct engine *engine) {
+    enum { INTERVAL_UNITS = 1 << 20 };
+    bool is_wanted = engine->run->host->interrupt != NULL && engine->budget > INTERVAL_UNITS;
+    engine->interrupt_below = is_wanted ? engine->budget - INTERVAL_UNITS : 0;
+}
+
+void engine_interrupt(struct engine *engine) {
+    engine_plan_interrupt(engine);
+    if (engine->run->host->interrupt(engine->run->host)) engine_stop(engine, ENGINE_KILLED);
+}
+
 void engine_note_write(struct engine *engine) {
     if (engine->has_written) return;
     engine->has_written = true;
     engine->spent_reading = engine->run->budget - engine->budget;
     engine->budget = engine->run->write_budget;
+    engine_plan_interrupt(engine);
 }
 
 /* A library function may run long without an instruction, so the toll is collected here too. */
@@ -55,6 +67,7 @@ void library_charge(lua_State *lua, uint64_t units) {
         engine->heap->toll = 0;
     }
     engine_charge(engine, units);
+    engine_allow_interrupt(engine);
 }
 
 uint32_t library_level(lua_State *lua) {

@@ -39,6 +39,9 @@ struct engine_host {
     const char *(*check)(struct engine_host *host, const struct bytes *args, uint32_t count,
                          bool *may);
     void (*log)(struct engine_host *host, int level, struct bytes text); /* levels as LOG_ has */
+    /* Called after every few milliseconds of work, or NULL. True ends the run with ENGINE_KILLED.
+     */
+    bool (*interrupt)(struct engine_host *host);
     bool gives_up; /* out, by call(): the run ends there, without a reply */
     /* The rest has an effect from LEVEL_OF_LIMITS on. */
     uint64_t budget_left; /* in, for call() */
@@ -94,6 +97,7 @@ enum engine_outcome {
     ENGINE_MEMORY,   /* stopped: it wanted more memory than it may have */
     ENGINE_GIVEN_UP, /* by its host */
     ENGINE_ROOM,     /* stopped: it had used up its struct engine_room */
+    ENGINE_KILLED,   /* stopped by engine_host.interrupt */
 };
 
 struct engine_run {

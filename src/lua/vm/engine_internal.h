@@ -36,6 +36,7 @@ struct engine {
     struct engine_run *run; /* NULL: a library is loaded */
     jmp_buf *exit;          /* where a stopped run goes; NULL: there is none */
     uint64_t budget;
+    uint64_t interrupt_below; /* the budget at which the host is called next; 0: never */
     struct engine_room room;
     uint64_t buffer_bytes;  /* of the room: what the largest reply of a call has taken */
     uint64_t spent_reading; /* of run->budget, at the first write */
@@ -64,6 +65,14 @@ static inline void engine_charge(struct engine *engine, uint64_t units) {
         engine_stop(engine, ENGINE_BUDGET);
     }
     engine->budget -= units;
+}
+
+/* Call when a run has got a new budget. */
+void engine_plan_interrupt(struct engine *engine);
+void engine_interrupt(struct engine *engine);
+/* Lets the host look at a run that takes long. Does not return if the host ends it. */
+static inline void engine_allow_interrupt(struct engine *engine) {
+    if (UNLIKELY(engine->budget < engine->interrupt_below)) engine_interrupt(engine);
 }
 
 /* Limits the heap to what the buffers leave of this room. */

@@ -90,7 +90,7 @@ bool replica_awaits_level(const struct replica *replica, const struct session *s
                           const struct request *request) {
     uint32_t level = request_level(request);
     CHECK(replica->state == REPLICA_RUNNING && level > storages_level(replica->storages));
-    return replica->now.now_us - session->last_active_us < replica->config.unsealed_wait_us &&
+    return !replica_is_overdue(replica, session->last_active_us) &&
            find_obstacle(replica, level, true) == NULL;
 }
 

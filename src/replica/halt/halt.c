@@ -9,6 +9,8 @@
 
 enum {
     WRITE_RETRY_US = 1000 * 1000,
+    APPLY_RETRY_US = 5 * 1000 * 1000, /* doubles with each retry */
+    APPLY_RETRY_DOUBLINGS_MAX = 6,
     FILE_SIZE_MAX = 1 << 20,
     DECISIONS_KEPT = 16, /* also after the log has been compacted: for INFO, and to count skips */
 };
@@ -160,6 +162,7 @@ static void halt_at(struct replica *replica, enum halt_kind kind, struct apply_p
     halt->kind = kind;
     halt->is_blocked = true;
     halt->position = position;
+    halt->since_us = replica->now.now_us;
     halt->needed_index = position.index;
     halt->command = RECORD_CANCELLED;
     halt->reported_us = 0;
@@ -415,6 +418,21 @@ struct skip replica_last_promise(const struct replica *replica) {
     return last;
 }
 
+/* An entry that this node has completed before is never skipped, and the crashes may have been an
+ * operator's or a probe's kills. So without a peer's snapshot it tries again, as a restart would.
+ */
+static void retry_if_completed(struct replica *replica) {
+    struct halt *halt = &replica->halt;
+    if (halt->kind != HALT_COMPLETED || halt->source != 0) return;
+    if (skips_find_promise(&halt->skips, halt->position.index) != NULL) return;
+    struct apply_crash *crash = apply_marker_find(halt->marker, halt->position.index, 1);
+    uint32_t retries = crash == NULL ? 0 : crash->retries;
+    if (retries > APPLY_RETRY_DOUBLINGS_MAX) retries = APPLY_RETRY_DOUBLINGS_MAX;
+    if (replica->now.now_us - halt->since_us < (uint64_t)APPLY_RETRY_US << retries) return;
+    if (crash != NULL) crash->retries = retries + 1;
+    resume(replica);
+}
+
 void replica_tend_halt(struct replica *replica) {
     struct halt *halt = &replica->halt;
     /* A directory that lost entries may be an old copy, marker included. */
@@ -433,6 +451,7 @@ void replica_tend_halt(struct replica *replica) {
     /* The outcome of this node's batches in flight cannot be learned from the log any more. */
     if (replica->proposer.origin != 0) replica_renew_origin(replica);
     replica_tend_decision(replica);
+    retry_if_completed(replica);
 }
 
 /* --- looking at it --------------------------------------------------------------------------- */

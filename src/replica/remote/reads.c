@@ -142,6 +142,8 @@ static bool run_reads(struct replica *replica, const struct remote_peer *from,
             take_guard(&reading, &unit.first);
         else
             take_unit(&reading, &unit);
+        /* The gateway sends the rest again. A guard belongs to the WATCH that follows it. */
+        if (unit.first.id != RECORD_GUARD && replica_turn_is_long(replica, NULL)) break;
     }
     if (reading.reader.rest.size > 0)
         put_returned(message.out, RESULT_REST, (struct unit_return){.reason = RETURN_BEHIND});

@@ -71,9 +71,15 @@ static bool awaits_room(const struct replica *replica, const struct session *ses
 
 /* What a client has sent behind a slow command waits for the next turn. */
 static bool awaits_next_turn(struct replica *replica, const struct session *session) {
-    bool (*turn_is_long)(const struct session *) = replica->config.turn_is_long;
-    if (turn_is_long == NULL || !turn_is_long(session)) return false;
+    if (LIKELY(!replica_turn_is_long(replica, session))) return false;
     replica->turn_was_long = true;
+    return true;
+}
+
+bool session_yields(struct replica *replica, struct session *session) {
+    if (LIKELY(!session->has_yielded && !awaits_next_turn(replica, session))) return false;
+    session->has_yielded = true;
+    session_pause(replica, session);
     return true;
 }
 
@@ -157,33 +163,70 @@ static void remove_appended(struct session_list *list, const struct session *ses
         list->at[at] = list->at[at + 1];
 }
 
-void replica_resume_paused(struct replica *replica) {
-    uint32_t count = replica->paused.count, kept = 0;
-    replica->turn_was_long = false;
-    for (uint32_t i = 0; i < count; i++) {
-        struct session *session = replica->paused.at[i];
-        bool stays =
-            !session->closed && session_is_held(replica, session, replica_is_full(replica));
-        if (stays) {
-            replica->paused.at[kept++] = session;
-            continue;
-        }
-        session->paused = false;
-        if (!session->closed) {
-            size_t left = session->input.size - session->input_consumed;
-            session_take_in(replica, session);
-            bool has_moved = left != session->input.size - session->input_consumed;
-            /* The driver may read from it again. */
-            if (has_moved || !session->paused) session_mark_dirty(replica, session);
-        }
-        if (session->paused) { /* It was paused again, and keeps its place. */
-            remove_appended(&replica->paused, session);
-            replica->paused.at[kept++] = session;
-        }
+/* Returns false if nothing has run. The wait for this turn does not count toward a time-out. */
+static bool resume_reads(struct replica *replica, struct session *session) {
+    if (LIKELY(!session->has_yielded) || awaits_next_turn(replica, session)) return false;
+    session->has_yielded = false;
+    reply_queue_renew_reads(&session->queue, replica->now.now_us);
+    session_pump(replica, session);
+    return true;
+}
+
+/* Returns true if the session has run a command. If it cannot finish, it is paused again. */
+static bool resume(struct replica *replica, struct session *session) {
+    bool has_moved = resume_reads(replica, session);
+    if (session->has_yielded || session_is_held(replica, session, replica_is_full(replica)))
+        return has_moved;
+    session->paused = false;
+    size_t left = session->input.size - session->input_consumed;
+    session_take_in(replica, session);
+    has_moved |= left != session->input.size - session->input_consumed;
+    /* The driver may read from it again. */
+    if (has_moved || !session->paused) session_mark_dirty(replica, session);
+    if (session->paused) { /* It keeps its former entry. */
+        remove_appended(&replica->paused, session);
         session_let_go(session);
     }
+    return has_moved;
+}
+
+/* Sessions keep their order, except that one which uses up a turn moves to the end. It also lets
+ * the next turn's input go first, so each busy client delays the others by one turn at most. */
+static void resume_all(struct replica *replica, bool is_before_input) {
+    struct session_list *paused = &replica->paused;
+    uint32_t count = paused->count, kept = 0;
+    struct session *last = NULL;
+    replica->turn_was_long = false;
+    for (uint32_t i = 0; i < count; i++) {
+        struct session *session = paused->at[i];
+        if (session->closed) {
+            session->paused = false;
+        } else if (is_before_input && session->has_used_turn) {
+            session->has_used_turn = false;
+        } else if (resume(replica, session) && session->paused && replica->turn_was_long &&
+                   last == NULL) {
+            session->has_used_turn = true;
+            last = session;
+            continue;
+        }
+        if (session->paused) {
+            paused->at[kept++] = session;
+        } else {
+            session->has_used_turn = false;
+            session_let_go(session);
+        }
+    }
     /* A resumed command can open a session of the server's own, which may be paused at once. */
-    for (uint32_t i = count; i < replica->paused.count; i++)
-        replica->paused.at[kept++] = replica->paused.at[i];
-    replica->paused.count = kept;
+    for (uint32_t i = count; i < paused->count; i++)
+        paused->at[kept++] = paused->at[i];
+    if (last != NULL) paused->at[kept++] = last;
+    paused->count = kept;
+}
+
+void replica_resume_paused(struct replica *replica) {
+    resume_all(replica, false);
+}
+
+void replica_resume_interrupted(struct replica *replica) {
+    resume_all(replica, true);
 }

@@ -18,7 +18,7 @@ bool session_is_outdated(struct replica *replica, struct session *session) {
         replica_add_reader(replica, session);
     }
     return !replica_barrier_is_passed(replica, session->freshness_barrier) &&
-           replica->now.now_us - session->freshness_us < replica->config.unsealed_wait_us;
+           !replica_is_overdue(replica, session->freshness_us);
 }
 
 bool session_is_current(struct replica *replica, const struct session *session) {

@@ -162,7 +162,8 @@ enum command_place session_place_of(const struct replica *replica, const struct 
                                     const struct request *request) {
     const struct command *command = request->command;
     if (LIKELY(command->writes_with == NULL)) return command->place;
-    bool may_store = command->writes_with[0] == 0 && command->may_write == NULL;
+    bool may_store = command->writes_with[0] == 0 && command->may_write == NULL &&
+                     (command->flags & COMMAND_SCRIPTED) == 0;
     if (may_store && session->queue.count > 0) return command->place;
     return command_place_of(command, replica->storages, request->args, request->count);
 }

@@ -28,7 +28,7 @@ struct verdict check_module(struct replica *replica, struct session *session,
             REASON_FEATURE_LEVEL,
             command_disabled_error(replica->storages, command, replica->refusal_text));
     if (has_level) return verdict_run(); /* It is checked again where it runs. */
-    if (replica->now.now_us - session->last_active_us < replica->config.unsealed_wait_us)
+    if (!replica_is_overdue(replica, session->last_active_us))
         return verdict_wait(REASON_STALE_STATE);
     return verdict_refuse(REASON_UNAVAILABLE, "CLUSTERDOWN no leader has confirmed whether this "
                                               "command's module is on: not executed");

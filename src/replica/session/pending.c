@@ -149,6 +149,7 @@ static bool run_read(struct replica *replica, struct session *session, const str
         read->context > replica->reads.ready_context)
         return false;
     if (UNLIKELY(session->queries.is_deferred) && !is_before_write) return false;
+    if (!is_in_apply && session_yields(replica, session)) return false;
     if (!read->is_prefetched && session->queue.count > 1) prefetch_queued_reads(replica, session);
     if (!run_stored(replica, session, read, !is_in_apply)) return false;
     if (is_in_apply)

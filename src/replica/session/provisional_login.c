@@ -28,8 +28,7 @@ static bool needs_leader(const struct replica *replica, const struct session *se
 struct verdict provisional_login_await(struct replica *replica, const struct session *session) {
     bool is_cut_off = replica_is_sidelined(replica) ||
                       (replica->known_leader == 0 && replica_is_cut_off(replica));
-    uint64_t waited_us = replica->now.now_us - session->last_active_us;
-    if (!is_cut_off && waited_us < replica->config.unsealed_wait_us)
+    if (!is_cut_off && !replica_is_overdue(replica, session->last_active_us))
         return verdict_wait(REASON_PROVISIONAL_LOGIN);
     replica->statistics.clusterdown_replies++;
     return verdict_refuse(REASON_PROVISIONAL_LOGIN, replica_unavailable_error(replica));

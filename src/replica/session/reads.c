@@ -45,16 +45,17 @@ bool replica_has_read_index(const struct replica *replica, const struct pending 
            replica->config.read_mode == REPLICA_READ_LOCAL;
 }
 
-/* Such a query waits for this node, not for a leader. Each event-loop iteration renews its time
- * (search/queries.c), but after a stall the timers run first. */
-static bool has_deferred_query(const struct replica *replica, const struct session *session) {
-    return session->queries.is_deferred && session->queue.count > 0 &&
+/* Such a read waits for this node, not for a leader. Its time is renewed when it continues
+ * (search/queries.c, backpressure.c), but the timers may run first. */
+static bool has_deferred_read(const struct replica *replica, const struct session *session) {
+    return (session->queries.is_deferred || session->has_yielded) && session->queue.count > 0 &&
            replica_has_read_index(replica, reply_queue_first(&session->queue));
 }
 
 void session_fail_old_reads(const struct replica *replica, struct session *session,
                             uint64_t bound) {
-    if (bound > 0 && has_deferred_query(replica, session)) return;
+    if (bound > 0 && has_deferred_read(replica, session)) return;
+    if (bound > 0) bound = replica_patience_us(replica, bound);
     reply_queue_fail_old_reads(&session->queue, replica->now.now_us, bound);
 }
 

@@ -525,6 +525,10 @@ bool session_needs_room(struct replica *replica, struct session *session,
 /* Puts it on the list of those that replica_resume_paused() looks at. */
 void session_pause(struct replica *replica, struct session *session);
 void replica_resume_paused(struct replica *replica);
+/* The same before an iteration's input is read: see replica_go_on(). */
+void replica_resume_interrupted(struct replica *replica);
+/* Whether the first queued read has to wait for the next iteration, because this one is long. */
+bool session_yields(struct replica *replica, struct session *session);
 bool session_may_read(const struct replica *replica, const struct session *session);
 /* It has sent more than client-query-buffer-limit lets a client have waiting: it has to go. */
 bool session_is_over_limit(const struct replica *replica, const struct session *session);

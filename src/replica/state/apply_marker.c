@@ -24,6 +24,14 @@ void apply_marker_recover(struct apply_marker *marker) {
     slot_for(marker, position)->count++;
 }
 
+void apply_marker_abandon(struct apply_marker *marker, bool gives_up) {
+    if (marker->running != 0 && gives_up && marker->index > marker->completed_index) {
+        struct apply_position position = {marker->index, marker->hash, marker->running - 1};
+        slot_for(marker, position)->count = HALT_AFTER_CRASHES;
+    }
+    marker->running = 0;
+}
+
 struct apply_crash *apply_marker_find(struct apply_marker *marker, uint64_t index, uint32_t count) {
     for (uint32_t i = 0; i < APPLY_MARKER_CRASHES; i++) {
         struct apply_crash *crash = &marker->crashes[i];

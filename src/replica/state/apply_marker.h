@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 
-enum { APPLY_MARKER_CRASHES = 8 };
+enum { APPLY_MARKER_CRASHES = 8, HALT_AFTER_CRASHES = 2 };
 
 /* In place of an entry's index: the node is building a search index (search/crashes.c). */
 #define APPLY_MARKER_INDEXING (UINT64_C(1) << 62)
@@ -21,7 +21,8 @@ struct apply_position {
 
 struct apply_crash {
     struct apply_position position;
-    uint32_t count; /* 0: unused */
+    uint32_t count;   /* 0: unused */
+    uint32_t retries; /* after a halt, by the node itself. Undefined in a marker before 0.22 */
 };
 
 struct apply_marker {
@@ -47,6 +48,10 @@ void apply_marker_reset(struct apply_marker *marker, bool is_new_node);
 
 /* At start-up: counts a crash if the previous process ended inside a command. */
 void apply_marker_recover(struct apply_marker *marker);
+/* Before the process exits inside a command on purpose. With `gives_up`, the next start halts
+ * before that command, unless it was completed earlier. Otherwise the exit does not count as a
+ * crash. */
+void apply_marker_abandon(struct apply_marker *marker, bool gives_up);
 /* A position in this entry with at least `count` crashes, or NULL. Index 0: in any entry. */
 struct apply_crash *apply_marker_find(struct apply_marker *marker, uint64_t index, uint32_t count);
 void apply_marker_forget(struct apply_marker *marker, uint64_t index);

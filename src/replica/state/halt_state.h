@@ -39,6 +39,7 @@ struct halt {
     struct apply_position position;
     uint64_t needed_index;
     uint16_t command;
+    uint64_t since_us;
     uint32_t user;
 
     struct halt_report reports[RAFT_NODES_MAX + 1]; /* by node */

@@ -17,7 +17,6 @@
 struct replica;
 
 enum {
-    HALT_AFTER_CRASHES = 2,
     HALT_AUTOMATIC_SKIPS_MAX = 3, /* without a successful write between them */
 };
 

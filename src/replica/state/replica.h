@@ -27,6 +27,7 @@
 #include "src/replica/state/witness.h"
 #include "storages/core/acl/acl_check.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/scripts/script_watch.h"
 #include "storages/core/structures/source_state.h"
 
 struct command_registry;
@@ -173,6 +174,7 @@ struct replica_config {
     uint64_t seed;  /* entry seeds, read seeds */
     uint64_t hash_seed;
     void *script_region; /* storages/core/scripts/scripts.h. NULL: reserved at the first script */
+    struct script_watch script_watch; /* for every state that the replica holds */
     /* The last script in the log that a build with another Lua applied, or 0. Entries up to this
      * index are neither replayed nor sent to a peer: the snapshot stands for them. */
     uint64_t foreign_script_index;
@@ -233,8 +235,8 @@ struct replica_config {
     void (*measure_process)(void *driver, struct replica_process *process);
     /* Asked between two commands of a client: the turn has lasted so long that the rest of what it
      * sent is to wait for the next one, since the peers have to hear something (SAFETY 16). It only
-     * decides when commands run. NULL: never. */
-    bool (*turn_is_long)(const struct session *session);
+     * decides when commands run. `session` is NULL for a gateway's reads. NULL: never. */
+    bool (*turn_is_long)(void *driver, const struct session *session);
     /* A monotonic clock that times each entry and the load of a snapshot. It only decides when a
      * snapshot is due (replica_snapshot_limits.replay_ms), how much one event-loop iteration
      * applies and indexes, and when a search query times out. NULL: they take no time. */
@@ -337,7 +339,8 @@ void replica_set_unfit(struct replica *replica, uint32_t unfit, struct replica_m
 /* False while the session should not be read from: back-pressure. */
 bool replica_client_may_read(const struct replica *replica, const struct session *session);
 /* Whether a long turn has stopped clients between two commands. Then, when a new one has begun and
- * the peers' sockets were read, they go on, before anybody else's commands are read. */
+ * the peers' sockets were read, they go on, before anybody else's commands are read. The client
+ * that used up the last turn goes on only at the end of this one. */
 bool replica_has_interrupted(const struct replica *replica);
 void replica_go_on(struct replica *replica, struct replica_moment moment);
 /* The driver has sent output: parsing that stopped at the soft bound goes on. */

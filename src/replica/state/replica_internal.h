@@ -438,6 +438,10 @@ struct replica {
     struct storages *early; /* of subscriptions.c, while the log is read; else NULL */
     const struct shard_member *successor; /* replica_redirect_clients(), or NULL */
 
+    /* Written by: events.c */
+    uint64_t
+        leader_busy_us; /* when the leader last put off an election by saying that it is busy */
+
     /* Written by: search/ */
     struct search_link search;
 
@@ -608,6 +612,27 @@ static inline void replica_mark_running(struct replica *replica, uint32_t runnin
     replica->halt.marker->running = running;
     if (replica->config.marker_running != NULL)
         replica->config.marker_running(replica->config.driver);
+}
+
+/* See replica_config.turn_is_long. */
+static inline bool replica_turn_is_long(const struct replica *replica,
+                                        const struct session *session) {
+    const struct replica_config *config = &replica->config;
+    return config->turn_is_long != NULL && config->turn_is_long(config->driver, session);
+}
+
+/* The time limit of a command that waits for the cluster. A busy leader puts off the election
+ * (SAFETY 16), so the limit begins again when it has last said so, within a bound. */
+static inline uint64_t replica_patience_us(const struct replica *replica, uint64_t limit_us) {
+    bool is_excused =
+        replica->leader_busy_us != 0 && replica->now.now_us - replica->leader_busy_us < limit_us;
+    return is_excused ? limit_us + RAFT_BUSY_MAX_US : limit_us;
+}
+
+/* Whether a command that has waited for the cluster since then gets its error. */
+static inline bool replica_is_overdue(const struct replica *replica, uint64_t since_us) {
+    return replica->now.now_us - since_us >=
+           replica_patience_us(replica, replica->config.unsealed_wait_us);
 }
 
 /* --- replica_state.c -------------------------------------------------------------------------- */

@@ -160,6 +160,7 @@ void replica_set_storages(struct replica *replica, struct storages *storages) {
                               .expect_room = replica->config.expect_room,
                               .driver = replica->config.driver};
     storages_lend_region(storages, replica->config.script_region);
+    *storages_script_watch(storages) = replica->config.script_watch;
     indexes_set_host(storages, replica->search.host);
     storages_plant_shard_bugs(storages, planted_in_storages(&replica->config.shards));
     emitter_lend_origins(storages_emitter(storages),

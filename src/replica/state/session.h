@@ -150,6 +150,8 @@ struct session {
     bool is_postponed;  /* one of its writes waits for the end of CLIENT PAUSE */
     bool holds;         /* has sent more, which waits until what is pending is answered */
     bool paused;        /* in the list of those that stopped parsing at a bound */
+    bool has_yielded;   /* paused, with a queued read that could run but for the long turn */
+    bool has_used_turn; /* paused by a turn that became long while its own commands ran */
     bool reader;        /* in the list of those with reads that wait for an index */
     bool waits_locally; /* a LOCAL command is first in line and has no answer yet */
     bool asks;          /* in the list of those whose such commands are run again */

@@ -51,6 +51,7 @@ struct client_list {
     uint64_t commands_gone;     /* processed for clients that have left */
     struct buffer spare_output; /* lent to clients with large replies, so it stays in the cache */
     uint64_t served_term;       /* for clients_note_leader(); 0 while the node does not serve */
+    bool has_peeked;            /* at a TLS stream, whose input no poll will report */
     struct hangups hangups;
     struct holds holds;
     struct ev_timer hold_timer; /* active while any output is held */
@@ -798,9 +799,46 @@ static __attribute__((noinline)) void read_from_threads(struct server *server) {
     run_group(server, &group);
 }
 
+/* Nothing is owed to it, and the next bytes in its socket begin a command. */
+static bool is_between_commands(const struct client *client) {
+    const struct session *session = client->session;
+    return ev_is_active(&client->read_watcher) && session->ending == SESSION_STAYS &&
+           !session->memory.is_parsing && !session->paused && session->queue.count == 0 &&
+           session->input_consumed == session->input.size &&
+           !request_is_partial(&session->parser) && !has_unsent(client);
+}
+
+size_t client_peek(struct client *client, char *at, size_t room) {
+    if (!is_between_commands(client)) return 0;
+    client->server->client_list->has_peeked |= client->uses_tls;
+    ssize_t count = stream_peek(&client->stream, at, room);
+    return count > 0 ? (size_t)count : 0;
+}
+
+void client_answer_peeked(struct client *client, char *peeked, size_t size, struct bytes reply) {
+    ssize_t sent = stream_read(&client->stream, peeked, size) == (ssize_t)size
+                       ? stream_write(&client->stream, reply.data, reply.size)
+                       : -1;
+    /* Its socket is full of earlier replies only if the client does not read them. */
+    if (sent != (ssize_t)reply.size || stream_is_unsent(&client->stream))
+        client_close_later(client);
+}
+
+static void read_peeked(struct server *server) {
+    server->client_list->has_peeked = false;
+    for (struct client *client = server->clients; client != NULL; client = client->next)
+        if (ev_is_active(&client->read_watcher) && stream_has_input(&client->stream))
+            handle_receipt(client, receive(client));
+}
+
+bool clients_have_peeked(const struct server *server) {
+    return server->client_list->has_peeked;
+}
+
 /* After a slow command the peers come first again (SAFETY 16); epoll tells once more of whoever was
  * not read from, in the same order. */
 void clients_read(struct server *server) {
+    if (UNLIKELY(server->client_list->has_peeked)) read_peeked(server);
     if (server->io_threads != NULL) read_from_threads(server);
     while (server->client_list->readable != NULL) {
         read_group(server);
@@ -924,7 +962,7 @@ void client_accept(struct server *server, struct stream stream, enum client_door
     client->read_watcher.data = client->write_watcher.data = client;
     /* Sockets before timers (SAFETY 16). */
     ev_set_priority(&client->read_watcher, 1);
-    if (server->io_threads != NULL) {
+    if (server->io_threads != NULL && !server->busy.is_polling) {
         client->connection = io_connection_open(server->io_threads, stream, client);
         client->stream.tls = NULL;
     }

@@ -96,6 +96,14 @@ size_t client_thread_bytes(const struct client *client);
 /* replica_config.driver_memory and replica_config.evicted */
 size_t client_driver_memory(const struct session *session);
 void client_note_evicted(struct session *session, size_t bytes);
+/* For answers while a script keeps the event loop (busy.h). Copies input without consuming it.
+ * Returns 0 if there is none, if the client has a command under way, or if an I/O thread has its
+ * socket. */
+size_t client_peek(struct client *client, char *at, size_t room);
+/* Consumes the first `size` bytes of what was copied to `peeked`, and sends `reply` at once. */
+void client_answer_peeked(struct client *client, char *peeked, size_t size, struct bytes reply);
+/* Whether clients_read() has input that no poll will report. */
+bool clients_have_peeked(const struct server *server);
 /* Tries again for the clients whose output release_waits() has kept back. */
 void clients_flush_waiting(struct server *server);
 /* Whether it has taken any of its replies since this was first asked, or in the last second. */

@@ -94,10 +94,7 @@ static enum port_purpose purpose_of(const struct listener *listener) {
     return listener->door == DOOR_ADMIN ? PORT_CLUSTER : PORT_MAIN;
 }
 
-static void on_accept(struct ev_loop *loop, struct ev_io *watcher, int events) {
-    (void)loop;
-    (void)events;
-    struct listener *listener = watcher->data;
+static void accept_waiting(struct listener *listener) {
     struct server *server = listener->server;
     for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
         if (listener->door != DOOR_ADMIN && is_crowded(server)) {
@@ -117,6 +114,18 @@ static void on_accept(struct ev_loop *loop, struct ev_io *watcher, int events) {
             return;
         }
     }
+}
+
+static void on_accept(struct ev_loop *loop, struct ev_io *watcher, int events) {
+    (void)loop;
+    (void)events;
+    accept_waiting(watcher->data);
+}
+
+void listeners_poll(struct server *server) {
+    for (uint32_t i = 0; i < server->listener_count; i++)
+        if (ev_is_active(&server->listeners[i].watcher)) accept_waiting(&server->listeners[i]);
+    if (server->greeter != NULL) tls_worker_collect(server->greeter);
 }
 
 static void add_listener(struct server *server, int fd, enum client_door door,

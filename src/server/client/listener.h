@@ -12,3 +12,5 @@ bool listeners_change(struct server *server, const struct config *wanted,
                       struct buffer *error) MUST_USE;
 /* Now and then: what could not be taken in for want of a file descriptor is tried again. */
 void listeners_resume(struct server *server);
+/* Accepts the waiting connections now, for a caller that keeps the event loop from doing so. */
+void listeners_poll(struct server *server);

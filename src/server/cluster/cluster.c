@@ -12,7 +12,6 @@
 #include "src/server/config/bootstrap_plan.h"
 #include "src/server/net/sockets.h"
 #include "src/server/peer/peers.h"
-#include "src/server/peer/watchdog.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/state/startup_report.h"
 
@@ -255,8 +254,7 @@ static void configure_links(struct server *server, struct peers_config *config) 
     config->directives = &server->config;
     config->plan = bootstrap_own_plan(server);
     memcpy(config->probes, server->script_probes, sizeof(config->probes));
-    config->watchdog = server->watchdog =
-        watchdog_create((uint64_t)CONFIG_NUMBER(&server->config, RAFT_HEARTBEAT_INTERVAL) * 1000);
+    config->watchdog = server->watchdog;
 }
 
 bool cluster_open_port_for_shards(struct server *server, struct buffer *error) {
@@ -338,6 +336,4 @@ void cluster_start(struct server *server) {
 void cluster_close(struct server *server) {
     peers_destroy(server->peers);
     server->peers = NULL;
-    watchdog_destroy(server->watchdog);
-    server->watchdog = NULL;
 }

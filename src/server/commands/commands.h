@@ -36,7 +36,7 @@ enum { COMMANDS_ID_CLUSTER = 790 };
 void commands_allow_crash(bool allowed);
 
 /* Replica's question between two commands (replica_config.turn_is_long). */
-bool commands_turn_is_long(const struct session *session);
+bool commands_turn_is_long(void *driver, const struct session *session);
 /* Who may log in is not known yet. */
 extern const char commands_still_loading[];
 /* What CLUSTER replies instead of LOADING. */

@@ -28,8 +28,9 @@ static bool is_debug_allowed(const struct session *session) {
     return protection == 1 || (protection == 2 && client->is_local);
 }
 
-bool commands_turn_is_long(const struct session *session) {
-    const struct server *server = session->server;
+bool commands_turn_is_long(void *driver, const struct session *session) {
+    (void)session;
+    const struct server *server = driver;
     return watchdog_turn_is_long(server->watchdog);
 }
 

@@ -233,7 +233,7 @@
       CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     /* scripts, latency */                                                                         \
     X(BUSY_REPLY_THRESHOLD, "busy-reply-threshold", "lua-time-limit", "5000",                      \
-      CONFIG_MUTABLE, CONFIG_NOTE_SCRIPTS, CONFIG_INTEGER_OF(0, INT64_MAX))                        \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
     X(LUA_REPLICATE_COMMANDS, "lua-replicate-commands", NULL, "",                                  \
       CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_SCRIPTS, CONFIG_ANY_TEXT)                       \
     X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", "lua-enable-insecure-api", "no",     \

@@ -1,6 +1,8 @@
 /* stop.c: see stop.h. */
 #include "src/server/control/stop.h"
 
+#include <signal.h>
+
 #include "base/memory.h"
 #include "src/replica/gateway/gateway.h"
 #include "src/server/client/client.h"
@@ -189,6 +191,23 @@ const char *server_why_not_stop(const struct server *server, struct stop_options
     if (options.failover && voters.self_leads && voters.reachable_others == 0)
         return "no other voter is reachable to take over: start one, or add FORCE";
     return NULL;
+}
+
+struct stop_options stop_options_of_signal(const struct server *server, int number) {
+    const char *how = number == SIGINT ? CONFIG_STRING(&server->config, SHUTDOWN_ON_SIGINT)
+                                       : CONFIG_STRING(&server->config, SHUTDOWN_ON_SIGTERM);
+    bool nosave = strstr(how, "nosave") != NULL;
+    return (struct stop_options){.now = strstr(how, "now") != NULL,
+                                 .failover = strstr(how, "failover") != NULL,
+                                 .safe = strstr(how, "safe") != NULL,
+                                 .save = !nosave && strstr(how, "save") != NULL,
+                                 .nosave = nosave,
+                                 .force = strstr(how, "force") != NULL};
+}
+
+const char *server_why_ignore_signal(const struct server *server, struct stop_options options) {
+    options.failover = false;
+    return server_why_not_stop(server, options);
 }
 
 /* --- draining ----------------------------------------------------------------------------------

@@ -28,6 +28,10 @@ struct stop_options {
 
 /* NULL, or why `safe` or `failover` forbids the stop. */
 const char *server_why_not_stop(const struct server *server, struct stop_options options);
+/* From shutdown-on-sigterm or shutdown-on-sigint. */
+struct stop_options stop_options_of_signal(const struct server *server, int number);
+/* Like server_why_not_stop(). For a signal, `failover` only means: as far as possible. */
+const char *server_why_ignore_signal(const struct server *server, struct stop_options options);
 /* Asked twice: the end at once. */
 void server_stop(struct server *server, struct stop_options options);
 /* SHUTDOWN ABORT: serves on. False if that is not possible, or no stop is under way. */

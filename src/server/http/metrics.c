@@ -623,6 +623,7 @@ static const struct metric metrics[] = {
           write_disk_full),
     COUNTER("hamok_lapses_total", "Losses of synced entries on this node or its followers.", FIELD("raft_lapses")),
     COUNTER("hamok_repairs_total", "Repairs of this node's disk by re-replication.", FIELD("raft_repairs")),
+    COUNTER("hamok_partial_scripts_total", "Scripts that were cut short after a write.", FIELD("raft_partial_scripts")),
     GAUGE("hamok_restorable_since_seconds", "With raft-history, the earliest Unix time that can be restored.",
           FIELD("raft_history_since"), .omits_zero = true),
     GAUGE("hamok_history_bytes", "The size of the files kept only for raft-history.", FIELD("raft_history_bytes")),

@@ -5,7 +5,7 @@
 #include "storages/core/acl/users.h"
 
 enum {
-    USER_NAME_MAX = 64,
+    NAME_BYTES_MAX = 64,
     /* The other nodes halt within seconds: until then, what this one waits for is no news. */
     LOG_AGAIN_US = 1000 * 1000,
 };
@@ -19,22 +19,28 @@ static const char *const kind_names[HALT_KINDS] = {
     [HALT_DIVERGED] = "diverged",
 };
 
-static void append_user(const struct server *server, uint32_t user, struct buffer *out) {
+static void append_name(struct bytes name, struct buffer *out) {
+    for (size_t i = 0; i < name.size && i < NAME_BYTES_MAX; i++)
+        buffer_append_byte(out, name.data[i] > ' ' && name.data[i] <= '~' ? name.data[i] : '?');
+}
+
+void halt_describe_command(const struct server *server, const char *kind, struct bytes name,
+                           uint32_t user, struct buffer *out) {
+    buffer_append_format(out, "%s '", kind);
+    append_name(name, out);
+    buffer_append_format(out, "' of ");
     if (user >= USER_OPERATOR) {
         buffer_append_format(out, user == USER_OPERATOR ? "the admin socket" : "the server itself");
         return;
     }
-    struct bytes name = storages_user_name(replica_storages(server->replica), user);
     buffer_append_format(out, "user '");
-    for (size_t i = 0; i < name.size && i < USER_NAME_MAX; i++)
-        buffer_append_byte(out, name.data[i] > ' ' && name.data[i] <= '~' ? name.data[i] : '?');
+    append_name(storages_user_name(replica_storages(server->replica), user), out);
     buffer_append_byte(out, '\'');
 }
 
 static void append_command(const struct server *server, const char *name, uint32_t user,
                            struct buffer *out) {
-    buffer_append_format(out, "command '%s' of ", name == NULL ? "?" : name);
-    append_user(server, user, out);
+    halt_describe_command(server, "command", bytes_of_text(name == NULL ? "?" : name), user, out);
 }
 
 static void append_remedy(const struct server *server, const struct halt_status *status,
@@ -80,11 +86,12 @@ static void append_remedy(const struct server *server, const struct halt_status 
             status->node, index, index);
         break;
     case HALT_MEMBER_COMPLETED:
-        buffer_append_format(out,
-                             "Node %u applied it earlier, so it may be acknowledged and is never "
-                             "skipped. Restart %s node with more memory, or with the version that "
-                             "applied it",
-                             status->node, is_own ? "this" : "that");
+        buffer_append_format(
+            out,
+            "Node %u applied it earlier, so it may be acknowledged and is never "
+            "skipped. That node tries it again by itself. If it crashes again, "
+            "restart %s node with more memory, or with the version that applied it",
+            status->node, is_own ? "this" : "that");
         break;
     case HALT_TOO_MANY_SKIPS:
         buffer_append_format(out,

@@ -17,3 +17,6 @@ void halt_log_update(struct halt_log *logged, struct server *server);
 void halt_describe(const struct server *server, struct buffer *out);
 /* The lines of INFO raft. */
 void halt_print_info(const struct server *server, struct buffer *out);
+/* Appends, for example, "command 'eval' of user 'app'". Names are shortened and made printable. */
+void halt_describe_command(const struct server *server, const char *kind, struct bytes name,
+                           uint32_t user, struct buffer *out);

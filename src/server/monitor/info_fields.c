@@ -872,6 +872,7 @@ DEFINE_NUMBER(raft_origin, replica_origin(facts->server->replica))
 DEFINE_NUMBER(raft_origins, replica_origin_count(facts->server->replica))
 DEFINE_NUMBER(raft_turns, facts->server->turns)
 DEFINE_NUMBER(busy_said, watchdog_said(facts->server->watchdog))
+DEFINE_NUMBER(partial_scripts, STATISTIC(partial_scripts))
 
 /* What only the leader knows of a member stands in its own INFO. */
 static void print_progress(const struct node_figures *node, struct buffer *out) {
@@ -1124,6 +1125,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_fsync_usec_max", sync_us_max),
     NUMBER("raft_loop_turns", raft_turns),
     NUMBER("raft_busy_said", busy_said),
+    NUMBER("raft_partial_scripts", partial_scripts),
     LINES(print_replica_statistics),
 };
 

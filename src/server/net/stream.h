@@ -17,6 +17,12 @@ static inline ssize_t stream_read(struct stream *stream, char *at, size_t room) 
     if (LIKELY(stream->tls == NULL)) return recv(stream->fd, at, room, 0);
     return tls_read(stream->tls, at, room);
 }
+/* Like stream_read(), but the bytes stay. With TLS it sees one record, and afterwards
+ * stream_has_input() may be true. */
+static inline ssize_t stream_peek(struct stream *stream, char *at, size_t room) {
+    if (stream->tls == NULL) return recv(stream->fd, at, room, MSG_PEEK);
+    return tls_peek(stream->tls, at, room);
+}
 /* Of nothing: goes on with what is unsent. */
 static inline ssize_t stream_write(struct stream *stream, const char *data, size_t size) {
     if (LIKELY(stream->tls == NULL)) return send(stream->fd, data, size, MSG_NOSIGNAL);

@@ -471,12 +471,16 @@ ssize_t tls_read(struct tls *tls, char *at, size_t room) {
     return total > 0 ? (ssize_t)total : failure(tls);
 }
 
-bool tls_is_at_end(struct tls *tls) {
-    char byte;
+ssize_t tls_peek(struct tls *tls, char *at, size_t room) {
     size_t count = 0;
     ERR_clear_error();
-    if (SSL_peek_ex(tls->ssl, &byte, 1, &count) == 1) return false;
-    return failure(tls) == 0 || errno != EAGAIN;
+    return SSL_peek_ex(tls->ssl, at, room, &count) == 1 ? (ssize_t)count : failure(tls);
+}
+
+bool tls_is_at_end(struct tls *tls) {
+    char byte;
+    ssize_t count = tls_peek(tls, &byte, 1);
+    return count == 0 || (count < 0 && errno != EAGAIN);
 }
 
 /* --- writing ------------------------------------------------------------------------------------

@@ -71,6 +71,7 @@ bool tls_peer_name(const struct tls *tls, struct buffer *name);
 /* As read() and send() on a socket that does not block, with their results and errno. A write may
  * be of nothing: then it only goes on with what is left over. */
 ssize_t tls_read(struct tls *tls, char *at, size_t room);
+ssize_t tls_peek(struct tls *tls, char *at, size_t room);              /* consumes no input */
 ssize_t tls_write(struct tls *tls, struct iovec *spans, size_t count); /* changes the spans */
 /* Bytes were read from the socket that tls_read() has not given yet: no poll will tell of them. */
 bool tls_has_input(const struct tls *tls);

@@ -164,9 +164,7 @@ static void *run(void *argument) {
 /* --- the server's loop -------------------------------------------------------------------------
  */
 
-static void on_done(struct ev_loop *loop, ev_async *watcher, int events) {
-    (void)loop, (void)events;
-    struct tls_worker *worker = watcher->data;
+void tls_worker_collect(struct tls_worker *worker) {
     pthread_mutex_lock(&worker->lock);
     struct greeting *greeting = worker->finished;
     worker->finished = NULL;
@@ -179,6 +177,11 @@ static void on_done(struct ev_loop *loop, ev_async *watcher, int events) {
         release(greeting);
         greeting = next;
     }
+}
+
+static void on_done(struct ev_loop *loop, ev_async *watcher, int events) {
+    (void)loop, (void)events;
+    tls_worker_collect(watcher->data);
 }
 
 struct tls_worker *tls_worker_create(struct ev_loop *loop,

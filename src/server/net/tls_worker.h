@@ -31,3 +31,5 @@ uint32_t tls_worker_count(const struct tls_worker *worker);
 void tls_worker_set_crowded(struct tls_worker *worker, bool is_crowded);
 /* `ticket` comes back with the stream. */
 void tls_worker_take(struct tls_worker *worker, struct stream stream, uint64_t ticket);
+/* Calls `done` now for the handshakes that have ended, as the event loop does by itself. */
+void tls_worker_collect(struct tls_worker *worker);

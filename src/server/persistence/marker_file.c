@@ -143,6 +143,12 @@ void marker_file_update(struct server *server) {
                               memory_order_relaxed);
 }
 
+void marker_file_abandon(struct server *server) {
+    if (server->marker_file == NULL) return;
+    record_marker(server);
+    record_running(server);
+}
+
 /* --- exports --------------------------------------------------------------------------------- */
 
 /* An export asks by holding a read lock on the file, which needs no write access. */

@@ -18,6 +18,8 @@ void marker_file_configure(struct server *server, struct replica_config *config)
 /* Before disk requests, packets or replies leave: keeps what the replica has changed in the marker
  * outside the apply. */
 void marker_file_update(struct server *server);
+/* After apply_marker_abandon(), and just before the process exits. */
+void marker_file_abandon(struct server *server);
 /* After the last apply, and while the data directory is still locked. */
 void marker_file_close(struct server *server);
 

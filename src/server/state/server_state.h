@@ -93,6 +93,7 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
     uint64_t connections_received, connections_rejected;
     uint64_t input_bytes, output_bytes, reads, writes;
     uint64_t query_limit_closes, output_limit_closes, evicted_clients;
+    uint64_t partial_scripts;
     uint64_t full_syncs, partial_syncs, failed_partial_syncs, replica_output_bytes;
     uint64_t refusals[REFUSAL_REASONS];
     uint64_t histogram_bytes; /* of latency-tracking: 32 KB for each command that has run */
@@ -108,6 +109,12 @@ enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
 enum client_release { RELEASE_NONE, RELEASE_REFUSED, RELEASE_ALL };
 
 enum { STARTUP_PROPOSALS = 5 };
+
+struct busy_state {      /* busy.h */
+    bool is_polling;     /* connections that are accepted now get no I/O thread */
+    uint64_t exit_us;    /* when a script of this iteration no longer delays a shutdown; 0: none */
+    uint64_t partial_us; /* when a partial script was last logged */
+};
 
 struct startup_proposals { /* control/startup_proposals.h */
     struct proposal_attempt {
@@ -215,9 +222,10 @@ struct server {
     struct edit_status edit_status;            /* edits/config_edits.h */
     struct config_edits *edits;
     struct cluster_setup cluster_setup;
-    struct shard_port shard_port;        /* cluster/shard_port.h */
-    struct peers *peers;                 /* NULL in a cluster of one */
-    struct watchdog *watchdog;           /* so is this */
+    struct shard_port shard_port; /* cluster/shard_port.h */
+    struct peers *peers;          /* NULL in a cluster of one */
+    struct watchdog *watchdog;    /* so is this */
+    struct busy_state busy;
     struct founding_wait *founding_wait; /* while the cluster is being founded */
     bool found_cluster; /* this node is empty, and a node in --cluster has a cluster to join */
     bool founded_now;   /* by this start */

@@ -289,7 +289,7 @@ void allowance_charge(struct command_call *call, uint64_t bytes) {
 }
 
 bool allowance_run_in_script(struct command_call *call) {
-    const struct meter *meter = &call->storages->meter;
+    struct meter *meter = &call->storages->meter;
     if (LIKELY(!meter->is_active)) {
         storages_run(call);
         return true;
@@ -303,5 +303,10 @@ bool allowance_run_in_script(struct command_call *call) {
     }
     int64_t before = meter->growth;
     storages_run(call);
+    /* Stopping it from now on would leave a part of its writes, so only the members' memory does.
+     */
+    if ((call->command->flags & COMMAND_WRITE) != 0 && meter->limit.node != 0 &&
+        command_has_level(call, LEVEL_OF_WHOLE_SCRIPTS))
+        meter->unit_limit = INT64_MAX;
     return meter->growth <= before || meter->growth <= meter_unit_limit(meter);
 }

@@ -54,6 +54,10 @@ void storages_note_run(struct storages *storages, const struct script *script,
     habit_note(&((struct script *)script)->habit, may_have_written); /* lent as one that is const */
 }
 
+struct script_watch *storages_script_watch(struct storages *storages) {
+    return &storages->script_watch;
+}
+
 void *storages_region(const struct storages *storages) {
     return storages->region;
 }

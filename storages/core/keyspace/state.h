@@ -105,6 +105,7 @@ struct storages {
     struct users users;
     struct edit_history edits[EDIT_SCOPES];
     void *region; /* for the engine; lent */
+    struct script_watch script_watch;
     void *engine; /* runs scripts; node-local */
     void (*destroy_engine)(void *engine);
     struct work work;

@@ -11,6 +11,7 @@
 #include "base/buffer.h"
 #include "base/sha1.h"
 #include "storages/core/command/command.h"
+#include "storages/core/scripts/script_watch.h"
 
 struct storages;
 struct table;
@@ -107,6 +108,8 @@ bool storages_load_script(struct storages *storages, struct bytes text, bool is_
 /* Address space for programs (base/region.h), lent by the node: NULL until it is set. */
 void *storages_region(const struct storages *storages);
 void storages_lend_region(struct storages *storages, void *region);
+/* Zeroed until it is set. */
+struct script_watch *storages_script_watch(struct storages *storages);
 /* Lent, NULL until it is set; `destroy` is called with it when the storages end. */
 void *storages_engine(const struct storages *storages);
 void storages_set_engine(struct storages *storages, void *engine, void (*destroy)(void *engine));

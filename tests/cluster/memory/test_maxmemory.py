@@ -17,7 +17,7 @@ CAP = ["prlimit", f"--data={500 * MB}"]
 FULL = "-OOM command not allowed when used memory > 'maxmemory'."
 TOO_LARGE = "-OOM command not allowed when its result would far exceed 'maxmemory'."
 DISCARDED = "-EXECABORT Transaction discarded because of: " + TOO_LARGE[1:]
-STOPPED = "-OOM the script was stopped: its keys far exceed 'maxmemory'; what it wrote stays"
+STOPPED = "-OOM the script was stopped: it would exceed the memory limit of node "
 # Takes up most of maxmemory at no cost, so that a case reaches the limit sooner.
 BALLAST = ["SETRANGE", "ballast", 75 * MB, "x"]
 # ARGV: a command, how many members to add to the key "source", and optionally their score.
@@ -154,8 +154,13 @@ def test_endless_scripts(client, members):
         script = ("local v, i, many = string.rep('x', 100000), 0, {} "
                   "for n = 1, 400 do many[n] = v end "
                   f"while true do i = i + 1 redis.pcall({call}) end")
-        expect(client.do("EVAL", script, 0), STOPPED, f"a loop of {call}")
+        reply = client.do("EVAL", script, 0)
+        check(reply.startswith(STOPPED) and reply.endswith("what it wrote stays"), f"a loop of {call}: {reply}")
         flush(client, members)
+    for node in members:
+        with Connection(node) as other:
+            expect(other.info("raft_partial_scripts"), "5", "every node counts them")
+        check("of user 'default' was cut short by the memory limit" in node.log(), "and logs them")
     check_replay(members)
 
 
@@ -164,7 +169,8 @@ def test_moderate_scripts(client, members):
     script = ("local v = string.rep('x', 1048576) "
               "for i = 1, ARGV[1] + 0 do redis.call('SET', i % ARGV[2], v) end return 1")
     expect(client.do("EVAL", script, 0, 600, 2), 1, "overwriting does not count as growth")
-    expect(client.do("EVAL", script, 0, 140, 140), 1, "a script may finish above maxmemory")
+    expect(client.do("EVAL", script, 0, 230, 230), 1, "a script that has written finishes far above maxmemory")
+    expect(client.info("raft_partial_scripts"), "0", "none was cut short")
     expect(client.ask("SET k 1"), FULL, "the next write is refused")
     check_replay(members)
 

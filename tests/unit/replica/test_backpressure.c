@@ -170,7 +170,8 @@ static struct box_client *inner;
 static uint64_t client_commands_max;
 static bool holds_inner;
 
-static bool turn_is_long(const struct session *session) {
+static bool turn_is_long(void *driver, const struct session *session) {
+    (void)driver;
     return session == inner->session ? holds_inner
                                      : session->commands_processed >= client_commands_max;
 }
@@ -211,4 +212,39 @@ Test(backpressure, a_session_that_is_paused_by_a_resumed_command_continues, .fin
     cr_expect(box_client_expect(&box, client, ":0\r\n"));
     cr_expect(box_client_expect(&box, inner, ":1\r\n"));
     box_client_close(&box, inner);
+}
+
+/* --- queued reads in a long turn -------------------------------------------------------------- */
+
+static uint64_t reads_max;
+
+static bool has_run_its_reads(void *driver, const struct session *session) {
+    (void)driver;
+    return replica != NULL && session->queue.count > 0 && !session->memory.is_parsing &&
+           replica->statistics.reads_index >= reads_max;
+}
+
+static void begin_on_follower(void) {
+    replica = NULL;
+    replica_box_init(&box, 3);
+    box.turn_is_long = has_run_its_reads;
+    box.rounds_max = 100;
+    uint32_t follower = replica_box_start(&box) % 3 + 1;
+    replica = box.replicas[follower];
+    client = replica_box_client(&box, follower);
+    reads_max = replica->statistics.reads_index + 1;
+}
+
+Test(backpressure, reads_that_yield_do_not_time_out, .init = begin_on_follower, .fini = end) {
+    box_client_send(&box, client, "EXISTS a\r\nEXISTS a\r\nEXISTS a\r\n");
+    replica_box_run(&box, replica->config.unsealed_wait_us + 1000000);
+    cr_expect(box_client_expect(&box, client, ":0\r\n"));
+    reads_max = UINT64_MAX;
+    cr_expect(box_client_expect(&box, client, ":0\r\n:0\r\n"));
+}
+
+Test(backpressure, a_write_does_not_overtake_reads_that_yield, .init = begin_on_follower,
+     .fini = end) {
+    box_client_send(&box, client, "EXISTS a\r\nEXISTS a\r\nSET a 1\r\nEXISTS a\r\n");
+    cr_expect(box_client_expect(&box, client, ":0\r\n:0\r\n+OK\r\n:1\r\n"));
 }

@@ -225,6 +225,44 @@ Test(halt, a_node_that_completed_the_entry_prevents_a_skip, .fini = end) {
     cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_APPLIED);
 }
 
+Test(halt, a_completed_entry_is_retried_after_a_delay_that_doubles, .fini = end) {
+    poison_all(1);
+    markers[1].completed_index = poison.index;
+    for (uint64_t delay_us = 5 * SECOND_US; delay_us <= 20 * SECOND_US; delay_us *= 2) {
+        replica_box_boot(&box, 1);
+        replica_box_run(&box, delay_us - SECOND_US / 2);
+        expect_halt(1, HALT_COMPLETED, HALT_MEMBER_COMPLETED, 1);
+        replica_box_run(&box, SECOND_US);
+        expect_reply(1, "GET poisoned\r\n", "$1\r\n1\r\n");
+        replica_box_kill(&box, 1);
+        crash(1, 1);
+    }
+}
+
+Test(halt, a_promise_is_not_retried, .fini = end) {
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 12 * SECOND_US);
+    expect_halt(1, HALT_PROMISED, HALT_WAITS_FOR_MEMBER, 3);
+}
+
+Test(halt, an_exit_inside_a_command_counts_as_two_crashes_or_none) {
+    static const struct {
+        bool gives_up;
+        uint64_t completed_index;
+        uint32_t crashes;
+    } cases[] = {{true, 8, HALT_AFTER_CRASHES}, {true, 9, 0}, {false, 8, 0}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct apply_marker marker = {
+            .index = 9, .running = 4, .completed_index = cases[i].completed_index};
+        apply_marker_abandon(&marker, cases[i].gives_up);
+        apply_marker_recover(&marker);
+        const struct apply_crash *found = apply_marker_find(&marker, 9, 1);
+        cr_expect_eq(found == NULL ? 0 : found->count, cases[i].crashes, "case %zu", i);
+    }
+}
+
 /* After a rollback: the older version ignores promise and marker, and applies the entry. */
 Test(halt, a_promise_is_void_if_the_log_shows_the_entry_applied, .fini = end) {
     poison_all(3);

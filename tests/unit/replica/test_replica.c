@@ -1472,7 +1472,8 @@ Test(replica, a_large_argument_joins_the_open_batch) {
  */
 
 static uint64_t commands_until;
-static bool turn_is_over(const struct session *session) {
+static bool turn_is_over(void *driver, const struct session *session) {
+    (void)driver;
     return session->commands_processed >= commands_until;
 }
 

@@ -189,6 +189,51 @@ Test(scripted, ends_at_the_same_point_everywhere) {
     replica_box_clear(&box);
 }
 
+#define LOOP_SHA "694a5fe1ddb97a4c6a1bf299d9537c7d3d0f84e7"
+
+static uint32_t interrupts, partial_scripts;
+
+static bool kill_reads(void *driver, struct running_script *script) {
+    (void)driver;
+    interrupts++;
+    return !script->is_logged;
+}
+
+static void count_partial(void *driver, const struct running_script *script, const char *reason) {
+    (void)driver;
+    cr_expect_eq(script->name.size, SHA1_TEXT_SIZE);
+    cr_expect_str_eq(reason, "lua-write-budget");
+    partial_scripts++;
+}
+
+static void watch_first_node(struct replica_config *config) {
+    if (config->raft.id == 1)
+        config->script_watch =
+            (struct script_watch){.interrupt = kill_reads, .left_partial = count_partial};
+}
+
+Test(scripted, interrupts_change_nothing_in_the_log) {
+    struct replica_box box;
+    replica_box_init(&box, 3);
+    box.configure = watch_first_node;
+    replica_box_start(&box);
+    expect(&box, 1, "RAFT SET lua-write-budget 5000000\r\n", "+OK\r\n");
+    expect(&box, 2, "EVAL \"while true do redis.call('incr', 'n') end\" 0\r\n",
+           "-ERR the script was stopped: it has used up lua-write-budget (lua-budget applies until "
+           "the first write); what it wrote stays\r\n");
+    replica_box_run(&box, SECOND);
+    cr_expect_eq(interrupts, 4);
+    cr_expect_eq(partial_scripts, 1);
+    cr_expect_eq(storages_rolling_digest(replica_storages(box.replicas[1])),
+                 storages_rolling_digest(replica_storages(box.replicas[2])));
+
+    expect(&box, 1, "SCRIPT LOAD \"while true do end\"\r\n", "$40\r\n" LOOP_SHA "\r\n");
+    expect(&box, 1, "EVALSHA_RO " LOOP_SHA " 0\r\n",
+           "-ERR Script killed by user with SCRIPT KILL... script: " LOOP_SHA "\r\n");
+    cr_expect_eq(partial_scripts, 1);
+    replica_box_clear(&box);
+}
+
 /* --- what the driver says and hears -------------------------------------------------------------
  */
 

@@ -324,6 +324,13 @@ static const char *denial_text(const struct caller *caller, const struct command
     return text;
 }
 
+/* NULL if it has none. */
+static const struct bytes *first_declared_key(const struct caller *caller) {
+    const struct command_call *outer = caller->outer;
+    int64_t key_count;
+    return number_parse_i64(outer->args[2], &key_count) && key_count > 0 ? &outer->args[3] : NULL;
+}
+
 /* Nodes hold a script back only if the slot of its declared keys is frozen. Its writes to other
  * slots would void every copy of those. */
 static bool writes_undeclared_frozen(const struct caller *caller,
@@ -333,10 +340,26 @@ static bool writes_undeclared_frozen(const struct caller *caller,
         !(request->command->flags & COMMAND_WRITE) || !caller->scope.has_slot ||
         request->shards->statuses[caller->scope.slot] != SLOT_FROZEN)
         return false;
-    int64_t key_count;
-    bool declares = number_parse_i64(outer->args[2], &key_count) && key_count > 0;
-    if (declares) work_add(outer->storages, cost_of_slots(outer->args[3].size));
-    return !declares || key_slot(outer->args[3]) != caller->scope.slot;
+    const struct bytes *key = first_declared_key(caller);
+    if (key != NULL) work_add(outer->storages, cost_of_slots(key->size));
+    return key == NULL || key_slot(*key) != caller->scope.slot;
+}
+
+#define OTHER_SLOT "ERR Script attempted to access keys that do not hash to the same slot"
+#define OTHER_SHARD "ERR Script attempted to access a non local key in a cluster node"
+#define STRICT_REMEDY                                                                              \
+    ": declare a key, and give all keys its hash tag, as in {app}.a and {app}.b, or use a "        \
+    "database above 0"
+
+/* After a write, a refusal would leave a part of the script's writes, so its reply tells instead.
+ */
+static bool refuses_all_keys(struct caller *caller, const struct slot_request *request) {
+    if (LIKELY(!caller->is_strict) || request->command->key_flags != NULL) return false;
+    const struct bytes *key = first_declared_key(caller);
+    if (key != NULL) work_add(caller->outer->storages, cost_of_slots(key->size));
+    if (!slot_rules_needs_all_keys(request, key)) return false;
+    caller->is_incomplete |= caller->has_written;
+    return !caller->has_written;
 }
 
 static const char *slot_refusal(struct caller *caller, const struct command *command,
@@ -348,20 +371,29 @@ static const char *slot_refusal(struct caller *caller, const struct command *com
                                    .count = count,
                                    .db = caller->db,
                                    .shards = storages_shards(storages)};
-    if (!caller->keeps_slot) caller->scope.has_slot = false;
+    if (refuses_all_keys(caller, &request)) {
+        (void)snprintf(room, ACL_VERDICT_TEXT_SIZE,
+                       "ERR Command '%s' in script would reach only one shard: send it from the "
+                       "client, confine its pattern to the hash tag of a declared key, or use a "
+                       "database above 0",
+                       command->name);
+        return room;
+    }
+    if (!caller->keeps_slot || (caller->keeps_slot_until_write && caller->has_written))
+        caller->scope.has_slot = false;
     caller->scope.hashed_bytes = 0;
     enum slot_verdict verdict =
         slot_rules_check(storages_settings(storages), &request, &caller->scope);
     work_add(storages, cost_of_slots(caller->scope.hashed_bytes));
+    caller->missed_key |= verdict == SLOT_NOT_OWNED && caller->has_written;
     if (verdict == SLOT_OUTSIDE_SCOPE)
-        return "ERR Script attempted to access keys that do not hash to the same slot";
+        return caller->is_strict ? OTHER_SLOT STRICT_REMEDY : OTHER_SLOT;
     if (verdict == SLOT_NOT_OWNED)
-        return "ERR Script attempted to access a non local key in a cluster node";
+        return caller->is_strict ? OTHER_SHARD STRICT_REMEDY : OTHER_SHARD;
     if (verdict == SLOT_ALLOWED && writes_undeclared_frozen(caller, &request))
         return "ERR Script attempted to write an undeclared key whose slot is being migrated";
     if (verdict != SLOT_KEYS_DIFFER) return slot_verdict_text(verdict);
-    if (!storages_replies_as_redis_8(storages))
-        return "ERR Script attempted to access a non local key in a cluster node";
+    if (!storages_replies_as_redis_8(storages)) return OTHER_SHARD;
     (void)snprintf(room, ACL_VERDICT_TEXT_SIZE,
                    "ERR Command '%s' in script attempted to access keys that don't hash to the "
                    "same slot",

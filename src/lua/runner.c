@@ -91,18 +91,25 @@ static void record_run_until_query(const struct caller *caller, const struct eng
     storages_mix_digest(storages, caller->logged_budget_left);
 }
 
-/* NULL if the script has run to its end, or has raised an error of its own. */
+/* NULL if the script has had all that it asked for, even if it has then raised an error. */
 static const char *why_cut_short(const struct caller *caller, const struct engine_run *run) {
     if (caller->exceeds_maxmemory || run->outcome == ENGINE_ROOM) return "the memory limit";
     if (run->outcome == ENGINE_MEMORY) return "lua-memory";
-    return run->outcome == ENGINE_BUDGET ? "lua-write-budget" : NULL;
+    if (run->outcome == ENGINE_BUDGET) return "lua-write-budget";
+    return caller->is_incomplete || caller->missed_key ? "the keys of other shards" : NULL;
 }
 
 static void report_if_partial(const struct caller *caller, const struct engine_run *run) {
     const struct script_watch *watch = storages_script_watch(caller->outer->storages);
     const char *reason = why_cut_short(caller, run);
-    if (reason != NULL && caller->host.has_changed && watch->left_partial != NULL)
+    if (reason != NULL && watch->left_partial != NULL)
         watch->left_partial(watch->driver, &caller->script, reason);
+}
+
+static void reply_incomplete(struct reply *reply, size_t before) {
+    reply_rewind(reply, before);
+    reply_error(reply, "INCOMPLETE the script has run, but its command for all keys reached only "
+                       "one shard: send that from the client, or use a database above 0");
 }
 
 bool runner_run(struct command_call *call, const struct engine_program *program,
@@ -139,7 +146,12 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     caller.script = (struct running_script){.name = program->is_library ? function : program->name,
                                             .user = call->user,
                                             .is_function = program->is_library};
-    if (is_cluster && shebang->is_there && (shebang->flags & SHEBANG_ALLOW_CROSS_SLOT_KEYS) == 0)
+    caller.is_strict =
+        UNLIKELY(call->is_of_gateway) &&
+        slot_rules_are_strict(storages_settings(call->storages), storages_shards(call->storages));
+    caller.keeps_slot_until_write = !shebang->is_there;
+    if (is_cluster && (shebang->is_there || caller.is_strict) &&
+        (shebang->flags & SHEBANG_ALLOW_CROSS_SLOT_KEYS) == 0)
         caller_keep_slot(&caller);
     struct engine_run run = {
         .program = *program,
@@ -157,6 +169,7 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     struct work *work = storages_work(call->storages);
     uint64_t began = work->done;
     struct runner *runner = runner_of(call->storages);
+    size_t reply_before = call->reply->out == NULL ? 0 : call->reply->out->size;
     runner->is_running = true;
     engine_run(runner->engine, &run);
     runner->is_running = false;
@@ -165,7 +178,9 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     else if (UNLIKELY(caller.exceeds_maxmemory))
         reply_error(call->reply, "OOM the script was stopped: its keys far exceed 'maxmemory'; "
                                  "what it wrote stays");
-    if (UNLIKELY(run.outcome != ENGINE_DONE)) report_if_partial(&caller, &run);
+    else if (UNLIKELY(caller.is_incomplete) && run.outcome == ENGINE_DONE)
+        reply_incomplete(call->reply, reply_before);
+    if (caller.host.has_changed) report_if_partial(&caller, &run);
     /* A read that has met an expired key would run again. */
     if (UNLIKELY(caller.is_killed)) call->deadline_met_ms = 0;
     work->done = began + run.spent; /* which includes the work of its calls */

@@ -180,6 +180,12 @@
     DIRECTIVE(CLUSTER_PRECHECK,                                                                    \
         "Whether this node counts the commands that a standalone port would refuse or split in "   \
         "a cluster of several shards. RAFT PRECHECK shows them.")                                  \
+    DIRECTIVE(CLUSTER_PRECHECK_ENFORCE,                                                            \
+        "Whether a second shard is refused while this node's standalone clients have sent "        \
+        "commands within a day that it would break.")                                              \
+    DIRECTIVE(STANDALONE_STRICT_SCRIPTS,                                                           \
+        "With several shards, whether the standalone port refuses a script that uses several "     \
+        "slots or all keys before its first write. auto becomes yes when a second shard joins.")   \
     SECTION("Following a Redis")                                                                   \
     DIRECTIVE(REPLICAOF,                                                                           \
         "The host and port of a Redis that the cluster follows. It applies at bootstrap, and "     \

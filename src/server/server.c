@@ -34,6 +34,7 @@
 #include "src/server/monitor/clock_warnings.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/login_log.h"
+#include "src/server/monitor/observer.h"
 #include "src/server/monitor/outage.h"
 #include "src/server/monitor/repair_log.h"
 #include "src/server/monitor/role_log.h"
@@ -479,6 +480,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     listeners_resume(server);
     credentials_cron(server->credentials);
     login_log_cron(server);
+    observer_describe_breakage(server, server->breakage, sizeof(server->breakage));
     shard_log_cron(server);
     status_log_slow_syncs(&server->event_loop->status_log, server);
     search_log_update(&server->event_loop->search_log, server);

@@ -155,6 +155,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.shards.list_members = member_list_read;
     wanted.shards.describe = member_list_describe;
     wanted.shards.lacks_users = lacks_users;
+    wanted.shards.objects_to_shards = profiles_object_to_shards;
     wanted.shards.requires_login = requires_login;
     wanted.shards.context = server;
     wanted.shards.gateway = server_gateway_config(config);

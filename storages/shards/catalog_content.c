@@ -207,6 +207,8 @@ static uint64_t hash_libraries_and_settings(struct storages *storages) {
     uint64_t hash = hash_chain(catalog_hash_of_libraries(storages), settings_shard_hash(settings));
     if (settings->redis_version != REDIS_VERSION_AUTO)
         hash = hash_chain(hash, (uint64_t)settings->redis_version);
+    if (settings->strict_scripts != STRICT_SCRIPTS_AUTO)
+        hash = hash_chain(~hash, (uint64_t)settings->strict_scripts);
     return hash_chain(hash, (uint64_t)settings->enabled_modules);
 }
 

@@ -190,6 +190,7 @@ static void form_cluster(struct storages *storages, const struct claim_request *
         state->claims.vacant[slot] = !request->slots[slot];
     if (storages->shards != NULL) state->claims.backup = storages->shards->claims.backup;
     replace_state(storages, state);
+    shards_adopt_defaults(storages);
 }
 
 static void await_cluster(struct storages *storages, const struct claim_request *request) {

@@ -25,6 +25,12 @@ const char *shards_obstacle(const struct storages *storages) {
     return NULL;
 }
 
+void shards_adopt_defaults(struct storages *storages) {
+    if (storages->level >= LEVEL_OF_STRICT_SCRIPTS &&
+        storages->settings.strict_scripts == STRICT_SCRIPTS_AUTO)
+        storages->settings.strict_scripts = STRICT_SCRIPTS_YES;
+}
+
 /* --- the shards ------------------------------------------------------------------------------- */
 
 static void apply_found(const struct shard_apply *apply, struct wire *wire) {
@@ -34,6 +40,7 @@ static void apply_found(const struct shard_apply *apply, struct wire *wire) {
     wire_copy(wire, &self, sizeof(self));
     if (!wire_is_complete(wire) || storages->shards != NULL || shards_obstacle(storages) != NULL)
         return;
+    shards_adopt_defaults(storages);
     storages->shards = shard_state_create(&cluster, &self);
     shards_assign(storages->shards, (struct slot_range){0, SLOT_COUNT - 1}, SHARD_SELF,
                   EPOCH_FIRST);

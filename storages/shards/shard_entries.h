@@ -53,3 +53,6 @@ bool shard_entry_apply(const struct shard_apply *apply, struct bytes body) MUST_
 
 /* Why this group cannot become a shard, or NULL. The text completes "this group …". */
 const char *shards_obstacle(const struct storages *storages);
+/* Call when this group forms a new cluster of shards. The groups that join it adopt its settings.
+ */
+void shards_adopt_defaults(struct storages *storages);

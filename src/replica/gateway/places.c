@@ -48,6 +48,14 @@ static struct finding watched_place(const struct session *session) {
     return (struct finding){.place = watches ? session->gateway->watch_place : PLACE_LOCAL};
 }
 
+/* A script without keys runs on this node's shard, which applies the strict rules only to what the
+ * gateway sends. */
+static bool is_strict_script(const struct replica *replica, const struct command *command) {
+    return (command->flags & COMMAND_SCRIPTED) != 0 &&
+           slot_rules_are_strict(storages_settings(replica->storages),
+                                 storages_shards(replica->storages));
+}
+
 static struct finding place_of_queued(struct replica *replica, const struct request *request,
                                       uint8_t db) {
     if (command_is_node_local(request->command)) return (struct finding){.place = PLACE_LOCAL};
@@ -61,12 +69,14 @@ static struct finding place_of_queued(struct replica *replica, const struct requ
 static struct finding place_of_transaction(struct replica *replica, const struct session *session,
                                            const struct request *exec) {
     struct finding finding = join(watched_place(session), place_of_keys(replica, exec, exec->db));
-    bool subscribes = false;
+    bool subscribes = false, has_strict_script = false;
     struct queued_walk walk = {.rest = buffer_bytes(&session->multi), .db = exec->db};
     while (queued_next(replica, session, &walk)) {
         finding = join(finding, place_of_queued(replica, &walk.request, walk.db));
         subscribes |= (walk.request.command->flags & COMMAND_SUBSCRIBES) != 0;
+        has_strict_script |= is_strict_script(replica, walk.request.command);
     }
+    if (has_strict_script && finding.place == PLACE_LOCAL) finding.place = PLACE_SHARD;
     if (subscribes && finding.place != PLACE_LOCAL && storages_shards(replica->storages) != NULL)
         finding.refusal = subscribes_with_keys;
     if (!subscribes && finding.place == PLACE_LOCAL &&
@@ -90,8 +100,9 @@ static struct finding place_of(struct replica *replica, const struct session *se
     if (!command_is_node_local(command)) finding = place_of_keys(replica, request, request->db);
     if (fanout_is_needed(replica, request, finding.refusal == several_slots))
         return (struct finding){.place = PLACE_FANOUT};
-    /* A script without keys runs on this node's shard. Only the gateway can bring it there. */
-    if (finding.place == PLACE_LOCAL && all_keys_lacks_script(replica, request))
+    /* Only the gateway can bring a script's text to this node's shard. */
+    if (finding.place == PLACE_LOCAL &&
+        (is_strict_script(replica, command) || all_keys_lacks_script(replica, request)))
         finding.place = PLACE_SHARD;
     return command->id == ID_WATCH ? join(watched_place(session), finding) : finding;
 }

@@ -58,6 +58,7 @@ static bool run(struct reading *reading, const struct remote_unit *unit,
     struct command_call call;
     if (run_begin(replica, RUN_REMOTE_READ, caller, request, reply, &call) != RUN_ALLOWED)
         return true;
+    call.is_of_gateway = true;
     /* PUBSUB counts the subscribers of the whole shard for a gateway. */
     if ((request->command->flags & COMMAND_PUBSUB) != 0) call.origin = ORIGIN_REMOTE;
     if (reading->is_part)

@@ -127,12 +127,17 @@ bool meeting_receive_request(struct replica *replica, const struct shard_envelop
     const struct group_summary *summary =
         group_summary_read(bytes_slice(envelope->body, 1, SIZE_MAX), &sent) ? &sent : NULL;
     const char *reason = why_refused(replica, envelope, envelope->body.data[0] != 0, summary);
+    const struct shard_config *config = &replica->config.shards;
+    bool is_shard = storages_shards(replica->storages) != NULL;
+    char objection[SHARD_REASON_SIZE];
+    if (reason == NULL && !is_shard && config->objects_to_shards != NULL &&
+        config->objects_to_shards(config->context, objection, sizeof(objection)))
+        reason = objection;
     if (reason != NULL) {
         buffer_append_bytes(shards_answer(replica, envelope, MESSAGE_REFUSAL),
                             bytes_of_text(reason));
         return true;
     }
-    bool is_shard = storages_shards(replica->storages) != NULL;
     if (!is_shard) found(replica);
     if (!begin_catalog(replica, envelope) && is_shard) welcome(replica, envelope, summary);
     return true;

@@ -170,6 +170,7 @@ static void describe_self(const struct server *server, const struct member *self
                  CONFIG_NUMBER(config, SENTINEL_ANNOUNCE_PORT));
     describe_announcement(config, profile);
     describe_standalone_ports(config, profile);
+    memcpy(profile->breakage, server->breakage, sizeof(profile->breakage));
 }
 
 void profiles_describe_self(const struct server *server, struct profile *profile) {
@@ -190,6 +191,33 @@ bool profiles_find(const struct server *server, const struct member *member,
     *profile = is_known ? known->profile : (struct profile){0};
     if (profile->host[0] == '\0') set_host(profile, member->host);
     return is_known;
+}
+
+uint32_t profiles_breaking_nodes(const struct server *server) {
+    const uint64_t silence_us = 5 * repeat_us; /* Nobody could clear a dead node's findings. */
+    uint32_t nodes = (uint32_t)(server->breakage[0] != '\0') << server->identity.id;
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
+        const struct known_profile *known = &server->profiles->of[id];
+        if (known->profile.breakage[0] != '\0' &&
+            server->turn_began_us - known->packet_us < silence_us)
+            nodes |= 1u << id;
+    }
+    return nodes;
+}
+
+bool profiles_object_to_shards(void *context, char *reason, size_t size) {
+    const struct server *server = context;
+    uint32_t nodes = profiles_breaking_nodes(server);
+    if (nodes == 0) return false;
+    uint32_t id = (uint32_t)__builtin_ctz(nodes);
+    (void)snprintf(reason, size,
+                   "has clients that a second shard would break (%s). On its node %u, see RAFT "
+                   "PRECHECK, correct them and run CONFIG RESETSTAT; or go on anyway with CONFIG "
+                   "SET cluster-precheck-enforce no",
+                   id == server->identity.id ? server->breakage
+                                             : server->profiles->of[id].profile.breakage,
+                   id);
+    return true;
 }
 
 bool profiles_has_port(const struct server *server, const struct member *member, int64_t port) {

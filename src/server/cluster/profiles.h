@@ -16,6 +16,10 @@ void profiles_destroy(struct profiles *profiles); /* NULL is allowed. */
  * none since this node started: *profile is then zero except for `host`, the member's own. */
 bool profiles_find(const struct server *server, const struct member *member,
                    struct profile *profile);
+/* The members that are heard and report a `breakage`, as bits 1 << id. */
+uint32_t profiles_breaking_nodes(const struct server *server);
+/* shard_config.objects_to_shards, from those. */
+bool profiles_object_to_shards(void *context, char *reason, size_t size);
 /* Whether clients may know the member by that port: from ROLE, INFO or a Sentinel port. */
 bool profiles_has_port(const struct server *server, const struct member *member, int64_t port);
 void profiles_describe_self(const struct server *server, struct profile *profile);

@@ -1,5 +1,6 @@
 /* precheck_command.c: RAFT PRECHECK, which reports what stands between this group and a cluster of
  * several shards: its replicated state, and the commands that monitor/precheck.h has counted. */
+#include "src/server/cluster/profiles.h"
 #include "src/server/commands/commands.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/config/config_text.h"
@@ -83,6 +84,16 @@ static void print_findings(struct report *report, const struct precheck *prechec
 
 /* --- the command ------------------------------------------------------------------------------ */
 
+static void print_refusing_nodes(const struct server *server, struct buffer *out) {
+    uint32_t nodes = profiles_breaking_nodes(server);
+    if (nodes == 0) return;
+    buffer_append_format(out, "refusing_nodes");
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
+        if ((nodes & 1u << id) != 0)
+            buffer_append_format(out, "%c%u", (nodes & ((1u << id) - 1)) == 0 ? ':' : ',', id);
+    buffer_append_format(out, "\r\n");
+}
+
 static void run_precheck(struct command_call *call) {
     const struct server *server = call_server(call);
     const struct precheck *precheck = observer_precheck(server->observer);
@@ -97,6 +108,7 @@ static void run_precheck(struct command_call *call) {
         (unsigned long long)(precheck == NULL ? 0 : precheck_checked(precheck)),
         (unsigned long long)report.breaking, (unsigned long long)report.split, report.obstacles);
     buffer_append_bytes(&text, buffer_bytes(&report.lines));
+    print_refusing_nodes(server, &text);
     reply_verbatim(call->reply, "txt", buffer_bytes(&text));
     buffer_clear(&text);
     buffer_clear(&report.lines);

@@ -34,6 +34,10 @@ CONFIG_CHOICES(acl_pubsub) = {{"allchannels", 0}, {"resetchannels", 1}, {NULL, 0
 CONFIG_CHOICES(protection) = {{"no", 0}, {"yes", 1}, {"local", 2}, {NULL, 0}};
 CONFIG_CHOICES(compatibility) = {
     {"7.0", COMPATIBILITY_REDIS_7_0}, {"8", COMPATIBILITY_REDIS_8}, {NULL, 0}};
+CONFIG_CHOICES(strictness) = {{"auto", STRICT_SCRIPTS_AUTO},
+                              {"yes", STRICT_SCRIPTS_YES},
+                              {"no", STRICT_SCRIPTS_NO},
+                              {NULL, 0}};
 CONFIG_CHOICES(version) = {{"auto", REDIS_VERSION_AUTO},
                            {"7.0.15", REDIS_VERSION_7_0},
                            {"8.6.0", REDIS_VERSION_8_6},

@@ -420,6 +420,9 @@
       CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(pipeline_order))                                      \
     X(STANDALONE_SPLIT, "standalone-split", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)      \
     X(CLUSTER_PRECHECK, "cluster-precheck", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)       \
+    X(CLUSTER_PRECHECK_ENFORCE, "cluster-precheck-enforce", NULL, "yes",                           \
+      CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
+    SETTING(STANDALONE_STRICT_SCRIPTS, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(strictness))   \
     /* Sentinel */                                                                                 \
     X(SENTINEL_PORT, "sentinel-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))             \
     X(SENTINEL_TLS_PORT, "sentinel-tls-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))     \

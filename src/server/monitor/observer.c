@@ -63,8 +63,28 @@ bool observer_prechecks(const struct server *server) {
            storages_shards(replica_storages(server->replica)) == NULL;
 }
 
+/* Only scripts and transactions still change when a group in cluster mode gets a second shard.
+ * Those of standalone clients are always checked, because that step depends on the result. */
+static bool checks_units_of(const struct session *session) {
+    const struct server *server = session->server;
+    return session->owner != NULL &&
+           (session->is_standalone || CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK)) &&
+           storages_shards(replica_storages(server->replica)) == NULL;
+}
+
+static bool is_of_script(const struct replica_observed *observed) {
+    return observed->in_script || (observed->command->flags & COMMAND_SCRIPTED) != 0;
+}
+
 const struct precheck *observer_precheck(const struct observer *observer) {
     return observer->precheck;
+}
+
+void observer_describe_breakage(const struct server *server, char *text, size_t size) {
+    text[0] = '\0';
+    if (server->observer->precheck != NULL &&
+        CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK_ENFORCE))
+        precheck_summarize(server->observer->precheck, text, size);
 }
 
 static struct precheck *precheck_of(struct observer *observer) {
@@ -80,7 +100,7 @@ static struct precheck_rules precheck_rules_of(const struct server *server) {
 
 static void observer_executes(struct session *session, const struct replica_observed *exec) {
     const struct server *server = session->server;
-    if (session->owner == NULL || !observer_prechecks(server)) return;
+    if (LIKELY(!checks_units_of(session))) return;
     struct precheck_rules rules = precheck_rules_of(server);
     precheck_executes(precheck_of(server->observer), &rules, session, exec);
 }
@@ -328,8 +348,7 @@ static void observer_begins(struct session *session, const struct replica_observ
     struct buffer *script = &server->observer->script;
     buffer_clear(script);
     server->observer->tentative.size = 0;
-    if (session->owner != NULL && observer_prechecks(server))
-        precheck_script_begins(precheck_of(server->observer), observed);
+    if (checks_units_of(session)) precheck_script_begins(precheck_of(server->observer), observed);
     if (session->owner != NULL && server->monitor_count > 0)
         print_monitored(session, observed, script);
 }
@@ -367,7 +386,7 @@ static void note_seldom(struct server *server, struct session *session,
     bool is_shown = (flags & (COMMAND_SKIP_MONITOR | COMMAND_ADMIN)) == 0 ||
                     (flags & COMMAND_SCRIPTED) != 0; /* as in Redis, in spite of its flag */
     if (server->monitor_count > 0 && is_shown) show_monitors(server, session, observed);
-    if (!observer_prechecks(server)) return;
+    if (is_of_script(observed) ? !checks_units_of(session) : !observer_prechecks(server)) return;
     struct precheck_rules rules = precheck_rules_of(server);
     precheck_ran(precheck_of(server->observer), &rules, observed);
 }
@@ -421,6 +440,7 @@ static void observer_ran(struct session *session, const struct replica_observed 
     bool is_slow = observed->took_ns / 1000 >= slower_us; /* a negative one is beyond all */
     if (UNLIKELY(is_slow || server->monitor_count > 0 ||
                  CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK) ||
+                 (session->is_standalone && is_of_script(observed)) ||
                  CONFIG_NUMBER(&server->config, LATENCY_MONITOR_THRESHOLD) > 0))
         note_seldom(server, session, observed);
     if (UNLIKELY(may_be_large(session, observed))) log_if_large(session, observed);

@@ -38,6 +38,8 @@ void observer_reset(struct observer *observer);
 bool observer_prechecks(const struct server *server);
 /* What it has counted since the last reset; NULL if nothing. */
 const struct precheck *observer_precheck(const struct observer *observer);
+/* What keeps this node from admitting a second shard: see precheck_summarize(). */
+void observer_describe_breakage(const struct server *server, char *text, size_t size);
 
 struct command_log *observer_command_log(struct observer *observer, enum command_log_kind kind);
 

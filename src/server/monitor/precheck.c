@@ -1,10 +1,13 @@
 /* precheck.c: see precheck.h. */
 #include "src/server/monitor/precheck.h"
 
+#include <stdio.h>
+
 #include "base/number.h"
 #include "base/sha1.h"
 #include "src/replica/state/request_record.h"
 #include "src/server/config/config.h"
+#include "src/server/os/clock.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/cluster/split_commands.h"
 #include "storages/core/command/exec_condition.h"
@@ -23,9 +26,10 @@ struct unit {
 
 struct precheck {
     uint64_t checked;
-    struct buffer findings;  /* of struct precheck_finding */
-    struct buffer positions; /* scratch space of add_keys() */
-    struct unit script;      /* the one that is running */
+    struct buffer findings;     /* of struct precheck_finding */
+    struct buffer positions;    /* scratch space of add_keys() */
+    struct unit script;         /* the one that is running */
+    struct buffer declared_key; /* the beginning of its first one */
 };
 
 const char *precheck_reason_name(enum precheck_reason reason) {
@@ -46,6 +50,7 @@ void precheck_destroy(struct precheck *precheck) {
     if (precheck == NULL) return;
     buffer_clear(&precheck->findings);
     buffer_clear(&precheck->positions);
+    buffer_clear(&precheck->declared_key);
     memory_release(precheck);
 }
 
@@ -67,6 +72,7 @@ static bool count_again(struct precheck *precheck, const struct precheck_finding
     for (size_t i = 0; i < precheck->findings.size / sizeof(*known); i++) {
         if (!is_same(&known[i], finding)) continue;
         known[i].count++;
+        known[i].last_us = finding->last_us;
         return true;
     }
     return false;
@@ -78,6 +84,7 @@ static void count_unit(struct precheck *precheck, const struct unit *unit,
     struct precheck_finding finding = unit->finding;
     finding.command = command;
     finding.count = 1;
+    finding.last_us = clock_us();
     if (finding.inner == command) finding.inner = NULL;
     if (count_again(precheck, &finding)) return;
     if (precheck->findings.size >= DETAILED_FINDINGS_MAX * sizeof(finding)) {
@@ -95,6 +102,23 @@ uint64_t precheck_checked(const struct precheck *precheck) {
 const struct precheck_finding *precheck_findings(const struct precheck *precheck, size_t *count) {
     *count = precheck->findings.size / sizeof(struct precheck_finding);
     return (const void *)precheck->findings.data;
+}
+
+void precheck_summarize(const struct precheck *precheck, char *text, size_t size) {
+    const uint64_t recent_us = UINT64_C(24) * 3600 * 1000 * 1000;
+    size_t count, used = 0;
+    const struct precheck_finding *findings = precheck_findings(precheck, &count);
+    text[0] = '\0';
+    for (size_t i = 0; i < count; i++) {
+        const struct precheck_finding *finding = &findings[i];
+        if (finding->reason == PRECHECK_SPLIT || clock_us() - finding->last_us > recent_us)
+            continue;
+        char word[PRECHECK_TEXT_MAX];
+        (void)snprintf(word, sizeof(word), "%.*s:%s", (int)strcspn(finding->command->name, "|"),
+                       finding->command->name, precheck_reason_name(finding->reason));
+        if (strstr(text, word) != NULL || used + strlen(word) + 2 > size) continue;
+        used += (size_t)snprintf(text + used, size - used, "%s%s", used > 0 ? "+" : "", word);
+    }
 }
 
 /* --- the rules -------------------------------------------------------------------------------- */
@@ -207,18 +231,17 @@ static bool sets_shared_directive(const struct slot_request *request) {
 }
 
 /* The port runs these on all shards, which it cannot do in a transaction or script. */
-static bool concerns_all_shards(const struct slot_request *request) {
+static bool concerns_all_shards(const struct slot_request *request, const struct bytes *key) {
     const struct command *command = request->command;
     if (command->changes_catalog != NULL)
         return command->changes_catalog(request->args, request->count);
     /* CONFIG SET, ACL SETUSER and ACL LOAD change the catalog through another command. */
     if (is_named(command, "config|set")) return sets_shared_directive(request);
-    static const char *const names[] = {"acl|setuser",   "acl|load",     "flushall",
-                                        "script|exists", "script|flush", "script|show"};
+    static const char *const names[] = {"acl|setuser", "acl|load", "script|exists", "script|flush",
+                                        "script|show"};
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (is_named(command, names[i])) return true;
-    return request->db == 0 && slot_rules_uses_database(request) && command->key_flags == NULL &&
-           command->module == 0 && !is_named(command, "swapdb");
+    return slot_rules_needs_all_keys(request, key);
 }
 
 static struct slot_request request_of(const struct replica_observed *observed) {
@@ -233,6 +256,10 @@ static struct slot_request request_of(const struct replica_observed *observed) {
 void precheck_script_begins(struct precheck *precheck, const struct replica_observed *observed) {
     struct slot_request request = request_of(observed);
     precheck->script = (struct unit){0};
+    int64_t key_count;
+    precheck->declared_key.size = 0;
+    if (number_parse_i64(request.args[2], &key_count) && key_count > 0 && request.count > 3)
+        buffer_append_bytes(&precheck->declared_key, bytes_slice(request.args[3], 0, 1024));
     add_database(&precheck->script, request.db, NULL);
     if (request.db == 0) add_keys(precheck, &precheck->script, &request, PRECHECK_CROSSSLOT);
 }
@@ -243,7 +270,9 @@ static void add_call(struct precheck *precheck, const struct precheck_rules *rul
     int64_t db;
     if ((request->command->flags & COMMAND_SELECTS) != 0 && number_parse_i64(request->args[1], &db))
         add_database(script, db, request->command);
-    if (concerns_all_shards(request)) note_problem(script, PRECHECK_ALL_SHARDS, request->command);
+    struct bytes key = buffer_bytes(&precheck->declared_key);
+    if (concerns_all_shards(request, key.size > 0 ? &key : NULL))
+        note_problem(script, PRECHECK_ALL_SHARDS, request->command);
     add_command(precheck, script, rules, request, PRECHECK_UNDECLARED);
 }
 
@@ -301,7 +330,7 @@ static const struct command *add_queued(struct precheck *precheck, struct unit *
             .command = command, .args = queued.args, .count = queued.count, .db = db};
         int64_t selected;
         if ((command->flags & COMMAND_SUBSCRIBES) != 0) subscribes = command;
-        if (concerns_all_shards(&request)) note_problem(unit, PRECHECK_ALL_SHARDS, command);
+        if (concerns_all_shards(&request, NULL)) note_problem(unit, PRECHECK_ALL_SHARDS, command);
         /* A sharded channel has a slot like a key of database 0, whichever one is selected. */
         if (is_named(command, "spublish")) add_database(unit, 0, command);
         add_command(precheck, unit, rules, &request, PRECHECK_CROSSSLOT);

@@ -1,5 +1,5 @@
-/* precheck.h: with `cluster-precheck yes`, counts the commands of this node's clients that a
- * standalone port would refuse or split in a cluster of several shards.
+/* precheck.h: counts the commands of this node's clients that a standalone port would refuse or
+ * split in a cluster of several shards. observer.c decides which commands it sees.
  *
  * It only looks at commands that have run, and changes nothing. The real rules are in
  * storages/core/cluster/slot_rules.h and src/replica/gateway/. Its memory is bounded. */
@@ -35,6 +35,7 @@ struct precheck_finding {
     struct precheck_text script; /* its SHA-1, or the function's name */
     struct precheck_text keys[2];
     uint64_t count;
+    uint64_t last_us;
 };
 
 struct precheck;
@@ -58,3 +59,6 @@ void precheck_executes(struct precheck *precheck, const struct precheck_rules *r
 uint64_t precheck_checked(const struct precheck *precheck);
 /* In the order of their first occurrence. Valid until the next command. */
 const struct precheck_finding *precheck_findings(const struct precheck *precheck, size_t *count);
+/* The breaking findings of the last day that fit, as in "evalsha:undeclared+exec:watch". Empty if
+ * there is none. */
+void precheck_summarize(const struct precheck *precheck, char *text, size_t size);

@@ -6,7 +6,8 @@ enum {
     FLAG_STOPPING = 2,
     FLAG_ANNOUNCES = 4,
     FLAG_WORKING_WITNESS = 8,
-    FLAG_STANDALONE = 16
+    FLAG_STANDALONE = 16,
+    FLAG_BREAKAGE = 32
 };
 enum { PORTS_OFFSET = 1, INDEX_OFFSET = 11, TEXTS_OFFSET = 19 };
 
@@ -46,6 +47,7 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     if (announces) flags |= FLAG_ANNOUNCES;
     if (profile->standalone_port != 0 || profile->standalone_tls_port != 0)
         flags |= FLAG_STANDALONE;
+    if (profile->breakage[0] != '\0') flags |= FLAG_BREAKAGE;
     buffer_append_byte(out, (char)flags);
     buffer_append(out, ports, sizeof(ports));
     buffer_append_u64(out, profile->applied_index);
@@ -59,6 +61,7 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     }
     if ((flags & FLAG_STANDALONE) != 0)
         append_ports(out, profile->standalone_port, profile->standalone_tls_port);
+    if ((flags & FLAG_BREAKAGE) != 0) append_text(out, profile->breakage);
 }
 
 static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
@@ -109,6 +112,8 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
         error = take_announcement(&rest, &decoded.cluster);
     if (error == ERROR_NONE && (body.data[0] & FLAG_STANDALONE) != 0)
         error = take_ports(&rest, &decoded.standalone_port, &decoded.standalone_tls_port);
+    if (error == ERROR_NONE && (body.data[0] & FLAG_BREAKAGE) != 0)
+        error = take_text(&rest, decoded.breakage, sizeof(decoded.breakage));
     if (error == ERROR_NONE) *profile = decoded;
     return error;
 }

@@ -6,12 +6,13 @@
  *
  *   offset  size  field
  *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement, 8 is a working witness,
- *                 16 has a standalone port
+ *                 16 has a standalone port, 32 has a breakage
  *        1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port
  *       11     8  applied index; of a witness, the index up to which it has scanned the log
  *       19        run id, version and host, each as one byte of size and the text
  *                 with flag 4: its port and tls_port (2 bytes each), its host and hostname
  *                 with flag 16: standalone_port and standalone_tls_port (2 bytes each)
+ *                 with flag 32: that text
  *
  * Later versions may add flags and append fields; the reader ignores both. Pure. */
 #pragma once
@@ -20,6 +21,7 @@
 #include "base/error.h"
 
 enum { PROFILE_RUN_ID_SIZE = 41, PROFILE_VERSION_SIZE = 32, PROFILE_HOST_SIZE = 256 };
+enum { PROFILE_BREAKAGE_SIZE = 48 };
 
 /* The cluster-announce-* and cluster-client-* directives, which apply to the replies of CLUSTER.
  * 0 or empty: not set. */
@@ -40,6 +42,7 @@ struct profile {
     char version[PROFILE_VERSION_SIZE];
     char host[PROFILE_HOST_SIZE]; /* for clients; a name is not resolved */
     struct profile_announcement cluster;
+    char breakage[PROFILE_BREAKAGE_SIZE]; /* its clients' commands that shards would break, or "" */
 };
 
 /* Whether `text` can be a profile's host: letters, digits and ". : - _ % +", and not too long. All

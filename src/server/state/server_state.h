@@ -17,6 +17,7 @@
 #include "src/server/os/system_memory.h"
 #include "src/server/peer/handshake.h"
 #include "src/server/peer/identity.h"
+#include "src/server/peer/profile.h"
 #include "src/server/state/defragmenter.h"
 #include "storages/core/slots/key_slot.h"
 
@@ -226,7 +227,8 @@ struct server {
     struct peers *peers;          /* NULL in a cluster of one */
     struct watchdog *watchdog;    /* so is this */
     struct busy_state busy;
-    struct founding_wait *founding_wait; /* while the cluster is being founded */
+    char breakage[PROFILE_BREAKAGE_SIZE]; /* for this node's profile; the cron keeps it current */
+    struct founding_wait *founding_wait;  /* while the cluster is being founded */
     bool found_cluster; /* this node is empty, and a node in --cluster has a cluster to join */
     bool founded_now;   /* by this start */
     struct cluster_settings *cluster_settings;

@@ -175,3 +175,25 @@ bool slot_rules_pattern_stays(struct bytes pattern, struct bytes key, struct slo
     if (!scope->has_slot) (void)add_key(scope, key);
     return add_key(scope, pattern);
 }
+
+/* NULL if the command has none. As in SCAN, the last MATCH counts. */
+static const struct bytes *pattern_of(const struct slot_request *request) {
+    if (strcmp(request->command->name, "keys") == 0) return &request->args[1];
+    const struct bytes *pattern = NULL;
+    bool is_scan = strcmp(request->command->name, "scan") == 0;
+    for (uint32_t at = 2; is_scan && at + 1 < request->count; at += 2)
+        if (bytes_equal_ignoring_case(request->args[at], BYTES("match")))
+            pattern = &request->args[at + 1];
+    return pattern;
+}
+
+bool slot_rules_needs_all_keys(const struct slot_request *request, const struct bytes *key) {
+    const struct command *command = request->command;
+    if (strcmp(command->name, "flushall") == 0) return true;
+    if (request->db != 0 || command->key_flags != NULL || command->module != 0 ||
+        !slot_rules_uses_database(request) || strcmp(command->name, "swapdb") == 0)
+        return false;
+    const struct bytes *pattern = pattern_of(request);
+    struct slot_scope scope = {0};
+    return key == NULL || pattern == NULL || !slot_rules_pattern_stays(*pattern, *key, &scope);
+}

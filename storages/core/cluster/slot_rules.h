@@ -76,3 +76,14 @@ const char *slot_redirection_to(struct shard_member node, uint16_t slot,
 /* Whether every key that SORT can form from this pattern is in the slot of `key`. Pass the same
  * scope for all patterns of a command, so that the key is hashed only once. */
 bool slot_rules_pattern_stays(struct bytes pattern, struct bytes key, struct slot_scope *scope);
+
+/* Whether standalone-strict-scripts applies to the scripts that gateways send. */
+static inline bool slot_rules_are_strict(const struct storages_settings *settings,
+                                         const struct shard_state *shards) {
+    return settings->strict_scripts == STRICT_SCRIPTS_YES && shards != NULL &&
+           shard_state_count_listed(shards) > 1;
+}
+
+/* Whether the command concerns the keys of all shards, like KEYS or FLUSHALL. A pattern that
+ * confines it to the slot of `key` makes it local; `key` may be NULL. */
+bool slot_rules_needs_all_keys(const struct slot_request *request, const struct bytes *key);

@@ -40,6 +40,10 @@ enum redis_version { REDIS_VERSION_AUTO, REDIS_VERSION_7_0, REDIS_VERSION_8_6 };
 /* The values of cluster-rebalance. */
 enum rebalance_policy { REBALANCE_MANUAL, REBALANCE_ON_JOIN };
 
+/* The values of standalone-strict-scripts. A group that forms a cluster of shards turns AUTO into
+ * YES, so it remains only in clusters that an older version has formed, and means no. */
+enum strict_scripts { STRICT_SCRIPTS_AUTO, STRICT_SCRIPTS_YES, STRICT_SCRIPTS_NO };
+
 /* The values of maxmemory-policy. */
 enum eviction_policy {
     EVICT_VOLATILE_LRU,
@@ -161,7 +165,9 @@ enum eviction_policy {
     /* Scripts run on every node, so they cannot depend on one node's rename-command. */           \
     X(LUA_DENY_FLUSHALL, lua_deny_flushall, "lua-deny-flushall", 0, 0, 1, LEVEL_OF_LUA_DENIALS)    \
     X(LUA_DENY_FLUSHDB, lua_deny_flushdb, "lua-deny-flushdb", 0, 0, 1, LEVEL_OF_LUA_DENIALS)       \
-    X(LUA_DENY_KEYS, lua_deny_keys, "lua-deny-keys", 0, 0, 1, LEVEL_OF_LUA_DENIALS)
+    X(LUA_DENY_KEYS, lua_deny_keys, "lua-deny-keys", 0, 0, 1, LEVEL_OF_LUA_DENIALS)                \
+    X(STANDALONE_STRICT_SCRIPTS, strict_scripts, "standalone-strict-scripts",                      \
+      STRICT_SCRIPTS_AUTO, STRICT_SCRIPTS_AUTO, STRICT_SCRIPTS_NO, LEVEL_OF_STRICT_SCRIPTS)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

@@ -34,7 +34,10 @@ static void probe(struct world *world, struct node *node) {
     struct session *session = replica_client_open(node->replica, NULL, moment);
     size_t size = strlen(request), room = size;
     memcpy(session_input_room(session, &room), request, size);
+    uint32_t commands_left = node->commands_left;
+    node->commands_left = UINT32_MAX; /* A long turn would put the reply off. */
     replica_client_received(node->replica, session, size, moment);
+    node->commands_left = commands_left;
     struct bytes reply = buffer_bytes(&session->output);
     if (reply.size == 0 || reply.data[0] != '-' ||
         memmem(reply.data, reply.size, "witness", strlen("witness")) == NULL)

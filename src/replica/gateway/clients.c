@@ -33,6 +33,7 @@ void client_take_unit(struct replica *replica, struct session *session, struct u
         session_wait_for_last(session);
     if (UNLIKELY(session->tracking != 0)) caches_begin_unit(replica, unit);
     unit->place = session->place;
+    unit->is_provisional = session->login_barrier != 0;
     client_append(replica, client_of(session), unit);
     replica->gateway->figures.commands++;
 }

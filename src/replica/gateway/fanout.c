@@ -53,6 +53,7 @@ void fanout_add(struct fanout_step *step, uint8_t shard, const struct request *r
     part->place = PLACE_SHARD;
     part->shard = shard;
     part->is_part = true;
+    part->is_provisional = step->unit->is_provisional;
     part->parsed_us = step->unit->parsed_us;
     unit_recount(part);
     *step->added = part;

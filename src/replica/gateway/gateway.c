@@ -6,6 +6,7 @@
 
 const struct gateway_callbacks gateway_callbacks = {
     .admit = gateway_admit,
+    .is_foreign = gateway_is_foreign,
     .take = client_take,
     .answer = client_answer,
     .depart = client_depart,

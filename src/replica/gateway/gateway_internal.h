@@ -9,6 +9,7 @@
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
+#include "storages/core/cluster/slot_rules.h"
 
 #define GATEWAY_NO_DISK                                                                            \
     "MISCONF Errors writing to the log: no space left on the disks of the shard of this key: not " \
@@ -57,9 +58,11 @@ struct unit {
     bool is_logged; /* it cannot run as a read */
     bool may_block, is_watch, has_watch_guard, is_part, is_optional;
     bool lacked_memory, ends_connection;
-    bool is_listening; /* RECORD_LISTEN */
-    bool is_departure; /* blocking_send_departure(): it is sent although it has no client */
-    bool is_served;    /* it is still blocked, but `reply` has its popped element */
+    bool is_listening;   /* RECORD_LISTEN */
+    bool is_departure;   /* blocking_send_departure(): it is sent although it has no client */
+    bool is_served;      /* it is still blocked, but `reply` has its popped element */
+    bool is_provisional; /* its client's login was, when it was admitted */
+    struct catalog_version catalog; /* of this node's users when its last round began */
     uint32_t user;
     uint64_t client_id, parsed_us;
     uint64_t changes_before; /* caches.c: the serial number at its parse; 0: tracking was off */
@@ -98,8 +101,9 @@ struct gateway_client {
 struct flight {
     struct flight *next;
     uint64_t number, began_us, sent_us;
-    struct unit *units; /* without a final result so far */
-    uint8_t flags;      /* enum remote_request_flag */
+    struct unit *units;             /* without a final result so far */
+    struct catalog_version catalog; /* the oldest of its units' */
+    uint8_t flags;                  /* enum remote_request_flag */
 };
 
 /* The gateway's contact with one shard. */
@@ -182,6 +186,9 @@ extern const struct gateway_callbacks gateway_callbacks;
 /* In place of check_slots(). Sets session->place. */
 struct verdict gateway_admit(struct replica *replica, struct session *session,
                              const struct request *request);
+/* gateway_callbacks */
+bool gateway_is_foreign(struct replica *replica, const struct session *session,
+                        const struct request *request, bool or_any_part);
 
 /* --- units.c ---------------------------------------------------------------------------------- */
 
@@ -229,6 +236,10 @@ void rounds_fail(struct replica *replica, struct unit *unit, enum unit_outcome o
 void rounds_return(struct replica *replica, struct unit *unit, const struct unit_return *returned);
 /* The record's index of a slot's owner, as far as this node knows; or SHARD_NOBODY. */
 uint8_t gateway_owner_of(struct replica *replica, uint16_t slot);
+/* Likewise for a slot or PLACE_DATABASES. */
+static inline uint8_t gateway_owner_of_place(struct replica *replica, uint16_t place) {
+    return gateway_owner_of(replica, place == PLACE_DATABASES ? WHOLE_DATABASES_SLOT : place);
+}
 
 /* --- routes.c --------------------------------------------------------------------------------- */
 

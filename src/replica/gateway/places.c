@@ -173,3 +173,18 @@ struct verdict gateway_admit(struct replica *replica, struct session *session,
         session->place = finding.place;
     return check_order(session, command);
 }
+
+bool gateway_is_foreign(struct replica *replica, const struct session *session,
+                        const struct request *request, bool or_any_part) {
+    const struct command *command = request->command;
+    if (!replica_is_in_cluster_mode(replica) || storages_shards(replica->storages) == NULL ||
+        keeps_ordinary_checks(replica, command) || (command->flags & COMMAND_SUBSCRIBES) != 0)
+        return false;
+    /* Queuing reveals nothing. The substitutes of node-local commands go into this shard's log. */
+    if (session->in_multi && (command->flags & COMMAND_NOT_QUEUED) == 0) return true;
+    if (session->in_multi && session->multi_runs_alone) return false;
+    struct finding finding = place_of(replica, session, request);
+    if (finding.refusal != NULL || finding.place > PLACE_FANOUT) return false;
+    if (finding.place == PLACE_FANOUT) return or_any_part;
+    return gateway_owner_of_place(replica, finding.place) != SHARD_SELF;
+}

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/session/client_memory.h"
+#include "src/replica/session/provisional_login.h"
 #include "src/replica/session/slot_checks.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/keyspace/allowance.h"
@@ -55,8 +56,7 @@ static bool take_hint(struct replica *replica, const struct unit_return *returne
 
 static struct route *route_of(struct replica *replica, const struct unit *unit) {
     if (unit->place == PLACE_SHARD) return route_to(replica, unit->shard);
-    uint16_t slot = unit->place == PLACE_DATABASES ? WHOLE_DATABASES_SLOT : unit->place;
-    return route_to(replica, gateway_owner_of(replica, slot));
+    return route_to(replica, gateway_owner_of_place(replica, unit->place));
 }
 
 /* --- the end of a unit's round ---------------------------------------------------------------- */
@@ -237,6 +237,17 @@ static void return_unowned(struct replica *replica, struct unit *unit) {
     rounds_return(replica, unit, &(struct unit_return){.reason = RETURN_NO_OWNER});
 }
 
+/* Another shard runs a unit only if it has the users by which this node has admitted the client,
+ * and so confirms a provisional login. Returns the error if nothing can confirm it. */
+static const char *login_refusal(const struct replica *replica, const struct unit *unit,
+                                 const struct route *route) {
+    struct session *session = unit->client->session;
+    if (LIKELY(!unit->is_provisional) || session == NULL || route == NULL) return NULL;
+    if (!session->authenticated) return "NOAUTH Authentication required.";
+    bool is_unchecked = route->shard == SHARD_SELF && login_is_provisional(replica, session);
+    return is_unchecked ? replica_unavailable_error(replica) : NULL;
+}
+
 static void send_unit(struct replica *replica, struct unit *unit, bool is_logged) {
     unit->client->outstanding++;
     route_enqueue(replica, unit->route, unit, is_logged);
@@ -252,7 +263,10 @@ static bool send_parts(struct replica *replica, struct unit *unit) {
         if (part->state != UNIT_WAITING) continue;
         has_any = true;
         part->route = route_of(replica, part);
-        if (part->route != NULL)
+        const char *refusal = login_refusal(replica, part, part->route);
+        if (refusal != NULL)
+            rounds_fail(replica, part, OUTCOME_REFUSED, refusal);
+        else if (part->route != NULL)
             send_unit(replica, part, part->is_logged);
         else
             return_unowned(replica, part);
@@ -324,7 +338,10 @@ static bool has_lost_watch(const struct unit *unit, const struct route *route) {
 
 /* For the first unit of a round, if it is not simply sent. */
 static void begin_alone(struct replica *replica, struct unit *unit, const struct route *route) {
-    if (unit->fanout != NULL) {
+    const char *refusal = login_refusal(replica, unit, route);
+    if (refusal != NULL) {
+        rounds_fail(replica, unit, OUTCOME_REFUSED, refusal);
+    } else if (unit->fanout != NULL) {
         begin_step(replica, unit);
     } else if (route == NULL) {
         return_unowned(replica, unit);
@@ -341,7 +358,8 @@ static void begin_round(struct replica *replica, struct gateway_client *client) 
     for (; end != NULL && !end->ends_connection; end = end->next) {
         if (end->state == UNIT_DONE) continue;
         struct route *route = end->fanout != NULL ? NULL : route_of(replica, end);
-        bool is_plain = route != NULL && !has_lost_watch(end, route);
+        bool is_plain = route != NULL && !has_lost_watch(end, route) &&
+                        login_refusal(replica, end, route) == NULL;
         if (!is_plain && round.count == 0) {
             begin_alone(replica, end, route);
             return;

@@ -140,6 +140,9 @@ void route_enqueue(struct replica *replica, struct route *route, struct unit *un
     /* The first write asks for an origin at once. */
     if (is_logged && route->origin == 0 && queue->first == NULL && route->unanswered_us == 0)
         route->hello_us = 0;
+    const struct shard_state *shards = storages_shards(replica->storages);
+    bool shares_users = shards != NULL && shard_state_shares_catalog(shards);
+    unit->catalog = shares_users ? shards->catalog.head.content : (struct catalog_version){0};
     unit->state = UNIT_QUEUED;
     unit->next_at_route = NULL;
     *(queue->first == NULL ? &queue->first : &queue->last->next_at_route) = unit;
@@ -178,7 +181,6 @@ void route_send(struct replica *replica, struct route *route, enum remote_type t
                 struct flight *flight) {
     if (flight != NULL) flight->sent_us = replica->now.now_us;
     if (route->contact.node == 0 && route->contact.address.host[0] == '\0') return;
-    const struct shard_state *shards = storages_shards(replica->storages);
     struct remote_request request = {
         .type = (uint8_t)type,
         .nonce = route->nonce,
@@ -191,8 +193,7 @@ void route_send(struct replica *replica, struct route *route, enum remote_type t
         .number = flight == NULL ? 0 : flight->number,
     };
     if (route->writes.first != NULL || route->is_kept) request.flags |= REQUEST_WANTS_ORIGIN;
-    if (shards != NULL && shard_state_shares_catalog(shards))
-        request.catalog = shards->catalog.head.content;
+    if (flight != NULL) request.catalog = flight->catalog;
     route->unacknowledged_bytes = 0;
     struct remote_message message = remote_begin_message(replica, &route->contact);
     remote_request_put(&request, message.out);
@@ -224,6 +225,7 @@ static struct flight *take_flight(struct replica *replica, struct unit_queue *qu
     }
     *end = NULL;
     if (flight.units == NULL) return NULL;
+    flight.catalog = flight.units->catalog;
     struct flight *taken = memory_allocate(sizeof(*taken));
     *taken = flight;
     return taken;

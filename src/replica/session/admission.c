@@ -84,7 +84,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_subscriber(replica, session, command);
     if (passes(verdict))
         verdict = check_node_state(replica, command_for_node_state(replica, request));
-    if (passes(verdict)) verdict = check_provisional_login(replica, session, command);
+    if (passes(verdict)) verdict = check_provisional_login(replica, session, request);
     if (passes(verdict)) verdict = check_source(replica, session, command);
     if (passes(verdict)) verdict = check_module_and_level(replica, session, request);
     if (passes(verdict)) verdict = check_slots(replica, session, request);

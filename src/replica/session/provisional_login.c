@@ -25,17 +25,34 @@ static bool needs_leader(const struct replica *replica, const struct session *se
     return command->place == COMMAND_LOG || (command->flags & COMMAND_WRITE) != 0;
 }
 
+static bool expects_confirmation(const struct replica *replica, const struct session *session) {
+    return replica->known_leader != 0 && replica->now.now_us - session->login_us < LOCAL_WAIT_US;
+}
+
+static bool has_waited_enough(struct replica *replica, const struct session *session) {
+    return replica_is_sidelined(replica) ||
+           (replica->known_leader == 0 && replica_is_cut_off(replica)) ||
+           replica_is_overdue(replica, session->last_active_us);
+}
+
+/* Another shard can confirm the login in place of this one's leader (docs/internals/gateway.md). */
+static bool is_left_to_other_shard(struct replica *replica, const struct session *session,
+                                   const struct request *request) {
+    if (!session->is_standalone) return false;
+    bool is_last_resort = has_waited_enough(replica, session);
+    return (is_last_resort || !expects_confirmation(replica, session)) &&
+           replica->callbacks->gateway->is_foreign(replica, session, request, is_last_resort);
+}
+
 struct verdict provisional_login_await(struct replica *replica, const struct session *session) {
-    bool is_cut_off = replica_is_sidelined(replica) ||
-                      (replica->known_leader == 0 && replica_is_cut_off(replica));
-    if (!is_cut_off && !replica_is_overdue(replica, session->last_active_us))
-        return verdict_wait(REASON_PROVISIONAL_LOGIN);
+    if (!has_waited_enough(replica, session)) return verdict_wait(REASON_PROVISIONAL_LOGIN);
     replica->statistics.clusterdown_replies++;
     return verdict_refuse(REASON_PROVISIONAL_LOGIN, replica_unavailable_error(replica));
 }
 
 struct verdict provisional_login_verdict(struct replica *replica, const struct session *session,
-                                         const struct command *command) {
+                                         const struct request *request) {
+    const struct command *command = request->command;
     if (replica->is_removed || replica->state > REPLICA_RUNNING) return verdict_run();
     /* What such a node still allows is local to it. A transaction, however, goes into the log, and
      * its node-local commands may have substitutes there. */
@@ -44,11 +61,13 @@ struct verdict provisional_login_verdict(struct replica *replica, const struct s
                                   !subscriptions_are_early(replica);
         return may_log_substitute ? provisional_login_await(replica, session) : verdict_run();
     }
-    if (needs_leader(replica, session, command)) return provisional_login_await(replica, session);
+    if (needs_leader(replica, session, command))
+        return is_left_to_other_shard(replica, session, request)
+                   ? verdict_run()
+                   : provisional_login_await(replica, session);
     /* Operators must be able to inspect and stop a node that cannot catch up. */
-    bool is_in_time = replica->now.now_us - session->login_us < LOCAL_WAIT_US;
-    return replica->known_leader != 0 && is_in_time ? verdict_wait(REASON_PROVISIONAL_LOGIN)
-                                                    : verdict_run();
+    return expects_confirmation(replica, session) ? verdict_wait(REASON_PROVISIONAL_LOGIN)
+                                                  : verdict_run();
 }
 
 void provisional_login_review(struct replica *replica, struct session *session) {

@@ -18,13 +18,13 @@ static inline bool login_is_provisional(const struct replica *replica, struct se
 
 /* For a provisional login: some commands may run anyway. */
 struct verdict provisional_login_verdict(struct replica *replica, const struct session *session,
-                                         const struct command *command);
+                                         const struct request *request);
 
 static inline struct verdict check_provisional_login(struct replica *replica,
                                                      struct session *session,
-                                                     const struct command *command) {
+                                                     const struct request *request) {
     if (!login_is_provisional(replica, session)) return verdict_run();
-    return provisional_login_verdict(replica, session, command);
+    return provisional_login_verdict(replica, session, request);
 }
 
 /* For a command that needs a final login: it waits, or is refused if that takes too long. */

@@ -14,6 +14,9 @@ struct gateway_callbacks {
     /* For a standalone client, in place of check_slots(). */
     struct verdict (*admit)(struct replica *replica, struct session *session,
                             const struct request *request);
+    /* Whether only other shards would run the command or, with `or_any_part`, may run a part. */
+    bool (*is_foreign)(struct replica *replica, const struct session *session,
+                       const struct request *request, bool or_any_part);
     /* For a command that it has admitted. False if that takes the ordinary path. */
     bool (*take)(struct replica *replica, struct session *session, const struct request *request);
     /* Writes the reply of the session's first PENDING_GATEWAY. False if it has none yet. */

@@ -6,7 +6,7 @@
 
 static struct verdict check_login(struct replica *replica, struct session *session,
                                   const struct request *request) {
-    /* EXEC was admitted only with a final login: provisional_login_verdict(). */
+    /* Such an EXEC was admitted only with a final login: provisional_login_verdict(). */
     if (request->in_group) return verdict_run();
     if (login_is_provisional(replica, session)) return provisional_login_await(replica, session);
     /* A provisional login may have been revoked while the command waited. */

@@ -70,6 +70,7 @@ static void run_subscribers(struct command_call *call) {
 static const struct command commands[] = {
     {.id = 615,
      .name = "pubsub|setmeta",
+     .scope = SCOPE_NODE,
      .run = run_setmeta,
      .arity = -4,
      .place = COMMAND_LOG,
@@ -83,6 +84,7 @@ static const struct command commands[] = {
      .arguments = "s:channel s:metadata s:old-metadata=IFEQ?"},
     {.id = 616,
      .name = "pubsub|subscribers",
+     .scope = SCOPE_SHARD,
      .run = run_subscribers,
      .arity = 3,
      .place = COMMAND_READ,

@@ -50,6 +50,7 @@ static void run_effects(struct command_call *call) {
 static const struct command commands[] = {
     {.id = COMMAND_ID_RAFT_EFFECTS,
      .name = "raft|effects",
+     .scope = SCOPE_SHARD,
      .run = run_effects,
      .arity = -3,
      .place = COMMAND_LOG,

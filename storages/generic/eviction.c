@@ -355,6 +355,7 @@ static void run_evict(struct command_call *call) {
 static const struct command commands[] = {
     {.id = COMMAND_ID_RAFT_EVICT,
      .name = "raft|evict",
+     .scope = SCOPE_SHARD,
      .run = run_evict,
      .arity = 3,
      .place = COMMAND_LOG,

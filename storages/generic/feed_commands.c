@@ -152,6 +152,7 @@ static void run_feed(struct command_call *call) {
 static const struct command commands[] = {
     {.id = COMMAND_ID_RAFT_FEED,
      .name = "raft|feed",
+     .scope = SCOPE_REFUSED,
      .run = run_feed,
      .arity = -3,
      .place = COMMAND_LOG,

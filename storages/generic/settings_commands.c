@@ -213,6 +213,7 @@ static const struct command settings_commands[] = {
      .summary = "A container for the commands of the Raft cluster"},
     {.id = COMMAND_ID_RAFT_SET,
      .name = "raft|set",
+     .scope = SCOPE_ALL_SHARDS,
      .run = run_set,
      .arity = -4,
      .place = COMMAND_LOG,

@@ -373,6 +373,7 @@ static const struct command commands[] = {
      .arguments = "s:subcommand k:key#0"},
     {.id = 34,
      .name = "pfselftest",
+     .scope = SCOPE_NODE,
      .run = run_pfselftest,
      .arity = 1,
      .level = LEVEL_OF_DATA,

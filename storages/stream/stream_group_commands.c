@@ -679,6 +679,7 @@ static const struct command commands[] = {
      .arguments = "k:key#0 s:groupname s:consumername"},
     {.id = 916,
      .name = "xgroup|help",
+     .scope = SCOPE_NODE,
      .run = run_xgroup_help,
      .arity = 2,
      .place = COMMAND_LOCAL,

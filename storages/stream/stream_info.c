@@ -379,6 +379,7 @@ static const struct command commands[] = {
      .arguments = "k:key#0 s:groupname"},
     {.id = 925,
      .name = "xinfo|help",
+     .scope = SCOPE_NODE,
      .run = run_help,
      .arity = 2,
      .place = COMMAND_LOCAL,

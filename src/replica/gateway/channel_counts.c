@@ -1,29 +1,9 @@
-/* channel_counts.c: PUBSUB NUMSUB, CHANNELS and their sharded forms, over all shards. Each shard's
- * leader counts the subscribers of all its nodes and gateways. */
+/* channel_counts.c: PUBSUB NUMPAT, NUMSUB, CHANNELS and the sharded forms, over all shards. Each
+ * shard's leader counts the subscribers of all its nodes and gateways. */
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/table.h"
 #include "src/replica/gateway/fanout.h"
-
-struct counting {
-    const char *name;
-    bool has_counts; /* its arguments are channels, and its reply has a count for each */
-    bool asks_owners;
-};
-
-static const struct counting countings[] = {
-    {"pubsub|numsub", true, false},
-    {"pubsub|shardnumsub", true, true},
-    {"pubsub|channels", false, false},
-    {"pubsub|shardchannels", false, false},
-};
-
-static const struct counting *counting_of(const struct command *command) {
-    if (LIKELY((command->flags & COMMAND_PUBSUB) == 0)) return NULL;
-    for (size_t i = 0; i < COUNT_OF(countings); i++)
-        if (strcmp(command->name, countings[i].name) == 0) return &countings[i];
-    return NULL;
-}
 
 /* --- merging ---------------------------------------------------------------------------------- */
 
@@ -65,6 +45,14 @@ static void reply_counts(const struct fanout_step *step) {
     memory_release(sums);
 }
 
+/* A pattern counts once for each shard that has a subscriber. */
+static void reply_sum(const struct fanout_step *step) {
+    uint64_t sum = 0;
+    for (const struct unit *part = step->parts; part != NULL; part = part->next)
+        sum += take_number(&(struct wire){.rest = buffer_bytes(&part->reply)});
+    reply_integer(step->reply, (int64_t)sum);
+}
+
 static struct bytes name_of(const void *entry) {
     return *(const struct bytes *)entry;
 }
@@ -91,6 +79,23 @@ static void reply_names(const struct fanout_step *step) {
 
 /* --- asking ----------------------------------------------------------------------------------- */
 
+static const struct counting {
+    const char *name;
+    void (*merge)(const struct fanout_step *step);
+    bool asks_owners;
+} countings[] = {
+    {"pubsub|numsub", reply_counts, false},       {"pubsub|shardnumsub", reply_counts, true},
+    {"pubsub|numpat", reply_sum, false},          {"pubsub|channels", reply_names, false},
+    {"pubsub|shardchannels", reply_names, false},
+};
+
+static const struct counting *counting_of(const struct command *command) {
+    if (LIKELY((command->flags & COMMAND_PUBSUB) == 0)) return NULL;
+    for (size_t i = 0; i < COUNT_OF(countings); i++)
+        if (strcmp(command->name, countings[i].name) == 0) return &countings[i];
+    return NULL;
+}
+
 static void add_parts(const struct counting *counting, struct fanout_step *step) {
     const struct shard_state *shards = storages_shards(step->replica->storages);
     bool is_asked[SHARD_NOBODY + 1] = {false};
@@ -112,16 +117,14 @@ static bool step_counting(struct fanout *fanout, struct fanout_step *step) {
     for (const struct unit *part = step->parts; part != NULL; part = part->next) {
         struct bytes reply = buffer_bytes(&part->reply);
         is_complete &= part->outcome != OUTCOME_RETURNED;
-        if (part->outcome == OUTCOME_RETURNED || bytes_begin_with(reply, BYTES("*"))) continue;
+        if (part->outcome == OUTCOME_RETURNED || !bytes_begin_with(reply, BYTES("-"))) continue;
         reply_raw(step->reply, reply);
         return true;
     }
     if (!is_complete)
         add_parts(counting, step);
-    else if (counting->has_counts)
-        reply_counts(step);
     else
-        reply_names(step);
+        counting->merge(step);
     return is_complete;
 }
 

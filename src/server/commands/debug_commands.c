@@ -221,6 +221,35 @@ static void run_protocol(struct command_call *call) {
 /* --- the subcommands ---------------------------------------------------------------------------
  */
 
+static void reply_scope(struct reply *reply, const struct command *command) {
+    static const char *const words[] = {[SCOPE_ALL_SHARDS] = "all",
+                                        [SCOPE_SHARD] = "shard",
+                                        [SCOPE_NODE] = "node",
+                                        [SCOPE_REFUSED] = "refused"};
+    reply_bulk_text(reply, command->name);
+    reply_bulk_text(reply, words[command->scope]);
+}
+
+/* Returns how many commands have a scope. `reply` may be NULL. */
+static uint32_t list_scopes(const struct command_registry *registry, struct reply *reply) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < command_registry_count(registry); i++) {
+        const struct command *command = command_registry_at(registry, i);
+        bool has_scope = command->scope != SCOPE_UNDECLARED;
+        count += has_scope + command->part_count;
+        if (reply != NULL && has_scope) reply_scope(reply, command);
+        for (uint32_t part = 0; reply != NULL && part < command->part_count; part++)
+            reply_scope(reply, &command->parts[part]);
+    }
+    return count;
+}
+
+static void run_scopes(struct command_call *call) {
+    const struct command_registry *registry = call_server(call)->registry;
+    reply_map(call->reply, list_scopes(registry, NULL));
+    (void)list_scopes(registry, call->reply);
+}
+
 static void run_help(struct command_call *call) {
     static const char *const lines[] = {
         "DIGEST",
@@ -245,6 +274,8 @@ static void run_help(struct command_call *call) {
         "    Changes nothing: lists keep elements of all sizes alike.",
         "RELOAD",
         "    Write this node's state as a file, load that beside it, and compare the two.",
+        "SCOPES",
+        "    List what each command without keys covers on the standalone port of several shards.",
         "SEGFAULT",
         "    End this process as a crash would.",
         "SET-ACTIVE-EXPIRE <0|1>",
@@ -272,6 +303,7 @@ static const struct {
     {"LOG", 3, run_log},
     {"OBJECT", 3, run_object, .needs_data = true},
     {"PROTOCOL", 3, run_protocol},
+    {"SCOPES", 2, run_scopes},
     {"SEGFAULT", 2, run_crash},
     {"SLEEP", 3, run_sleep},
     {"SET-ACTIVE-EXPIRE", 3, run_set_active_expire},
@@ -305,6 +337,7 @@ static void run_debug(struct command_call *call) {
 static const struct command debug_commands[] = {
     {.id = COMMANDS_ID_DEBUG,
      .name = "debug",
+     .scope = SCOPE_NODE,
      .run = run_debug,
      .arity = -2,
      .place = COMMAND_LOCAL,

@@ -117,6 +117,7 @@ static void run_precheck(struct command_call *call) {
 static const struct command commands[] = {
     {.id = 685,
      .name = "raft|precheck",
+     .scope = SCOPE_NODE,
      .run = run_precheck,
      .arity = 2,
      COMMANDS_RAFT_ROW,

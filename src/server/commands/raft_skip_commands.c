@@ -96,6 +96,7 @@ static void run_retry(struct command_call *call) {
 static const struct command commands[] = {
     {.id = 678,
      .name = "raft|skip",
+     .scope = SCOPE_SHARD,
      .run = run_skip,
      .arity = -3,
      DECISION_ROW,
@@ -103,6 +104,7 @@ static const struct command commands[] = {
      .arguments = "i:index t:force=FORCE?"},
     {.id = 679,
      .name = "raft|retry",
+     .scope = SCOPE_NODE,
      .run = run_retry,
      .arity = 3,
      DECISION_ROW,
@@ -110,6 +112,7 @@ static const struct command commands[] = {
      .arguments = "i:index"},
     {.id = COMMANDS_ID_RAFT_CRASH,
      .name = "raft|crash",
+     .scope = SCOPE_NODE,
      .run = run_crash,
      .arity = 2,
      .place = COMMAND_LOG,

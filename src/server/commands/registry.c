@@ -9,6 +9,14 @@
 #include "storages/core/acl/command_rights.h"
 #include "storages/core/keyspace/storages.h"
 
+static void check_scope(const struct command_registry *registry, const struct command *command) {
+    for (uint32_t i = 0; i < command->part_count; i++)
+        CHECK(command->parts[i].scope != SCOPE_UNDECLARED);
+    bool needs_scope = !command_is_container(registry, command) && command->part_count == 0 &&
+                       command->key_flags == NULL && (command->flags & COMMAND_SUBSTITUTE) == 0;
+    CHECK(needs_scope == (command->scope != SCOPE_UNDECLARED));
+}
+
 void registry_fill(struct command_registry *registry) {
     storages_register(registry);
     command_registry_add(registry, replica_family());
@@ -34,6 +42,8 @@ void registry_fill(struct command_registry *registry) {
     command_registry_add(registry, raft_member_family());
     command_registry_add(registry, raft_skip_family());
     command_registry_add(registry, precheck_family());
+    for (uint32_t i = 0; i < command_registry_count(registry); i++)
+        check_scope(registry, command_registry_at(registry, i));
 }
 
 /* A command of Redis that there is none of here may have any name. */

@@ -69,9 +69,14 @@ static void run_replicaof(struct command_call *call) {
     .arguments = "s:host i:port o:option?(t:discard=DISCARD t:force=FORCE)"
 
 static const struct command commands[] = {
-    {.id = ID_REPLICAOF, .name = "replicaof", .since = "5.0.0", REPLICAOF_ROW},
+    {.id = ID_REPLICAOF,
+     .name = "replicaof",
+     .scope = SCOPE_REFUSED,
+     .since = "5.0.0",
+     REPLICAOF_ROW},
     {.id = ID_SLAVEOF,
      .name = "slaveof",
+     .scope = SCOPE_REFUSED,
      .since = "1.0.0",
      .deprecated_since = "5.0.0",
      .replaced_by = "`REPLICAOF`",

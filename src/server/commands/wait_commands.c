@@ -156,6 +156,7 @@ static void run_waitaof(struct command_call *call) {
 static const struct command commands[] = {
     {.id = 775,
      .name = "wait",
+     .scope = SCOPE_ALL_SHARDS,
      .run = run_wait,
      .arity = 3,
      .place = COMMAND_LOCAL,
@@ -172,6 +173,7 @@ static const struct command commands[] = {
      .arguments = "i:numreplicas i:timeout"},
     {.id = 777,
      .name = "waitaof",
+     .scope = SCOPE_ALL_SHARDS,
      .run = run_waitaof,
      .arity = 4,
      .place = COMMAND_LOCAL,

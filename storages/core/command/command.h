@@ -72,6 +72,17 @@ enum command_flag {
  * The last two are not parsed before the client's earlier commands are done: see `pipelines`. */
 enum command_place { COMMAND_LOG, COMMAND_READ, COMMAND_SESSION, COMMAND_LOCAL };
 
+/* What a command without keys covers on the standalone port of several shards. The server requires
+ * it of each such row that clients can send. The manual's table comes from the rows, and
+ * tests/cluster/gateway/test_scopes.py tries each command that covers all shards or is refused. */
+enum command_scope {
+    SCOPE_UNDECLARED,
+    SCOPE_ALL_SHARDS,
+    SCOPE_SHARD, /* it administers the node's Raft group */
+    SCOPE_NODE,  /* it is about the node or the connection */
+    SCOPE_REFUSED,
+};
+
 /* How a write can use more memory than its arguments suggest (allowance.h, forecast.h). */
 enum command_growth {
     GROWTH_BY_ARGUMENTS, /* it cannot */
@@ -219,6 +230,7 @@ struct command {
     bool takes_conditions;
     enum command_place place;
     enum command_effect effect; /* LOG only */
+    enum command_scope scope;   /* only without keys */
     /* LOG only: the words, one of which among its arguments makes it write; "" if it reads, and at
      * most finds something to be stored (command_call.to_be_logged); NULL if it always may write.
      * Without such a word it runs as a READ, unless it is in a group. */

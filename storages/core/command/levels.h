@@ -70,5 +70,6 @@ enum storages_level {
     LEVEL_OF_PADDING = 22,        /* log files may contain PAD records */
     LEVEL_OF_WHOLE_SCRIPTS = 22,  /* maxmemory does not stop a script that has written */
     LEVEL_OF_STRICT_SCRIPTS = 22, /* the setting standalone-strict-scripts */
+    LEVEL_OF_SCOPES = 22,         /* FT.CONFIG SET does not change one shard of several */
     LEVEL_NEWEST = LEVEL_OF_CONFIG_EDITS,
 };

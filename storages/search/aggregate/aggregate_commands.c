@@ -123,7 +123,7 @@ static bool prefixes_of_cursor(const struct storages *storages, const struct byt
 
 /* clang-format off */
 static const struct command commands[] = {
-    {SEARCH_ROW_FROM(LEVEL_OF_AGGREGATION, 1132, "ft.aggregate", run_aggregate, -3),
+    {SEARCH_ROW_FROM(LEVEL_OF_AGGREGATION, 1132, "ft.aggregate", run_aggregate, -3), .scope = SCOPE_REFUSED,
      .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_READS_INDEX,
      .key_prefixes = prefixes_of_named_index, .categories = "search", .since = "1.1.0",
      .complexity = "O(N log N) where N is the number of documents that match the query",
@@ -136,7 +136,7 @@ static const struct command commands[] = {
                   "s:name=AS?) s:filter=FILTER?*+ b:limit=LIMIT?(i:offset i:count) "
                   "b:cursor=WITHCURSOR?(i:count=COUNT? i:milliseconds=MAXIDLE?) "
                   "b:params=PARAMS?(i:count b:pairs*(s:name s:value)) i:dialect=DIALECT?"},
-    {SEARCH_ROW_FROM(LEVEL_OF_AGGREGATION, COMMAND_ID_FT_CURSOR, "ft.cursor", run_cursor, -4),
+    {SEARCH_ROW_FROM(LEVEL_OF_AGGREGATION, COMMAND_ID_FT_CURSOR, "ft.cursor", run_cursor, -4), .scope = SCOPE_REFUSED,
      .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_READS_INDEX,
      .key_prefixes = prefixes_of_cursor, .categories = "search", .since = "1.1.0",
      .complexity = "O(N) where N is the number of rows that it returns",

@@ -4,6 +4,7 @@
  * stored as rules about a first argument, and they have to stay valid. */
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/settings_table.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/search/query/definition_commands.h"
@@ -83,6 +84,14 @@ static void set_fixed(struct command_call *call, const struct option *option) {
 
 static void set_setting(struct command_call *call, const struct option *option) {
     const struct setting *setting = settings_find(bytes_of_text(option->setting));
+    const struct shard_state *shards = storages_shards(call->storages);
+    if (storages_level(call->storages) >= LEVEL_OF_SCOPES && shards != NULL &&
+        shard_state_count_listed(shards) > 1) {
+        reply_error_format(call->reply,
+                           "ERR FT.CONFIG SET would change only one shard: use CONFIG SET %s",
+                           setting->name);
+        return;
+    }
     int64_t value;
     if (!command_integer(call, 3, &value)) return;
     if (value == -1 && strcmp(option->name, "MAXSEARCHRESULTS") == 0) value = setting->maximum;
@@ -120,7 +129,7 @@ static void run_config(struct command_call *call) {
 
 /* clang-format off */
 static const struct command commands[] = {
-    {SEARCH_ROW(1109, "ft.config", run_config, -3), .place = COMMAND_LOG, .writes_with = "set",
+    {SEARCH_ROW(1109, "ft.config", run_config, -3), .scope = SCOPE_REFUSED, .place = COMMAND_LOG, .writes_with = "set",
      .effect = EFFECT_NONE, .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,
      .categories = "search", .since = "1.0.0", .complexity = "O(1)", .deprecated_since = "8.0.0",
      .replaced_by = "`CONFIG GET` and `CONFIG SET`",

@@ -337,8 +337,8 @@ static bool prefixes_of_drop(const struct storages *storages, const struct bytes
 /* --- rows ------------------------------------------------------------------------------------- */
 
 #define CHANGES(more_flags, more_categories)                                                       \
-    .place = COMMAND_LOG, .effect = EFFECT_OWN, .flags = COMMAND_WRITE | (more_flags),             \
-    .categories = "search" more_categories
+    .scope = SCOPE_REFUSED, .place = COMMAND_LOG, .effect = EFFECT_OWN,                            \
+    .flags = COMMAND_WRITE | (more_flags), .categories = "search" more_categories
 
 /* Each macro is what a command and its replicated forms have in common. */
 #define CREATE(id, name, run, flags)                                                               \
@@ -396,7 +396,7 @@ static const struct command commands[] = {
      .summary = "Add an alias to a search index, or move it there"},
     {ALIASDEL(1106, "ft.aliasdel", run_delete_alias, 0),
      .summary = "Delete an alias of a search index"},
-    {SEARCH_ROW(1107, "ft._list", run_list, 1), .place = COMMAND_READ, .flags = COMMAND_READONLY,
+    {SEARCH_ROW(1107, "ft._list", run_list, 1), .scope = SCOPE_ALL_SHARDS, .place = COMMAND_READ, .flags = COMMAND_READONLY,
      .categories = "search", .since = "2.0.0", .complexity = "O(N) for N indexes",
      .summary = "List the search indexes"},
     REPLICATED(CREATE, 1110, "ft._createifnx", run_create_idempotently, "FT.CREATE"),

@@ -305,7 +305,7 @@ static void run_info(struct command_call *call) {
 
 /* clang-format off */
 static const struct command commands[] = {
-    {SEARCH_ROW(1108, "ft.info", run_info, 2), .place = COMMAND_READ, .is_of_node = true,
+    {SEARCH_ROW(1108, "ft.info", run_info, 2), .scope = SCOPE_REFUSED, .place = COMMAND_READ, .is_of_node = true,
      .flags = COMMAND_READONLY | COMMAND_READS_INDEX, .key_prefixes = prefixes_of_named_index,
      .categories = "search", .since = "1.0.0", .complexity = "O(N) for N fields",
      .summary = "Describe a search index", .arguments = "s:index"},

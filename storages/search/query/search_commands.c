@@ -179,7 +179,7 @@ static void run_tagvals(struct command_call *call) {
 }
 
 static const struct command commands[] = {
-    {SEARCH_ROW(1130, "ft.search", run_search, -3), .place = COMMAND_READ,
+    {SEARCH_ROW(1130, "ft.search", run_search, -3), .scope = SCOPE_REFUSED, .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_READS_INDEX, .key_prefixes = prefixes_of_named_index,
      .categories = "search", .since = "1.0.0",
      .complexity = "O(N) where N is the number of documents that the query visits",
@@ -195,7 +195,7 @@ static const struct command commands[] = {
                   "b:sortby=SORTBY?(s:field o:order?(t:asc=ASC t:desc=DESC)) "
                   "b:limit=LIMIT?(i:offset i:count) b:params=PARAMS?(i:count "
                   "b:pairs*(s:name s:value)) i:dialect=DIALECT?"},
-    {SEARCH_ROW(1131, "ft.tagvals", run_tagvals, 3), .place = COMMAND_READ,
+    {SEARCH_ROW(1131, "ft.tagvals", run_tagvals, 3), .scope = SCOPE_REFUSED, .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_READS_INDEX, .key_prefixes = prefixes_of_named_index,
      .categories = "search dangerous", .since = "1.0.0",
      .complexity = "O(N) where N is the number of distinct tags",

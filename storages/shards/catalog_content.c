@@ -207,14 +207,14 @@ static uint64_t hash_libraries_and_settings(struct storages *storages) {
     uint64_t hash = hash_chain(catalog_hash_of_libraries(storages), settings_shard_hash(settings));
     if (settings->redis_version != REDIS_VERSION_AUTO)
         hash = hash_chain(hash, (uint64_t)settings->redis_version);
-    if (settings->strict_scripts != STRICT_SCRIPTS_AUTO)
-        hash = hash_chain(~hash, (uint64_t)settings->strict_scripts);
     return hash_chain(hash, (uint64_t)settings->enabled_modules);
 }
 
 uint64_t catalog_content_fingerprint(struct storages *storages) {
     const struct users *users = storages_users(storages);
-    uint64_t hash = hash_libraries_and_settings(storages);
+    /* Not in the content's hash: an older shard must be able to adopt it after its upgrade. */
+    uint64_t hash = hash_chain(hash_libraries_and_settings(storages),
+                               (uint64_t)storages->settings.strict_scripts);
     for (uint32_t i = 0; i < users_count(users); i++) {
         const struct account *account = users_at(users, i);
         hash = hash_bytes(buffer_bytes(&account->text), hash_chain(hash, account->number));

@@ -247,7 +247,7 @@ Test(settings, keep_their_released_hashes) {
     cr_expect_eq(settings_shard_hash(&settings), 0x6ff610c851fa9067);
 }
 
-/* A group that joins adopts enabled-modules and redis-version. */
+/* A group that joins adopts enabled-modules, redis-version and standalone-strict-scripts. */
 Test(settings, differ_between_shards_unless_they_belong_to_raft_or_are_adopted) {
     const struct storages_settings defaults = settings_defaults();
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++) {
@@ -257,7 +257,8 @@ Test(settings, differ_between_shards_unless_they_belong_to_raft_or_are_adopted) 
         cr_expect_eq(settings_shard_hash(&changed) == settings_shard_hash(&defaults),
                      strncmp(settings_name(i), "raft-", 5) == 0 ||
                          strcmp(settings_name(i), "enabled-modules") == 0 ||
-                         strcmp(settings_name(i), "redis-version") == 0,
+                         strcmp(settings_name(i), "redis-version") == 0 ||
+                         strcmp(settings_name(i), "standalone-strict-scripts") == 0,
                      "%s", settings_name(i));
     }
 }

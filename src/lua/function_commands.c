@@ -26,18 +26,23 @@ static void run_fcall(struct command_call *call) {
     const struct library *library =
         libraries_find(storages_libraries(call->storages), function->library);
     struct engine_program program = functions_program_of(function, library_text(library));
-    bool may_have_written = runner_run(call, &program, function->name, key_count, &shebang);
+    ((struct function *)function)->habit =
+        runner_run(call, &program, function->name, key_count, &shebang, function->habit);
     runner->functions.recent = function;
-    habit_note(&((struct function *)function)->habit, may_have_written);
 }
 
 /* By what this node knows at the moment: what runs in the log without need does no harm, and a
  * function that has come to write meanwhile is refused there as any read-only one. */
-static const struct function *look_up(const struct storages *storages, struct bytes name) {
+static const struct functions *known_functions(const struct storages *storages) {
     const struct runner *runner = storages_engine(storages);
-    if (runner == NULL || runner->functions.changes != storages_libraries(storages)->changes)
-        return NULL;
-    return functions_find(&runner->functions, name);
+    bool is_current =
+        runner != NULL && runner->functions.changes == storages_libraries(storages)->changes;
+    return is_current ? &runner->functions : NULL;
+}
+
+static const struct function *look_up(const struct storages *storages, struct bytes name) {
+    const struct functions *functions = known_functions(storages);
+    return functions == NULL ? NULL : functions_find(functions, name);
 }
 
 static bool is_known_to_read(const struct storages *storages, struct bytes name) {
@@ -46,8 +51,15 @@ static bool is_known_to_read(const struct storages *storages, struct bytes name)
 }
 
 static enum read_odds fcall_likely_reads(const struct command_trial *trial) {
+    const struct libraries *libraries = storages_libraries(trial->storages);
+    /* After a change of the libraries, only a probe finds out which text the function has. */
+    if (known_functions(trial->storages) == NULL)
+        return libraries_count(libraries) > 0 ? READS_NOW : READS_UNLIKELY;
     const struct function *function = look_up(trial->storages, trial->args[1]);
-    return function == NULL ? READS_UNLIKELY : habit_odds(function->habit);
+    if (function == NULL) return READS_UNLIKELY;
+    if (!habit_is_new(function->habit)) return habit_odds(function->habit);
+    return runner_read_odds(function->habit,
+                            library_text(libraries_find(libraries, function->library)));
 }
 
 static bool fcall_may_write(const struct storages *storages, const struct bytes *args,
@@ -375,11 +387,27 @@ static void run_list(struct command_call *call) {
     }
 }
 
-static void run_stats(struct command_call *call) {
-    const struct functions *functions = &runner_with_functions(call->storages)->functions;
+static void reply_running(struct reply *reply, const struct running_script *script,
+                          uint64_t duration_ms) {
+    reply_map(reply, 3);
+    reply_bulk_text(reply, "name");
+    reply_bulk(reply, script->name);
+    reply_bulk_text(reply, "command");
+    reply_array(reply, script->count);
+    for (uint32_t i = 0; i < script->count; i++)
+        reply_bulk(reply, script->args[i]);
+    reply_bulk_text(reply, "duration_ms");
+    reply_integer(reply, (int64_t)duration_ms);
+}
+
+void function_reply_stats(struct command_call *call, const struct running_script *script,
+                          uint64_t duration_ms) {
     reply_map(call->reply, 2);
     reply_bulk_text(call->reply, "running_script");
-    reply_null(call->reply); /* Who asks is heard between two commands. */
+    if (script == NULL)
+        reply_null(call->reply);
+    else
+        reply_running(call->reply, script, duration_ms);
     reply_bulk_text(call->reply, "engines");
     reply_map(call->reply, 1);
     reply_bulk_text(call->reply, "LUA");
@@ -387,7 +415,11 @@ static void run_stats(struct command_call *call) {
     reply_bulk_text(call->reply, "libraries_count");
     reply_integer(call->reply, libraries_count(storages_libraries(call->storages)));
     reply_bulk_text(call->reply, "functions_count");
-    reply_integer(call->reply, functions_count(functions));
+    reply_integer(call->reply, (int64_t)runner_look(call->storages).functions);
+}
+
+static void run_stats(struct command_call *call) {
+    function_reply_stats(call, NULL, 0);
 }
 
 static void run_help(struct command_call *call) {
@@ -399,7 +431,7 @@ static void run_help(struct command_call *call) {
         "FLUSH [ASYNC|SYNC]",
         "    Delete all libraries.",
         "KILL",
-        "    Answers that no function runs: one that does not end is ended by lua-budget.",
+        "    Stop the function that this node is running, if it runs as a read.",
         "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
         "    Tell the libraries, their functions and, if wanted, their texts.",
         "LOAD [REPLACE] <library code>",

@@ -112,25 +112,40 @@ static void reply_incomplete(struct reply *reply, size_t before) {
                        "one shard: send that from the client, or use a database above 0");
 }
 
-bool runner_run(struct command_call *call, const struct engine_program *program,
-                struct bytes function, uint32_t key_count, const struct shebang *shebang) {
+static bool may_loop_forever(struct bytes text) {
+    return text.size > 0 && (memmem(text.data, text.size, "while", strlen("while")) != NULL ||
+                             memmem(text.data, text.size, "repeat", strlen("repeat")) != NULL);
+}
+
+enum read_odds runner_read_odds(struct habit habit, struct bytes text) {
+    return habit_is_new(habit) && may_loop_forever(text) ? READS_NOW : habit_odds(habit);
+}
+
+struct run_result {
+    bool may_have_written;
+    bool was_stopped; /* by a client or by its budget */
+};
+
+static struct run_result run_program(struct command_call *call,
+                                     const struct engine_program *program, struct bytes function,
+                                     uint32_t key_count, const struct shebang *shebang) {
     bool writes_nothing = (shebang->flags & SHEBANG_NO_WRITES) != 0;
     bool must_not_write = (call->command->flags & COMMAND_READONLY) != 0;
     bool may_take_memory = (shebang->flags & SHEBANG_ALLOW_OOM) != 0;
     bool is_cluster = storages_settings(call->storages)->cluster_enabled != 0 && call->db == 0;
     if (is_cluster && (shebang->flags & SHEBANG_NO_CLUSTER) != 0) {
         reply_error(call->reply, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
-        return false;
+        return (struct run_result){0};
     }
     if (must_not_write && shebang->is_there && !writes_nothing) {
         reply_error(call->reply,
                     "ERR Can not execute a script with write flag using *_ro command.");
-        return false;
+        return (struct run_result){0};
     }
     if (shebang->is_there && !writes_nothing &&
         source_is_followed(storages_source(call->storages))) {
         reply_error(call->reply, REPLY_READ_ONLY);
-        return false;
+        return (struct run_result){0};
     }
     const struct meter *meter = storages_meter(call->storages);
     bool is_full = intake_refuses_script(meter, NULL) && !call->only_reads;
@@ -138,12 +153,14 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
         !may_take_memory) {
         reply_error(call->reply,
                     call->is_out_of_memory ? caller_no_memory : intake_refusal(meter).text);
-        return false;
+        return (struct run_result){0};
     }
     struct caller caller;
     caller_init(&caller, call, must_not_write || writes_nothing);
     caller.may_take_memory = may_take_memory;
     caller.script = (struct running_script){.name = program->is_library ? function : program->name,
+                                            .args = call->args,
+                                            .count = call->count,
                                             .user = call->user,
                                             .is_function = program->is_library};
     caller.is_strict =
@@ -190,7 +207,24 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
         record_run_until_query(&caller, &run, began);
     else if (!call->only_reads)
         record_run(&caller, &run);
-    return caller.may_have_written;
+    return (struct run_result){caller.may_have_written,
+                               caller.is_killed || run.outcome == ENGINE_BUDGET};
+}
+
+struct habit runner_run(struct command_call *call, const struct engine_program *program,
+                        struct bytes function, uint32_t key_count, const struct shebang *shebang,
+                        struct habit habit) {
+    bool is_probe = UNLIKELY(call->is_trial) && habit_is_new(habit);
+    struct run_result result = {0};
+    if (!is_probe || may_loop_forever(program->text))
+        result = run_program(call, program, function, key_count, shebang);
+    /* Caching its text would run it again, on every node. */
+    if (result.was_stopped) call->to_be_logged = false;
+    if (is_probe)
+        call->has_failed |= !result.was_stopped;
+    else if (!result.was_stopped || result.may_have_written)
+        habit_note(&habit, result.may_have_written);
+    return habit;
 }
 
 uint64_t runner_heap_excess(const struct storages *storages) {

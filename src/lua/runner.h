@@ -20,9 +20,15 @@ struct runner *runner_with_functions(struct storages *storages);
  * is no number. */
 bool runner_read_key_count(struct command_call *call, const char *text, uint32_t *count);
 /* Runs a program or one of its functions, with the call's arguments from 3 on. `shebang`: what it
- * says of itself. Returns whether it has called what may write. */
-bool runner_run(struct command_call *call, const struct engine_program *program,
-                struct bytes function, uint32_t key_count, const struct shebang *shebang);
+ * says of itself. `habit`: its runs so far. Returns them with this one. */
+struct habit runner_run(struct command_call *call, const struct engine_program *program,
+                        struct bytes function, uint32_t key_count, const struct shebang *shebang,
+                        struct habit habit);
+
+/* Whether to try a program with this text as a read. A script in the log cannot be killed, so one
+ * that may never end is *probed* before its first run: it runs as a trial until it ends or tries to
+ * write. Only a probe that was stopped is answered; any other is repeated through the log. */
+enum read_odds runner_read_odds(struct habit habit, struct bytes text);
 
 /* See engine_heap_excess(). 0 between scripts. */
 uint64_t runner_heap_excess(const struct storages *storages);

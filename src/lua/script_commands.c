@@ -36,9 +36,9 @@ static void run_source(struct command_call *call, const struct source *source, u
                        const struct script *script) {
     struct engine_program program = program_of(source);
     if (script != NULL && !call->only_reads) storages_touch_script(call->storages, script);
-    bool may_have_written =
-        runner_run(call, &program, (struct bytes){0}, key_count, &source->shebang);
-    if (script != NULL) storages_note_run(call->storages, script, may_have_written);
+    struct habit habit = runner_run(call, &program, (struct bytes){0}, key_count, &source->shebang,
+                                    script == NULL ? (struct habit){0} : script->habit);
+    if (script != NULL) storages_note_run(call->storages, script, habit);
 }
 
 /* --- EVAL ---------------------------------------------------------------------------------------
@@ -151,13 +151,22 @@ static bool evalsha_may_write(const struct storages *storages, const struct byte
 static enum read_odds eval_likely_reads(const struct command_trial *trial) {
     enum { TEXT_MAX = 1024 };
     struct bytes text = trial->args[1];
-    const struct script *script = text.size > TEXT_MAX ? NULL : find_text(trial->storages, text);
-    return script == NULL ? READS_UNLIKELY : habit_odds(script->habit);
+    if (text.size > TEXT_MAX) return READS_UNLIKELY;
+    const struct script *script = find_text(trial->storages, text);
+    return runner_read_odds(script == NULL ? (struct habit){0} : script->habit, text);
 }
 
 static enum read_odds evalsha_likely_reads(const struct command_trial *trial) {
     const struct script *script = find_script(trial->storages, trial->args[1]);
-    return script == NULL ? READS_UNLIKELY : habit_odds(script->habit);
+    return script == NULL ? READS_UNLIKELY : runner_read_odds(script->habit, script_text(script));
+}
+
+/* Only a new text would go through the log. */
+static enum read_odds eval_ro_likely_reads(const struct command_trial *trial) {
+    enum read_odds odds = runner_read_odds((struct habit){0}, trial->args[1]);
+    return odds != READS_UNLIKELY && find_text(trial->storages, trial->args[1]) == NULL
+               ? odds
+               : READS_UNLIKELY;
 }
 
 static bool eval_ro_may_write(const struct storages *storages, const struct bytes *args,
@@ -232,7 +241,7 @@ static void run_help(struct command_call *call) {
         "FLUSH [ASYNC|SYNC]",
         "    Flush the Lua scripts cache, on every node of the cluster.",
         "KILL",
-        "    Answers that no script runs: one that does not end is ended by lua-budget.",
+        "    Stop the script that this node is running, if it runs as a read.",
         "LOAD <script>",
         "    Load a script into the scripts cache without executing it.",
         "SHOW <sha1>",
@@ -302,6 +311,7 @@ static const struct command script_commands[] = {
      .effect = EFFECT_NONE,
      .writes_with = "",
      .may_write = eval_ro_may_write,
+     .likely_reads = eval_ro_likely_reads,
      .level = LEVEL_OF_SCRIPTS,
      .flags = RUN_FLAGS | COMMAND_READONLY | COMMAND_NEVER_GROWS,
      .keys = {.numkeys_at = 2},

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "src/lua/script_commands.h"
 #include "src/replica/session/rights.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
@@ -109,6 +110,17 @@ static bool answer_kill(struct poll *poll, struct command_call *call) {
     return true;
 }
 
+/* It repeats the function's arguments, and a large reply would block inside the script. */
+static bool answer_stats(struct poll *poll, struct command_call *call) {
+    const struct running_script *script = poll->script;
+    size_t size = 0;
+    for (uint32_t i = 0; i < script->count; i++)
+        size += script->args[i].size + sizeof("$4096\r\n\r\n");
+    if (!script->is_function || size > REQUEST_BYTES_MAX) return answer_busy(poll, call);
+    function_reply_stats(call, script, (clock_us() - script->seen_us) / 1000);
+    return true;
+}
+
 /* A plain SHUTDOWN stays in the socket, so it runs as usual if the script ends in time. */
 static bool answer_shutdown(struct poll *poll, struct command_call *call) {
     if (call->count == 1) {
@@ -147,6 +159,7 @@ static const struct busy_command {
     {"ping", answer_busy},
     {"script|kill", answer_kill},
     {"function|kill", answer_kill},
+    {"function|stats", answer_stats},
     {"shutdown", answer_shutdown},
     {"auth", run_as_usual},
     {"hello", run_as_usual},

@@ -48,10 +48,9 @@ void storages_flush_scripts(struct storages *storages) {
     scripts_clear(&storages->scripts);
 }
 
-void storages_note_run(struct storages *storages, const struct script *script,
-                       bool may_have_written) {
+void storages_note_run(struct storages *storages, const struct script *script, struct habit habit) {
     storages->scripts.recent = script;
-    habit_note(&((struct script *)script)->habit, may_have_written); /* lent as one that is const */
+    ((struct script *)script)->habit = habit; /* lent as one that is const */
 }
 
 struct script_watch *storages_script_watch(struct storages *storages) {

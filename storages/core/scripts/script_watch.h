@@ -7,7 +7,9 @@
 #include "base/bytes.h"
 
 struct running_script {
-    struct bytes name; /* a script's SHA1, or a function's name */
+    struct bytes name;        /* a script's SHA1, or a function's name */
+    const struct bytes *args; /* of the command that has started it */
+    uint32_t count;
     uint32_t user;
     bool is_function;
     bool is_logged;   /* it runs on every node, so this one must not stop it */

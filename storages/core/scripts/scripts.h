@@ -24,6 +24,10 @@ struct habit {
 };
 enum { HABIT_READS = 8, HABIT_BACKOFF_MAX = 3 };
 
+static inline bool habit_is_new(struct habit habit) {
+    return habit.reads == 0 && !habit.has_written;
+}
+
 static inline enum read_odds habit_odds(struct habit habit) {
     if (habit.reads < HABIT_READS << habit.backoff) return READS_UNLIKELY;
     return habit.has_written ? READS_NOW : READS_ALWAYS;
@@ -90,9 +94,8 @@ static inline struct bytes script_text(const struct script *script) {
 const struct scripts *storages_scripts(const struct storages *storages);
 /* The name is SHA1_TEXT_SIZE lower-case digits; NULL: there is none of this name. */
 const struct script *storages_find_script(const struct storages *storages, struct bytes name);
-/* What a run of this script has done (habit). */
-void storages_note_run(struct storages *storages, const struct script *script,
-                       bool may_have_written);
+/* Stores what the runs of this script have done. */
+void storages_note_run(struct storages *storages, const struct script *script, struct habit habit);
 /* By a log entry only. `name`: the text's SHA-1. NULL: it is there already. */
 const struct script *storages_add_script(struct storages *storages,
                                          const char name[static SHA1_TEXT_SIZE], struct bytes text,

@@ -65,6 +65,34 @@ def test_read_is_killed(script):
         expect(runner.do("SCRIPT", "KILL"), "-NOTBUSY No scripts in execution right now.", "afterwards")
 
 
+@pytest.mark.parametrize("count", [1, 3])
+def test_first_run_is_killed(count):
+    with nodes.Cluster(build.SERVER, count, PATIENT) as cluster:
+        node = cluster[0] if count == 1 else nodes.follower(cluster)
+        library = f"#!lua name=l\nredis.register_function('spin', function() {LOOP} end)"
+        expect(node.do("FUNCTION", "LOAD", library), "l", "FUNCTION LOAD")
+        loaded = node.do("SCRIPT", "LOAD", "repeat until false")
+        with Connection(node) as runner:
+            for words in (["EVAL", LOOP, 0], ["EVAL_RO", LOOP, 0], ["EVALSHA", loaded, 0], ["FCALL", "spin", 0]) * 2:
+                begin(node, runner, *words)
+                if words[0] == "FCALL":
+                    expect(node.do("FUNCTION", "STATS")[1][:4], ["name", "spin", "command", ["FCALL", "spin", "0"]],
+                           "FUNCTION STATS")
+                expect(node.do("FUNCTION" if words[0] == "FCALL" else "SCRIPT", "KILL"), "+OK", f"KILL of {words}")
+                check(runner.read().startswith("-ERR Script killed"), "its reply")
+                expect(runner.do("SET", "k", 1), "+OK", "the log has no such script")
+
+
+def test_probe_leaves_no_trace():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
+        for body, reply in (("return redis.call('INCR', 'n')", 1), ("return redis.call('GET', 'n')", "1")):
+            script = "while false do end " + body
+            expect(client.do("EVAL", script, 0), reply, body)
+            expect(client.do("SCRIPT", "EXISTS", hashlib.sha1(script.encode()).hexdigest()), [1], "it is cached")
+        counts = [line.split(",")[0] for line in client.info_fields("cmdstat_eval", "cmdstat_incr", "cmdstat_get")]
+        expect(counts, ["calls=2", "calls=1", "calls=1"], "each command is counted once")
+
+
 def test_established_connection_kills_a_function():
     with nodes.Cluster(build.SERVER, 1, [*PATIENT, "--io-threads", "1"]) as (node,), \
             Connection(node) as runner, Connection(node) as operator:
@@ -136,7 +164,7 @@ def test_shutdown_nosave_discards_a_script(count):
 
 def test_script_in_the_log_is_not_killed():
     with nodes.Cluster(build.SERVER, 1, PATIENT) as (node,), Connection(node) as runner:
-        begin(node, runner, "EVAL", LOOP, 0)
+        begin(node, runner, "EVAL", "for i = 1, math.huge do end", 0)  # It gets no probe.
         check(node.do("SCRIPT", "KILL").startswith("-UNKILLABLE The script runs from the Raft log"), "SCRIPT KILL")
         node.kill()
 

@@ -35,7 +35,8 @@ Test(scripts, are_found_by_name) {
         const struct script *script = storages_find_script(storages, bytes_of(name, sizeof(name)));
         cr_assert(script != NULL && bytes_equal(script_text(script), texts[i]));
         cr_expect_null(add(storages, texts[i]), "it is there already");
-        storages_note_run(storages, script, false); /* found faster from now on */
+        storages_note_run(storages, script,
+                          (struct habit){.reads = 1}); /* found faster from now on */
         cr_expect_eq(storages_find_script(storages, bytes_of(name, sizeof(name))), script);
     }
     cr_expect_null(storages_find_script(storages, BYTES("return 1")));
@@ -104,7 +105,7 @@ Test(scripts, are_evicted_in_the_same_order_after_a_snapshot) {
     storages_touch_script(storages, added[0]);
     cr_expect_neq(storages_digest(storages), digest, "the order is part of the state");
     storages_keep_script(storages, added[1]);
-    storages_note_run(storages, added[2], false);
+    storages_note_run(storages, added[2], (struct habit){.reads = 1});
     char oldest[SHA1_TEXT_SIZE], evicted[SHA1_TEXT_SIZE];
     memcpy(oldest, added[2]->name, sizeof(oldest));
 

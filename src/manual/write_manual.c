@@ -176,6 +176,9 @@ static bool write_server_page(const char *path) {
              "--keep-modules json, bloom, search or all names the modules that the server has, and "
              "--drop-modules leaves out the keys of all others. Without search, the indexes are "
              "left out, and the commands that create them are printed.");
+    put_item("--merge-dumps OUT IN...",
+             "Merge the RDB files of all shards of one backup into the new file OUT, which a "
+             "single group or a Redis server loads. hamok-backup --merge runs this.");
     put_section("Signals");
     put_item("SIGTERM, SIGINT",
              "Shut down gracefully: a leader transfers leadership, and clients receive their "

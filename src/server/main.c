@@ -23,6 +23,7 @@
 #include "src/server/export/convert_dump.h"
 #include "src/server/export/export.h"
 #include "src/server/export/export_options.h"
+#include "src/server/export/merge_dumps.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/init_process.h"
 #include "src/server/os/memory_usage.h"
@@ -51,6 +52,7 @@ static int print_help(void) {
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
            "                    [--keep-modules json|bloom|search|all] [--drop-modules]\n"
            "                    [--rdb-version-check relaxed]\n"
+           "       hamok-server --merge-dumps OUT IN...\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
            "Examples:\n"
@@ -307,6 +309,7 @@ int main(int count, char **arguments) {
         const char *option = arguments[1];
         if (strcmp(option, "-v") == 0 || strcmp(option, "--version") == 0) return print_version();
         if (strcmp(option, "-h") == 0 || strcmp(option, "--help") == 0) return print_help();
+        if (strcmp(option, "--merge-dumps") == 0) return merge_dumps_main(count - 2, arguments + 2);
     }
     if (convert_dump_is_requested(count - 1, arguments + 1))
         return convert_dump_main(count - 1, arguments + 1);

@@ -162,6 +162,7 @@ server_sources = files(
   'export/export_skips.c',
   'export/export_source.c',
   'export/export_units.c',
+  'export/merge_dumps.c',
   'export/recover.c',
   'history/archive.c',
   'history/catalog.c',

@@ -27,8 +27,7 @@ void claims_adopt_backup(struct storages *storages, struct bytes cut) {
     const struct shard_state *old = storages->shards;
     struct shard_state *state = create_joining(&no_id);
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-        state->claims.claimed[slot] =
-            shard_state_owns(old, (uint16_t)slot) || old->claims.claimed[slot];
+        state->claims.claimed[slot] = shard_state_stores(old, (uint16_t)slot);
     uint64_t cluster = hash_bytes(bytes_of(&old->cluster, sizeof(old->cluster)), 0);
     state->claims.backup =
         old->claims.is_joining ? old->claims.backup : hash_bytes(cut, cluster) | 1;

@@ -7,6 +7,7 @@ storages_sources += files(
   'rdb_encoder.c',
   'rdb_file.c',
   'rdb_head.c',
+  'rdb_merge.c',
   'rdb_outline.c',
   'rdb_read.c',
   'rdb_reorder.c',

@@ -16,6 +16,7 @@
 #include "storages/core/rdb/rdb_format.h"
 #include "storages/search/schema/schema_set.h"
 #include "storages/snapshot/rdb_convert.h"
+#include "storages/snapshot/rdb_merge.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 
@@ -63,6 +64,20 @@ static struct outcome load(struct bytes file, enum rdb_mode mode, bool is_lenien
     return outcome;
 }
 
+/* The merger refuses a file that lacks slots, or that another server has written. */
+static void check_merged(struct bytes file, unsigned version) {
+    struct buffer out = {0};
+    struct rdb_merger *merger = rdb_merger_create(version, 1);
+    if (rdb_merger_feed(merger, file, &out) && rdb_merger_feed(merger, BYTES(""), &out) &&
+        rdb_merger_end(merger, &out)) {
+        struct outcome again = load(buffer_bytes(&out), RDB_IMPORT, false, out.size);
+        CHECK(again.error == ERROR_NONE);
+        storages_destroy(again.storages);
+    }
+    rdb_merger_destroy(merger);
+    buffer_clear(&out);
+}
+
 static void check_saved(const struct storages *storages) {
     struct buffer file = {0};
     struct rdb_writer *writer = rdb_writer_create(
@@ -75,6 +90,7 @@ static void check_saved(const struct storages *storages) {
     CHECK(storages_digest(storages) == storages_digest(again.storages));
     storages_check(again.storages);
     storages_destroy(again.storages);
+    check_merged(buffer_bytes(&file), rdb_file_version(storages));
     buffer_clear(&file);
 }
 

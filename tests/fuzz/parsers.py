@@ -47,7 +47,7 @@ SOURCES = {
         "storages/search/query/parse_terms.c", "storages/search/query/parse_vectors.c", "storages/search/index/text.c"],
     "raft_message": ["raft/core/message.c"],
     "rdb": ["base/lzf.c", "storages/core/rdb/rdb_codec.c", "storages/core/rdb/rdb_input.c",
-        "storages/core/rdb/rdb_module.c",
+        "storages/core/rdb/rdb_module.c", "storages/snapshot/rdb_merge.c",
         "storages/map/rdb_map.c", "storages/map/rdb_map_deadlines.c", "storages/core/rdb/rdb_packed.c",
         "storages/queue/rdb_queue.c", "storages/snapshot/rdb_read.c", "storages/record/rdb_record.c",
         "storages/set/rdb_set.c", "storages/sorted_set/rdb_sorted_set.c", "storages/stream/rdb_stream_extras.c",

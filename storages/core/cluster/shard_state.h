@@ -152,6 +152,11 @@ static inline bool shard_state_owns(const struct shard_state *state, uint16_t sl
     return state->statuses[slot] <= SLOT_FROZEN;
 }
 
+/* Whether the group has the slot's keys, and so a file that it writes. */
+static inline bool shard_state_stores(const struct shard_state *state, uint16_t slot) {
+    return shard_state_owns(state, slot) || state->claims.claimed[slot];
+}
+
 /* The owner of slot 0 decides for the whole cluster: its catalog, its cuts and its balancing. */
 static inline bool shard_state_is_home(const struct shard_state *state) {
     return state->owners[0] == SHARD_SELF;
@@ -221,6 +226,10 @@ uint8_t shard_state_find(const struct shard_state *state, const struct shard_id 
 uint8_t shard_state_find_node(const struct shard_state *state, const char uuid[SHARD_UUID_SIZE]);
 
 uint32_t shard_state_count_slots(const struct shard_state *state, uint8_t owner);
+/* Whether this group is a shard that does not have all slots. NULL is allowed. */
+static inline bool shard_state_is_partial(const struct shard_state *state) {
+    return state != NULL && shard_state_count_slots(state, SHARD_SELF) < SLOT_COUNT;
+}
 /* The next range of this owner from slot *from on, which it advances. Start with 0. */
 bool shard_state_next_range(const struct shard_state *state, uint8_t owner, uint32_t *from,
                             struct slot_range *range);

@@ -141,8 +141,9 @@ bool rdb_converter_feed(struct rdb_converter *converter, struct bytes bytes, str
 /* The libraries come last, because only now are all of them known. */
 bool rdb_converter_end(struct rdb_converter *converter, struct buffer *out) {
     if (rdb_reader_end(converter->reader) != ERROR_NONE) return false;
-    converter->statistics.skipped_modules =
-        rdb_reader_statistics(converter->reader).skipped_modules;
+    struct rdb_read_statistics read = rdb_reader_statistics(converter->reader);
+    converter->statistics.skipped_modules = read.skipped_modules;
+    converter->statistics.missing_slots = read.missing_slots;
     rdb_begin_piece(converter->output, out);
     put_indexes(converter);
     dump_write_libraries(&converter->options.storages->libraries, out);

@@ -49,5 +49,6 @@ struct rdb_convert_statistics {
     uint64_t reduced_streams; /* their IDMP data or NACK state is unknown to the target */
     uint64_t module_keys;     /* dropped */
     struct module_names skipped_modules; /* whose AUX records had no data */
+    uint32_t missing_slots;              /* if the input is the file of one shard */
 };
 struct rdb_convert_statistics rdb_converter_statistics(const struct rdb_converter *converter);

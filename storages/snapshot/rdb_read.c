@@ -604,6 +604,15 @@ static bool part_has_flag(const struct rdb_reader *reader, struct bytes name,
     return part != NULL && (part->flags & flag) != 0;
 }
 
+/* The import does not need the shard state, so one that it cannot read is no error. */
+static void note_missing_slots(struct rdb_reader *reader, struct bytes value) {
+    struct shard_state *state = shard_state_load(value);
+    reader->statistics.missing_slots = 0;
+    for (uint32_t slot = 0; state != NULL && slot < SLOT_COUNT; slot++)
+        reader->statistics.missing_slots += !shard_state_stores(state, (uint16_t)slot);
+    shard_state_destroy(state);
+}
+
 static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     struct bytes value;
     enum rdb_progress progress = rdb_read_string(&reader->input, &value);
@@ -620,6 +629,8 @@ static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     if (reader->options.mode == RDB_LITERAL || is_imported)
         return take_our_field(reader, name, value);
     reader->is_ours |= bytes_equal(name, BYTES(RDB_AUX_FORMAT));
+    if (reader->options.level == 0 && bytes_equal(name, BYTES(RDB_AUX_SHARDS)))
+        note_missing_slots(reader, value);
     return RDB_GO_ON;
 }
 

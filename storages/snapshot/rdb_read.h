@@ -113,6 +113,9 @@ struct rdb_read_statistics {
     uint64_t keys_empty;                 /* likewise */
     struct module_names skipped_modules; /* whose AUX records had no data */
     uint8_t modules;                     /* bits of enum module: the file has data of these */
+    /* RDB_IMPORT without `keeps_shards` and `level`: a shard wrote the file, and did not have this
+     * many slots. */
+    uint32_t missing_slots;
 };
 struct rdb_read_statistics rdb_reader_statistics(const struct rdb_reader *reader);
 /* The size of a string that is arriving, unless its memory is allocated already. Otherwise 0. */

@@ -47,7 +47,7 @@ static const char *why_refused(const struct command_call *call,
     if (session->subscriptions > 0 || session->monitors || session->tracking != 0)
         return "ERR SYNC and PSYNC are not allowed with subscriptions, MONITOR or CLIENT TRACKING";
     if (appearance_hides_shards(call_server(call), call_client(call)))
-        return "ERR SYNC and PSYNC would copy only one shard: use CLUSTER BACKUP, or "
+        return "ERR SYNC and PSYNC would copy only one shard: use hamok-backup, or "
                "replicate each shard from its port for cluster clients";
     if (request->is_failover)
         return source_is_followed(source) ? NULL : "ERR PSYNC FAILOVER can't be sent to a master.";

@@ -5,9 +5,22 @@
  * not. */
 #include "base/memory.h"
 #include "src/replica/state/task.h"
+#include "src/server/client/appearance.h"
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/saver.h"
+#include "storages/core/cluster/shard_state.h"
+
+/* A standalone client sees the keys of all shards, so it would take this node's dump for a backup
+ * of all of them. */
+static bool refuse_if_partial(struct command_call *call) {
+    bool is_partial = appearance_is_standalone(call_client(call)) &&
+                      shard_state_is_partial(storages_shards(call->storages));
+    if (is_partial)
+        reply_error(call->reply, "ERR this node's dump has the keys of only one shard: back up all "
+                                 "shards with hamok-backup, or save this one with BGSAVE SHARD");
+    return is_partial;
+}
 
 static bool refuse_if_saving(struct command_call *call) {
     bool is_saving = saver_is_saving(call_server(call)->saver);
@@ -35,11 +48,13 @@ static void run_bgsave(struct command_call *call) {
         cancel_save(call);
         return;
     }
-    if (call->count > 2 || (call->count == 2 && !command_option(call, 1, "SCHEDULE"))) {
+    bool is_for_shard = call->count == 2 && command_option(call, 1, "SHARD");
+    if (call->count > 2 ||
+        (call->count == 2 && !is_for_shard && !command_option(call, 1, "SCHEDULE"))) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
         return;
     }
-    if (refuse_if_saving(call)) return;
+    if ((!is_for_shard && refuse_if_partial(call)) || refuse_if_saving(call)) return;
     saver_save(call_server(call)->saver, true);
     reply_simple(call->reply,
                  call->in_group ? "Background saving scheduled" : "Background saving started");
@@ -53,6 +68,7 @@ struct save_task {
 static bool poll_save(struct task *task, struct command_call *call) {
     const struct saver_figures *figures = saver_figures(call_server(call)->saver);
     if (figures->saves_finished < ((struct save_task *)task)->saves_finished) return false;
+    if (refuse_if_partial(call)) return true; /* The first slots have left meanwhile. */
     if (figures->last_save_error == ERROR_NONE)
         reply_ok(call->reply);
     else
@@ -65,7 +81,7 @@ static bool poll_save(struct task *task, struct command_call *call) {
 
 static void run_save(struct command_call *call) {
     struct saver *saver = call_server(call)->saver;
-    if (refuse_if_saving(call)) return;
+    if (refuse_if_partial(call) || refuse_if_saving(call)) return;
     saver_save(saver, false);
     struct save_task *save = memory_allocate(sizeof(*save));
     *save = (struct save_task){.task = {.poll = poll_save, .release = task_free},
@@ -73,7 +89,9 @@ static void run_save(struct command_call *call) {
     task_start(call, &save->task);
 }
 
+/* A job that ignores the reply of BGSAVE would otherwise see a save point's dump as its own. */
 static void run_lastsave(struct command_call *call) {
+    if (refuse_if_partial(call)) return;
     reply_integer(call->reply, (int64_t)saver_figures(call_server(call)->saver)->last_save_s);
 }
 

@@ -225,6 +225,11 @@ static void print_result(const struct conversion *conversion) {
     const char *server = conversion->target->server;
     printf("Wrote %llu keys to %s for %s.\n", (unsigned long long)statistics.keys,
            conversion->output, server);
+    if (statistics.missing_slots > 0)
+        fprintf(stderr,
+                "Warning: %s is the backup of one shard, and lacks the keys of %u of the 16384 "
+                "slots: for all keys, convert the file of hamok-backup --merge.\n",
+                conversion->input, statistics.missing_slots);
     if (statistics.module_keys > 0)
         printf("Dropped %llu keys of modules.\n", (unsigned long long)statistics.module_keys);
     if (statistics.skipped_modules.text[0] != '\0')

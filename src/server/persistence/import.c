@@ -290,6 +290,12 @@ static bool finish_reading(struct import *import) {
                  (unsigned long long)statistics.keys_empty,
                  (unsigned long long)statistics.keys_expired);
     log_skipped_modules(import, &statistics.skipped_modules);
+    if (statistics.missing_slots > 0)
+        log_line(&import->server->log, LOG_LEVEL_WARNING,
+                 "%s is the backup of one shard, and lacks the keys of %u of the 16384 slots: for "
+                 "all keys, start from the file of hamok-backup --merge, or restore every shard "
+                 "with cluster-meet",
+                 import->name, statistics.missing_slots);
     rdb_reader_destroy(import->reader);
     import->reader = NULL;
     return true;

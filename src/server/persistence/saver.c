@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "src/replica/shards/cuts.h"
+#include "src/server/config/client_ports.h"
 #include "src/server/history/history.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/thread.h"
@@ -17,6 +18,7 @@
 #include "src/server/persistence/last_run.h"
 #include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
+#include "storages/core/cluster/shard_state.h"
 
 struct saver {
     struct server *server;
@@ -345,6 +347,16 @@ void saver_inherit_points(struct saver *saver) {
         CONFIG_STRING(&server->config, DBFILENAME));
 }
 
+/* A backup job that only copies the dump sends no command that could be refused. */
+static void warn_if_partial(const struct server *server) {
+    if (client_ports_have_standalone(&server->config) &&
+        shard_state_is_partial(storages_shards(replica_storages(server->replica))))
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "The save points write only this shard's keys to %s: back up all shards with "
+                 "hamok-backup, and set save to an empty string",
+                 CONFIG_STRING(&server->config, DBFILENAME));
+}
+
 /* save SECONDS CHANGES …: as Redis does it. */
 void saver_cron(struct saver *saver) {
     const struct server *server = saver->server;
@@ -363,6 +375,7 @@ void saver_cron(struct saver *saver) {
         if (changes < wanted || waited_s <= after_s) continue;
         log_line(&server->log, LOG_LEVEL_NOTICE, "%llu changes in %llu seconds. Saving...",
                  (unsigned long long)wanted, (unsigned long long)after_s);
+        warn_if_partial(server);
         saver_save(saver, false);
         saver->is_awaited = false;
         return;

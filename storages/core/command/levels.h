@@ -67,6 +67,8 @@ enum storages_level {
     LEVEL_OF_LUA_DENIALS = 22,    /* settings that hide FLUSHALL, FLUSHDB and KEYS from scripts */
     LEVEL_OF_REGEX_ERRORS = 22,   /* an unsupported regular expression in JSON is an error */
     LEVEL_OF_MEMORY_GATE = 22,    /* every batch carries the free memory of the fullest member */
+    LEVEL_OF_SHARD_NOTE = 22,     /* a shard's files tell Redis that they are partial */
+    LEVEL_OF_DB_FIGURES = 22,     /* a gateway may ask a shard for the figures of INFO keyspace */
     LEVEL_OF_PADDING = 22,        /* log files may contain PAD records */
     LEVEL_OF_WHOLE_SCRIPTS = 22,  /* maxmemory does not stop a script that has written */
     LEVEL_OF_STRICT_SCRIPTS = 22, /* the setting standalone-strict-scripts */

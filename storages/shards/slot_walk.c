@@ -217,7 +217,21 @@ static void walk_range(struct part *part, struct slot_range range) {
     if (call->command->id == COMMAND_ID_RANDOMKEY && keys > 0) list_random_key(part, range);
 }
 
-void slot_walk_run(struct command_call *call, struct slot_range range) {
+static void list_figures(struct part *part, struct slot_range range) {
+    const struct command_call *call = part->call;
+    unsigned count = range.first == 0 ? storages_database_count(call->storages) : 1;
+    for (unsigned db = 0; db < count; db++) {
+        struct db_figures of = storages_db_figures(call->storages, (uint8_t)db, call->present_ms);
+        if (db > 0 && of.keys == 0) continue;
+        const uint64_t numbers[] = {db, of.keys, of.expires, of.average_ttl_ms, of.expiring_hashes};
+        reply_array(call->reply, COUNT_OF(numbers));
+        for (size_t i = 0; i < COUNT_OF(numbers); i++)
+            reply_integer(call->reply, (int64_t)numbers[i]);
+        part->listed++;
+    }
+}
+
+void slot_walk_run(struct command_call *call, struct slot_range range, bool lists_figures) {
     struct part part = {
         .call = call, .table = call->storages->databases[0].table, .request.call = call};
     bool is_scan = call->command->id == COMMAND_ID_SCAN;
@@ -230,6 +244,7 @@ void slot_walk_run(struct command_call *call, struct slot_range range) {
         scan(&part);
     else
         walk_range(&part, range);
+    if (lists_figures) list_figures(&part, range);
     reply_deferred_array(call->reply, part.mark, part.listed);
 }
 
@@ -252,4 +267,13 @@ bool slot_walk_read_reply(struct bytes encoded, struct slot_walk_reply *reply) {
            take_number(&reply->keys, ':', &reply->next) &&
            take_number(&reply->keys, ':', &reply->amount) &&
            take_number(&reply->keys, '*', &reply->key_count);
+}
+
+bool slot_walk_take_figures(struct bytes *rest, struct db_figures *figures) {
+    uint64_t elements;
+    return take_number(rest, '*', &elements) && elements == 5 &&
+           take_number(rest, ':', &figures->db) && take_number(rest, ':', &figures->keys) &&
+           take_number(rest, ':', &figures->expires) &&
+           take_number(rest, ':', &figures->average_ttl_ms) &&
+           take_number(rest, ':', &figures->expiring_hashes);
 }

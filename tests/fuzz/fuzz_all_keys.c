@@ -63,6 +63,9 @@ static void run_part(struct replica *replica, struct request request) {
     if (reply.errors == 0 && slot_walk_is_command(request.command)) {
         CHECK(slot_walk_read_reply(buffer_bytes(&out), &answer));
         CHECK(answer.next < UINT64_C(1) << 53 && slot_walk_cursor_slot(answer.next) < SLOT_COUNT);
+        struct db_figures figures;
+        for (uint64_t i = 0; part.lists_figures && i < answer.key_count; i++)
+            CHECK(slot_walk_take_figures(&answer.keys, &figures));
     } else if (reply.errors == 0) {
         CHECK(cluster_flush_read_reply(buffer_bytes(&out), &flush));
         CHECK(cluster_flush_is_applied(storages_shards(replica->storages), flush));
@@ -77,6 +80,9 @@ static void read_argument(struct bytes argument) {
     uint16_t id;
     CHECK(!slot_walk_read_reply(argument, &answer) ||
           !cluster_flush_read_reply(argument, &part.flush));
+    struct db_figures figures;
+    for (struct bytes rest = argument; slot_walk_take_figures(&rest, &figures);)
+        CHECK(rest.size < argument.size);
     if (!all_keys_read_head(argument, &id, &part)) return;
     struct buffer head = {0};
     all_keys_put_head(id, &part, &head);

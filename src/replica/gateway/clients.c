@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/gateway/listeners.h"
+#include "src/replica/remote/all_keys.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 
@@ -35,7 +36,7 @@ void client_take_unit(struct replica *replica, struct session *session, struct u
     unit->place = session->place;
     unit->is_provisional = session->login_barrier != 0;
     client_append(replica, client_of(session), unit);
-    replica->gateway->figures.commands++;
+    replica->gateway->figures.commands += request->command->id != ID_INFO;
 }
 
 bool client_take(struct replica *replica, struct session *session, const struct request *request) {
@@ -55,7 +56,7 @@ bool client_take(struct replica *replica, struct session *session, const struct 
     struct unit *unit = unit_of_request(replica, session, request);
     if (session->place == PLACE_FANOUT) {
         unit->fanout = fanout_create(replica, request);
-        gateway_of(replica)->figures.spanning++;
+        gateway_of(replica)->figures.spanning += request->command->id != ID_INFO;
     }
     client_take_unit(replica, session, unit, request);
     return true;

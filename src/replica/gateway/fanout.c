@@ -22,6 +22,7 @@ static const struct fanout_row rows[] = {
     {sharded_applies, sharded_create, true},
     {channel_counts_apply, channel_counts_create, false},
     {walk_applies, walk_create, true},
+    {info_applies, info_create, false}, /* In a transaction, it reports what it has not counted. */
     {script_cache_applies, script_command_create, true},
     {script_load_applies, script_command_create, false}, /* The other shards get it on demand. */
 };
@@ -66,6 +67,22 @@ void fanout_add_optional(struct fanout_step *step, uint8_t shard, const struct r
     (*added)->is_optional = true;
 }
 
+enum readiness fanout_readiness(struct replica *replica, uint8_t shard) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    const struct route *route = gateway_of(replica)->routes[shard];
+    enum readiness heard =
+        route != NULL && route_is_unreachable(replica, route) ? SHARD_SILENT : SHARD_ANSWERS;
+    if (shard == SHARD_SELF) return heard;
+    if (state == NULL || shard >= state->record_count) return SHARD_GONE;
+    const struct shard_record *record = &state->records[shard];
+    if (record->standing == STANDING_LOST || !shard_state_is_listed(state, shard))
+        return SHARD_GONE;
+    bool is_old = record->status.is_known && record->status.level < LEVEL_OF_REMOTE_ORIGINS;
+    if (record->is_unreachable || is_old || catalog_is_apart(&state->catalog.head, &record->status))
+        return SHARD_UNUSABLE;
+    return heard;
+}
+
 /* Its route becomes its owner. */
 static void give_up_part(struct replica *replica, struct unit *part) {
     struct gateway_client *client = part->client;
@@ -87,12 +104,20 @@ static void give_up_optional(struct replica *replica, struct unit *units) {
         if (units->is_optional && units->client != NULL) give_up_part(replica, units);
 }
 
-void fanout_leave_route(struct replica *replica, const struct route *route) {
+uint64_t fanout_patience_us(const struct replica *replica) {
+    return 5 * replica->config.shards.retry_us;
+}
+
+/* A leader that has lost its majority still answers hellos for some time, but no reads. */
+void fanout_tend_route(struct replica *replica, const struct route *route) {
+    bool is_unreachable = route_is_unreachable(replica, route);
+    for (struct flight *flight = route->read_flights; flight != NULL; flight = flight->next)
+        if (is_unreachable || replica->now.now_us - flight->began_us >= fanout_patience_us(replica))
+            give_up_optional(replica, flight->units);
+    if (!is_unreachable) return;
     give_up_optional(replica, route->writes.first);
     give_up_optional(replica, route->reads.first);
     for (struct flight *flight = route->batches; flight != NULL; flight = flight->next)
-        give_up_optional(replica, flight->units);
-    for (struct flight *flight = route->read_flights; flight != NULL; flight = flight->next)
         give_up_optional(replica, flight->units);
 }
 

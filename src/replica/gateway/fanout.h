@@ -34,9 +34,15 @@ struct fanout {
 /* `shard` is a record's index. A part for SHARD_NOBODY is returned, and refused after some time. It
  * runs with the client's user unless request->is_judged is set; then it needs no permissions. */
 void fanout_add(struct fanout_step *step, uint8_t shard, const struct request *request);
-/* The same for a part that the next step does not wait for if its shard is silent. It is then
- * missing from `parts`, and may still run. */
+/* The same for a part that the next step does not wait for if its shard is silent, or if it is a
+ * read that takes fanout_patience_us(). It is then missing from `parts`, and may still run. */
 void fanout_add_optional(struct fanout_step *step, uint8_t shard, const struct request *request);
+uint64_t fanout_patience_us(const struct replica *replica);
+
+/* From the best to the worst. */
+enum readiness { SHARD_ANSWERS, SHARD_SILENT, SHARD_UNUSABLE, SHARD_GONE };
+/* `shard` must not be SHARD_NOBODY. */
+enum readiness fanout_readiness(struct replica *replica, uint8_t shard);
 
 /* --- for the gateway -------------------------------------------------------------------------- */
 
@@ -49,8 +55,8 @@ bool fanout_is_refused_in_transaction(struct replica *replica, const struct requ
 struct fanout *fanout_create(struct replica *replica, const struct request *request);
 /* Runs the next step of a unit with PLACE_FANOUT. Returns true if the unit has its reply. */
 bool fanout_advance(struct replica *replica, struct unit *unit);
-/* Gives up the optional parts that are at this route. */
-void fanout_leave_route(struct replica *replica, const struct route *route);
+/* Gives up the optional parts at this route that should not be awaited any longer. */
+void fanout_tend_route(struct replica *replica, const struct route *route);
 
 /* --- the fan-outs ----------------------------------------------------------------------------- */
 
@@ -61,6 +67,8 @@ bool walk_applies(struct replica *replica, const struct request *request, bool h
 struct fanout *walk_create(struct replica *replica, const struct request *request);
 /* Whether it would apply if the group had a shard state. */
 bool walk_is_command(const struct request *request);
+bool info_applies(struct replica *replica, const struct request *request, bool has_several_slots);
+struct fanout *info_create(struct replica *replica, const struct request *request);
 
 /* scripts.c */
 bool script_load_applies(struct replica *replica, const struct request *request,

@@ -26,6 +26,11 @@ struct gateway_writes {
 
 struct gateway_writes session_gateway_writes(const struct session *session);
 
+/* Appends the lines of INFO keyspace for a client that sees the keys of other shards too. Returns
+ * false for any other client, for which this node's own figures are the right ones. */
+bool session_print_keyspace(struct replica *replica, const struct session *session,
+                            struct buffer *out);
+
 /* Whether a reachable shard has yet to learn that blocked clients have left, or to get back what
  * they were served. A node should not stop before that. */
 bool replica_gateway_is_busy(const struct replica *replica);

@@ -15,6 +15,7 @@
     "MISCONF Errors writing to the log: no space left on the disks of the shard of this key: not " \
     "executed"
 
+struct census;
 struct fanout;
 struct listeners;
 struct route;
@@ -95,6 +96,7 @@ struct gateway_client {
     uint16_t watch_place;
     struct shard_id watch_shard;
     uint64_t watch_position;
+    const struct census *census; /* walks.c: set only while its INFO runs */
 };
 
 /* A batch, or a request with reads, that has been sent. */

@@ -436,7 +436,7 @@ void routes_tend(struct replica *replica) {
         struct route *route = gateway->routes[i];
         if (route == NULL || !follow_record(replica, route) || !route->is_active) continue;
         keep_in_touch(replica, route);
-        if (is_timed && route_is_unreachable(replica, route)) fanout_leave_route(replica, route);
+        if (is_timed) fanout_tend_route(replica, route);
         tend_reads(replica, route);
         tend_writes(replica, route, is_timed);
         tend_origin(replica, route);

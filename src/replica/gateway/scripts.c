@@ -6,28 +6,9 @@
 
 /* --- asking the shards ------------------------------------------------------------------------ */
 
-/* In the order in which they are asked. */
-enum readiness { SHARD_ANSWERS, SHARD_SILENT, SHARD_UNUSABLE, SHARD_GONE };
-
 struct poll {
     bool has_answered[SHARD_RECORDS_MAX];
 };
-
-static enum readiness readiness_of(struct replica *replica, uint8_t shard) {
-    const struct shard_state *state = storages_shards(replica->storages);
-    const struct route *route = gateway_of(replica)->routes[shard];
-    enum readiness heard =
-        route != NULL && route_is_unreachable(replica, route) ? SHARD_SILENT : SHARD_ANSWERS;
-    if (shard == SHARD_SELF) return heard;
-    if (state == NULL || shard >= state->record_count) return SHARD_GONE;
-    const struct shard_record *record = &state->records[shard];
-    if (record->standing == STANDING_LOST || !shard_state_is_listed(state, shard))
-        return SHARD_GONE;
-    bool is_old = record->status.is_known && record->status.level < LEVEL_OF_REMOTE_ORIGINS;
-    if (record->is_unreachable || is_old || catalog_is_apart(&state->catalog.head, &record->status))
-        return SHARD_UNUSABLE;
-    return heard;
-}
 
 /* Sends the request to the shards that have not answered and are not worse than this. Returns false
  * if there are none. */
@@ -35,7 +16,7 @@ static bool poll_ask(const struct poll *poll, struct fanout_step *step,
                      const struct request *request, enum readiness worst) {
     bool has_any = false;
     for (uint32_t shard = 0; shard < SHARD_RECORDS_MAX; shard++) {
-        if (poll->has_answered[shard] || readiness_of(step->replica, (uint8_t)shard) > worst)
+        if (poll->has_answered[shard] || fanout_readiness(step->replica, (uint8_t)shard) > worst)
             continue;
         (worst == SHARD_ANSWERS ? fanout_add_optional : fanout_add)(step, (uint8_t)shard, request);
         has_any = true;

@@ -1,9 +1,10 @@
-/* walks.c: SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHALL and FLUSHDB over all shards. They ask for ranges
- * of slots until each slot was answered once. See docs/internals/all-keys.md. */
+/* walks.c: SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHALL, FLUSHDB and INFO keyspace over all shards. They
+ * ask for ranges of slots until each slot was answered once. See docs/internals/all-keys.md. */
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/output.h"
+#include "src/replica/session/run.h"
 #include "storages/core/keyspace/scan.h"
 #include "storages/shards/cluster_flush.h"
 #include "storages/shards/slot_walk.h"
@@ -12,6 +13,16 @@ enum {
     STEP_PARTS_MAX = 256,
     SCAN_PARTS_MAX = 64,        /* of one call */
     LARGE_STEP_BYTES = 1 << 20, /* after it, KEYS asks for one range at a time again */
+};
+
+/* What INFO keyspace has counted. */
+struct census {
+    uint64_t due_us; /* no part is sent later */
+    uint32_t slots;
+    bool has_other_dbs;
+    struct db_figures first; /* of database 0 */
+    struct buffer others;    /* lines of INFO */
+    bool has_shard[SHARD_RECORDS_MAX];
 };
 
 struct walk {
@@ -30,6 +41,8 @@ struct walk {
     uint64_t sum;
     bool is_flushed; /* by the home */
     struct catalog_version flush;
+
+    struct census census; /* INFO */
 };
 
 /* --- parts ------------------------------------------------------------------------------------ */
@@ -47,7 +60,8 @@ static void add_part(struct fanout_step *step, const struct request *request,
     wrapped.args = args;
     wrapped.count++;
     wrapped.db = 0;
-    fanout_add(step, gateway_owner_of(step->replica, part->range.first), &wrapped);
+    uint8_t owner = gateway_owner_of(step->replica, part->range.first);
+    (request->command->id == ID_INFO ? fanout_add_optional : fanout_add)(step, owner, &wrapped);
     memory_release(args);
     buffer_clear(&head);
 }
@@ -135,7 +149,7 @@ static bool step_scan(struct fanout *fanout, struct fanout_step *step) {
 
 /* --- all slots -------------------------------------------------------------------------------- */
 
-/* Returns false if no slot is wanted any more. */
+/* Returns false if no slot is wanted any more. INFO leaves out the shards that are down. */
 static bool add_wanted(struct walk *walk, struct fanout_step *step, const struct request *request,
                        uint32_t parts_max) {
     if (walk->wanted == NULL) {
@@ -144,14 +158,18 @@ static bool add_wanted(struct walk *walk, struct fanout_step *step, const struct
     }
     struct all_keys_part part = {.flush = walk->flush};
     uint32_t added = 0;
-    for (uint32_t from = 0; added < parts_max && slot_mask_next(walk->wanted, &from, &part.range);
-         added++) {
+    for (uint32_t from = 0;
+         added < parts_max && slot_mask_next(walk->wanted, &from, &part.range);) {
         uint8_t owner = gateway_owner_of(step->replica, part.range.first);
         from = part.range.first + 1u;
         while (from <= part.range.last && gateway_owner_of(step->replica, (uint16_t)from) == owner)
             from++;
         part.range.last = (uint16_t)(from - 1);
+        if (request->command->id == ID_INFO &&
+            (owner == SHARD_NOBODY || fanout_readiness(step->replica, owner) != SHARD_ANSWERS))
+            continue;
         add_part(step, request, &part);
+        added++;
     }
     return added > 0;
 }
@@ -171,16 +189,23 @@ static void take_answer(struct walk *walk, const struct fanout_step *step,
     walk->sum += answer->amount;
 }
 
+/* Returns false if the part has failed. Otherwise the slots that it covers are no longer wanted. */
+static bool read_answer(struct walk *walk, const struct unit *part,
+                        struct slot_walk_reply *answer) {
+    struct slot_range range = range_of(part);
+    if (!slot_walk_read_reply(buffer_bytes(&part->reply), answer) || answer->next <= range.first ||
+        answer->next > range.last + 1u)
+        return false;
+    memset(walk->wanted + range.first, false, answer->next - range.first);
+    return true;
+}
+
 /* Returns a part that has failed, or NULL. */
 static const struct unit *collect(struct walk *walk, const struct fanout_step *step) {
     for (const struct unit *part = step->parts; part != NULL; part = part->next) {
         if (part->outcome == OUTCOME_RETURNED) continue;
-        struct slot_range range = range_of(part);
         struct slot_walk_reply answer;
-        if (!slot_walk_read_reply(buffer_bytes(&part->reply), &answer) ||
-            answer.next <= range.first || answer.next > range.last + 1u)
-            return part;
-        memset(walk->wanted + range.first, false, answer.next - range.first);
+        if (!read_answer(walk, part, &answer)) return part;
         take_answer(walk, step, &answer);
     }
     return NULL;
@@ -258,12 +283,119 @@ static bool step_flush(struct fanout *fanout, struct fanout_step *step) {
     return walk->is_flushed ? confirm_flush(walk, step) : reply_failure(part, step);
 }
 
+/* --- INFO keyspace ---------------------------------------------------------------------------- */
+
+/* Only keys are counted by slot, so the other figures of database 0 are taken once per shard. */
+static void add_figures(struct census *census, const struct storages *storages, uint8_t shard,
+                        const struct db_figures *figures) {
+    struct db_figures *sum = &census->first;
+    if (figures->db != 0) {
+        storages_print_db_figures(storages, figures, &census->others);
+        buffer_append_bytes(&census->others, BYTES("\r\n"));
+    } else if (!census->has_shard[shard]) {
+        census->has_shard[shard] = true;
+        unsigned __int128 ttl_ms = (unsigned __int128)sum->average_ttl_ms * sum->expires +
+                                   (unsigned __int128)figures->average_ttl_ms * figures->expires;
+        sum->expires += figures->expires;
+        sum->expiring_hashes += figures->expiring_hashes;
+        sum->average_ttl_ms = sum->expires == 0 ? 0 : (uint64_t)(ttl_ms / sum->expires);
+    }
+}
+
+/* A range whose part has failed stays uncounted. */
+static void count_part(struct walk *walk, const struct storages *storages,
+                       const struct unit *part) {
+    struct census *census = &walk->census;
+    struct slot_range range = range_of(part);
+    struct slot_walk_reply answer;
+    if (!read_answer(walk, part, &answer)) {
+        memset(walk->wanted + range.first, false, range.last + 1u - range.first);
+        return;
+    }
+    census->slots += (uint32_t)answer.next - range.first;
+    census->first.keys += answer.amount;
+    census->has_other_dbs |= range.first == 0;
+    for (struct db_figures figures; slot_walk_take_figures(&answer.keys, &figures);)
+        add_figures(census, storages, part->shard, &figures);
+}
+
+/* Monitoring and the ready checks of clients need a reply, so INFO never waits for a shard. */
+static bool step_info(struct fanout *fanout, struct fanout_step *step) {
+    struct walk *walk = (struct walk *)fanout;
+    struct replica *replica = step->replica;
+    if (walk->wanted == NULL)
+        walk->census.due_us = replica->now.now_us + fanout_patience_us(replica);
+    for (const struct unit *part = step->parts; part != NULL; part = part->next)
+        if (part->outcome != OUTCOME_RETURNED) count_part(walk, replica->storages, part);
+    const struct request count = {.command = step->request->command,
+                                  .args = step->request->args,
+                                  .count = 1,
+                                  .protocol = 2,
+                                  .is_judged = true};
+    if (replica->now.now_us < walk->census.due_us && add_wanted(walk, step, &count, STEP_PARTS_MAX))
+        return false;
+    struct command_call call;
+    step->session->gateway->census = &walk->census;
+    if (run_begin(replica, RUN_LOCAL, run_caller_of(step->session), step->request, step->reply,
+                  &call) == RUN_ALLOWED)
+        call.command->run(&call);
+    step->session->gateway->census = NULL;
+    return true;
+}
+
+/* For an INFO that cannot ask other shards, as in a transaction. */
+static void count_own_shard(struct replica *replica, struct census *census) {
+    const struct storages *storages = replica->storages;
+    census->slots = shard_state_count_slots(storages_shards(storages), SHARD_SELF);
+    census->first.keys = storages_db_size(storages, 0);
+    census->has_other_dbs = shard_state_is_home(storages_shards(storages));
+    for (unsigned db = 0; db < (census->has_other_dbs ? storages_database_count(storages) : 1);
+         db++) {
+        struct db_figures figures =
+            storages_db_figures(storages, (uint8_t)db, replica_log_ms(replica));
+        if (figures.keys > 0) add_figures(census, storages, SHARD_SELF, &figures);
+    }
+}
+
+/* An incomplete count always has the line of database 0, because without it the database would
+ * appear to be empty. */
+static void print_census(const struct storages *storages, const struct census *census,
+                         struct buffer *out) {
+    struct db_figures first = census->first;
+    if (first.expires > first.keys) first.expires = first.keys; /* possible while slots move */
+    if (first.expiring_hashes > first.keys) first.expiring_hashes = first.keys;
+    if (first.keys > 0 || census->slots < SLOT_COUNT) {
+        storages_print_db_figures(storages, &first, out);
+        if (census->slots < SLOT_COUNT)
+            buffer_append_format(out, ",uncounted_slots=%u,uncounted_other_dbs=%d",
+                                 SLOT_COUNT - census->slots, !census->has_other_dbs);
+        buffer_append_bytes(out, BYTES("\r\n"));
+    }
+    buffer_append_bytes(out, buffer_bytes(&census->others));
+}
+
+bool session_print_keyspace(struct replica *replica, const struct session *session,
+                            struct buffer *out) {
+    if (session->gateway != NULL && session->gateway->census != NULL) {
+        print_census(replica->storages, session->gateway->census, out);
+        return true;
+    }
+    if (!session->is_standalone || !shard_state_is_partial(storages_shards(replica->storages)))
+        return false;
+    struct census census = {0};
+    count_own_shard(replica, &census);
+    print_census(replica->storages, &census, out);
+    buffer_clear(&census.others);
+    return true;
+}
+
 /* --- the fan-out ------------------------------------------------------------------------------ */
 
 static void release_walk(struct fanout *fanout) {
     struct walk *walk = (struct walk *)fanout;
     if (walk->session != NULL) walk->session->memory.gateway_bytes -= walk->keys.capacity;
     buffer_clear(&walk->keys);
+    buffer_clear(&walk->census.others);
     memory_release(walk->wanted);
     memory_release(walk);
 }
@@ -300,4 +432,24 @@ struct fanout *walk_create(struct replica *replica, const struct request *reques
     walk->fanout =
         (struct fanout){.step = step_walk, .release = release_walk, .is_judged_by_shards = true};
     return &walk->fanout;
+}
+
+static bool includes_keyspace(const struct request *info) {
+    static const char *const sections[] = {"keyspace", "default", "all", "everything"};
+    for (uint32_t i = 1; i < info->count; i++)
+        for (size_t k = 0; k < COUNT_OF(sections); k++)
+            if (bytes_equal_ignoring_case(info->args[i], bytes_of_text(sections[k]))) return true;
+    return info->count == 1;
+}
+
+bool info_applies(struct replica *replica, const struct request *request, bool has_several_slots) {
+    (void)has_several_slots;
+    return request->command->id == ID_INFO && includes_keyspace(request) &&
+           shard_state_is_partial(storages_shards(replica->storages));
+}
+
+struct fanout *info_create(struct replica *replica, const struct request *request) {
+    struct fanout *fanout = walk_create(replica, request);
+    *fanout = (struct fanout){.step = step_info, .release = release_walk};
+    return fanout;
 }

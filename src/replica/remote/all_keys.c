@@ -35,6 +35,8 @@ bool all_keys_open(const struct replica *replica, struct request *request,
     if (request->command->id != COMMAND_ID_SCAN) return true;
     uint16_t id;
     if (!all_keys_read_head(request->args[1], &id, part) || id >= COMMAND_IDS) return false;
+    part->lists_figures = id == ID_INFO && storages_level(replica->storages) >= LEVEL_OF_DB_FIGURES;
+    if (part->lists_figures) id = COMMAND_ID_DBSIZE;
     const struct command *command = command_by_id(replica->config.registry, id);
     if (command == NULL || !slot_walk_is_command(command) ||
         !command_arity_fits(command, request->count - 1))
@@ -49,11 +51,12 @@ bool all_keys_open(const struct replica *replica, struct request *request,
 /* A copy of the command's row, so that storages_run() applies its budget. */
 struct walk_row {
     struct command row; /* first: a call's `command` points here */
-    struct slot_range range;
+    const struct all_keys_part *part;
 };
 
 static void run_walk(struct command_call *call) {
-    slot_walk_run(call, ((const struct walk_row *)(const void *)call->command)->range);
+    const struct all_keys_part *part = ((const struct walk_row *)(const void *)call->command)->part;
+    slot_walk_run(call, part->range, part->lists_figures);
 }
 
 void all_keys_run(struct command_call *call, const struct all_keys_part *part) {
@@ -63,7 +66,7 @@ void all_keys_run(struct command_call *call, const struct all_keys_part *part) {
         cluster_flush_run(call);
         return;
     }
-    struct walk_row walk = {*command, part->range};
+    struct walk_row walk = {*command, part};
     walk.row.run = run_walk;
     call->command = &walk.row;
     storages_run(call);

@@ -6,11 +6,14 @@
  *
  * - SCAN in database 0 is a part of a walk (slot_walk.h). Its first argument has the id of the
  *   client's command (2), the slots (4) and a flush's version (12). The client's arguments follow.
+ *   From LEVEL_OF_DB_FIGURES on, the id may be that of INFO: this is a DBSIZE that lists figures.
  * - FLUSHALL, and FLUSHDB in database 0, flush all shards (cluster_flush.h). The reply is the
  *   flush's version. */
 #pragma once
 
 #include "src/replica/remote/protocol.h"
+
+enum { ID_INFO = 770 }; /* of its row in src/server/commands/server_commands.c */
 
 /* Of rows in src/lua/script_commands.c. */
 enum {
@@ -27,6 +30,7 @@ enum {
 struct all_keys_part {
     struct slot_range range;      /* its first slot selects the shard */
     struct catalog_version flush; /* that the shard must have applied; zeroed: none */
+    bool lists_figures;           /* set by all_keys_open() */
 };
 
 /* The first argument of a walk's part. */

@@ -1132,6 +1132,9 @@ static const struct info_field raft_fields[] = {
 /* --- Keyspace, Cluster, Modules -------------------------------------------------------------- */
 
 static void print_keyspace(const struct info_facts *facts, struct buffer *out) {
+    if (facts->client != NULL &&
+        session_print_keyspace(facts->server->replica, facts->client->session, out))
+        return;
     const struct storages *storages = replica_storages(facts->server->replica);
     for (unsigned number = 0; number < storages_database_count(storages); number++) {
         uint8_t db = (uint8_t)number;

@@ -313,15 +313,31 @@ int64_t storages_db_average_ttl_ms(const struct storages *storages, uint8_t db,
     return left_ms < 0 ? 0 : left_ms / (int64_t)(spans + dates);
 }
 
+struct db_figures storages_db_figures(const struct storages *storages, uint8_t db,
+                                      int64_t present_ms) {
+    return (struct db_figures){
+        .db = db,
+        .keys = storages_db_size(storages, db),
+        .expires = storages_db_expires(storages, db),
+        .average_ttl_ms = (uint64_t)storages_db_average_ttl_ms(storages, db, present_ms),
+        .expiring_hashes = storages_db_expiring_hashes(storages, db),
+    };
+}
+
+void storages_print_db_figures(const struct storages *storages, const struct db_figures *figures,
+                               struct buffer *out) {
+    buffer_append_format(out, "db%llu:keys=%llu,expires=%llu,avg_ttl=%llu",
+                         (unsigned long long)figures->db, (unsigned long long)figures->keys,
+                         (unsigned long long)figures->expires,
+                         (unsigned long long)figures->average_ttl_ms);
+    if (storages_replies_as_redis_8(storages))
+        buffer_append_format(out, ",subexpiry=%llu", (unsigned long long)figures->expiring_hashes);
+}
+
 void storages_print_db_info(const struct storages *storages, uint8_t db, int64_t present_ms,
                             struct buffer *out) {
-    buffer_append_format(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%lld", db,
-                         (unsigned long long)storages_db_size(storages, db),
-                         (unsigned long long)storages_db_expires(storages, db),
-                         (long long)storages_db_average_ttl_ms(storages, db, present_ms));
-    if (storages_replies_as_redis_8(storages))
-        buffer_append_format(out, ",subexpiry=%llu",
-                             (unsigned long long)storages_db_expiring_hashes(storages, db));
+    struct db_figures figures = storages_db_figures(storages, db, present_ms);
+    storages_print_db_figures(storages, &figures, out);
     buffer_append_bytes(out, BYTES("\r\n"));
 }
 

@@ -134,6 +134,15 @@ uint64_t storages_db_expiring_hashes(const struct storages *storages, uint8_t db
 /* The mean time to live in ms of keys with a deadline, 0 if none, at this moment of log time: INFO
  * keyspace's avg_ttl. */
 int64_t storages_db_average_ttl_ms(const struct storages *storages, uint8_t db, int64_t present_ms);
+/* What INFO keyspace reports of a database. */
+struct db_figures {
+    uint64_t db, keys, expires, average_ttl_ms, expiring_hashes;
+};
+struct db_figures storages_db_figures(const struct storages *storages, uint8_t db,
+                                      int64_t present_ms);
+/* Appends them as a line of INFO keyspace, without its end. */
+void storages_print_db_figures(const struct storages *storages, const struct db_figures *figures,
+                               struct buffer *out);
 /* Appends the database's line of INFO keyspace. */
 void storages_print_db_info(const struct storages *storages, uint8_t db, int64_t present_ms,
                             struct buffer *out);

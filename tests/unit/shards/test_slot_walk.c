@@ -50,7 +50,7 @@ static void run(uint32_t shard, const struct bytes *args, uint32_t count,
     if (range == NULL)
         storages_run(&call);
     else
-        slot_walk_run(&call, *range);
+        slot_walk_run(&call, *range, false);
 }
 
 static void write_key(uint32_t shard, uint32_t key, bool exists) {

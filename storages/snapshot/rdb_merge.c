@@ -17,7 +17,7 @@
 struct rdb_merger {
     struct rdb_output *output;
     unsigned version;
-    uint64_t hash_seed;
+    bool has_header;
     int selected_db; /* in the output; -1: none yet */
     struct buffer error;
 
@@ -136,29 +136,12 @@ static void merge_key(void *context, uint8_t db, const struct item *item) {
 
 /* --- the merger ------------------------------------------------------------------------------- */
 
-struct rdb_merger *rdb_merger_create(unsigned version, uint64_t hash_seed) {
+struct rdb_merger *rdb_merger_create(unsigned version) {
     struct rdb_merger *merger = memory_allocate_zeroed(sizeof(*merger));
     merger->output = rdb_output_create(true);
     merger->version = version;
-    merger->hash_seed = hash_seed;
     merger->selected_db = -1;
     return merger;
-}
-
-/* Expired keys are kept, as in any other backup: the server that loads them decides. */
-static void open_file(struct rdb_merger *merger) {
-    if (merger->files == 0) {
-        rdb_put_header(merger->output, merger->version);
-        rdb_put_aux(merger->output, BYTES(RDB_AUX_FORMAT), BYTES(RDB_OUR_FORMAT));
-    }
-    merger->has_head = false;
-    merger->storages = storages_create(merger->hash_seed);
-    merger->reader = rdb_reader_create(&(struct rdb_read_options){.storages = merger->storages,
-                                                                  .mode = RDB_IMPORT,
-                                                                  .keeps_configuration = true,
-                                                                  .keeps_shards = true,
-                                                                  .visit = merge_key,
-                                                                  .context = merger});
 }
 
 static void close_file(struct rdb_merger *merger) {
@@ -176,9 +159,26 @@ void rdb_merger_destroy(struct rdb_merger *merger) {
     memory_release(merger);
 }
 
+/* Expired keys are kept, as in any other backup: the server that loads them decides. */
+void rdb_merger_begin_file(struct rdb_merger *merger, struct storages *storages) {
+    CHECK(merger->reader == NULL);
+    merger->has_head = false;
+    merger->storages = storages;
+    merger->reader = rdb_reader_create(&(struct rdb_read_options){.storages = merger->storages,
+                                                                  .mode = RDB_IMPORT,
+                                                                  .keeps_configuration = true,
+                                                                  .keeps_shards = true,
+                                                                  .visit = merge_key,
+                                                                  .context = merger});
+}
+
 bool rdb_merger_feed(struct rdb_merger *merger, struct bytes bytes, struct buffer *out) {
     rdb_begin_piece(merger->output, out);
-    if (merger->reader == NULL) open_file(merger);
+    if (!merger->has_header) {
+        rdb_put_header(merger->output, merger->version);
+        rdb_put_aux(merger->output, BYTES(RDB_AUX_FORMAT), BYTES(RDB_OUR_FORMAT));
+        merger->has_header = true;
+    }
     struct rdb_reader *reader = merger->reader;
     if ((bytes.size > 0 ? rdb_reader_feed(reader, bytes) : rdb_reader_end(reader)) != ERROR_NONE)
         (void)fail(merger, "%s", rdb_reader_error(reader));

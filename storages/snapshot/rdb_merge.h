@@ -10,16 +10,21 @@
 
 #include "base/buffer.h"
 
+struct storages;
+
 struct rdb_merger; /* Opaque. */
 
 /* `version` is the highest RDB version of the files. */
-struct rdb_merger *rdb_merger_create(unsigned version, uint64_t hash_seed);
+struct rdb_merger *rdb_merger_create(unsigned version);
 void rdb_merger_destroy(struct rdb_merger *merger); /* NULL is allowed. */
+
+/* Call before each file. The merger takes over the storages, which must be empty. */
+void rdb_merger_begin_file(struct rdb_merger *merger, struct storages *storages);
 
 /* After any of these has returned false, rdb_merger_error() has the reason, and the output must be
  * discarded. */
 
-/* Takes the next bytes of a file, and appends to `out`. No bytes mean that the file has ended. */
+/* Takes the next bytes of the file, and appends to `out`. No bytes mean that the file has ended. */
 bool rdb_merger_feed(struct rdb_merger *merger, struct bytes bytes, struct buffer *out) MUST_USE;
 /* The last file has ended: appends the rest of the output. */
 bool rdb_merger_end(struct rdb_merger *merger, struct buffer *out) MUST_USE;

@@ -67,7 +67,8 @@ static struct outcome load(struct bytes file, enum rdb_mode mode, bool is_lenien
 /* The merger refuses a file that lacks slots, or that another server has written. */
 static void check_merged(struct bytes file, unsigned version) {
     struct buffer out = {0};
-    struct rdb_merger *merger = rdb_merger_create(version, 1);
+    struct rdb_merger *merger = rdb_merger_create(version);
+    rdb_merger_begin_file(merger, storages_create(1));
     if (rdb_merger_feed(merger, file, &out) && rdb_merger_feed(merger, BYTES(""), &out) &&
         rdb_merger_end(merger, &out)) {
         struct outcome again = load(buffer_bytes(&out), RDB_IMPORT, false, out.size);

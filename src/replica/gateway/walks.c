@@ -294,11 +294,12 @@ static void add_figures(struct census *census, const struct storages *storages, 
         buffer_append_bytes(&census->others, BYTES("\r\n"));
     } else if (!census->has_shard[shard]) {
         census->has_shard[shard] = true;
-        unsigned __int128 ttl_ms = (unsigned __int128)sum->average_ttl_ms * sum->expires +
-                                   (unsigned __int128)figures->average_ttl_ms * figures->expires;
+        double ttl_ms = (double)sum->average_ttl_ms * (double)sum->expires +
+                        (double)figures->average_ttl_ms * (double)figures->expires;
         sum->expires += figures->expires;
         sum->expiring_hashes += figures->expiring_hashes;
-        sum->average_ttl_ms = sum->expires == 0 ? 0 : (uint64_t)(ttl_ms / sum->expires);
+        if (sum->expires > 0) ttl_ms /= (double)sum->expires;
+        sum->average_ttl_ms = ttl_ms < (double)INT64_MAX ? (uint64_t)ttl_ms : INT64_MAX;
     }
 }
 
@@ -445,6 +446,7 @@ static bool includes_keyspace(const struct request *info) {
 bool info_applies(struct replica *replica, const struct request *request, bool has_several_slots) {
     (void)has_several_slots;
     return request->command->id == ID_INFO && includes_keyspace(request) &&
+           storages_level(replica->storages) >= LEVEL_OF_DB_FIGURES &&
            shard_state_is_partial(storages_shards(replica->storages));
 }
 

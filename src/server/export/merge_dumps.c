@@ -10,6 +10,7 @@
 #include "src/server/export/export_file.h"
 #include "src/server/os/open_file.h"
 #include "src/server/peer/identity.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_merge.h"
 #include "storages/snapshot/rdb_outline.h"
@@ -59,6 +60,9 @@ static bool merge_file(const struct merge *merge, const char *path, int out_fd,
                        struct buffer *error) {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return fail_to_read(path, error);
+    uint64_t hash_seed;
+    entropy_fill(&hash_seed, sizeof(hash_seed));
+    rdb_merger_begin_file(merge->merger, storages_create(hash_seed));
     char *piece = memory_allocate(PIECE_SIZE);
     struct buffer out = {0};
     bool is_good = true;
@@ -99,9 +103,7 @@ static bool run(struct merge *merge, const char *output, struct buffer *error) {
     unsigned version = RDB_VERSION;
     for (int i = 0; i < merge->input_count; i++)
         if (!read_version(merge->inputs[i], &version, error)) return false;
-    uint64_t hash_seed;
-    entropy_fill(&hash_seed, sizeof(hash_seed));
-    merge->merger = rdb_merger_create(version, hash_seed);
+    merge->merger = rdb_merger_create(version);
     return export_file_replace(&file, produce, merge, error);
 }
 

@@ -324,7 +324,7 @@ static void count_part(struct walk *walk, const struct storages *storages,
 static bool step_info(struct fanout *fanout, struct fanout_step *step) {
     struct walk *walk = (struct walk *)fanout;
     struct replica *replica = step->replica;
-    if (walk->wanted == NULL)
+    if (walk->census.due_us == 0)
         walk->census.due_us = replica->now.now_us + fanout_patience_us(replica);
     for (const struct unit *part = step->parts; part != NULL; part = part->next)
         if (part->outcome != OUTCOME_RETURNED) count_part(walk, replica->storages, part);

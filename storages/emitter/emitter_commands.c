@@ -1,5 +1,6 @@
 /* emitter_commands.c: SUBSCRIBE, PUBLISH and their kin. */
 
+#include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/publish.h"
 #include "storages/core/keyspace/state.h"
@@ -87,8 +88,15 @@ static void run_unsubscribe(struct command_call *call) {
 
 static void run_publish(struct command_call *call) {
     const struct publish_relay *relay = &call->storages->emitter->relay;
-    if (UNLIKELY(call->storages->shards != NULL) && relay->published != NULL)
-        relay->published(relay->context, call->args[1], call->args[2]);
+    const struct shard_state *shards = call->storages->shards;
+    if (UNLIKELY(shards != NULL)) {
+        if (call->storages->level >= LEVEL_OF_REMOVED_RELAY && !shard_state_may_publish(shards)) {
+            reply_error(call->reply, REPLY_SHARD_REMOVED);
+            return;
+        }
+        if (relay->published != NULL)
+            relay->published(relay->context, call->args[1], call->args[2]);
+    }
     reply_integer(call->reply,
                   (int64_t)emitter_publish(call->storages, call->args[1], call->args[2]));
 }

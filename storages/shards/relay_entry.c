@@ -55,6 +55,13 @@ void relay_entry_put(const struct shard_id *sender, const struct relay_batch *ba
     buffer_append_bytes(out, batch->messages);
 }
 
+bool relay_accepts(const struct storages *storages, const struct shard_record *sender) {
+    if (!shard_is_forgotten(sender)) return true;
+    return sender->standing != STANDING_LOST &&
+           storages_level(storages) >= LEVEL_OF_REMOVED_RELAY &&
+           sender->status.level >= LEVEL_OF_REMOVED_RELAY;
+}
+
 struct relay_batch relay_entry_accept(struct storages *storages, struct bytes entry) {
     const struct relay_batch none = {0};
     struct shard_state *state = storages_shards(storages);
@@ -68,7 +75,7 @@ struct relay_batch relay_entry_accept(struct storages *storages, struct bytes en
     if (index == SHARD_NOBODY || index == SHARD_SELF) return none;
     struct shard_record *sender = &state->records[index];
     relay_batch_skip(&batch, relay_delivered(sender));
-    if (batch.count == 0 || shard_is_forgotten(sender)) return none;
+    if (batch.count == 0 || !relay_accepts(storages, sender)) return none;
     sender->relay_term = batch.first.term;
     sender->relay_serial = batch.first.serial + batch.count - 1;
     storages_mix_digest(storages, sender->relay_serial);

@@ -55,7 +55,11 @@ void relay_batch_skip(struct relay_batch *batch, struct relay_position last);
 void relay_entry_put(const struct shard_id *sender, const struct relay_batch *batch,
                      struct buffer *out);
 
+/* Whether the messages of that shard are delivered here. A forgotten one has to be new enough to
+ * check shard_state_may_publish() itself. */
+bool relay_accepts(const struct storages *storages, const struct shard_record *sender);
+
 /* The first half of the apply: returns the messages that were not delivered before, and records
  * them as delivered. The caller must publish them all. There are none if the entry is malformed, or
- * if its sender is unknown or forgotten. */
+ * if its sender is unknown or not accepted. */
 struct relay_batch relay_entry_accept(struct storages *storages, struct bytes entry);

@@ -14,8 +14,6 @@ static inline bool replica_is_in_cluster_mode(const struct replica *replica) {
     return storages_settings(replica->storages)->cluster_enabled != 0;
 }
 
-#define REPLY_SHARD_REMOVED "CLUSTERDOWN this shard was removed from its cluster: not executed"
-
 /* A forgotten shard gets neither messages nor changes of the catalog from the others. */
 bool replica_shard_is_removed(const struct replica *replica);
 

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/slot_checks.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/subscribers/emitter.h"
 
@@ -110,6 +111,9 @@ void session_plan_topics(struct replica *replica, struct session *session,
                 session->queue.popped + session->queue.count + 1;
     }
     if (!subscribing.ends) session->subscribed_ever = true;
+    /* It was queued in MULTI, or sent to its channel's shard, before the removal. */
+    if (!subscribing.ends && replica_shard_is_removed(replica))
+        session_end_subscriber(replica, session);
     session->subscriptions = 0;
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
         session->subscriptions += session_subscriptions(session, kind);

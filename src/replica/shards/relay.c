@@ -101,15 +101,18 @@ static void limit_backlog(struct replica *replica, struct outgoing *out,
         replica->statistics.publish_relay_dropped += pop_segment(relay, out);
 }
 
-/* NULL if that shard is forgotten. */
+/* A forgotten shard has no subscribers, so nothing is sent to it. It may still publish. */
 static struct relay_peer *find_peer(struct replica *replica, uint32_t index) {
     const struct shard_record *record = &storages_shards(replica->storages)->records[index];
     struct relay_peer *peer = &replica->shard_relay->peers[index];
-    if (!shard_id_equal(&peer->id, &record->id) || shard_is_forgotten(record)) {
+    bool is_replaced = !shard_id_equal(&peer->id, &record->id);
+    if (is_replaced || shard_is_forgotten(record)) {
         drop_backlog(replica, &peer->out);
-        *peer = (struct relay_peer){.id = record->id};
+        peer->out = (struct outgoing){0};
     }
-    return shard_is_forgotten(record) ? NULL : peer;
+    if (is_replaced || !relay_accepts(replica->storages, record))
+        *peer = (struct relay_peer){.id = record->id};
+    return peer;
 }
 
 static void enqueue_open_segment(struct replica *replica) {
@@ -122,7 +125,7 @@ static void enqueue_open_segment(struct replica *replica) {
     relay->end_offset += sizeof(*segment) + segment->messages.capacity;
     for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++) {
         struct relay_peer *peer = find_peer(replica, i);
-        if (peer == NULL) continue;
+        if (shard_is_forgotten(&state->records[i])) continue;
         limit_backlog(replica, &peer->out, &state->records[i]);
         if (peer->out.first == NULL) peer->out.first = segment;
         segment->readers++;
@@ -271,8 +274,10 @@ static bool propose(struct replica *replica, struct relay_peer *peer,
 static void take_batch(struct replica *replica, const struct shard_envelope *envelope,
                        struct relay_peer *peer, uint64_t ticket, struct relay_batch batch) {
     struct incoming *in = &peer->in;
-    struct relay_position delivered =
-        relay_delivered(&storages_shards(replica->storages)->records[envelope->sender]);
+    const struct shard_record *sender =
+        &storages_shards(replica->storages)->records[envelope->sender];
+    if (!relay_accepts(replica->storages, sender)) return;
+    struct relay_position delivered = relay_delivered(sender);
     struct relay_position before = {batch.first.term, batch.first.serial - 1};
     if (relay_is_after(delivered, in->accepted)) in->accepted = delivered;
     if (batch.first.term < in->accepted.term) return; /* from a former leader */
@@ -314,7 +319,6 @@ bool relay_receive(struct replica *replica, const struct shard_envelope *envelop
     }
     (void)open_relay(replica);
     struct relay_peer *peer = find_peer(replica, envelope->sender);
-    if (peer == NULL) return true;
     if (envelope->kind == MESSAGE_RELAY)
         take_batch(replica, envelope, peer, ticket, batch);
     else
@@ -343,7 +347,6 @@ void relay_tend(struct replica *replica) {
     if (replica->shard_relay->open != NULL) enqueue_open_segment(replica);
     for (uint32_t i = SHARD_SELF + 1; i < storages_shards(replica->storages)->record_count; i++) {
         struct relay_peer *peer = find_peer(replica, i);
-        if (peer == NULL) continue;
         if (may_answer(replica, &peer->in)) answer(replica, &peer->in);
         tend_outgoing(replica, (uint8_t)i, &peer->out);
     }

@@ -2,6 +2,7 @@
 #include "storages/core/cluster/shard_state.h"
 
 #include "base/memory.h"
+#include "storages/core/command/levels.h"
 
 struct shard_state *shard_state_create(const struct shard_id *cluster,
                                        const struct shard_id *self) {
@@ -113,6 +114,23 @@ bool shard_state_next_range(const struct shard_state *state, uint8_t owner, uint
 bool shard_state_is_listed(const struct shard_state *state, uint8_t index) {
     return !shard_is_forgotten(&state->records[index]) ||
            memchr(state->owners, index, SLOT_COUNT) != NULL;
+}
+
+bool shard_state_may_publish(const struct shard_state *state) {
+    const struct shard_record *own = &state->records[SHARD_SELF];
+    if (!shard_is_forgotten(own)) return true;
+    if (own->standing == STANDING_LOST || !shard_state_shares_catalog(state)) return false;
+    bool has_receiver = false;
+    for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++) {
+        const struct shard_record *record = &state->records[i];
+        if (shard_is_forgotten(record) || !record->status.is_known) continue;
+        if (record->status.level < LEVEL_OF_REMOVED_RELAY ||
+            catalog_version_compare(record->status.catalog_content, state->catalog.head.content) >
+                0)
+            return false;
+        has_receiver |= !record->is_unreachable;
+    }
+    return has_receiver;
 }
 
 bool shard_is_in_use(const struct shard_state *state, uint8_t index) {

@@ -168,6 +168,8 @@ static inline bool shard_state_shares_catalog(const struct shard_state *state) {
     return catalog_version_is_set(state->catalog.head.version);
 }
 
+#define REPLY_SHARD_REMOVED "CLUSTERDOWN this shard was removed from its cluster: not executed"
+
 static inline bool shard_is_forgotten(const struct shard_record *record) {
     return record->standing % 2 != 0;
 }
@@ -236,6 +238,9 @@ bool shard_state_next_range(const struct shard_state *state, uint8_t owner, uint
 /* Whether clients and other shards should know of it: it is not forgotten, or still has slots. */
 bool shard_state_is_listed(const struct shard_state *state, uint8_t index);
 uint32_t shard_state_count_listed(const struct shard_state *state);
+/* Whether the other shards get the messages that are published here. Those of a forgotten shard
+ * need a cluster that accepts them, and that has not changed its users since. */
+bool shard_state_may_publish(const struct shard_state *state);
 /* Whether anything depends on this record: slots, or a handover in either direction. */
 bool shard_is_in_use(const struct shard_state *state, uint8_t index);
 

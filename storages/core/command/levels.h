@@ -73,5 +73,6 @@ enum storages_level {
     LEVEL_OF_WHOLE_SCRIPTS = 22,  /* maxmemory does not stop a script that has written */
     LEVEL_OF_STRICT_SCRIPTS = 22, /* the setting standalone-strict-scripts */
     LEVEL_OF_SCOPES = 22,         /* FT.CONFIG SET does not change one shard of several */
+    LEVEL_OF_REMOVED_RELAY = 22,  /* PUBLISH in a forgotten shard reaches the others, or fails */
     LEVEL_NEWEST = LEVEL_OF_CONFIG_EDITS,
 };

@@ -5,6 +5,7 @@ import pytest
 from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection, request
+from harness.waits import await_fact
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -82,3 +83,44 @@ def test_relay():
 def test_sharded_channels():
     with shards.Shards(build.SERVER, [3, 3]) as groups:
         try_sharded_channels(*groups)
+
+
+def test_publish_through_a_drained_shard():
+    removed = "-CLUSTERDOWN this shard was removed from its cluster"
+    script = "return redis.call('PUBLISH', 'news', ARGV[1])"
+    with shards.Shards(build.SERVER, [1, 1, 1], standalone=True) as (a, b, drained):
+        shards.migrate(a, drained, (100, 199))
+        a.do("ACL", "SETUSER", "ann", "on", ">a", "+@all", "&news")
+        readers = [subscribe(a[0].standalone, "SUBSCRIBE", "news"), subscribe(b[0], "PSUBSCRIBE", "n*")]
+        local = subscribe(drained[0].standalone, "SUBSCRIBE", "other")
+        writers = [Connection(drained[0].standalone), Connection(drained[0])]
+        late = Connection(drained[0].standalone)
+        expect([writers[0].do("AUTH", "ann", "a"), late.do("MULTI"), late.do("SUBSCRIBE", "news")],
+               ["+OK", "+OK", "+QUEUED"], "before the drain")
+
+        texts = []
+
+        def publish_until_removed():
+            texts.extend(numbers(len(texts), 10))
+            expect(publish(writers[0], texts[-10:]), {0}, "PUBLISH during the drain")
+            return "cluster_shard_state:forgotten" in shards.do(drained[0], "INFO", "cluster")
+
+        expect(a.do("CLUSTER", "DRAIN", drained.node_id()), "+OK", "DRAIN")
+        await_fact(publish_until_removed, "the shard is removed")
+        for writer in writers:
+            expect([writer.do("PUBLISH", "news", "plain"), writer.do("EVAL", script, 0, "script"), writer.do("MULTI"),
+                    writer.do("PUBLISH", "news", "multi"), writer.do("EXEC")], [0, 0, "+OK", "+QUEUED", [0]], "replies")
+            texts += ["plain", "script", "multi"]
+        check(writers[0].do("PUBLISH", "other", "x").startswith("-NOPERM"), "a forbidden channel")
+        for reader in readers:
+            check(receive(reader, len(texts)) == texts, "all messages arrive in order")
+
+        check(local.ends(), "the drained shard disconnects its subscriber")
+        late.do("EXEC")
+        check(late.ends(), "and one whose transaction began before")
+        for command in "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE":
+            check(Connection(drained[0].standalone).do(command, "news").startswith(removed), f"{command} is refused")
+
+        a.do("ACL", "DELUSER", "ann")
+        await_fact(lambda: str(writers[0].do("PUBLISH", "news", "x")).startswith(removed), "its users are outdated")
+        check(writers[1].do("EVAL", script, 0, "x").startswith(removed), "a script gets the error too")

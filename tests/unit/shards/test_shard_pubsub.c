@@ -351,6 +351,65 @@ Test(relay, a_forgotten_shard_keeps_no_subscribers_until_it_joins_again) {
     end();
 }
 
+#define REMOVED "-" REPLY_SHARD_REMOVED
+
+static void forget(uint32_t group) {
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, group)),
+           "+OK");
+}
+
+Test(relay, a_forgotten_shard_publishes_before_and_after_it_knows_that) {
+    begin(3, 3);
+    shard_box_run(&box, 2 * SECOND);
+    struct client *readers[] = {subscribe(A, follower_of(A)), subscribe(C, follower_of(C))};
+    struct client *writer = connect_to(B, follower_of(B));
+    box.is_cut[B] = true;
+    forget(B);
+    publish_numbers(writer, 1, 10, MS);
+    box.is_cut[B] = false;
+    publish_numbers(writer, 11, 190, 10 * MS);
+    cr_assert(shard_is_forgotten(&shard_box_state(&box, B)->records[SHARD_SELF]));
+    replica_box_kill(&box.groups[B], shard_box_leader(&box, B));
+    replica_box_kill(&box.groups[A], shard_box_leader(&box, A));
+    publish_numbers(writer, 201, 100, 10 * MS);
+    shard_box_run(&box, 3 * SECOND);
+    for (size_t i = 0; i < COUNT_OF(readers); i++)
+        cr_expect_eq(take_numbers(readers[i]).count, 300);
+
+    (void)received(writer);
+    box.is_cut[B] = true;
+    shard_box_run(&box, 5 * SECOND);
+    EXPECT(ask(writer, "PUBLISH c m\r\nMULTI\r\nPUBLISH c m\r\nEXEC\r\n"),
+           REMOVED " +OK +QUEUED *1 " REMOVED);
+    end();
+}
+
+Test(relay, a_lost_shard_refuses_to_publish) {
+    begin(2, 1);
+    box.is_cut[B] = true;
+    shard_box_run(&box, 5 * SECOND);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, B), BYTES("FORCE")),
+           "+OK");
+    box.is_cut[B] = false;
+    AWAIT(shard_is_forgotten(&shard_box_state(&box, B)->records[SHARD_SELF]));
+    EXPECT(ask(connect_to(B, 1), "PUBLISH c m\r\n"), REMOVED);
+    end();
+}
+
+Test(relay, a_forgotten_shard_refuses_to_publish_to_an_older_one) {
+    begin(2, 1);
+    forget(B);
+    AWAIT(shard_is_forgotten(&shard_box_state(&box, B)->records[SHARD_SELF]));
+    shard_box_run(&box, 2 * SECOND);
+    struct shard_state *state = storages_shards(replica_storages(shard_box_replica(&box, B)));
+    cr_expect(shard_state_may_publish(state));
+    state->records[SHARD_SELF + 1].status.level = LEVEL_OF_REMOVED_RELAY - 1;
+    cr_expect_not(shard_state_may_publish(state));
+    end();
+}
+
 /* --- sharded channels ------------------------------------------------------------------------- */
 
 /* The slots of "a" and "b" are 15495 and 3300. */

@@ -43,6 +43,7 @@ replica_sources = files(
   'gateway/fanout.c',
   'gateway/gateway.c',
   'gateway/listeners.c',
+  'gateway/ordering.c',
   'gateway/places.c',
   'gateway/rounds.c',
   'gateway/routes.c',

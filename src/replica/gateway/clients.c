@@ -29,9 +29,9 @@ void client_take_unit(struct replica *replica, struct session *session, struct u
                       const struct request *request) {
     session_push_gateway(replica, session, request, !unit->is_logged);
     /* Its client's later commands must not overtake one that blocks. */
-    if (unit->may_block || request->command->waits ||
-        command_is_sharded_subscription(request->command))
-        session_wait_for_last(session);
+    if (unit->may_block || request->command->waits) session_wait_for_last(session);
+    if (UNLIKELY(command_is_sharded_subscription(request->command)))
+        sharded_begin(replica, session, unit, request);
     if (UNLIKELY(session->tracking != 0)) caches_begin_unit(replica, unit);
     unit->place = session->place;
     unit->is_provisional = session->login_barrier != 0;

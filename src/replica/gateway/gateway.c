@@ -5,9 +5,10 @@
 #include "src/replica/remote/listening.h"
 
 const struct gateway_callbacks gateway_callbacks = {
-    .admit = gateway_admit,
+    .admit = ordering_admit,
     .is_foreign = gateway_is_foreign,
     .take = client_take,
+    .end_parsing = ordering_end_parsing,
     .answer = client_answer,
     .depart = client_depart,
     .drop = client_drop,

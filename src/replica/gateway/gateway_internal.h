@@ -60,6 +60,8 @@ struct unit {
     bool may_block, is_watch, has_watch_guard, is_part, is_optional;
     bool lacked_memory, ends_connection;
     bool is_listening;   /* RECORD_LISTEN */
+    bool adds_tap;       /* it goes before the writes that are queued at its route */
+    bool is_subscribing; /* SSUBSCRIBE */
     bool is_departure;   /* blocking_send_departure(): it is sent although it has no client */
     bool is_served;      /* it is still blocked, but `reply` has its popped element */
     bool is_provisional; /* its client's login was, when it was admitted */
@@ -299,6 +301,9 @@ void listeners_destroy(struct replica *replica);
 void listeners_tend(struct replica *replica);
 uint64_t listeners_deadline_us(const struct replica *replica);
 /* gateway_callbacks */
+struct verdict ordering_admit(struct replica *replica, struct session *session,
+                              const struct request *request);
+void ordering_end_parsing(struct replica *replica, struct session *session);
 void listeners_adopt(struct replica *replica);
 bool sharded_intercept(struct replica *replica, struct session *session,
                        const struct letter *letter);

@@ -18,6 +18,7 @@ void listeners_destroy(struct replica *replica) {
     listeners->wanted = 0;
     caches_follow_wish(listeners);
     sharded_destroy(listeners);
+    ordering_clear(&listeners->ordering);
     memory_release(listeners);
     replica->gateway->listeners = NULL;
 }
@@ -99,16 +100,19 @@ static uint8_t taps_of_transaction(const struct replica *replica, const struct s
 }
 
 /* The time limit belongs to the shard, so that a shard that is down delays only the first clients.
- * Caches are safe without a tap, and so are subscribers while no events are enabled. */
+ * It is shorter if other commands wait for those clients. Caches are safe without a tap, and so are
+ * subscribers while no events are enabled. */
 static bool is_awaited(struct replica *replica, uint32_t index, uint8_t taps) {
-    const struct listened_shard *shard = &replica->gateway->listeners->shards[index];
+    const struct listeners *listeners = replica->gateway->listeners;
+    const struct listened_shard *shard = &listeners->shards[index];
     const struct route *route = replica->gateway->routes[index];
     uint8_t ready = shard->is_asking ? shard->granted & shard->asked : shard->granted;
     if (!shard->is_covered) ready &= (uint8_t)~TAP_CHANGES;
     uint8_t missing = taps & shard->wanted & (uint8_t)~ready;
-    if (missing == 0 ||
-        replica->now.now_us - shard->wanted_us >= replica->config.unsealed_wait_us / 2)
-        return false;
+    uint64_t limit_us = listeners->ordering.delayed_us >= shard->wanted_us
+                            ? ordering_limit_us(replica) / 2
+                            : replica->config.unsealed_wait_us / 2;
+    if (missing == 0 || replica->now.now_us - shard->wanted_us >= limit_us) return false;
     bool is_needed = (missing & TAP_EVENTS) != 0 && events_are_enabled(replica);
     return is_needed || route == NULL || !route_is_unreachable(replica, route);
 }
@@ -156,6 +160,7 @@ static void send_request(struct replica *replica, struct route *route,
     unit->place = PLACE_SHARD;
     unit->shard = route->shard;
     unit->is_logged = unit->is_listening = true;
+    unit->adds_tap = (shard->wanted & ~shard->granted) != 0;
     shard->is_asking = true;
     shard->asked = shard->wanted;
     client_append(replica, &route->own, unit);
@@ -297,6 +302,7 @@ static bool tend_shard(struct replica *replica, uint8_t index) {
 void listeners_tend(struct replica *replica) {
     struct gateway *gateway = replica->gateway;
     struct listeners *listeners = gateway->listeners;
+    if (UNLIKELY(listeners->ordering.used != 0)) ordering_tend(replica);
     if (!listeners->has_work && replica->now.now_us < listeners->due_us) return;
     listeners->due_us = UINT64_MAX;
     bool is_busy = replica->is_removed || replica_is_halted(replica); /* Its routes have failed. */

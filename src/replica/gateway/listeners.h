@@ -31,6 +31,32 @@ struct recent_changes {
     uint64_t *by_key, *by_slot; /* owned; NULL unless TAP_CHANGES is wanted */
 };
 
+/* Subscriptions that are not in effect yet, by the commands that wait for them (ordering.c). */
+enum awaited_kind {
+    /* These take the ordinary path, so only commands that take the gateway wait. */
+    AWAITED_CHANNEL,
+    AWAITED_SHARDED_CHANNEL,
+    AWAITED_EVENTS,
+    /* Each SSUBSCRIBE in the gateway is in both lists. */
+    AWAITED_SLOT,     /* for commands of a slot that sharded_awaits_slot() */
+    AWAITED_ANY_SLOT, /* for scripts and transactions whose slot is unknown */
+    /* The unparsed input of a client with `subscribing.is_stopped` may have any subscription. */
+    AWAITED_INPUT,
+    AWAITED_KINDS,
+};
+
+struct awaited_list {
+    struct buffer entries; /* oldest first */
+    size_t first;          /* the number of those at its front that are finished */
+};
+
+struct ordering {
+    struct awaited_list lists[AWAITED_KINDS];
+    uint8_t used;        /* bits by kind: its list has entries */
+    bool has_waiting;    /* a command has had to wait since an entry last finished */
+    uint64_t delayed_us; /* when one last waited for AWAITED_INPUT */
+};
+
 struct listeners {
     uint8_t wanted;     /* taps on all other shards */
     uint64_t review_us; /* when the sessions are next checked for whether they need them */
@@ -40,6 +66,8 @@ struct listeners {
 
     struct table *subscribers;      /* of sharded channels, by client id; owned */
     struct subscription *unsettled; /* a list of those whose shard has to be told something */
+    uint32_t *subscribing; /* by slot: the channels of unanswered SSUBSCRIBEs; owned, or NULL */
+    struct ordering ordering;
 
     /* Borrowed, and only while a shard's message is being read: see listeners_set_due(). */
     const struct route *due_route;
@@ -94,8 +122,27 @@ void events_deliver(struct replica *replica, const struct letter *event);
 /* Disconnects the standalone clients that may have missed an event. */
 void events_end_subscribers(struct replica *replica);
 
+/* --- ordering.c ------------------------------------------------------------------------------- */
+
+/* How long a subscription may delay commands that are not known to be for it. */
+uint64_t ordering_limit_us(const struct replica *replica);
+/* Requires gateway->listeners. Lets the commands go on whose subscriptions are in effect. */
+void ordering_tend(struct replica *replica);
+void ordering_clear(struct ordering *ordering);
+
 /* --- sharded.c -------------------------------------------------------------------------------- */
 
+/* For the fan-out of SSUBSCRIBE or SUNSUBSCRIBE, when it has entered its session's reply queue. */
+void sharded_begin(struct replica *replica, struct session *session, struct unit *unit,
+                   const struct request *request);
+/* A client's consecutive SSUBSCRIBEs run in parallel, but never with another command of its own. */
+static inline bool sharded_delays(const struct session *session, const struct command *command) {
+    const struct gateway_client *client = session->gateway;
+    if (client == NULL || client->first == NULL) return false;
+    bool subscribes =
+        command_is_sharded_subscription(command) && command_begins_subscription(command);
+    return subscribes != client->last->is_subscribing;
+}
 /* Whether the client has subscriptions under the gateway's origins. */
 bool sharded_has_subscriber(const struct replica *replica, const struct session *session);
 /* The client has left, or is reset. */
@@ -104,6 +151,8 @@ void sharded_forget(struct replica *replica, const struct session *session);
 bool sharded_depart(struct replica *replica, const struct session *session);
 
 /* These require gateway->listeners. */
+/* Whether an unanswered SSUBSCRIBE has a channel of this slot. */
+bool sharded_awaits_slot(const struct replica *replica, uint16_t slot);
 /* Frees the subscriptions that have ended, and sets `has_requests` for the others. */
 void sharded_tend(struct replica *replica);
 void sharded_put_requests(struct replica *replica, uint8_t shard, struct buffer *out);

@@ -144,9 +144,14 @@ void route_enqueue(struct replica *replica, struct route *route, struct unit *un
     bool shares_users = shards != NULL && shard_state_shares_catalog(shards);
     unit->catalog = shares_users ? shards->catalog.head.content : (struct catalog_version){0};
     unit->state = UNIT_QUEUED;
-    unit->next_at_route = NULL;
-    *(queue->first == NULL ? &queue->first : &queue->last->next_at_route) = unit;
-    queue->last = unit;
+    if (UNLIKELY(unit->adds_tap) && queue->first != NULL) {
+        unit->next_at_route = queue->first;
+        queue->first = unit;
+    } else {
+        unit->next_at_route = NULL;
+        *(queue->first == NULL ? &queue->first : &queue->last->next_at_route) = unit;
+        queue->last = unit;
+    }
     if (is_logged) route->write_bytes += unit->records.size;
     route_activate(replica, route);
 }

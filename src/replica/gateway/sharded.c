@@ -92,6 +92,7 @@ void sharded_destroy(struct listeners *listeners) {
         destroy(listeners, table_at(subscriber->channels, 0));
     }
     table_destroy(subscribers);
+    memory_release(listeners->subscribing);
 }
 
 /* --- changes of state ------------------------------------------------------------------------- */
@@ -139,22 +140,17 @@ static void note_gap(struct replica *replica, struct subscription *subscription)
     if (session != NULL) session_end_subscriber(replica, session);
 }
 
-static void drop_channels(struct replica *replica, uint64_t id, bool keeps_confirmed) {
-    const struct subscriber *subscriber = find_subscriber(replica, id);
-    for (uint32_t i = 0; subscriber != NULL && i < table_size(subscriber->channels); i++) {
-        struct subscription *subscription = table_at(subscriber->channels, i);
-        if (keeps_confirmed && subscription->is_confirmed) continue;
-        subscription->is_confirmed = false;
-        set_wanted(replica, subscription, false);
-    }
-}
-
 bool sharded_has_subscriber(const struct replica *replica, const struct session *session) {
     return find_subscriber(replica, session->id) != NULL;
 }
 
 void sharded_forget(struct replica *replica, const struct session *session) {
-    drop_channels(replica, session->id, false);
+    const struct subscriber *subscriber = find_subscriber(replica, session->id);
+    for (uint32_t i = 0; subscriber != NULL && i < table_size(subscriber->channels); i++) {
+        struct subscription *subscription = table_at(subscriber->channels, i);
+        subscription->is_confirmed = false;
+        set_wanted(replica, subscription, false);
+    }
 }
 
 bool sharded_depart(struct replica *replica, const struct session *session) {
@@ -314,7 +310,7 @@ bool sharded_intercept(struct replica *replica, struct session *session,
 struct sharded_command {
     struct fanout fanout;
     struct replica *replica;
-    uint64_t client; /* of an SSUBSCRIBE that has begun and is not confirmed; or 0 */
+    const struct unit *unit; /* of an SSUBSCRIBE, which owns this; or NULL */
     bool has_begun;
 };
 
@@ -338,24 +334,25 @@ static bool is_overdue(const struct fanout_step *step) {
 }
 
 /* Returns the first channel's subscription that its shard has not confirmed, or NULL. */
-static const struct subscription *want_channels(const struct fanout_step *step) {
+static const struct subscription *want_channels(struct replica *replica,
+                                                const struct session *session,
+                                                const struct request *request) {
     const struct subscription *missing = NULL;
-    for (uint32_t i = 1; i < step->request->count; i++) {
-        struct bytes name = step->request->args[i];
-        if (session_has_planned(step->session, TOPIC_SHARDED, name)) continue;
-        struct subscription *subscription = find(step->replica, step->session->id, name);
-        if (subscription == NULL) subscription = create(step->replica, step->session->id, name);
-        set_wanted(step->replica, subscription, true);
+    for (uint32_t i = 1; i < request->count; i++) {
+        struct bytes name = request->args[i];
+        if (session_has_planned(session, TOPIC_SHARDED, name)) continue;
+        struct subscription *subscription = find(replica, session->id, name);
+        if (subscription == NULL) subscription = create(replica, session->id, name);
+        set_wanted(replica, subscription, true);
         if (missing == NULL && !is_settled(subscription)) missing = subscription;
     }
     return missing;
 }
 
 static bool step_subscribe(struct fanout *fanout, struct fanout_step *step) {
-    struct sharded_command *command = (struct sharded_command *)fanout;
+    (void)fanout;
     struct replica *replica = step->replica;
-    command->client = step->session->id;
-    const struct subscription *missing = want_channels(step);
+    const struct subscription *missing = want_channels(replica, step->session, step->request);
     if (missing != NULL) {
         if (!is_overdue(step)) return false;
         const struct route *route = route_to(replica, missing->shard);
@@ -366,11 +363,11 @@ static bool step_subscribe(struct fanout *fanout, struct fanout_step *step) {
         return true;
     }
     for (uint32_t i = 1; i < step->request->count; i++) {
-        struct subscription *subscription = find(replica, command->client, step->request->args[i]);
+        struct subscription *subscription =
+            find(replica, step->session->id, step->request->args[i]);
         if (subscription != NULL) subscription->is_confirmed = subscription->is_wanted;
         confirm(step, &step->request->args[i]);
     }
-    command->client = 0;
     return true;
 }
 
@@ -424,9 +421,47 @@ static bool step_unsubscribe(struct fanout *fanout, struct fanout_step *step) {
     return true;
 }
 
+void sharded_begin(struct replica *replica, struct session *session, struct unit *unit,
+                   const struct request *request) {
+    if (!command_begins_subscription(request->command)) {
+        session_wait_for_last(session); /* It decides whether a RESP2 client stays subscribed. */
+        return;
+    }
+    struct listeners *listeners = listeners_of(replica);
+    if (listeners->subscribing == NULL)
+        listeners->subscribing = memory_allocate_zeroed(SLOT_COUNT * sizeof(uint32_t));
+    for (uint32_t i = 1; i < request->count; i++)
+        listeners->subscribing[key_slot(request->args[i])]++;
+    ((struct sharded_command *)unit->fanout)->unit = unit;
+    unit->is_subscribing = true;
+    (void)want_channels(replica, session, request);
+}
+
+bool sharded_awaits_slot(const struct replica *replica, uint16_t slot) {
+    const uint32_t *subscribing = replica->gateway->listeners->subscribing;
+    return subscribing != NULL && subscribing[slot] > 0;
+}
+
+/* Undoes sharded_begin(), except for the channels that were confirmed. */
+static void end_subscribing(struct replica *replica, const struct unit *unit) {
+    struct listeners *listeners = replica->gateway->listeners;
+    struct command_record record = unit_first_record(unit);
+    struct request_args args;
+    struct bytes *names = request_args_init(&args, &record);
+    command_record_arguments(&record, names);
+    for (uint32_t i = 0; i < record.count; i++) {
+        listeners->subscribing[key_slot(names[i])]--;
+        struct subscription *subscription = find(replica, unit->client_id, names[i]);
+        if (subscription != NULL && !subscription->is_confirmed)
+            set_wanted(replica, subscription, false);
+    }
+    request_args_clear(&args);
+    replica->gateway->has_resumed |= listeners->ordering.has_waiting;
+}
+
 static void release_command(struct fanout *fanout) {
     struct sharded_command *command = (struct sharded_command *)fanout;
-    if (command->client != 0) drop_channels(command->replica, command->client, true);
+    if (command->unit != NULL) end_subscribing(command->replica, command->unit);
     memory_release(command);
 }
 

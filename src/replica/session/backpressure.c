@@ -92,7 +92,8 @@ bool session_is_held(struct replica *replica, const struct session *session, boo
 
 bool session_may_read(const struct replica *replica, const struct session *session) {
     if (session->ending != SESSION_STAYS) return false;
-    if (session->holds || session_is_stopped(session) || session_awaits_index(session))
+    if (session->holds || session_is_stopped(session) || session_awaits_index(session) ||
+        (session->subscribing.is_stopped && session->wait.reason != REASON_NONE))
         return has_room_to_keep(replica, session);
     if (!session->paused) return true;
     return !awaits_room(replica, session, replica_is_full(replica)) &&

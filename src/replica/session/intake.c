@@ -103,6 +103,8 @@ void session_take_in(struct replica *replica, struct session *session) {
         limits.unauthenticated = !session->authenticated;
         if (UNLIKELY(session->queue.waiting > 0)) session_speculate(replica, session, &limits);
     }
+    if (UNLIKELY(session->subscribing.until != 0 || session->subscribing.is_stopped))
+        replica->callbacks->gateway->end_parsing(replica, session);
     if (UNLIKELY(session->departure != DEPARTURE_NONE)) session_order_departure(replica, session);
     session_trim_input(session);
     client_memory_end_parsing(session);

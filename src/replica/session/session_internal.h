@@ -11,7 +11,7 @@ static inline bool command_is_node_local(const struct command *command) {
 
 /* Calls into gateway/ and remote/. */
 struct gateway_callbacks {
-    /* For a standalone client, in place of check_slots(). */
+    /* For a standalone client, and for all once the node has a gateway: see check_slots(). */
     struct verdict (*admit)(struct replica *replica, struct session *session,
                             const struct request *request);
     /* Whether only other shards would run the command or, with `or_any_part`, may run a part. */
@@ -19,6 +19,8 @@ struct gateway_callbacks {
                        const struct request *request, bool or_any_part);
     /* For a command that it has admitted. False if that takes the ordinary path. */
     bool (*take)(struct replica *replica, struct session *session, const struct request *request);
+    /* After its input was parsed as far as possible, while it changes its subscriptions. */
+    void (*end_parsing)(struct replica *replica, struct session *session);
     /* Writes the reply of the session's first PENDING_GATEWAY. False if it has none yet. */
     bool (*answer)(struct replica *replica, struct session *session, const struct pending *first);
     /* Ends its wait at its shard and, with `unsubscribes`, its sharded subscriptions. False if it

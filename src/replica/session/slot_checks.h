@@ -29,7 +29,7 @@ struct verdict check_slots_in_cluster_mode(struct replica *replica, struct sessi
                                            const struct request *request);
 static inline struct verdict check_slots(struct replica *replica, struct session *session,
                                          const struct request *request) {
-    if (UNLIKELY(session->is_standalone))
+    if (UNLIKELY(session->is_standalone || replica->gateway != NULL))
         return replica->callbacks->gateway->admit(replica, session, request);
     if (!replica_is_in_cluster_mode(replica)) return verdict_run();
     return check_slots_in_cluster_mode(replica, session, request);

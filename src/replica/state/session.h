@@ -82,6 +82,13 @@ struct session_queries {
     int64_t due_ms;        /* and needs only the expiries up to this log time */
 };
 
+/* A client's commands that change its subscriptions: gateway/ordering.c. */
+struct session_subscribing {
+    uint64_t until;      /* the position in the reply queue after the last one */
+    bool is_stopped;     /* that one, or the input behind it, cannot be parsed yet */
+    uint64_t stopped_us; /* when the oldest of that input arrived */
+};
+
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
 struct session {
     /* Written by: clients.c, ../server/ */
@@ -199,6 +206,7 @@ struct session {
     uint16_t place;                 /* of the command just admitted: gateway/places.h */
     struct gateway_client *gateway; /* owned; NULL until it is needed */
     struct buffer remote_watches;   /* the keys that it watches through the gateway */
+    struct session_subscribing subscribing;
 };
 
 /* The driver closes the connection in this way, unless it already ends in a stricter one. */

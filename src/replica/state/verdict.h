@@ -31,6 +31,7 @@ enum verdict_reason {
     REASON_FEATURE_LEVEL,     /* not all nodes know the command */
     REASON_ROUTING,           /* cluster clients act on the error's prefix, such as MOVED */
     REASON_SLOT_MIGRATION,    /* its slot is being handed over */
+    REASON_SUBSCRIPTION,      /* an earlier one is not in effect yet (gateway/ordering.c) */
     REASON_CLIENT_PAUSE,
     REASON_INDEX_BACKLOG, /* a query of this client waits until its search index is up to date */
 };

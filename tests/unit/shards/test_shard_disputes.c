@@ -319,7 +319,7 @@ Test(removed_shard, cannot_write_or_begin_a_backup, .fini = end) {
     box_client_close(&box.groups[B], client);
 }
 
-Test(removed_shard, cannot_publish, .fini = end) {
+Test(removed_shard, cannot_publish_after_force, .fini = end) {
     shard_box_begin(&box, 2, 1);
     shard_box_meet_all(&box);
     struct box_client *client = replica_box_client(&box.groups[A], 1);
@@ -327,12 +327,26 @@ Test(removed_shard, cannot_publish, .fini = end) {
     shard_box_run(&box, SECOND / 10);
     EXPECT(SHARD_BOX_CALL(&box, B, BYTES("PUBLISH"), BYTES("c"), BYTES("early")), ":0");
     shard_box_run(&box, SECOND / 10);
+    box.unreachable[B] = ONLY(A);
+    force(A, B);
+    heal();
     box.unreachable[A] = ONLY(B);
-    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
-                          shard_box_node(&box, B)),
-           "+OK");
     EXPECT(SHARD_BOX_CALL(&box, B, BYTES("PUBLISH"), BYTES("c"), BYTES("late")), ":0");
     shard_box_run(&box, SECOND / 2);
     EXPECT(shard_box_take(&box, client), "*3 $9 subscribe $1 c :1 *3 $7 message $1 c $5 early");
     box_client_close(&box.groups[A], client);
+}
+
+Test(removed_shard, stops_publishing_if_it_gets_no_reports, .fini = end) {
+    shard_box_begin(&box, 2, 1);
+    shard_box_meet_all(&box);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, B)),
+           "+OK");
+    shard_box_run(&box, 2 * SECOND);
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("PUBLISH"), BYTES("c"), BYTES("early")), ":0");
+    box.unreachable[A] = ONLY(B);
+    shard_box_run(&box, 4 * SECOND);
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("PUBLISH"), BYTES("c"), BYTES("late")),
+           "-" REPLY_SHARD_REMOVED);
 }

@@ -524,7 +524,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: "warning", instance: "a"}
-            exp_annotations: {summary: "The group of a has not joined its cluster. Run CLUSTER INFO."}
+            exp_annotations: {summary: "The group of a has not joined its cluster. Run INFO cluster."}
 
   - name: "HamokRebalanceStopped: that of b is running"
     interval: 1m

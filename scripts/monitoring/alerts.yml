@@ -157,7 +157,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The group of {{ $labels.instance }} has not joined its cluster. Run CLUSTER INFO."
+          summary: "The group of {{ $labels.instance }} has not joined its cluster. Run INFO cluster."
       - alert: HamokRebalanceStopped
         expr: hamok_shard_rebalance_state{state=~"waiting|failed"} and ignoring (state) hamok_is_leader == 1
         for: 15m

@@ -7,7 +7,8 @@
 /* Its argument is the slot. */
 #define CLAIM_NOT_VACANT_FORMAT                                                                    \
     "this group claims slot %u, which is not vacant: if its shard is lost, send CLUSTER FORGET "   \
-    "<node-id> FORCE VACANT to another shard. Otherwise correct the claim with CLUSTER CLAIMSLOTS"
+    "<shard-id> FORCE VACANT to another shard. Otherwise correct the claim with CLUSTER "          \
+    "CLAIMSLOTS"
 
 /* SHARD_ENTRY_CLAIM starts a job. It is ignored unless claims_can_grant(). */
 void claims_apply_claim(const struct shard_apply *apply, struct wire *wire);

@@ -119,8 +119,13 @@ static bool join(struct command_call *call) {
 static uint8_t read_shard(struct command_call *call, uint32_t at) {
     const struct shard_state *state = call->storages->shards;
     uint8_t index = SHARD_NOBODY;
-    if (state != NULL && call->args[at].size == SHARD_UUID_SIZE)
-        index = shard_state_find_node(state, call->args[at].data);
+    if (state != NULL && call->args[at].size == SHARD_UUID_SIZE) {
+        struct shard_id id;
+        memcpy(&id, call->args[at].data, sizeof(id));
+        index = shard_state_find_node(state, id.bytes);
+        if (index == SHARD_NOBODY && command_has_level(call, LEVEL_OF_SHARD_IDS))
+            index = shard_state_find(state, &id);
+    }
     if (index != SHARD_NOBODY && index != SHARD_SELF) return index;
     reply_error(call->reply, "ERR Unknown node");
     return SHARD_NOBODY;

@@ -12,8 +12,9 @@
  *   RAFT SHARDS UNIFY <content>                  catalog_copies.h
  *   RAFT SHARDS CHANGE|CATALOG <bytes>           the leader's own, without a reply; likewise
  *
- * <node> is the 16-byte uuid of any node of the other shard. <ranges> is a sequence of struct
- * slot_range, in any order. A MIGRATE starts all of its jobs or none. */
+ * <node> is the 16-byte uuid of any node of the other shard, or from LEVEL_OF_SHARD_IDS on its id.
+ * <ranges> is a sequence of struct slot_range, in any order. A MIGRATE starts all of its jobs or
+ * none. */
 #pragma once
 
 #include "storages/core/command/command.h"

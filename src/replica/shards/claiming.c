@@ -72,7 +72,7 @@ const char *claiming_check_step(struct replica *replica, struct slot_range range
     if (!slot_mask_has_any(claimed, range) ||
         INJECTED(replica->config.shards.planted, SHARD_PLANTED_CLAIM_SERVED))
         return NULL;
-    return "the target claims these slots for its own keys: see its CLUSTER INFO";
+    return "the target claims these slots for its own keys: see its INFO cluster";
 }
 
 /* --- the holder ------------------------------------------------------------------------------- */

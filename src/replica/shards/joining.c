@@ -35,7 +35,7 @@ void joining_tend(struct replica *replica) {
 const char *joining_refusal(struct replica *replica, const struct shard_id *asker) {
     struct shard_id own = shards_own_id(replica);
     if (claims_slot_0(replica) && memcmp(&own, asker, sizeof(own)) < 0)
-        return "claims slot 0, but has not formed the cluster yet: see its CLUSTER INFO";
+        return "claims slot 0, but has not formed the cluster yet: see its INFO cluster";
     return waits_text;
 }
 
@@ -99,7 +99,7 @@ static bool replaces_shard(const struct replica *replica, const struct shard_rep
         if (!shard_report_has_address(report, address)) continue;
         buffer_append_format(error,
                              "%s:%u belongs to a shard that has lost its data: start it from its "
-                             "old directories, or send CLUSTER FORGET <node-id> FORCE VACANT to "
+                             "old directories, or send CLUSTER FORGET <shard-id> FORCE VACANT to "
                              "another shard",
                              address->host, address->port);
         return true;

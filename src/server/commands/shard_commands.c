@@ -209,9 +209,9 @@ static void run_help(struct command_call *call) {
         "    Move all slots away from these shards, or the shards of these nodes, and remove them.",
         "FAILOVER [FORCE|TAKEOVER]",
         "    Transfer leadership to this node.",
-        "FORGET <node-id> [FORCE [VACANT]]",
-        "    Remove that node's shard. With FORCE, take over the slots of a lost shard, empty.",
-        "    With VACANT, keep them for a group that is restored from its backup.",
+        "FORGET <id> [FORCE [VACANT]]",
+        "    Remove that shard, or that node's shard. With FORCE, take over the slots of a lost",
+        "    shard, empty. With VACANT, keep them for a group that is restored from its backup.",
         "GETKEYSINSLOT <slot> <count>",
         "    Return up to <count> keys of a slot.",
         "GETSLOTMIGRATIONS",
@@ -224,9 +224,8 @@ static void run_help(struct command_call *call) {
         "    Return this node's connections to the other nodes.",
         "MEET <host> <port> [<bus-port>]",
         "    Make this empty Raft group a shard of that node's cluster.",
-        "MIGRATESLOTS SLOTSRANGE <first> <last> [<first> <last> ...] NODE <node-id> [SLOTSRANGE "
-        "...]",
-        "    Start to move slots from this shard to that node's shard.",
+        "MIGRATESLOTS SLOTSRANGE <first> <last> [<first> <last> ...] NODE <id> [SLOTSRANGE ...]",
+        "    Start to move slots from this shard to that shard, or to that node's shard.",
         "MYID",
         "    Return this node's id.",
         "MYSHARDID",
@@ -285,8 +284,10 @@ static void refuse_subcommand(struct command_call *call) {
 
 #define ADMIN_FLAGS (COMMAND_ADMIN | COMMAND_STALE | COMMAND_NO_ASYNC_LOADING)
 
+/* MYSHARDID gives the argument of the other ones, and no library detects cluster mode with it. */
 static bool is_available(const struct command_call *call, const struct command *subcommand) {
-    bool administers = subcommand != NULL && (subcommand->flags & ADMIN_FLAGS) == ADMIN_FLAGS;
+    bool administers = subcommand != NULL && ((subcommand->flags & ADMIN_FLAGS) == ADMIN_FLAGS ||
+                                              subcommand->run == run_myshardid);
     return administers ? server_is_cluster_mode(call_server(call))
                        : appearance_is_cluster(call_server(call), call_client(call));
 }
@@ -426,7 +427,7 @@ static const struct command subcommands[] = {
      .group = "cluster",
      .since = "3.0.0",
      .complexity = "O(1)",
-     .summary = "Remove a node's shard from the cluster",
+     .summary = "Remove a shard from the cluster",
      .arguments = "s:node-id t:force=FORCE? t:vacant=VACANT?"},
     {.name = "cluster|getkeysinslot",
      .scope = SCOPE_REFUSED,

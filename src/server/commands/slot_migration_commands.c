@@ -170,9 +170,12 @@ static void forget_shard(struct command_call *call) {
     struct shard own;
     char uuid[SHARD_UUID_SIZE];
     shard_view_read_own(call_client(call), &own);
-    if (shard_find_node(&own, id) != NULL) {
-        reply_error(call->reply, "ERR that node is a member of this shard: use RAFT REMOVE, or "
-                                 "send CLUSTER FORGET to another shard to remove this one");
+    if (shard_is_named(&own, id)) {
+        reply_error_format(call->reply,
+                           "ERR %s send CLUSTER FORGET to another shard to remove this one",
+                           shard_find_node(&own, id) != NULL
+                               ? "that node is a member of this shard: use RAFT REMOVE, or"
+                               : "that is this shard's own id:");
     } else if (!shard_find_uuid(storages_shards(call->storages), id, uuid)) {
         shards_reply_unknown_node(id, call->reply);
     } else {

@@ -342,7 +342,7 @@ static struct health assess_shards(const struct health_facts *facts) {
         return (struct health){
             facts->has_claim_problem ? "warning" : "starting",
             "This group has not joined its cluster of shards, and serves no keys.",
-            "If this lasts, read cluster_claim_problem in CLUSTER INFO.", "operate/shards.md"};
+            "If this lasts, read cluster_claim_problem in INFO cluster.", "operate/shards.md"};
     if (facts->is_forgotten)
         return (struct health){"warning", "This shard has been removed from the cluster.",
                                "Point its clients at the remaining shards, then stop its nodes.",

@@ -35,6 +35,7 @@
 #include "src/server/replication/source.h"
 #include "src/server/search/search_info.h"
 #include "src/server/shards/shard_overview.h"
+#include "src/server/shards/shard_replies.h"
 #include "src/server/state/process_memory.h"
 #include "storages/core/cluster/cut_state.h"
 #include "storages/core/command/module_table.h"
@@ -1175,11 +1176,14 @@ static void end_shard_line(const struct info_facts *facts, uint8_t index, struct
     struct shard_overview overview =
         shard_overview_read(facts->shard_state, index, status_is_serving(facts->server));
     shard_overview_print(&overview, out);
+    buffer_append_bytes(out, BYTES(",slot_ranges="));
+    shards_print_ranges(facts->shard_state, index, out);
     buffer_append_bytes(out, BYTES("\r\n"));
 }
 
 static void print_shards(const struct info_facts *facts, struct buffer *out) {
     const struct shard_state *state = facts->shard_state;
+    shards_print_claims(&state->claims, false, out);
     buffer_append_format(out, "own_shard:id=%s,slots=%u", facts->shards.id,
                          facts->shards.slots[SHARD_SELF]);
     end_shard_line(facts, SHARD_SELF, out);

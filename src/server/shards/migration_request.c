@@ -90,9 +90,10 @@ static bool take_node(struct parser *parser, char uuid[static SHARD_UUID_SIZE]) 
         return refuse(parser, REPLY_SYNTAX_ERROR);
     struct bytes id = request->args[parser->at++];
     const struct shard_node *member = shard_find_node(request->own, id);
-    if (member != NULL)
-        return refuse(parser, member->is_self ? "ERR Target node can not be this node."
-                                              : "ERR Target node can not be in this shard.");
+    if (shard_is_named(request->own, id))
+        return refuse(parser, member != NULL && member->is_self
+                                  ? "ERR Target node can not be this node."
+                                  : "ERR Target node can not be in this shard.");
     if (shard_find_uuid(request->state, id, uuid)) return true;
     struct bytes quoted = bytes_slice(id, 0, QUOTED_MAX);
     reply_error_format(parser->reply, "ERR %s node name: %.*s",

@@ -18,30 +18,43 @@ const struct shard_node *shard_find_node(const struct shard *shard, struct bytes
     return NULL;
 }
 
+bool shard_is_named(const struct shard *shard, struct bytes id) {
+    return bytes_equal(id, bytes_of_text(shard->id)) || shard_find_node(shard, id) != NULL;
+}
+
+static bool is_id_of(const char uuid[static SHARD_UUID_SIZE], struct bytes id) {
+    char formatted[SHARD_ID_SIZE];
+    shard_format_id(uuid, formatted);
+    return bytes_equal(id, bytes_of_text(formatted));
+}
+
 bool shard_find_uuid(const struct shard_state *state, struct bytes id,
                      char uuid[static SHARD_UUID_SIZE]) {
     for (uint32_t index = SHARD_SELF + 1; state != NULL && index < state->record_count; index++) {
+        const struct shard_record *record = &state->records[index];
         struct shard_members members;
-        if (!shard_members_decode(buffer_bytes(&state->records[index].members), &members)) continue;
+        if (!shard_members_decode(buffer_bytes(&record->members), &members)) continue;
+        bool names_shard = is_id_of(record->id.bytes, id);
         for (uint32_t i = 0; i < members.count; i++) {
-            char candidate[SHARD_ID_SIZE];
-            shard_format_id(members.at[i].uuid, candidate);
-            if (!bytes_equal(id, bytes_of_text(candidate))) continue;
-            memcpy(uuid, members.at[i].uuid, SHARD_UUID_SIZE);
+            const char *node = members.at[i].uuid;
+            if (names_shard ? shard_state_find_node(state, node) != index : !is_id_of(node, id))
+                continue;
+            memcpy(uuid, node, SHARD_UUID_SIZE);
             return true;
         }
+        if (!names_shard) continue;
+        memcpy(uuid, record->id.bytes, SHARD_UUID_SIZE);
+        return true;
     }
     return false;
 }
 
 uint8_t shard_find_record(const struct shard_state *state, const struct shard *own,
                           struct bytes id) {
-    char uuid[SHARD_UUID_SIZE], candidate[SHARD_ID_SIZE];
+    char uuid[SHARD_UUID_SIZE];
     if (shard_find_node(own, id) != NULL) return SHARD_SELF;
-    for (uint32_t index = 0; index < state->record_count; index++) {
-        shard_format_id(state->records[index].id.bytes, candidate);
-        if (bytes_equal(id, bytes_of_text(candidate))) return (uint8_t)index;
-    }
+    for (uint32_t index = 0; index < state->record_count; index++)
+        if (is_id_of(state->records[index].id.bytes, id)) return (uint8_t)index;
     return shard_find_uuid(state, id, uuid) ? shard_state_find_node(state, uuid) : SHARD_NOBODY;
 }
 
@@ -74,13 +87,18 @@ static void read_nodes(const struct shard_record *record, struct shard *shard) {
     if (members.count > 0) shard->master = &shard->nodes[0];
 }
 
+void shard_mark_served(const struct shard_state *state, uint8_t owner,
+                       bool served[static SLOT_COUNT]) {
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+        served[slot] = (state->owners[slot] == owner) & !state->claims.vacant[slot];
+}
+
 static uint32_t append_ranges(const struct shard_state *state, uint8_t owner,
                               struct buffer *ranges) {
     struct slot_range range;
     uint32_t count = 0;
     bool served[SLOT_COUNT];
-    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-        served[slot] = (state->owners[slot] == owner) & !state->claims.vacant[slot];
+    shard_mark_served(state, owner, served);
     for (uint32_t from = 0; slot_mask_next(served, &from, &range); count++)
         buffer_append(ranges, &range, sizeof(range));
     return count;

@@ -61,9 +61,15 @@ void shard_map_clear(struct shard_map *map);
 void shard_format_id(const char uuid[static SHARD_UUID_SIZE], char id[static SHARD_ID_SIZE]);
 /* `id` is a node's, as a client has sent it. NULL if the shard has no such node. */
 const struct shard_node *shard_find_node(const struct shard *shard, struct bytes id);
-/* Searches the other shards, including forgotten ones. `state` may be NULL. */
+/* Whether `id` is the shard's, or that of one of its nodes. */
+bool shard_is_named(const struct shard *shard, struct bytes id);
+/* Searches the other shards, including forgotten ones, and gives the <node> of RAFT SHARDS. For a
+ * shard's id that is one of its nodes, if any is known. `state` may be NULL. */
 bool shard_find_uuid(const struct shard_state *state, struct bytes id,
                      char uuid[static SHARD_UUID_SIZE]) MUST_USE;
 /* `id` is a shard's or one of its nodes'. Returns the index of its record, or SHARD_NOBODY. */
 uint8_t shard_find_record(const struct shard_state *state, const struct shard *own,
                           struct bytes id);
+/* The slots that this record owns, and that are not vacant. */
+void shard_mark_served(const struct shard_state *state, uint8_t owner,
+                       bool served[static SLOT_COUNT]);

@@ -66,22 +66,32 @@ static bool awaits_slots(const struct shard_claims *claims) {
     return claims != NULL && (claims->is_joining || claims->claimed_count > 0);
 }
 
-static void print_slots(const char *name, uint32_t count, const bool slots[static SLOT_COUNT],
-                        struct buffer *text) {
-    if (count == 0) return;
-    buffer_append_format(text, "cluster_slots_%s:%u\r\ncluster_%s_ranges", name, count, name);
+static void print_ranges(const bool slots[static SLOT_COUNT], struct buffer *text) {
     struct slot_range range;
-    char separator = ':';
-    for (uint32_t from = 0; slot_mask_next(slots, &from, &range); separator = ' ')
-        buffer_append_format(text, "%c%u-%u", separator, range.first, range.last);
+    const char *separator = "";
+    for (uint32_t from = 0; slot_mask_next(slots, &from, &range); separator = " ")
+        buffer_append_format(text, "%s%u-%u", separator, range.first, range.last);
+}
+
+void shards_print_ranges(const struct shard_state *state, uint8_t owner, struct buffer *text) {
+    bool served[SLOT_COUNT];
+    shard_mark_served(state, owner, served);
+    print_ranges(served, text);
+}
+
+static void print_slots(const char *name, uint32_t count, const bool slots[static SLOT_COUNT],
+                        bool has_numbers, struct buffer *text) {
+    if (count == 0) return;
+    if (has_numbers) buffer_append_format(text, "cluster_slots_%s:%u\r\n", name, count);
+    buffer_append_format(text, "cluster_%s_ranges:", name);
+    print_ranges(slots, text);
     buffer_append_format(text, "\r\n");
 }
 
-/* Redis has none of these fields, and they are left out while they do not apply. */
-static void print_claims(const struct shard_claims *claims, struct buffer *text) {
-    print_slots("vacant", claims->vacant_count, claims->vacant, text);
-    if (claims->is_joining) buffer_append_format(text, "cluster_joining:1\r\n");
-    print_slots("claimed", claims->claimed_count, claims->claimed, text);
+void shards_print_claims(const struct shard_claims *claims, bool has_numbers, struct buffer *text) {
+    print_slots("vacant", claims->vacant_count, claims->vacant, has_numbers, text);
+    if (has_numbers && claims->is_joining) buffer_append_format(text, "cluster_joining:1\r\n");
+    print_slots("claimed", claims->claimed_count, claims->claimed, has_numbers, text);
     if (claims->problem[0] != '\0')
         buffer_append_format(text, "cluster_claim_problem:%s\r\n", claims->problem);
 }
@@ -110,7 +120,7 @@ void shards_print_info(const struct shard_map *map, struct buffer *text) {
                          is_ok ? "ok" : "fail", assigned, served, assigned - served, nodes, size,
                          (unsigned long long)epoch, (unsigned long long)map->shards[0].epoch);
     if (map->catalog != NULL) buffer_append_format(text, "cluster_catalog:%s\r\n", map->catalog);
-    if (map->claims != NULL) print_claims(map->claims, text);
+    if (map->claims != NULL) shards_print_claims(map->claims, true, text);
     if (map->state != NULL) balance_print_info(map->state, text);
 }
 

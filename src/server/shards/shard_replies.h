@@ -22,3 +22,9 @@ void shards_reply_unknown_node(struct bytes id, struct reply *reply);
 /* "host:port", where the map's client reaches the node. */
 void shards_append_address(const struct shard_map *map, const struct shard_node *node,
                            struct buffer *text);
+
+/* The slots that this record serves, as "0-99 200-200". */
+void shards_print_ranges(const struct shard_state *state, uint8_t owner, struct buffer *text);
+/* Redis has none of these fields, and they are left out while they do not apply. INFO omits the
+ * numbers, because exporters make a metric of each one in both INFO and CLUSTER INFO. */
+void shards_print_claims(const struct shard_claims *claims, bool has_numbers, struct buffer *text);

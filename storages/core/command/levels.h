@@ -74,5 +74,6 @@ enum storages_level {
     LEVEL_OF_STRICT_SCRIPTS = 22, /* the setting standalone-strict-scripts */
     LEVEL_OF_SCOPES = 22,         /* FT.CONFIG SET does not change one shard of several */
     LEVEL_OF_REMOVED_RELAY = 22,  /* PUBLISH in a forgotten shard reaches the others, or fails */
+    LEVEL_OF_SHARD_IDS = 22,      /* RAFT SHARDS may name a shard by its own id */
     LEVEL_NEWEST = LEVEL_OF_CONFIG_EDITS,
 };

@@ -87,7 +87,7 @@ def test_listeners():
         expect(info(f"{node.directory}/socket", "redis_mode"), ["standalone"], "unixsocket follows port-mode")
         expect(info(f"{node.directory}/admin.sock", "redis_mode"), ["cluster"], "the admin socket does not")
         status, output = run(build.ROOT / "scripts/rebalance", "%s:%d" % node.address)
-        check(status == 1 and "set cluster-client-port" in output, f"no port for the script: {output}")
+        check(status == 0 and "over 1 shard" in output, f"the script needs no port for cluster clients: {output}")
 
         with socket.create_server(local(nodes.free_port([]))) as taken:
             reply = operator.do("CONFIG", "SET", "standalone-port", taken.getsockname()[1], "port-mode", "cluster")

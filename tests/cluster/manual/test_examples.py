@@ -219,15 +219,34 @@ def background_clusters(shell, port_count):
             shell.execute(f"scripts/run stop --dir {shape.parent}")
 
 
+def shard_runbooks(first_heading):
+    """The steps from this heading to the end of the page."""
+    text = (build.ROOT / "docs/operate/shards.md").read_text(encoding="utf-8").split(f"\n## {first_heading}\n")[1]
+    return [step for block in re.findall(r"^```console\n(.*?)^```$", text, re.M | re.S) for step in parse_session(block)]
+
+
 @pytest.mark.full
 @pytest.mark.no_sanitizers
 def test_shards(shell):
-    page = "docs/operate/shards.md"
     with background_clusters(shell, 10) as (run, _):
-        text = (build.ROOT / page).read_text(encoding="utf-8")
-        for block in re.findall(r"^```console\n(.*?)^```$", text, re.M | re.S):
-            for step in parse_session(block):
-                run(step)
+        for step in shard_runbooks("Set up"):
+            run(step)
+
+
+@pytest.mark.full
+@pytest.mark.no_sanitizers
+def test_shards_on_standalone_ports(shell):
+    """The runbooks after "Grow to shards", with no port for cluster clients on any node."""
+    def guide(*headings):
+        return [step for heading in headings for step in Section("docs/start/grow-to-shards.md", heading).steps()]
+
+    steps = [*guide("Start with one group", "Move the keys at once")[:-1],
+             *guide("Make the port a standalone port"), guide("Turn cluster mode on")[0], *guide("Add shards")[:2],
+             *shard_runbooks("Add a shard")]
+    with background_clusters(shell, 10) as (run, _):
+        for step in steps:
+            command = step.command.replace("-- --cluster-enabled", "-- --port-mode standalone --cluster-enabled")
+            run(dataclasses.replace(step, command=command))
 
 
 @contextlib.contextmanager

@@ -55,6 +55,7 @@
 #include "src/server/persistence/verifier.h"
 #include "src/server/psync/psync.h"
 #include "src/server/replication/initial_source.h"
+#include "src/server/replication/member_address.h"
 #include "src/server/replication/migration.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
@@ -402,6 +403,7 @@ void server_close(struct server *server) {
     evictor_destroy(server->evictor);
     migrations_clear(server);
     promotions_clear(server);
+    member_address_end_check(&server->source_check);
     source_driver_destroy(server->source);
     verifier_destroy(server->verifier);
     graph_files_destroy(server->graph_files);

@@ -223,10 +223,7 @@ bool profiles_object_to_shards(void *context, char *reason, size_t size) {
 bool profiles_has_port(const struct server *server, const struct member *member, int64_t port) {
     if (port == member->port) return true;
     struct profile profile;
-    return port != 0 && profiles_find(server, member, &profile) &&
-           (port == profile.port || port == profile.tls_port || port == profile.standalone_port ||
-            port == profile.standalone_tls_port || port == profile.cluster.port ||
-            port == profile.cluster.tls_port);
+    return profiles_find(server, member, &profile) && profile_has_port(&profile, port);
 }
 
 uint64_t profiles_last_packet_us(const struct server *server, uint32_t id) {

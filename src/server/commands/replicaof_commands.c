@@ -1,5 +1,7 @@
 /* replicaof_commands.c: REPLICAOF and SLAVEOF. The log's part is in
  * storages/snapshot/source_commands.c. */
+#include "base/memory.h"
+#include "src/replica/state/task.h"
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/replication/member_address.h"
@@ -29,6 +31,46 @@ static void follow(struct command_call *call) {
         call_server(call)->replicaof_args[call->instead_count++] = BYTES(SOURCE_KEEP_MODULES);
 }
 
+struct follow_task {
+    struct task task;
+    struct address_check *check;
+};
+
+/* A transaction cannot wait for the check. */
+static bool poll_follow(struct task *task, struct command_call *call) {
+    struct source_request request;
+    const char *problem = source_parse_request(call->args + 1, call->count - 1, &request);
+    CHECK(problem == NULL); /* run_replicaof() has parsed the same arguments. */
+    const struct server *server = call_server(call);
+    enum address_owner owner =
+        call->in_group
+            ? member_address_owner(server, request.address)
+            : member_address_check(server, request.address, &((struct follow_task *)task)->check);
+    if (owner == ADDRESS_IN_DOUBT && !call->in_group) return false;
+    if (owner == ADDRESS_OF_MEMBER)
+        reply_ok(call->reply);
+    else if (owner == ADDRESS_OF_OTHER)
+        follow(call);
+    else
+        reply_error_format(call->reply,
+                           "ERR that address may belong to a member that is down, and a cluster "
+                           "cannot follow itself: if it is another server, %s",
+                           call->in_group ? "send this command outside of MULTI"
+                                          : "start it first");
+    return true;
+}
+
+static void release_follow(struct task *task) {
+    member_address_end_check(&((struct follow_task *)task)->check);
+    task_free(task);
+}
+
+static void follow_unless_member(struct command_call *call) {
+    struct follow_task *task = memory_allocate(sizeof(*task));
+    *task = (struct follow_task){.task = {.poll = poll_follow, .release = release_follow}};
+    task_start(call, &task->task);
+}
+
 static void promote(struct command_call *call) {
     struct server *server = call_server(call);
     substitute(call);
@@ -54,10 +96,8 @@ static void run_replicaof(struct command_call *call) {
         reply_error(call->reply, problem);
     else if (request.is_no_one)
         promote(call);
-    else if (member_address_matches(call_server(call), request.address))
-        reply_ok(call->reply);
     else
-        follow(call);
+        follow_unless_member(call);
 }
 
 #define REPLICAOF_ROW                                                                              \

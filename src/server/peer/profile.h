@@ -45,6 +45,13 @@ struct profile {
     char breakage[PROFILE_BREAKAGE_SIZE]; /* its clients' commands that shards would break, or "" */
 };
 
+/* Whether it is one of the ports for data clients. */
+static inline bool profile_has_port(const struct profile *profile, int64_t port) {
+    return port != 0 && (port == profile->port || port == profile->tls_port ||
+                         port == profile->standalone_port || port == profile->standalone_tls_port ||
+                         port == profile->cluster.port || port == profile->cluster.tls_port);
+}
+
 /* Whether `text` can be a profile's host: letters, digits and ". : - _ % +", and not too long. All
  * texts of a profile have only these characters, so they are safe in INFO, events and pages. */
 bool profile_is_valid_host(struct bytes text);

@@ -8,6 +8,8 @@
 #include "src/server/replication/source.h"
 #include "storages/snapshot/source_commands.h"
 
+enum { RETRY_US = 200 * 1000 };
+
 static const char *directive(const struct server *server) {
     return CONFIG_STRING(&server->config, REPLICAOF);
 }
@@ -49,13 +51,6 @@ static bool is_open(const struct server *server) {
     return server->initial_source_waits;
 }
 
-static enum proposal_need tend(struct server *server) {
-    bool is_possible = replica_serves(server->replica) &&
-                       server->source_edit != SOURCE_EDIT_REFUSED &&
-                       storages_level(replica_storages(server->replica)) >= LEVEL_OF_REPLICATION;
-    return is_possible ? PROPOSAL_WANTED : PROPOSAL_NOT_NOW;
-}
-
 /* An empty value gives NO ONE. */
 static void split_value(const char *value, struct bytes words[2]) {
     const char *space = strchr(value, ' ');
@@ -78,11 +73,35 @@ static bool follows(const struct server *server, const char *value) {
     return parse_address(value, &address) && source_has_address(server_source(server), address);
 }
 
+/* The source may start later than this node, so a silent address is checked until it answers or
+ * turns out to be a member's. */
+static bool is_address_in_doubt(struct server *server) {
+    struct source_address address;
+    if (server->source_is_checked || !parse_address(directive(server), &address)) return false;
+    if (clock_us() < server->source_check_us) return true;
+    enum address_owner owner = member_address_check(server, address, &server->source_check);
+    if (owner == ADDRESS_IS_SILENT && server->source_check_us == 0)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "The directive replicaof waits, because its address does not answer and may "
+                 "belong to a member that is down: start that server, or remove the directive");
+    if (owner == ADDRESS_IS_SILENT) server->source_check_us = clock_us() + RETRY_US;
+    server->source_is_checked = owner == ADDRESS_OF_MEMBER || owner == ADDRESS_OF_OTHER;
+    return !server->source_is_checked;
+}
+
+static enum proposal_need tend(struct server *server) {
+    bool is_possible = replica_serves(server->replica) &&
+                       server->source_edit != SOURCE_EDIT_REFUSED &&
+                       storages_level(replica_storages(server->replica)) >= LEVEL_OF_REPLICATION;
+    return is_possible && !is_address_in_doubt(server) ? PROPOSAL_WANTED : PROPOSAL_NOT_NOW;
+}
+
 /* Removing the line does not undo a later REPLICAOF command. */
-static bool edit_has_effect(const struct server *server) {
+static bool has_effect(const struct server *server) {
     struct source_address address;
     if (directive(server)[0] == '\0') return follows(server, last_run_source(server));
-    return !parse_address(directive(server), &address) || !member_address_matches(server, address);
+    return !parse_address(directive(server), &address) ||
+           member_address_owner(server, address) != ADDRESS_OF_MEMBER;
 }
 
 static void close_edit(struct server *server) {
@@ -93,8 +112,9 @@ static void close_edit(struct server *server) {
 
 static bool prepare(struct server *server, struct log_arguments *arguments) {
     bool is_edit = server->source_edit == SOURCE_EDIT_PENDING;
-    if (is_edit && !edit_has_effect(server)) {
-        close_edit(server);
+    if (!has_effect(server)) {
+        if (is_edit) close_edit(server);
+        server->initial_source_waits = false;
         return false;
     }
     struct bytes args[4] = {BYTES("raft"), BYTES("replicaof")};
@@ -164,6 +184,6 @@ const struct startup_proposal initial_source_proposal = {
     .tend = tend,
     .prepare = prepare,
     .done = done,
-    .retry_us = 200L * 1000,
+    .retry_us = RETRY_US,
     .holds = holds,
 };

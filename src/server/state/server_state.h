@@ -246,6 +246,9 @@ struct server {
     struct source_driver *source;
     bool initial_source_waits; /* the directive replicaof is not in the log yet */
     enum source_edit source_edit;
+    struct address_check *source_check; /* whether that directive names a member */
+    uint64_t source_check_us;           /* when to repeat that; 0: it has not failed */
+    bool source_is_checked;
     struct promotion *promotions;      /* in progress: promotion.h */
     struct bytes replicaof_args[6];    /* scratch of replicaof_commands.c */
     struct migration *migrations;      /* under way: migration.h */

@@ -326,6 +326,8 @@ static bool evict(struct command_call *call, const char *name) {
     if (!may_go(call->storages, (uint8_t)name[0], item)) return false;
     call->db = (uint8_t)name[0];
     call->storages->statistics.evicted_keys++;
+    if (call->storages->shards != NULL && command_has_level(call, LEVEL_OF_EVICT_OPTION))
+        call->storages->shards->evicted_keys++;
     keyspace_changed(call, item_key_span(item), "evicted", 0);
     if (is_frozen(call->storages, call->db, item) &&
         !INJECTED(call->storages->planted_shards, SHARD_PLANTED_WRITE_WHILE_FROZEN))

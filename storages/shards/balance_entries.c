@@ -23,6 +23,7 @@ static void store_goal(struct storages *storages, struct balance_goal *goal) {
     struct catalog_head *head = &storages->shards->catalog.head;
     shard_state_raise_catalog(storages->shards);
     goal->round = head->version;
+    if (storages->level < LEVEL_OF_EVICT_OPTION) goal_drop_eviction(goal);
     head->goal.size = 0;
     goal_write(goal, &head->goal);
     storages_mix_digest(storages, hash_bytes(buffer_bytes(&head->goal), 0));
@@ -53,8 +54,20 @@ void balance_apply_goal(const struct shard_apply *apply, struct wire *wire) {
         store_goal(apply->storages, &next);
 }
 
+bool balance_has_evict_option(const struct storages *storages) {
+    const struct shard_state *state = storages->shards;
+    for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++) {
+        const struct shard_status *status = &state->records[i].status;
+        if (status->is_known && status->level < LEVEL_OF_EVICT_OPTION &&
+            shard_state_is_listed(state, (uint8_t)i))
+            return false;
+    }
+    return storages->level >= LEVEL_OF_EVICT_OPTION;
+}
+
 bool balance_is_command(const struct bytes *args, uint32_t count) {
-    if (count == 4 && bytes_equal_ignoring_case(args[2], BYTES("drain")))
+    bool has_option = count == 5 && bytes_equal_ignoring_case(args[4], BYTES("evict"));
+    if ((count == 4 || has_option) && bytes_equal_ignoring_case(args[2], BYTES("drain")))
         return args[3].size > 0 && args[3].size % sizeof(struct shard_id) == 0 &&
                args[3].size <= SHARD_RECORDS_MAX * sizeof(struct shard_id);
     return (count == 3 || (count == 4 && bytes_equal_ignoring_case(args[3], BYTES("cancel")))) &&
@@ -90,7 +103,10 @@ static bool change_goal(const struct command_call *call, struct balance_goal *go
     balance_cluster_read(call->storages->shards, &cluster);
     cluster.is_home_pinned = whole_databases_pin_slot(call->storages);
     if (command_option(call, 2, "drain"))
-        return balance_request_drain(goal, &cluster, call->args[3], reason);
+        return balance_request_drain(goal, &cluster, call->args[3],
+                                     call->count == 5 || !balance_has_evict_option(call->storages),
+                                     reason);
+    if (call->count == 4 && goal_is_open(goal)) balance_count_evictions(goal, &cluster);
     return call->count == 3 ? balance_request_rebalance(goal, &cluster, reason)
                             : balance_request_cancel(goal, reason);
 }
@@ -115,7 +131,8 @@ static void run_command(struct command_call *call) {
 
 bool balance_run_command(struct command_call *call) {
     bool is_command =
-        command_has_level(call, LEVEL_OF_BALANCING) && balance_is_command(call->args, call->count);
+        command_has_level(call, call->count == 5 ? LEVEL_OF_EVICT_OPTION : LEVEL_OF_BALANCING) &&
+        balance_is_command(call->args, call->count);
     if (is_command) run_command(call);
     return is_command;
 }
@@ -172,6 +189,9 @@ void balance_apply_order(const struct shard_apply *apply, struct wire *wire) {
     struct shard_member node;
     state->order.job = job->number;
     job->target = target->id;
+    /* The budget of a rebalance already fits the target's free memory. */
+    bool spares_keys = goal.spares_keys && goal.members[goal.order.source].is_draining;
+    job->may_evict = storages->level >= LEVEL_OF_EVICT_OPTION && !spares_keys;
     if (shard_members_first(buffer_bytes(&target->members), &node))
         memcpy(job->target_node, node.uuid, sizeof(job->target_node));
     buffer_append_bytes(&job->ranges, ranges);

@@ -2,7 +2,7 @@
  * the entries, and docs/internals/balancing.md.
  *
  *   RAFT SHARDS REBALANCE [CANCEL]
- *   RAFT SHARDS DRAIN <ids>           an array of struct shard_id
+ *   RAFT SHARDS DRAIN <ids> [EVICT]   <ids> is an array of struct shard_id
  *
  * These commands change the catalog, so they run on the home. */
 #pragma once
@@ -14,6 +14,10 @@
 void balance_apply_goal(const struct shard_apply *apply, struct wire *wire);
 void balance_apply_order(const struct shard_apply *apply, struct wire *wire);
 void balance_apply_recall(const struct shard_apply *apply, struct wire *wire);
+
+/* Whether DRAIN knows EVICT, and evicts nothing without it. That needs all shards, because the
+ * command may be sent to any of them. */
+bool balance_has_evict_option(const struct storages *storages);
 
 /* Whether these arguments of RAFT SHARDS, including those two words, are one of the commands. */
 bool balance_is_command(const struct bytes *args, uint32_t count);

@@ -185,6 +185,7 @@ static void start_job(struct command_call *call, uint32_t at, uint8_t mark,
     struct shard_state *state = call->storages->shards;
     struct shard_job *job = shards_append_job(state);
     job->target = state->records[read_shard(call, at)].id;
+    job->may_evict = call->count % 2 == 0;
     memcpy(job->target_node, call->args[at].data, SHARD_UUID_SIZE);
     struct slot_range range = {0};
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
@@ -297,7 +298,10 @@ static bool carry_out(struct command_call *call) {
     uint32_t count = call->count;
     if (call->in_group) return refuse(call, "ERR this command is not allowed in a transaction");
     if (command_option(call, 2, "join") && count == 4) return join(call);
-    if (command_option(call, 2, "migrate") && count >= 5 && count % 2 != 0) return migrate(call);
+    if (command_option(call, 2, "migrate") && count >= 5 &&
+        (count % 2 != 0 || (command_has_level(call, LEVEL_OF_EVICT_OPTION) &&
+                            command_option(call, count - 1, "evict"))))
+        return migrate(call);
     if (command_option(call, 2, "cancel") && count == 3) return cancel(call);
     if (command_option(call, 2, "forget") && count == 4) return forget(call, false);
     if (command_option(call, 2, "forget") && count == 5 && command_option(call, 4, "force"))

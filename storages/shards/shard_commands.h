@@ -2,7 +2,7 @@
  * command. The reply comes from the apply: OK, or an error with the reason.
  *
  *   RAFT SHARDS JOIN <answer>                    the answer is replica_meet_poll()'s
- *   RAFT SHARDS MIGRATE <node> <ranges> [<node> <ranges> ...]
+ *   RAFT SHARDS MIGRATE <node> <ranges> [<node> <ranges> ...] [EVICT]
  *   RAFT SHARDS CANCEL
  *   RAFT SHARDS FORGET <node> [FORCE]
  *   RAFT SHARDS VACATE <node>                    for CLUSTER FORGET FORCE VACANT

@@ -66,13 +66,33 @@ static void apply_health(const struct shard_apply *apply, struct wire *wire) {
         state->records[index].is_unreachable = is_unreachable;
 }
 
+/* Evictions count for the last job that has brought keys to that shard. Its status arrives late, so
+ * that includes a job that has just ended. */
+static void count_evictions(struct storages *storages, const struct shard_record *target,
+                            uint64_t evicted_keys) {
+    const int64_t delay_ms = 5000;
+    struct shard_state *state = storages->shards;
+    if (!target->status.is_known || evicted_keys <= target->status.evicted_keys) return;
+    int64_t now_ms =
+        storages_wall_ms(storages, (struct deadline){.at_ms = storages_now_ms(storages)});
+    for (uint32_t i = state->job_count; i-- > 0;) {
+        struct shard_job *job = &state->jobs[i];
+        if (job->moved_keys == 0 || !shard_id_equal(&job->target, &target->id)) continue;
+        if (job->may_evict && (shard_job_is_open(job) || job->updated_ms >= now_ms - delay_ms))
+            job->evicted_keys += evicted_keys - target->status.evicted_keys;
+        return;
+    }
+}
+
 static void apply_status(const struct shard_apply *apply, struct wire *wire) {
     struct shard_state *state = apply->storages->shards;
     uint8_t index = read_shard(state, wire);
     struct shard_status status;
     wire_require(wire, apply->storages->level >= LEVEL_OF_SHARD_STATUS);
     wire_require(wire, shard_status_read(wire_sized(wire), &status));
-    if (wire_is_complete(wire) && index != SHARD_NOBODY) state->records[index].status = status;
+    if (!wire_is_complete(wire) || index == SHARD_NOBODY) return;
+    count_evictions(apply->storages, &state->records[index], status.evicted_keys);
+    state->records[index].status = status;
 }
 
 static void apply_share(const struct shard_apply *apply, struct wire *wire) {

@@ -101,9 +101,19 @@ static const char *shortage_of(const struct replica *replica, struct need need) 
     return bytes <= room ? NULL : "the target would exceed 90% of its maxmemory";
 }
 
+/* The ceiling of a cache is above its maxmemory, so it does not show where eviction begins. */
+static bool would_evict(const struct replica *replica, struct need need) {
+    const struct shard_config *config = &replica->config.shards;
+    struct shard_condition condition = {0};
+    if (!replica->deferral.is_limited || !replica->deferral.evicts || config->describe == NULL)
+        return false;
+    config->describe(config->context, &condition);
+    return need.staged + need.decoded > shard_free_memory(&condition);
+}
+
 /* The steps of other sources have been promised their memory already. */
-static struct import_finding examine_memory(struct replica *replica, uint8_t shard,
-                                            struct need own) {
+static struct import_finding examine_memory(struct replica *replica, uint8_t shard, struct need own,
+                                            bool may_evict) {
     if (own.copy == CLAIM_STEP_SIZE) return go_on; /* The keys are here already. */
     struct need all = own;
     for (uint32_t i = 1; i < storages_shards(replica->storages)->record_count; i++) {
@@ -114,17 +124,21 @@ static struct import_finding examine_memory(struct replica *replica, uint8_t sha
         all.copy += other.copy;
         all.largest += other.largest;
     }
-    const char *shortage = shortage_of(replica, all);
+    bool is_unwanted = !may_evict && own.decoded > 0 && would_evict(replica, all);
+    const char *shortage =
+        is_unwanted
+            ? "the target would have to evict keys: raise its maxmemory, or allow that with EVICT"
+            : shortage_of(replica, all);
     if (shortage == NULL) return go_on;
     bool may_pass = all.copy > own.copy || storages_garbage(replica->storages) > 0 ||
-                    (replica->deferral.is_limited && replica->deferral.evicts);
+                    (replica->deferral.is_limited && replica->deferral.evicts && !is_unwanted);
     return (struct import_finding){may_pass ? IMPORT_LATER : IMPORT_REFUSED, shortage};
 }
 
 /* --- the decisions ---------------------------------------------------------------------------- */
 
 struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
-                                         const struct shard_piece *piece) {
+                                         const struct shard_piece *piece, bool may_evict) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct shard_link *link = shards_link(replica, shard);
     if (shard_is_forgotten(&state->records[SHARD_SELF]))
@@ -142,7 +156,7 @@ struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
     if (piece->step == 0 || finding.verdict != IMPORT_GO_ON) return finding;
     const char *conflict = claiming_check_step(replica, piece->range, piece->size);
     if (conflict != NULL) return (struct import_finding){IMPORT_REFUSED, conflict};
-    finding = examine_memory(replica, shard, need_of_offer(piece->size, piece->memory));
+    finding = examine_memory(replica, shard, need_of_offer(piece->size, piece->memory), may_evict);
     /* The source's next report frees an earlier step that is still staged. */
     if (finding.verdict == IMPORT_REFUSED && state->records[shard].import.step != 0)
         finding.verdict = IMPORT_LATER;
@@ -164,7 +178,7 @@ struct import_finding admission_of_staged(struct replica *replica, uint8_t shard
     if (finding.verdict != IMPORT_GO_ON) return finding;
     if (may_precede_flush(replica, shard))
         return (struct import_finding){IMPORT_LATER, "the keys may be older than a FLUSHALL"};
-    return examine_memory(replica, shard, need_of(replica, shard));
+    return examine_memory(replica, shard, need_of(replica, shard), true);
 }
 
 static uint64_t peak_of_take(struct replica *replica, uint8_t shard) {

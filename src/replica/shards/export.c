@@ -169,6 +169,15 @@ static bool advance_copy(struct replica *replica, const struct shard_step *step)
     return false;
 }
 
+static enum shard_message_kind piece_kind(struct replica *replica, const struct shard_step *step) {
+    struct shard_state *state = storages_shards(replica->storages);
+    const struct shard_job *job = shards_find_job(state, step->job);
+    bool is_supported = storages_level(replica->storages) >= LEVEL_OF_EVICT_OPTION &&
+                        (state->records[step->target].status.level >= LEVEL_OF_EVICT_OPTION ||
+                         shards_link(replica, step->target)->status.level >= LEVEL_OF_EVICT_OPTION);
+    return is_supported && job != NULL && !job->may_evict ? MESSAGE_SPARE_PIECE : MESSAGE_PIECE;
+}
+
 static void send_pieces(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
     const struct slot_copy *copy = &export->copy;
@@ -185,7 +194,7 @@ static void send_pieces(struct replica *replica, const struct shard_step *step) 
                                     .keys = bytes_slice(buffer_bytes(&copy->keys),
                                                         export->sent_bytes - copy->offset,
                                                         piece_bytes)};
-        shard_piece_write(&piece, shards_send(replica, step->target, MESSAGE_PIECE));
+        shard_piece_write(&piece, shards_send(replica, step->target, piece_kind(replica, step)));
         export->sent_bytes += piece.keys.size;
     }
 }

@@ -2,7 +2,7 @@
  * it has applied, so whatever it confirms is committed.
  *
  * MESSAGE_PIECE is a struct shard_piece. One of step 0 is a probe: it asks whether the target would
- * take a step.
+ * take a step. MESSAGE_SPARE_PIECE is the same, but its step is refused if keys would be evicted.
  * MESSAGE_TAKE is a struct shard_take, and for a target at LEVEL_OF_CUTS, the source's last mark.
  */
 #include "src/replica/shards/shards_internal.h"
@@ -111,9 +111,10 @@ bool import_receive_piece(struct replica *replica, const struct shard_envelope *
     note_question(link, envelope, piece.step);
     bool begins = piece.step > link->proposed_step && piece.offset == 0;
     bool follows = piece.step == link->proposed_step && piece.offset == link->proposed_offset;
-    struct import_finding finding = begins || piece.step == 0
-                                        ? admission_of_offer(replica, shard, &piece)
-                                        : admission_of_piece(replica, shard, &piece);
+    struct import_finding finding =
+        begins || piece.step == 0
+            ? admission_of_offer(replica, shard, &piece, envelope->kind == MESSAGE_PIECE)
+            : admission_of_piece(replica, shard, &piece);
     if (piece.step != 0 && finding.verdict == IMPORT_GO_ON)
         link->offer =
             (struct shard_piece){.step = piece.step, .size = piece.size, .memory = piece.memory};

@@ -198,7 +198,9 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
     if (envelope->kind == MESSAGE_MEET)
         return (state != NULL && shard_state_uses_former_id(state)) ||
                meeting_receive_request(replica, envelope);
-    if (envelope->kind == MESSAGE_PIECE && shard_state_uses_former_id(state)) return true;
+    if ((envelope->kind == MESSAGE_PIECE || envelope->kind == MESSAGE_SPARE_PIECE) &&
+        shard_state_uses_former_id(state))
+        return true;
     shards_wake_at(replica, 0);
     bool is_known = envelope->sender != SHARD_NOBODY &&
                     state->records[envelope->sender].standing != STANDING_LOST;
@@ -213,6 +215,7 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
     case MESSAGE_REDIRECT:
         return receive_redirect(replica, envelope);
     case MESSAGE_PIECE:
+    case MESSAGE_SPARE_PIECE:
         return import_receive_piece(replica, envelope);
     case MESSAGE_TAKE:
         return import_receive_take(replica, envelope);

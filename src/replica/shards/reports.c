@@ -117,6 +117,7 @@ bool reports_receive(struct replica *replica, const struct shard_envelope *envel
     status.is_home_without_catalog = storages_level(replica->storages) >= LEVEL_OF_HOME_STATUS &&
                                      !catalog_version_is_set(status.catalog) &&
                                      shard_report_is_from_home(&report);
+    if (storages_level(replica->storages) < LEVEL_OF_EVICT_OPTION) status.evicted_keys = 0;
     if (is_known) note_status(link, &report, &status);
     if (!shard_report_is_news(replica->storages, &report)) {
         if (shard_report_confirms_losses(state, &report)) link->confirmed_losses = losses_of(state);

@@ -18,6 +18,7 @@ enum shard_message_kind {
     MESSAGE_PIECE,       /* see import.c */
     MESSAGE_TAKE,        /* likewise */
     MESSAGE_PROGRESS,    /* the answer to both */
+    MESSAGE_SPARE_PIECE, /* a PIECE for which the target must not evict: LEVEL_OF_EVICT_OPTION */
     MESSAGE_RELAY = 16,  /* messages of PUBLISH */
     MESSAGE_RELAYED,     /* the answer */
     MESSAGE_CHANGE = 20, /* see catalog.c */
@@ -347,7 +348,7 @@ bool export_receive_progress(struct replica *replica, const struct shard_envelop
 /* admission.c: for a probe or the first piece of a step; for a later piece; before READY; before
  * each TAKE */
 struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
-                                         const struct shard_piece *piece);
+                                         const struct shard_piece *piece, bool may_evict);
 struct import_finding admission_of_piece(struct replica *replica, uint8_t shard,
                                          const struct shard_piece *piece);
 struct import_finding admission_of_staged(struct replica *replica, uint8_t shard);

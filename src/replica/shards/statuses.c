@@ -38,6 +38,7 @@ struct shard_status statuses_own(struct replica *replica) {
     return (struct shard_status){
         .is_known = true,
         .figures = figures_of(replica),
+        .evicted_keys = state->evicted_keys,
         .level = storages_level(replica->storages),
         .catalog = state->catalog.head.version,
         .catalog_content = state->catalog.head.content,
@@ -60,7 +61,8 @@ static bool is_worth_logging(const struct replica *replica, const struct shard_l
     if (shard_status_is_news(logged, &link->status)) return true;
     uint64_t pause_us = REPORTS_PER_DRIFT * replica->config.shards.report_us;
     return replica->now.now_us - link->status_us >= pause_us &&
-           shard_figures_have_drifted(&logged->figures, &link->status.figures);
+           (logged->evicted_keys != link->status.evicted_keys ||
+            shard_figures_have_drifted(&logged->figures, &link->status.figures));
 }
 
 /* The shard's own status is logged too, because only its leader can measure it. */

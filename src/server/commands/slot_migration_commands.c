@@ -49,16 +49,23 @@ static void substitute(struct command_call *call, struct log_arguments *argument
     call->instead_count = arguments->count;
 }
 
+static bool ends_with_evict(const struct command_call *call) {
+    return call->count > 3 && command_option(call, call->count - 1, "evict");
+}
+
 static void migrate_slots(struct command_call *call) {
     if (!require_level(call, "MIGRATESLOTS")) return;
     struct shard own;
     shard_view_read_own(call_client(call), &own);
     struct migration_request request = {.args = call->args + 2,
-                                        .count = call->count - 2,
+                                        .count = call->count - 2 - ends_with_evict(call),
                                         .own = &own,
                                         .state = storages_shards(call->storages)};
     struct log_arguments *arguments = begin_substitute(call, "MIGRATE");
-    if (migration_request_translate(&request, arguments, call->reply)) substitute(call, arguments);
+    if (!migration_request_translate(&request, arguments, call->reply)) return;
+    if (ends_with_evict(call) && storages_level(call->storages) >= LEVEL_OF_EVICT_OPTION)
+        log_arguments_add(arguments, BYTES("EVICT"));
+    substitute(call, arguments);
 }
 
 void cluster_run_migrateslots(struct command_call *call) {
@@ -133,7 +140,7 @@ static void drain(struct command_call *call) {
     bool is_named[SHARD_RECORDS_MAX] = {false};
     struct shard own;
     shard_view_read_own(call_client(call), &own);
-    for (uint32_t at = 2; at < call->count; at++) {
+    for (uint32_t at = 2; at < call->count - ends_with_evict(call); at++) {
         uint8_t index = shard_find_record(state, &own, call->args[at]);
         if (index == SHARD_NOBODY) {
             shards_reply_unknown_node(call->args[at], call->reply);
@@ -147,11 +154,13 @@ static void drain(struct command_call *call) {
         if (is_named[i]) ids[count++] = state->records[i].id;
     struct log_arguments *arguments = begin_substitute(call, "DRAIN");
     log_arguments_add(arguments, bytes_of(ids, count * sizeof(*ids)));
+    if (ends_with_evict(call) && balance_has_evict_option(call->storages))
+        log_arguments_add(arguments, BYTES("EVICT"));
     substitute(call, arguments);
 }
 
 void cluster_run_drain(struct command_call *call) {
-    if (call->count - 2 > SHARDS_MAX)
+    if (call->count - 2 - ends_with_evict(call) > SHARDS_MAX)
         reply_error_format(call->reply, "ERR CLUSTER DRAIN takes at most %d ids", SHARDS_MAX);
     else
         change_shards(call, "DRAIN", drain);

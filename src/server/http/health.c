@@ -254,8 +254,7 @@ static struct health assess_other_shards(const struct health_facts *facts) {
                                "reference/slot-migration.md"};
     if (facts->has_failed_rebalance)
         return (struct health){"warning", "The last rebalance or drain failed.",
-                               "Run CLUSTER REBALANCE STATUS for the reason. No data was lost.",
-                               "operate/shards.md"};
+                               "Run CLUSTER REBALANCE STATUS for the reason.", "operate/shards.md"};
     if (facts->apart_shards > 0)
         return describe_shards(facts->apart_shards, "shard",
                                "separate users, functions and settings",

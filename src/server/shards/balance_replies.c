@@ -43,6 +43,7 @@ static void reply_progress(const struct balance_view *view, struct reply *reply)
     reply_number_field(reply, "jobs", goal->jobs);
     reply_number_field(reply, "moved_slots", goal->moved_slots + running.moved_slots);
     reply_number_field(reply, "moved_bytes", goal->moved_bytes + running.moved_bytes);
+    reply_number_field(reply, "evicted_keys", goal->evicted_keys);
 }
 
 static void reply_shards(const struct balance_cluster *cluster, struct reply *reply) {
@@ -64,7 +65,7 @@ void balance_reply_status(const struct shard_state *state, struct reply *reply) 
     struct balance_view view;
     balance_view_read(state, &view);
     const struct balance_goal *goal = &view.goal;
-    reply_map(reply, 12);
+    reply_map(reply, 13);
     reply_number_field(reply, "goal", goal->number);
     reply_text_field(reply, "state", view.state);
     reply_text_field(reply, "reason", view.reason);

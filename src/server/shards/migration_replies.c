@@ -42,7 +42,7 @@ static void reply_job(const struct migration_listing *listing, const struct shar
     migration_format_name(listing->state, job, name);
     shard_format_id(job->target_node, target);
     migration_append_ranges(job, &ranges);
-    reply_map(reply, 15);
+    reply_map(reply, 16);
     reply_text_field(reply, "name", name);
     reply_text_field(reply, "operation", "EXPORT");
     reply_bulk_text(reply, "slot_ranges");
@@ -60,6 +60,7 @@ static void reply_job(const struct migration_listing *listing, const struct shar
     reply_number_field(reply, "moved_slots", shard_job_progress(job).moved_slots);
     reply_number_field(reply, "moved_keys", job->moved_keys);
     reply_number_field(reply, "moved_bytes", job->moved_bytes);
+    reply_number_field(reply, "evicted_keys", job->evicted_keys);
     buffer_clear(&ranges);
 }
 

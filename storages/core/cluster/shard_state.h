@@ -103,6 +103,8 @@ struct shard_job {
     uint32_t epoch;                    /* that they get */
     int64_t created_ms, updated_ms;    /* wall time */
     uint64_t moved_keys, moved_bytes;
+    bool may_evict;                 /* from LEVEL_OF_EVICT_OPTION on; before, every job may */
+    uint64_t evicted_keys;          /* by the target, if it may */
     char reason[SHARD_REASON_SIZE]; /* why it failed, or why its last step did; printable */
 };
 
@@ -131,8 +133,9 @@ struct shard_state {
     struct shard_step step;
     struct shard_order order;
     struct shard_counters counters;
-    uint64_t flushes;   /* of database 0, from LEVEL_OF_PORTIONS on */
-    int64_t flushed_ms; /* the log time of the last one */
+    uint64_t flushes;      /* of database 0, from LEVEL_OF_PORTIONS on */
+    int64_t flushed_ms;    /* the log time of the last one */
+    uint64_t evicted_keys; /* by this shard, from LEVEL_OF_EVICT_OPTION on */
     struct shard_claims claims;
     struct shard_catalog catalog;
     bool has_arrivals; /* derived: some slot is SLOT_ARRIVING */

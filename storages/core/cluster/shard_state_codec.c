@@ -330,8 +330,36 @@ static void take_claims(struct wire *wire, struct shard_state *state) {
     shard_claims_take(wire, state->record_count, &state->claims);
 }
 
+static bool has_evictions(const struct shard_state *state) {
+    for (uint32_t i = 0; i < state->job_count; i++)
+        if (state->jobs[i].may_evict) return true;
+    return state->evicted_keys > 0;
+}
+
+static void put_evictions(const struct shard_state *state, struct buffer *out) {
+    buffer_append_u64(out, state->evicted_keys);
+    for (uint32_t i = 0; i < state->job_count; i++) {
+        wire_put_u8(out, state->jobs[i].may_evict);
+        buffer_append_u64(out, state->jobs[i].evicted_keys);
+    }
+}
+
+static void take_evictions(struct wire *wire, struct shard_state *state) {
+    state->evicted_keys = wire_u64(wire);
+    for (uint32_t i = 0; i < state->job_count; i++) {
+        state->jobs[i].may_evict = wire_u8(wire) != 0;
+        state->jobs[i].evicted_keys = wire_u64(wire);
+    }
+}
+
 /* The tags are stored. */
-enum { SECTION_STATUSES = 1, SECTION_CLAIMS, SECTION_CATALOG, SECTION_BALANCING };
+enum {
+    SECTION_STATUSES = 1,
+    SECTION_CLAIMS,
+    SECTION_CATALOG,
+    SECTION_BALANCING,
+    SECTION_EVICTIONS
+};
 
 static const struct section {
     uint8_t tag;
@@ -343,6 +371,7 @@ static const struct section {
     {SECTION_CLAIMS, has_claims, put_claims, take_claims},
     {SECTION_CATALOG, has_catalog, put_catalog, take_catalog},
     {SECTION_BALANCING, has_order, put_order, take_order},
+    {SECTION_EVICTIONS, has_evictions, put_evictions, take_evictions},
 };
 
 static void put_sections(const struct shard_state *state, struct buffer *out) {

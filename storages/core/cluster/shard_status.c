@@ -8,7 +8,9 @@ void shard_status_write(const struct shard_status *status, struct buffer *out) {
     catalog_version_put(status->catalog_content, out);
     buffer_append_u64(out, status->catalog_hash);
     shard_figures_put(&status->figures, out);
-    if (status->is_home_without_catalog) wire_put_u8(out, 1);
+    if (status->is_home_without_catalog || status->evicted_keys > 0)
+        wire_put_u8(out, status->is_home_without_catalog);
+    if (status->evicted_keys > 0) buffer_append_u64(out, status->evicted_keys);
 }
 
 bool shard_status_read(struct bytes bytes, struct shard_status *status) {
@@ -22,6 +24,7 @@ bool shard_status_read(struct bytes bytes, struct shard_status *status) {
     status->catalog_hash = wire_u64(&wire);
     shard_figures_take(&wire, &status->figures);
     status->is_home_without_catalog = wire.rest.size > 0 && wire_u8(&wire) != 0;
+    if (wire.rest.size >= sizeof(status->evicted_keys)) status->evicted_keys = wire_u64(&wire);
     return !wire.is_malformed;
 }
 

@@ -22,6 +22,10 @@ struct shard_status {
     /* It has no catalog, and owns slot 0 in the same report. The receiver derives this, from
      * LEVEL_OF_HOME_STATUS. It is written only if it is true, so a later field has to force it. */
     bool is_home_without_catalog;
+
+    /* shard_state.evicted_keys. It is written only if it is not 0, and a receiver below
+     * LEVEL_OF_EVICT_OPTION drops it. */
+    uint64_t evicted_keys;
 };
 
 void shard_status_write(const struct shard_status *status, struct buffer *out);

@@ -75,5 +75,6 @@ enum storages_level {
     LEVEL_OF_SCOPES = 22,         /* FT.CONFIG SET does not change one shard of several */
     LEVEL_OF_REMOVED_RELAY = 22,  /* PUBLISH in a forgotten shard reaches the others, or fails */
     LEVEL_OF_SHARD_IDS = 22,      /* RAFT SHARDS may name a shard by its own id */
+    LEVEL_OF_EVICT_OPTION = 22,   /* moving slots evicts keys only with EVICT, and counts them */
     LEVEL_NEWEST = LEVEL_OF_CONFIG_EDITS,
 };

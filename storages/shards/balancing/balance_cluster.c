@@ -110,6 +110,21 @@ bool balance_is_obstructed(const struct balance_goal *goal, const struct balance
 
 /* --- members ---------------------------------------------------------------------------------- */
 
+void balance_count_evictions(struct balance_goal *goal, const struct balance_cluster *cluster) {
+    for (uint32_t i = 0; i < goal->member_count; i++) {
+        struct goal_member *member = &goal->members[i];
+        const struct balance_shard *shard = balance_find_shard(cluster, &member->id);
+        if (shard == NULL || member->is_draining) continue;
+        const struct shard_status *status = shard->status;
+        if (member->is_counted && status->evicted_keys > member->evicted_keys)
+            goal->evicted_keys += status->evicted_keys - member->evicted_keys;
+        if (!member->is_counted || status->evicted_keys > member->evicted_keys)
+            member->evicted_keys = status->evicted_keys;
+        member->is_counted |=
+            catalog_version_compare(status->figures.round.measured, goal->round) == 0;
+    }
+}
+
 bool balance_update_members(struct balance_goal *goal, const struct balance_cluster *cluster) {
     const struct balance_goal before = *goal;
     goal->member_count = 0;

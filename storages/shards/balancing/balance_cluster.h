@@ -47,6 +47,10 @@ bool balance_drains_pinned(const struct balance_goal *goal, const struct balance
 bool balance_is_obstructed(const struct balance_goal *goal, const struct balance_cluster *cluster,
                            char reason[static SHARD_REASON_SIZE]);
 
+/* Adds the keys that the shards which stay have evicted since the last call. A shard is counted
+ * from its first measurement for the goal on. */
+void balance_count_evictions(struct balance_goal *goal, const struct balance_cluster *cluster);
+
 /* Makes the goal's members these shards. Returns whether that has changed them. Those that stay
  * keep their order, and a recovered shard takes the role of its former self. */
 bool balance_update_members(struct balance_goal *goal, const struct balance_cluster *cluster);

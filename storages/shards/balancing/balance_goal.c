@@ -1,11 +1,24 @@
-/* balance_goal.c: see balance_goal.h. The fields are written in the order of the structs. Bytes
- * that follow them are for later versions. */
+/* balance_goal.c: see balance_goal.h. The fields are written in the order of the structs, except
+ * that those about eviction come last, if any is set. Bytes that follow are for later versions. */
 #include "storages/shards/balancing/balance_goal.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "base/sha1.h"
+
+static void put_eviction(const struct balance_goal *goal, struct buffer *out) {
+    bool is_set = goal->spares_keys || goal->evicted_keys > 0;
+    for (uint32_t i = 0; i < goal->member_count; i++)
+        is_set |= goal->members[i].is_counted;
+    if (!is_set) return;
+    wire_put_u8(out, goal->spares_keys);
+    buffer_append_u64(out, goal->evicted_keys);
+    for (uint32_t i = 0; i < goal->member_count; i++) {
+        wire_put_u8(out, goal->members[i].is_counted);
+        buffer_append_u64(out, goal->members[i].evicted_keys);
+    }
+}
 
 void goal_write(const struct balance_goal *goal, struct buffer *out) {
     buffer_append_u64(out, goal->number);
@@ -32,6 +45,7 @@ void goal_write(const struct balance_goal *goal, struct buffer *out) {
         wire_put_u8(out, member->is_exhausted);
         wire_put_u8(out, member->is_full);
     }
+    put_eviction(goal, out);
 }
 
 static void take_order(struct wire *wire, struct goal_order *order) {
@@ -48,13 +62,22 @@ static void take_members(struct wire *wire, struct balance_goal *goal) {
     uint32_t count = wire_u8(wire);
     wire_require(wire, count <= SHARDS_MAX);
     while (!wire->is_malformed && goal->member_count < count) {
-        struct goal_member member;
+        struct goal_member member = {0};
         wire_copy(wire, &member.id, sizeof(member.id));
         member.is_draining = wire_u8(wire) != 0;
         member.is_exhausted = wire_u8(wire) != 0;
         member.is_full = wire_u8(wire) != 0;
         wire_require(wire, goal_find_member(goal, &member.id) == NULL);
         goal->members[goal->member_count++] = member;
+    }
+}
+
+static void take_eviction(struct wire *wire, struct balance_goal *goal) {
+    goal->spares_keys = wire_u8(wire) != 0;
+    goal->evicted_keys = wire_u64(wire);
+    for (uint32_t i = 0; i < goal->member_count; i++) {
+        goal->members[i].is_counted = wire_u8(wire) != 0;
+        goal->members[i].evicted_keys = wire_u64(wire);
     }
 }
 
@@ -75,6 +98,7 @@ bool goal_read(struct bytes bytes, struct balance_goal *goal) {
     take_order(&wire, &goal->order);
     wire_take_printable(&wire, goal->reason, sizeof(goal->reason));
     take_members(&wire, goal);
+    if (wire.rest.size > 0) take_eviction(&wire, goal);
     const struct goal_order *order = &goal->order;
     wire_require(&wire, goal->state <= GOAL_CANCELLED && goal->measure <= MEASURE_SLOTS);
     if (goal->state == GOAL_MOVING)
@@ -83,6 +107,13 @@ bool goal_read(struct bytes bytes, struct balance_goal *goal) {
                                 order->source != order->target);
     if (wire.is_malformed) *goal = (struct balance_goal){0};
     return !wire.is_malformed;
+}
+
+void goal_drop_eviction(struct balance_goal *goal) {
+    goal->spares_keys = false;
+    goal->evicted_keys = 0;
+    for (uint32_t i = 0; i < goal->member_count; i++)
+        goal->members[i].is_counted = false;
 }
 
 const struct goal_member *goal_find_member(const struct balance_goal *goal,
@@ -105,10 +136,15 @@ void goal_renew(struct balance_goal *goal) {
                                 .round = goal->round,
                                 .state = GOAL_MEASURING,
                                 .rebalances = was_open && goal->rebalances,
+                                .spares_keys = was_open && goal->spares_keys,
+                                .evicted_keys = was_open ? goal->evicted_keys : 0,
                                 .member_count = goal->member_count};
     for (uint32_t i = 0; i < goal->member_count; i++)
-        next.members[i] = (struct goal_member){
-            .id = goal->members[i].id, .is_draining = was_open && goal->members[i].is_draining};
+        next.members[i] =
+            (struct goal_member){.id = goal->members[i].id,
+                                 .is_draining = was_open && goal->members[i].is_draining,
+                                 .is_counted = was_open && goal->members[i].is_counted,
+                                 .evicted_keys = goal->members[i].evicted_keys};
     *goal = next;
 }
 

@@ -20,8 +20,10 @@ enum goal_measure { MEASURE_UNDECIDED, MEASURE_BYTES, MEASURE_SLOTS };
 struct goal_member {
     struct shard_id id;
     bool is_draining;
-    bool is_exhausted; /* it has found no slot to give */
-    bool is_full;      /* it has no room for the slots that were offered */
+    bool is_exhausted;     /* it has found no slot to give */
+    bool is_full;          /* it has no room for the slots that were offered */
+    bool is_counted;       /* it has reported `evicted_keys` during this goal */
+    uint64_t evicted_keys; /* shard_status.evicted_keys, as far as the goal has counted it */
 };
 
 /* Its quantities are in the goal's measure. */
@@ -43,6 +45,9 @@ struct balance_goal {
     uint64_t jobs, moved_slots, moved_bytes; /* of the jobs that have ended */
     struct goal_order order;                 /* zeroed unless the state is GOAL_MOVING */
     char reason[SHARD_REASON_SIZE];          /* why it has not ended as GOAL_DONE; printable */
+    bool spares_keys;      /* a drain without EVICT. Like the counts of evicted keys:
+                              LEVEL_OF_EVICT_OPTION */
+    uint64_t evicted_keys; /* by the shards that stay, while it was open */
     uint32_t member_count;
     struct goal_member members[SHARDS_MAX];
 };
@@ -54,6 +59,9 @@ static inline bool goal_is_open(const struct balance_goal *goal) {
 void goal_write(const struct balance_goal *goal, struct buffer *out);
 /* Empty bytes are a zeroed goal. So are malformed ones, for which it returns false. */
 bool goal_read(struct bytes bytes, struct balance_goal *goal);
+
+/* Zeroes the fields of LEVEL_OF_EVICT_OPTION, so that the goal is written as older nodes do. */
+void goal_drop_eviction(struct balance_goal *goal);
 
 /* NULL if that shard is no member. */
 const struct goal_member *goal_find_member(const struct balance_goal *goal,

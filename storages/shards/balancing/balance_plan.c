@@ -46,13 +46,35 @@ static uint64_t memory_percent(struct slot_load total) {
     return smaller(percent_min + 100 * table_bytes_per_key / larger(bytes_per_key, 1), percent_max);
 }
 
-/* Only a drain may rely on eviction. A rebalance would fill a small cache again and again. */
+/* Only a drain with EVICT relies on eviction. A rebalance would fill a small cache again and again.
+ */
 static uint64_t room_in_bytes(const struct balance_goal *goal, const struct shard_figures *figures,
                               uint64_t percent) {
     uint64_t room = figures->data.room;
-    if (goal_count_draining(goal) == 0)
+    if (goal_count_draining(goal) == 0 || goal->spares_keys)
         room = smaller(room, shard_free_memory(&figures->condition));
     return room * 100 / percent;
+}
+
+/* The keys need at least their logical size, so this never refuses a drain that would fit. If one
+ * turns out not to, the check fails in a later round, or the target refuses a step. */
+static bool would_evict(const struct balance_goal *goal, const struct balance_cluster *cluster,
+                        char reason[static SHARD_REASON_SIZE]) {
+    uint64_t needed = 0, free_bytes = 0;
+    for (uint32_t i = 0; i < goal->member_count; i++) {
+        const struct shard_figures *figures = figures_of(goal, cluster, i);
+        if (goal->members[i].is_draining)
+            needed += figures->data.bytes;
+        else
+            free_bytes += shard_free_memory(&figures->condition);
+    }
+    if (needed <= free_bytes) return false;
+    (void)snprintf(reason, SHARD_REASON_SIZE,
+                   "the data will not fit: the keys to move have %llu bytes, and the remaining "
+                   "shards would evict keys after %llu. "
+                   "Raise their maxmemory, or accept the loss with CLUSTER DRAIN id EVICT",
+                   (unsigned long long)needed, (unsigned long long)free_bytes);
+    return true;
 }
 
 bool balance_lacks_room(const struct balance_goal *goal, const struct balance_cluster *cluster,
@@ -65,7 +87,7 @@ bool balance_lacks_room(const struct balance_goal *goal, const struct balance_cl
         else
             room += data->room;
     }
-    if (needed <= room) return false;
+    if (needed <= room) return goal->spares_keys && would_evict(goal, cluster, reason);
     (void)snprintf(reason, SHARD_REASON_SIZE,
                    "the keys to move need about %llu bytes of memory, and the remaining shards "
                    "have room for %llu: raise their memory limit, or delete keys",
@@ -317,6 +339,7 @@ static bool end_measuring(struct balance_goal *goal, const struct balance_cluste
                           struct shard_id *drained) {
     char reason[SHARD_REASON_SIZE];
     if (balance_is_obstructed(goal, cluster, reason) || !is_measured(goal, cluster)) return false;
+    balance_count_evictions(goal, cluster);
     if (goal_count_draining(goal) == goal->member_count) {
         goal_end(goal, GOAL_FAILED, "no other shard is left to take the slots");
         return true;
@@ -358,6 +381,7 @@ static bool end_moving(struct balance_goal *goal, const struct balance_cluster *
     struct shard_name source = shard_name_of(&goal->members[goal->order.source].id);
     if (catalog_version_compare(round->order, goal->round) != 0 || round->result == ORDER_RUNNING)
         return false;
+    balance_count_evictions(goal, cluster);
     if (round->result == ORDER_EMPTY) note_empty_order(goal, cluster);
     goal->jobs += round->result != ORDER_EMPTY;
     goal->moved_slots += round->moved_slots;

@@ -14,7 +14,7 @@ enum {
 bool balance_plan(struct balance_goal *goal, const struct balance_cluster *cluster,
                   struct shard_id *drained);
 
-/* Whether the shards that stay cannot take the data of the others. If so, it writes why. Every
- * member must be in the cluster. */
+/* Whether the shards that stay cannot take the data of the others, or only by evicting keys that
+ * the goal spares. If so, it writes why. Every member must be in the cluster. */
 bool balance_lacks_room(const struct balance_goal *goal, const struct balance_cluster *cluster,
                         char reason[static SHARD_REASON_SIZE]);

@@ -33,13 +33,15 @@ static bool has_all_figures(const struct balance_cluster *cluster) {
 
 /* The logged figures may be a few seconds old. The plan checks the room again with new ones. */
 bool balance_request_drain(struct balance_goal *goal, const struct balance_cluster *cluster,
-                           struct bytes ids, char reason[static SHARD_REASON_SIZE]) {
+                           struct bytes ids, bool may_evict,
+                           char reason[static SHARD_REASON_SIZE]) {
     if (balance_is_unsupported(cluster, reason)) return false;
     bool is_new = balance_update_members(goal, cluster) || !goal_is_open(goal);
     for (uint32_t i = 0; i < goal->member_count; i++)
         is_new |= !goal->members[i].is_draining && is_named(ids, &goal->members[i].id);
-    if (!is_new) return true;
+    if (!is_new && !(may_evict && goal->spares_keys)) return true;
     goal_renew(goal);
+    goal->spares_keys = !may_evict;
     for (uint32_t i = 0; i < goal->member_count; i++)
         goal->members[i].is_draining |= is_named(ids, &goal->members[i].id);
     if (goal_count_draining(goal) == goal->member_count)

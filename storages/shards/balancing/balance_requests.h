@@ -10,6 +10,7 @@ bool balance_request_rebalance(struct balance_goal *goal, const struct balance_c
                                char reason[static SHARD_REASON_SIZE]) MUST_USE;
 /* `ids` is an array of struct shard_id. Those that are not in the cluster count as drained. */
 bool balance_request_drain(struct balance_goal *goal, const struct balance_cluster *cluster,
-                           struct bytes ids, char reason[static SHARD_REASON_SIZE]) MUST_USE;
+                           struct bytes ids, bool may_evict,
+                           char reason[static SHARD_REASON_SIZE]) MUST_USE;
 bool balance_request_cancel(struct balance_goal *goal,
                             char reason[static SHARD_REASON_SIZE]) MUST_USE;

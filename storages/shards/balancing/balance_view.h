@@ -5,7 +5,7 @@
 
 struct balance_view {
     const char *state;              /* none, running, waiting, done, uneven, failed or cancelled */
-    char reason[SHARD_REASON_SIZE]; /* empty for none, running and done; printable */
+    char reason[SHARD_REASON_SIZE]; /* printable; empty for none and running */
     uint32_t draining;              /* shards that have yet to be removed */
     struct balance_goal goal;
     struct balance_cluster cluster; /* It lends from the state. */

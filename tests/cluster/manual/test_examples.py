@@ -338,7 +338,7 @@ $ cli -p 7003 CONFIG SET maxmemory 1
 OK
 $ REDIS_CLI=cli scripts/rebalance --skip-checks 127.0.0.1:7001 127.0.0.1:7002 127.0.0.1:7003 || echo $?
 Moving 1384 slots from 127.0.0.1:7001 to 127.0.0.1:7003
-rebalance: the migration did not finish: CLUSTER GETSLOTMIGRATIONS on 127.0.0.1:7001 has the reason
+rebalance: the migration did not finish: the target would exceed 90% of its maxmemory
 1
 $ cli -p 7001 GET a
 "a"

@@ -275,7 +275,7 @@ def test_eviction():
         check(status["state"] == "uneven" and status["moved_slots"] > 0, f"the rebalance: {status}")
         kept = large.do("DBSIZE") + small.do("DBSIZE")
         check(kept > 15000, f"a rebalance does not rely on eviction: {kept} keys are left")
-        wait_until(lambda: small.do("CLUSTER", "DRAIN", large.node_id()) == "+OK", "the drain of a cache is accepted")
+        wait_until(lambda: small.do("CLUSTER", "DRAIN", large.node_id(), "EVICT") == "+OK", "the drain with EVICT")
         expect(await_end(small)["state"], "done", "the drain of a cache")
 
 

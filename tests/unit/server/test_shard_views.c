@@ -162,7 +162,7 @@ Test(shard_views, jobs_are_listed_newest_first) {
     memcpy(first->reason, "aborted", sizeof("aborted"));
     add_job(JOB_WAITING, (struct slot_range){20, 30});
     expect_in(list_jobs(""), "*2 %15 name ");
-    expect_in(list_jobs(""), "moved_bytes :0 %15 name ");
+    expect_in(list_jobs(""), "moved_bytes :0 evicted_keys :0 %16 name ");
     const char *all = list_jobs("");
     cr_expect_lt(strstr(all, "slot_ranges 20-30 "), strstr(all, "slot_ranges 1-5 9-9 "));
     expect_in(all, "source_node me create_time :5 last_update_time :7 last_ack_time :7 state "

@@ -168,7 +168,7 @@ static bool drain(uint64_t shards) {
         if (shards >> i & 1) ids[count++] = id_of(i);
     measure();
     struct bytes named = bytes_of(ids, count * sizeof(*ids));
-    return keep_if(balance_request_drain(&goal, &model.cluster, named, model.reason), &goal);
+    return keep_if(balance_request_drain(&goal, &model.cluster, named, true, model.reason), &goal);
 }
 
 struct outcome {

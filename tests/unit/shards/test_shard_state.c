@@ -97,6 +97,8 @@ Test(shard_state, saves_and_digests_every_replicated_field) {
         FIELD(jobs[0].updated_ms),
         FIELD(jobs[0].moved_keys),
         FIELD(jobs[0].moved_bytes),
+        FIELD(jobs[0].may_evict),
+        FIELD(evicted_keys),
         FIELD(step.phase),
         FIELD(step.number),
         FIELD(step.job),

@@ -198,9 +198,7 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
     if (envelope->kind == MESSAGE_MEET)
         return (state != NULL && shard_state_uses_former_id(state)) ||
                meeting_receive_request(replica, envelope);
-    if ((envelope->kind == MESSAGE_PIECE || envelope->kind == MESSAGE_SPARE_PIECE) &&
-        shard_state_uses_former_id(state))
-        return true;
+    if (shard_message_is_piece(envelope->kind) && shard_state_uses_former_id(state)) return true;
     shards_wake_at(replica, 0);
     bool is_known = envelope->sender != SHARD_NOBODY &&
                     state->records[envelope->sender].standing != STANDING_LOST;

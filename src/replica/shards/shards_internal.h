@@ -35,6 +35,10 @@ enum shard_message_kind {
     MESSAGE_REMOTE = 70, /* remote/protocol.h */
 };
 
+static inline bool shard_message_is_piece(int kind) {
+    return kind == MESSAGE_PIECE || kind == MESSAGE_SPARE_PIECE;
+}
+
 /* What the target says of a step in MESSAGE_PROGRESS, whose fields are: the step (8), the closed
  * step (8), the staged bytes (8), this verdict (1), and a reason as text. */
 enum import_verdict {

@@ -222,7 +222,8 @@ def background_clusters(shell, port_count):
 def shard_runbooks(first_heading):
     """The steps from this heading to the end of the page."""
     text = (build.ROOT / "docs/operate/shards.md").read_text(encoding="utf-8").split(f"\n## {first_heading}\n")[1]
-    return [step for block in re.findall(r"^```console\n(.*?)^```$", text, re.M | re.S) for step in parse_session(block)]
+    blocks = re.findall(r"^```console\n(.*?)^```$", text, re.M | re.S)
+    return [step for block in blocks for step in parse_session(block)]
 
 
 @pytest.mark.full

@@ -161,7 +161,7 @@ Test(shard_views, jobs_are_listed_newest_first) {
     first->moved_keys = 8;
     memcpy(first->reason, "aborted", sizeof("aborted"));
     add_job(JOB_WAITING, (struct slot_range){20, 30});
-    expect_in(list_jobs(""), "*2 %15 name ");
+    expect_in(list_jobs(""), "*2 %16 name ");
     expect_in(list_jobs(""), "moved_bytes :0 evicted_keys :0 %16 name ");
     const char *all = list_jobs("");
     cr_expect_lt(strstr(all, "slot_ranges 20-30 "), strstr(all, "slot_ranges 1-5 9-9 "));

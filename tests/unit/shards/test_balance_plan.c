@@ -459,7 +459,15 @@ Test(balance_plan, a_truncated_goal_is_no_goal) {
     begin(3, 1, KB);
     cr_assert(rebalance() && step());
     goal_write(&model.goal, &stored);
-    for (size_t size = 1; size < stored.size; size++)
-        cr_expect(!goal_read(bytes_of(stored.data, size), &read) && read.member_count == 0);
+    /* Only the form without the fields about eviction is a goal too. */
+    struct buffer older = {0};
+    goal_drop_eviction(&model.goal);
+    goal_write(&model.goal, &older);
+    cr_assert(bytes_equal(buffer_bytes(&older), bytes_of(stored.data, older.size)));
+    for (size_t size = 1; size < stored.size; size++) {
+        bool is_read = goal_read(bytes_of(stored.data, size), &read);
+        cr_expect(size == older.size ? is_read : !is_read && read.member_count == 0);
+    }
+    buffer_clear(&older);
     buffer_clear(&stored);
 }

@@ -428,7 +428,8 @@ Test(cuts, list_no_more_nodes_than_a_shard_can_have, .init = begin_small, .fini 
 }
 
 static void partition_at_piece(uint32_t group, struct bytes message) {
-    if (message.data[1] == MESSAGE_PIECE && shard_box_state(&box, A)->step.phase == STEP_FROZEN)
+    if (shard_message_is_piece(message.data[1]) &&
+        shard_box_state(&box, A)->step.phase == STEP_FROZEN)
         box.is_cut[group] = true;
 }
 

@@ -334,7 +334,7 @@ Test(shard_migration, only_the_leader_knows_the_obstacle, .fini = end) {
 
 static void void_each_copy(uint32_t group, struct bytes message) {
     struct replica *source = shard_box_replica(&box, A);
-    if (group == B && message.data[1] == MESSAGE_PIECE)
+    if (group == B && shard_message_is_piece(message.data[1]))
         shard_state_void_copy(storages_shards(source->storages));
 }
 
@@ -361,7 +361,7 @@ Test(shard_migration, a_job_times_out_if_the_source_disk_stays_full, .init = beg
 
 static void corrupt_the_copy(uint32_t group, struct bytes message) {
     struct buffer *keys = &shard_box_replica(&box, A)->shard_links->export.copy.keys;
-    if (group == B && message.data[1] == MESSAGE_PIECE && keys->size > 0)
+    if (group == B && shard_message_is_piece(message.data[1]) && keys->size > 0)
         keys->data[keys->size - 1] = 0;
 }
 
@@ -461,7 +461,7 @@ Test(shard_migration, the_pace_sets_the_size_of_steps_and_the_rest_between_them,
 }
 
 static void silence_a_after_piece(uint32_t group, struct bytes message) {
-    if (group == A && message.data[1] == MESSAGE_PIECE &&
+    if (group == A && shard_message_is_piece(message.data[1]) &&
         shard_box_state(&box, B)->step.phase == STEP_FROZEN)
         box.unreachable[A] = 1u << B;
 }

@@ -294,6 +294,7 @@ Test(shard_messages, have_no_effect_if_their_body_is_malformed, .init = begin, .
         {MESSAGE_REPORT, BYTES("")},
         {MESSAGE_REPORT, BYTES("\1" ZEROS_8)},
         {MESSAGE_PIECE, BYTES(ZEROS_8)},
+        {MESSAGE_SPARE_PIECE, BYTES(ZEROS_8)},
         {MESSAGE_TAKE, BYTES(ZEROS_8)},
         {MESSAGE_PROGRESS, BYTES(ZEROS_8)},
         {MESSAGE_PROGRESS, BYTES(ZEROS_8 ZEROS_8 ZEROS_8 "\4")},

@@ -221,6 +221,8 @@ static struct flight *take_flight(struct replica *replica, struct unit_queue *qu
             unit_destroy(replica, unit);
             continue;
         }
+        if (flight.units == NULL || catalog_version_compare(unit->catalog, flight.catalog) < 0)
+            flight.catalog = unit->catalog;
         client = unit->client;
         bytes += unit->records.size;
         if (unit->lacked_memory) flight.flags |= REQUEST_RETRIES;
@@ -230,7 +232,6 @@ static struct flight *take_flight(struct replica *replica, struct unit_queue *qu
     }
     *end = NULL;
     if (flight.units == NULL) return NULL;
-    flight.catalog = flight.units->catalog;
     struct flight *taken = memory_allocate(sizeof(*taken));
     *taken = flight;
     return taken;

@@ -225,8 +225,7 @@ static void run_help(struct command_call *call) {
         "    Return this node's connections to the other nodes.",
         "MEET <host> <port> [<bus-port>]",
         "    Make this empty Raft group a shard of that node's cluster.",
-        "MIGRATESLOTS SLOTSRANGE <first> <last> [<first> <last> ...] NODE <id> [SLOTSRANGE ...] "
-        "[EVICT]",
+        "MIGRATESLOTS SLOTSRANGE <first> <last> [...] NODE <id> [SLOTSRANGE ...] [EVICT]",
         "    Start to move slots from this shard to that shard, or to that node's shard.",
         "    With EVICT, that shard may evict keys to make room.",
         "MYID",

@@ -87,7 +87,8 @@ def other_value(name, default):
     """A value that differs from the one in an empty log."""
     choices = {"maxmemory-policy": "allkeys-lru", "notify-keyspace-events": "AK", "rdb-version-check": "relaxed",
                "redis-compatibility": "8", "cluster-shard-wide-numsub": "no", "enabled-modules": "json",
-               "bf-error-rate": "0.02", "cluster-rebalance": "on-join", "redis-version": "7.0.15"}
+               "bf-error-rate": "0.02", "cluster-rebalance": "on-join", "redis-version": "7.0.15",
+               "standalone-strict-scripts": "no"}
     if name in choices:
         return choices[name]
     if default in ("yes", "no"):

@@ -11,9 +11,10 @@ OWN, OTHER, THIRD = shards.tag_in(0, 99), shards.tag_in(8000, 8100), shards.tag_
 
 def test_new_connections_use_the_other_shards():
     with shards.Shards(build.SERVER, [3, 1, 1], spread=True, standalone=True) as groups:
-        node, *peers = groups[0]
-        for peer in peers:
-            peer.kill()
+        node = groups[0].follower()
+        for peer in groups[0]:
+            if peer is not node:
+                peer.kill()
         with Connection(node.standalone) as client:
             expect([client.ask(f"SET {OTHER}a 1"), client.ask(f"GET {OTHER}a")], ["+OK", "1"], "a write and a read")
             replies = [client.ask(line) for line in (f"WATCH {OTHER}a", "MULTI", f"INCR {OTHER}a", "EXEC")]

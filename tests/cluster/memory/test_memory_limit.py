@@ -482,7 +482,9 @@ def test_replies_and_entries(io_threads):
     entries = [["EVAL", "local t = {} for i = 1, 130 do t[i] = string.rep('x', 1e6) .. i end return 1", 0],
                ["SETRANGE", "result", 140 * MB, "x"],
                ["SORT", "list", "BY", "nosort", "GET", "*", "STORE", "result"]]
-    with limited([400], "0", *(["--io-threads", "3"] if io_threads else [])) as (node,):
+    # After half a heartbeat interval, the node would leave the remaining requests to the next iteration.
+    options = ["--raft-heartbeat-interval", "10000", "--raft-election-timeout", "20000"]
+    with limited([400], "0", *options, *(["--io-threads", "3"] if io_threads else [])) as (node,):
         if io_threads:
             delay_io_threads(node)
         client = Connection(node)

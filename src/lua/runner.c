@@ -211,18 +211,29 @@ static struct run_result run_program(struct command_call *call,
                                caller.is_killed || run.outcome == ENGINE_BUDGET};
 }
 
+static struct run_result run_probe(struct command_call *call, const struct engine_program *program,
+                                   struct bytes function, uint32_t key_count,
+                                   const struct shebang *shebang) {
+    struct run_result result = {0};
+    if (may_loop_forever(program->text)) {
+        struct reply_error_counts *counts = call->reply->error_counts, before = {0};
+        if (counts != NULL) before = *counts;
+        result = run_program(call, program, function, key_count, shebang);
+        if (counts != NULL && !result.was_stopped) *counts = before;
+    }
+    call->has_failed |= !result.was_stopped;
+    return result;
+}
+
 struct habit runner_run(struct command_call *call, const struct engine_program *program,
                         struct bytes function, uint32_t key_count, const struct shebang *shebang,
                         struct habit habit) {
     bool is_probe = UNLIKELY(call->is_trial) && habit_is_new(habit);
-    struct run_result result = {0};
-    if (!is_probe || may_loop_forever(program->text))
-        result = run_program(call, program, function, key_count, shebang);
+    struct run_result result =
+        (is_probe ? run_probe : run_program)(call, program, function, key_count, shebang);
     /* Caching its text would run it again, on every node. */
     if (result.was_stopped) call->to_be_logged = false;
-    if (is_probe)
-        call->has_failed |= !result.was_stopped;
-    else if (!result.was_stopped || result.may_have_written)
+    if (!is_probe && (!result.was_stopped || result.may_have_written))
         habit_note(&habit, result.may_have_written);
     return habit;
 }

@@ -91,6 +91,8 @@ def test_probe_leaves_no_trace():
             expect(client.do("SCRIPT", "EXISTS", hashlib.sha1(script.encode()).hexdigest()), [1], "it is cached")
         counts = [line.split(",")[0] for line in client.info_fields("cmdstat_eval", "cmdstat_incr", "cmdstat_get")]
         expect(counts, ["calls=2", "calls=1", "calls=1"], "each command is counted once")
+        client.do("EVAL", "while false do end return redis.call('LLEN', 'n')", 0)
+        expect(client.info("errorstat_WRONGTYPE"), "count=1", "and so is an error")
 
 
 def test_established_connection_kills_a_function():

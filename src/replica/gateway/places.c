@@ -147,6 +147,8 @@ struct verdict gateway_admit(struct replica *replica, struct session *session,
     const struct command *command = request->command;
     session->place = PLACE_LOCAL;
     if (!replica_is_in_cluster_mode(replica)) return check_order(session, command);
+    struct verdict change = check_catalog_change(replica, session, request);
+    if (change.kind != VERDICT_RUN) return change;
     if (listeners_delay(replica, session, request)) return verdict_wait(REASON_STALE_STATE);
     if (keeps_ordinary_checks(replica, command)) {
         struct verdict verdict = check_order(session, command);

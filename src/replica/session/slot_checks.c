@@ -361,3 +361,14 @@ bool replica_reply_redirection(struct replica *replica, const struct session *se
     reply_error(reply, redirection(replica, session, (uint16_t)(slot % SLOT_COUNT)));
     return true;
 }
+
+struct verdict check_catalog_change(const struct replica *replica, const struct session *session,
+                                    const struct request *request) {
+    const struct command *command = request->command;
+    if (LIKELY(command->changes_catalog == NULL) || !session->is_standalone ||
+        !replica_shard_is_removed(replica) ||
+        !command->changes_catalog(request->args, request->count))
+        return verdict_run();
+    return verdict_refuse(REASON_UNAVAILABLE, REPLY_SHARD_REMOVED
+                          ". Use another node, or CONFIG SET cluster-enabled no");
+}

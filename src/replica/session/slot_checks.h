@@ -17,6 +17,10 @@ static inline bool replica_is_in_cluster_mode(const struct replica *replica) {
 /* A forgotten shard gets neither messages nor changes of the catalog from the others. */
 bool replica_shard_is_removed(const struct replica *replica);
 
+/* A standalone client expects a change of users, functions or settings to reach all shards. */
+struct verdict check_catalog_change(const struct replica *replica, const struct session *session,
+                                    const struct request *request);
+
 /* False, with *db untouched, if SELECT would refuse this argument. */
 bool session_parse_database(const struct replica *replica, const struct session *session,
                             struct bytes number, uint8_t *db);

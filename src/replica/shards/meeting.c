@@ -130,7 +130,8 @@ bool meeting_receive_request(struct replica *replica, const struct shard_envelop
     const struct shard_config *config = &replica->config.shards;
     bool is_shard = storages_shards(replica->storages) != NULL;
     char objection[SHARD_REASON_SIZE];
-    if (reason == NULL && !is_shard && config->objects_to_shards != NULL &&
+    if (reason == NULL && shard_state_is_whole(storages_shards(replica->storages)) &&
+        config->objects_to_shards != NULL &&
         config->objects_to_shards(config->context, objection, sizeof(objection)))
         reason = objection;
     if (reason != NULL) {

@@ -33,7 +33,7 @@ struct shard_config {
     bool (*requires_login)(void *context);
     /* Whether this node cannot tell yet if its cluster requires a login. NULL: it always can. */
     bool (*lacks_users)(void *context);
-    /* On the leader of a group that has met no other one: true, with the end of a sentence that
+    /* On the leader of a group that is the only shard: true, with the end of a sentence that
      * begins with "that node's group", if it must not admit one. NULL: it may. */
     bool (*objects_to_shards)(void *context, char *reason, size_t size);
     /* Fills in the zeroed struct, on the leader. NULL is allowed. */

@@ -33,8 +33,7 @@ bool appearance_is_master(const struct server *server, const struct client *clie
 bool appearance_hides_shards(const struct server *server, const struct client *client) {
     if (LIKELY(!appearance_is_standalone(client))) return false;
     const struct shard_state *shards = storages_shards(replica_storages(server->replica));
-    return shards != NULL && (shard_state_count_listed(shards) > 1 ||
-                              shard_state_count_slots(shards, SHARD_SELF) < SLOT_COUNT);
+    return !shard_state_is_whole(shards) || shard_state_is_partial(shards);
 }
 
 const char *appearance_redis_version(const struct server *server) {

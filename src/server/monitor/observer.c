@@ -60,7 +60,7 @@ void observer_reset(struct observer *observer) {
 
 bool observer_prechecks(const struct server *server) {
     return UNLIKELY(CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK)) &&
-           storages_shards(replica_storages(server->replica)) == NULL;
+           shard_state_is_whole(storages_shards(replica_storages(server->replica)));
 }
 
 /* Only scripts and transactions still change when a group in cluster mode gets a second shard.
@@ -69,7 +69,7 @@ static bool checks_units_of(const struct session *session) {
     const struct server *server = session->server;
     return session->owner != NULL &&
            (session->is_standalone || CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK)) &&
-           storages_shards(replica_storages(server->replica)) == NULL;
+           shard_state_is_whole(storages_shards(replica_storages(server->replica)));
 }
 
 static bool is_of_script(const struct replica_observed *observed) {

@@ -231,9 +231,10 @@ uint8_t shard_state_find(const struct shard_state *state, const struct shard_id 
 uint8_t shard_state_find_node(const struct shard_state *state, const char uuid[SHARD_UUID_SIZE]);
 
 uint32_t shard_state_count_slots(const struct shard_state *state, uint8_t owner);
-/* Whether this group is a shard that does not have all slots. NULL is allowed. */
+/* Whether this group is a shard that does not have the keys of all slots. NULL is allowed. */
 static inline bool shard_state_is_partial(const struct shard_state *state) {
-    return state != NULL && shard_state_count_slots(state, SHARD_SELF) < SLOT_COUNT;
+    return state != NULL && (state->claims.vacant_count > 0 ||
+                             shard_state_count_slots(state, SHARD_SELF) < SLOT_COUNT);
 }
 /* The next range of this owner from slot *from on, which it advances. Start with 0. */
 bool shard_state_next_range(const struct shard_state *state, uint8_t owner, uint32_t *from,
@@ -241,6 +242,13 @@ bool shard_state_next_range(const struct shard_state *state, uint8_t owner, uint
 /* Whether clients and other shards should know of it: it is not forgotten, or still has slots. */
 bool shard_state_is_listed(const struct shard_state *state, uint8_t index);
 uint32_t shard_state_count_listed(const struct shard_state *state);
+/* Whether this group is the whole cluster: there is no other shard, and none is missing. NULL is
+ * allowed. */
+static inline bool shard_state_is_whole(const struct shard_state *state) {
+    return state == NULL ||
+           (state->claims.vacant_count == 0 && !shard_is_forgotten(&state->records[SHARD_SELF]) &&
+            shard_state_count_listed(state) == 1);
+}
 /* Whether the other shards get the messages that are published here. Those of a forgotten shard
  * need a cluster that accepts them, and that has not changed its users since. */
 bool shard_state_may_publish(const struct shard_state *state);

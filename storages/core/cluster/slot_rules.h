@@ -80,8 +80,7 @@ bool slot_rules_pattern_stays(struct bytes pattern, struct bytes key, struct slo
 /* Whether standalone-strict-scripts applies to the scripts that gateways send. */
 static inline bool slot_rules_are_strict(const struct storages_settings *settings,
                                          const struct shard_state *shards) {
-    return settings->strict_scripts == STRICT_SCRIPTS_YES && shards != NULL &&
-           shard_state_count_listed(shards) > 1;
+    return settings->strict_scripts == STRICT_SCRIPTS_YES && !shard_state_is_whole(shards);
 }
 
 /* Whether the command concerns the keys of all shards, like KEYS or FLUSHALL. A pattern that

@@ -84,9 +84,8 @@ static void set_fixed(struct command_call *call, const struct option *option) {
 
 static void set_setting(struct command_call *call, const struct option *option) {
     const struct setting *setting = settings_find(bytes_of_text(option->setting));
-    const struct shard_state *shards = storages_shards(call->storages);
-    if (storages_level(call->storages) >= LEVEL_OF_SCOPES && shards != NULL &&
-        shard_state_count_listed(shards) > 1) {
+    if (storages_level(call->storages) >= LEVEL_OF_SCOPES &&
+        !shard_state_is_whole(storages_shards(call->storages))) {
         reply_error_format(call->reply,
                            "ERR FT.CONFIG SET would change only one shard: use CONFIG SET %s",
                            setting->name);

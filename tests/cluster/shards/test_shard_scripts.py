@@ -106,3 +106,39 @@ def test_second_shard_is_refused_while_scripts_would_break(remedy):
             expect(application.ask(remedy), "+OK", remedy)
             await_fact(lambda: second.do("CLUSTER", "MEET", *first.leader().address) == "+OK", "MEET")
             await_fact(lambda: application.do("EVAL", PURGE, 0, "cache:*") != 1, "the script is refused now")
+
+
+def shard_id(group):
+    return group.do("CLUSTER", "MYSHARDID")
+
+
+def test_after_a_drain():
+    with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as (kept, removed), \
+            Connection(kept[0].standalone) as home, Connection(removed[0].standalone) as client:
+        expect([home.ask("SET a 1"), home.ask("ACL SETUSER bob on")], ["+OK"] * 2, "a key and a user")
+        await_fact(lambda: home.do("CLUSTER", "DRAIN", shard_id(removed)) == "+OK", "DRAIN")
+        await_fact(lambda: "was removed" in str(removed.do("SUBSCRIBE", "c")), "the shard knows of its removal")
+        check(client.do("EVAL", PURGE, 0, "*").startswith(ONE_SHARD.format("keys")), "a script for all keys")
+        for line in ("ACL DELUSER bob", "ACL SETUSER bob off", "CONFIG SET maxmemory-policy allkeys-lru",
+                     "FUNCTION FLUSH"):
+            check(client.ask(line).startswith("-CLUSTERDOWN this shard was removed"), line)
+        expect(client.ask("GET a"), "1", "it still serves the cluster's keys")
+        expect(client.ask("CONFIG SET slowlog-max-len 7"), "+OK", "and changes its own settings")
+
+        await_fact(lambda: home.do("EVAL", PURGE, 0, "*") == 1, "the only shard runs the script")
+        await_fact(lambda: "refusing_nodes" in home.ask("RAFT PRECHECK"), "which is a finding again")
+        reply = removed.do("CLUSTER", "MEET", *kept[0].address)
+        check("would break" in reply, f"the shard may not return: {reply}")
+        expect(client.ask("CONFIG SET cluster-enabled no"), "+OK", "it may become a server of its own")
+
+
+def test_while_slots_are_vacant():
+    with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as (kept, lost), \
+            Connection(kept[0].standalone) as client:
+        lost_id = shard_id(lost)
+        lost[0].kill()
+        await_fact(lambda: client.do("CLUSTER", "FORGET", lost_id, "FORCE", "VACANT") == "+OK", "FORGET")
+        await_fact(lambda: "vacant_ranges" in client.ask("INFO cluster"), "the slots are vacant")
+        check(client.do("EVAL", PURGE, 0, "*").startswith(ONE_SHARD.format("keys")), "a script for all keys")
+        for line in ("SAVE", "SYNC"):
+            check("hamok-backup" in client.ask(line), line)

@@ -12,6 +12,7 @@ OWN, OTHER, THIRD = shards.tag_in(0, 99), shards.tag_in(8000, 8100), shards.tag_
 def test_new_connections_use_the_other_shards():
     with shards.Shards(build.SERVER, [3, 1, 1], spread=True, standalone=True) as groups:
         node = groups[0].follower()
+        expect(shards.do(node, "DBSIZE"), 0, "it has applied the migrations")
         for peer in groups[0]:
             if peer is not node:
                 peer.kill()

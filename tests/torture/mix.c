@@ -15,6 +15,8 @@ enum {
     PATIENCE_MS = 60000,
     BURST = 250, /* connections */
     FILLER_SIZE = 512 << 10,
+    /* A log file takes 32, and on a loaded machine a snapshot takes seconds. */
+    FILLERS_PER_SNAPSHOT = 8,
     PROBLEM_SIZE = 512,
 };
 
@@ -88,7 +90,8 @@ static bool compact_beyond(struct mix *mix, int node, long long index) {
     redisContext *client = node_connect_for_data(mix->nodes, node);
     if (client == NULL) return false;
     /* A write would be refused if generated search indexes have used up maxmemory. */
-    freeReplyObject(redisCommand(client, "PUBLISH filler %b", filler, sizeof(filler)));
+    for (int i = 0; i < FILLERS_PER_SNAPSHOT; i++)
+        freeReplyObject(redisCommand(client, "PUBLISH filler %b", filler, sizeof(filler)));
     freeReplyObject(redisCommand(client, "RAFT SNAPSHOT"));
     redisFree(client);
     return false;

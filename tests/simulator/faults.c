@@ -192,10 +192,11 @@ static void close_link(struct world *world, uint32_t a, uint32_t b, uint64_t dow
     }
 }
 
-/* One link; or, as when a proxy restarts, all links of a leader that goes on running. */
+/* One link; or, as when a proxy restarts, all links of a leader that goes on running. The latter is
+ * a reason for an election, which a calm seed must not have. */
 static void reset_link(struct world *world) {
     uint32_t a = victim(world)->id, b = world_any_node(world), leader = world_leader(world);
-    if (leader == 0 || !world_chance(world, 300)) {
+    if (leader == 0 || !world_chance(world, 300) || world->is_calm) {
         if (a != b) close_link(world, a, b, 3000);
         return;
     }

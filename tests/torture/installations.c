@@ -16,6 +16,7 @@
 #include "src/server/commands/registry.h"
 #include "tests/generator/units.h"
 #include "tests/torture/nodes.h"
+#include "tests/torture/shim.h"
 #include "tests/torture/wire.h"
 
 enum { DISK_MEBIBYTES = 128, NUMBER_SIZE = 24 };
@@ -49,13 +50,27 @@ static void append_unit(struct buffer *reply, struct unit unit) {
     buffer_clear(&unit.requests);
 }
 
-static void generate(struct generator *generator, struct buffer *reply) {
+static void generate(struct generator *generator, bool may_loop, struct buffer *reply) {
     generator->wall_ms = (int64_t)time(NULL) * 1000;
     struct unit_plan plan = unit_plan_random(generator, NULL);
     plan.rebuilds = true;
-    plan.is_greedy = generator_one_in(generator, 100);
+    plan.is_greedy = may_loop && generator_one_in(generator, 100);
     append_unit(reply, unit_generate(generator, &plan));
     if (generator_one_in(generator, 30)) append_unit(reply, unit_blocking(generator, plan.sample));
+}
+
+/* The environment of a server whose syncs take 1 to 3 ms more than `stall_ms`, and whose disk loses
+ * unsynced writes with the power. */
+static void describe_slow_disk(const struct lab *lab, uint32_t stall_ms, struct buffer *reply) {
+    struct shim_board board = {
+        .sync_stall_ms = stall_ms, .is_cloud_volume = 1, .cache_is_volatile = 1};
+    char path[2 * TORTURE_PATH_MAX];
+    snprintf(path, sizeof(path), "%s/slow-disk", lab->root);
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0 || write(fd, &board, sizeof(board)) != sizeof(board))
+        give_up("%s: %s", path, strerror(errno));
+    close(fd);
+    buffer_append_format(reply, "LD_PRELOAD=%s\n%s=%s", HAMOK_SHIM, SHIM_VARIABLE, path);
 }
 
 static void serve(struct service *service, const char *name, int first, int second,
@@ -78,7 +93,9 @@ static void serve(struct service *service, const char *name, int first, int seco
         buffer_append_format(reply, "%s\n/proc/%d/fd/%d\n%s", place->host, (int)getpid(),
                              place->namespace, place->data);
     } else if (strcmp(name, "generate") == 0) {
-        generate(service->generator, reply);
+        generate(service->generator, second != 0, reply);
+    } else if (strcmp(name, "slow-disk") == 0) {
+        describe_slow_disk(service->lab, (uint32_t)second, reply);
     } else if (strcmp(name, "generate-setup") == 0) {
         append_unit(reply, unit_setup(service->generator, "ping"));
     } else {

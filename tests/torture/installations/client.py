@@ -2,15 +2,19 @@
 import asyncio
 import contextlib
 import itertools
+import socket
 import time
 
 # No fault lasts that long, so a request without a reply is stuck by then.
 PATIENCE_SECONDS = 90
+KEEPALIVE_SECONDS = 15
 MAIN, STANDALONE, SENTINEL, HTTP = 6379, 6381, 26379, 9121
+PORT_FEATURES = {MAIN: "main port", STANDALONE: "standalone port", SENTINEL: "sentinel"}
 TLS_OFFSET = 1  # Each TLS port follows its plain one.
 PASSWORD = "the-password"
 # By docs/reference/errors.md, a command with one of these errors has not run.
-REFUSALS = ("CLUSTERDOWN", "LOADING", "MISCONF", "OOM", "TRYAGAIN", "MOVED", "EXECABORT", "UNBLOCKED", "Timeout limit")
+REFUSALS = ("CLUSTERDOWN", "LOADING", "MISCONF", "OOM", "TRYAGAIN", "MOVED", "EXECABORT", "UNBLOCKED", "Timeout limit",
+            "BUSY ")
 LEVEL_UNKNOWN = "may not be known to all nodes"  # from a new member that has not applied the feature level yet
 OPEN_OUTCOMES = ("UNKNOWN", "UNBLOCKED the shard")
 CLOSED = (OSError, asyncio.IncompleteReadError)
@@ -26,6 +30,10 @@ class Error(str):
 
 class Push(list):
     pass
+
+
+class Map(list):
+    """Its keys and values in turn."""
 
 
 LOST = Error("UNKNOWN the connection has closed")
@@ -102,21 +110,27 @@ class Connection:
 
     @classmethod
     async def open(cls, host, port, tls=None):
-        return cls(*await asyncio.open_connection(host, port, ssl=tls, limit=1 << 22), f"{host}:{port}")
+        """Only a keepalive probe reveals that the server has died during a partition."""
+        reader, writer = await asyncio.open_connection(host, port, ssl=tls, limit=1 << 22)
+        if (raw := writer.get_extra_info("socket")) is not None:
+            raw.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+            for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
+                raw.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_SECONDS)
+        return cls(reader, writer, f"{host}:{port}")
 
     @classmethod
     async def open_unix(cls, path):
         return cls(*await asyncio.open_unix_connection(path, limit=1 << 22), path)
 
     async def read(self):
-        """A reply in RESP2 or RESP3. A map becomes a flat list."""
+        """A reply in RESP2 or RESP3."""
         line = await self.reader.readuntil(b"\r\n")
         kind, text = chr(line[0]), line[1:-2].decode(errors="replace")
         if kind in "$=":
             return None if text == "-1" else (await self.reader.readexactly(int(text) + 2))[:-2]
         if kind in "*~>%":
             elements = [await self.read() for _ in range(int(text) * (2 if kind == "%" else 1))]
-            return None if text == "-1" else Push(elements) if kind == ">" else elements
+            return None if text == "-1" else {">": Push, "%": Map}.get(kind, list)(elements)
         require(kind in "+-:_,#(", f"{self.name} has sent a malformed reply: {line}")
         return {"-": Error, ":": int, "_": lambda _: None}.get(kind, str)(text)
 
@@ -155,12 +169,16 @@ class Connection:
 class Client:
     """Has one connection at a time. After a failure, and now and then, it connects to another node."""
 
-    def __init__(self, installation, port, user="app", setup=()):
-        self.installation, self.port = installation, port
-        self.login = [("AUTH", user, PASSWORD), *setup]
+    def __init__(self, installation, port, user="app", setup=(), protocol=2):
+        self.installation, self.port, self.protocol = installation, port, protocol
+        self.login = [("AUTH", user, PASSWORD), *[("HELLO", 3)] * (protocol == 3), *setup]
         self.connection = self.redirection = None
         self.failure_count = 0  # of consecutive pipelines
         self.uses_tls = "tls" in installation.features and installation.random.random() < 0.7
+
+    @property
+    def features(self):
+        return [PORT_FEATURES[self.port], *["resp3"] * (self.protocol == 3 and "resp3" in self.installation.features)]
 
     async def open(self, host, port):
         return await Connection.open(host, port, self.installation.tls if self.uses_tls else None)

@@ -1,13 +1,17 @@
 """The faults. Where one node is lost, they wait until it and the others report that, and until the others serve.
 
-A shard has one fault at a time. The shards have theirs side by side, while slots move."""
+A shard has one fault at a time, except in `overlapping_faults`. The shards have theirs side by side, while slots
+move."""
 import asyncio
 import binascii
+import contextlib
+import itertools
+import re
 import signal
 
-from client import MAIN, Error, Workload, as_map, await_none, is_refused, require, until
+from client import MAIN, Error, Workload, as_map, await_none, has_failed, is_refused, require, run_all, until
 from installation import SLOTS
-from plan import FAULTS
+from plan import FAULTS, UPGRADES
 
 FINAL_STATES = (b"success", b"failed", b"cancelled")
 WITHOUT_EFFECT = "without effect"  # A fault returns this if it must not count for the pairs of features.
@@ -57,8 +61,16 @@ class ShardFaults:
         self.installation.start(node)
 
     async def restart(self, node):
+        """The first restart on this release follows an edit of all configurations, which must reach every node."""
+        installation = self.installation
         await node.stop()
-        self.installation.start(node)
+        is_edited = installation.is_current.is_set() and not installation.edits and not node.is_witness
+        if is_edited:
+            installation.edits = ["--set-max-intset-entries", 7]
+        installation.start(node)
+        for other in installation.data_nodes if is_edited else ():
+            await until(lambda other=other: other.do("CONFIG", "GET", "set-max-intset-entries"),
+                        f"{other} has the setting that {node} has started with", lambda reply: reply[1:] == [b"7"])
 
     async def power_loss(self, _):
         for node in self.shard:
@@ -139,6 +151,46 @@ class ShardFaults:
 
         await await_none(refusal, f"{node} replaces member {member}")
 
+    @contextlib.asynccontextmanager
+    async def failed_process(self, node):
+        if self.draw.random() < 0.6:
+            await node.end()
+            yield
+            self.installation.start(node)
+        else:
+            node.process.send_signal(signal.SIGSTOP)
+            yield
+            node.process.send_signal(signal.SIGCONT)
+
+    @contextlib.asynccontextmanager
+    async def failed_network(self, node):
+        """It loses the links to some of the other nodes and the clients."""
+        places = [*(other.place for other in self.installation.nodes if other is not node),
+                  len(self.installation.run.places)]
+        links = [(node.place, far) for far in self.draw.sample(places, self.draw.randint(1, len(places)))]
+        await self.installation.set_links(links, 1)
+        yield
+        await self.installation.set_links(links, -1)
+
+    @contextlib.asynccontextmanager
+    async def failed_disk(self, node):
+        begin, end = self.draw.choice((("hang", "thaw"), ("freeze", "thaw"), ("fill", "free")))
+        await self.lab.ask(begin, node.place)
+        yield
+        await self.lab.ask(end, node.place)
+
+    async def overlapping_faults(self, _):
+        """Three faults of any nodes, which may take the majority. The next three begin while the shard recovers."""
+        async def endure(fault, node):
+            await asyncio.sleep(self.draw.uniform(0, 1))
+            self.installation.trace(f"{fault.__name__} of {node}")
+            async with fault(node):
+                await asyncio.sleep(self.draw.uniform(1.5, 4))
+
+        choices = list(itertools.product((self.failed_process, self.failed_network, self.failed_disk), self.shard))
+        for _ in range(3):
+            await run_all(*(endure(*choice) for choice in self.draw.sample(choices, 3)))
+
     async def upgrade(self, node):
         await node.stop()
         node.is_old = False
@@ -150,7 +202,7 @@ class ShardFaults:
             node = await self.installation.leader(self.shard) if hits_leader else self.draw.choice(self.shard)
         self.installation.trace(f"{name} of {node}")
         earlier_results = self.installation.results.copy()
-        outcome = await getattr(self, name.replace(" ", "_"))(node)
+        outcome = await (self.upgrade if name in UPGRADES else getattr(self, name.replace(" ", "_")))(node)
         for each in self.shard:
             await each.await_ready()
         self.installation.trace(f"{name} of {node} is over")
@@ -158,11 +210,11 @@ class ShardFaults:
 
     async def run(self):
         names = [name for name in FAULTS if name in self.installation.features]
-        if "upgrade" in self.installation.features:
+        if self.installation.upgrade:
             for name in self.draw.sample(names, 2):
                 await self.inject(name)
             for node in self.draw.sample(self.shard, len(self.shard)):
-                await self.inject("upgrade", node)
+                await self.inject(self.installation.upgrade, node)
                 if self.draw.random() < 0.5:
                     await self.inject(self.draw.choice(names))
             await self.installation.has_been_upgraded()
@@ -250,7 +302,7 @@ class Operator(Workload):
     COMMANDS = ("BGSAVE", "RAFT SNAPSHOT", "RAFT TRANSFER", "RAFT VERIFY 2000", "CLIENT PAUSE 300 WRITE",
                 "CLIENT PAUSE 100", "CLUSTER BACKUP", "SCRIPT FLUSH", "CLIENT KILL USER generated",
                 "CLIENT KILL TYPE pubsub", "MEMORY PURGE", "CONFIG SET hash-max-listpack-entries 4",
-                "CONFIG SET hash-max-listpack-entries 128")
+                "CONFIG SET hash-max-listpack-entries 128", "CONFIG SET activedefrag yes")
 
     def __init__(self, installation):
         self.installation = installation
@@ -269,3 +321,26 @@ class Operator(Workload):
         """As in Redis, a BGSAVE that has failed on a full disk is reported until the next one."""
         for node in self.installation.data_nodes:
             await until(lambda node=node: node.do("SAVE"), f"{node} saves", lambda reply: reply == "OK")
+
+
+class BusyScripts(Workload):
+    """FUNCTION KILL ends an endless function, and the node serves its clients again."""
+
+    def __init__(self, installation):
+        self.installation = installation
+
+    async def run(self):
+        draw = self.installation.random
+        while self.installation.is_loaded:
+            node = draw.choice(self.installation.data_nodes)
+            script = asyncio.ensure_future(node.do("FCALL_RO", "spin", 0))
+            await asyncio.wait([script], timeout=draw.choice((1, 6)))
+
+            async def has_ended(node=node, script=script):
+                self.installation.counts["killed scripts"] += await node.do("FUNCTION", "KILL") == "OK"
+                return script.done()
+
+            await until(has_ended, f"FUNCTION KILL ends the script of {node}")
+            require(has_failed(script.result()) or re.search("killed|budget", script.result()),
+                    f"an endless script gets {script.result()}")
+            await asyncio.sleep(15)

@@ -11,16 +11,18 @@ from client import (CLOSED, HTTP, MAIN, PASSWORD, SENTINEL, STANDALONE, TLS_OFFS
                     has_failed, require, until)
 from harness import build
 from harness.process import Process
+from models import LIBRARY
 from node import Node
 
 SLOTS = 16384
 CERTIFICATES = build.ROOT / "scripts/certificates"
 MAXMEMORY = 16 << 20
+MEMORY_LIMIT = 160 << 20
 # The keys of generated commands begin with k. A Redis 7.0 replica cannot take field expiry or new stream features.
 USERS = {
     "app": "~* &* +@all -@admin",
     "spy": "~public:* %W~secret:* &public:* +@all -@admin -flushall -flushdb -swapdb",
-    "generated": "~k* &c* +@all -@admin -flushall -flushdb -swapdb -migrate",
+    "generated": "~k* &c* +@all -@admin -flushall -flushdb -swapdb -migrate -function|flush -function|restore",
 }
 NOT_FOR_REPLICAS = "-hexpire -hpexpire -hexpireat -hpexpireat -hsetex -hgetex -xnack -xcfgset -xidmprecord"
 
@@ -32,21 +34,24 @@ class Installation:
         self.random = random.Random(seed)
         self.is_in_cluster_mode = "no cluster mode" not in self.features
         self.has_shards = "shards" in self.features
+        self.upgrade = next((name for name in plan.UPGRADES if name in self.features), None)
+        self.begins_without_gateway = self.upgrade == "upgrade from 0.12"  # It also lacks claims and the catalog.
+        self.evicts = bool({"volatile eviction", "allkeys eviction"} & set(self.features))
         self.shards, self.connections, self.redis_servers = [], [], []
         self.tls, self.upgraded_count = None, 0
         self.is_current = asyncio.Event()  # No old server is left, and the new features are on.
         self.is_loaded = True  # The workloads go on.
         self.results = collections.Counter()  # by feature
         # The features that need no workload of their own to take effect.
-        self.settings = set(self.features) & {*plan.SHAPES, *plan.LAYOUTS, "io-threads", "tls", "history"}
+        self.settings = set(self.features) & {*plan.SHAPES, *plan.LAYOUTS, "io-threads", "tls", "history", "slow disk"}
         self.counts = collections.Counter()
         self.faults_done, self.combined = set(), set()  # The second has pairs of features.
         self.hot_keys = set()  # The migrations prefer their slots.
         self.cuts = collections.Counter()  # how many partitions cut each link
         self.started, self.events = time.monotonic(), []
-        self.tuning = [*("--raft-read-mode", self.random.choice(("lease", "index"))),
-                       *self.random.choice(((), ("--raft-log-memory", "1mb", "--raft-snapshot-log-min", "2mb",
-                                                 "--raft-log-retain", "0")))]
+        self.tuning = [] if "limited defaults" in self.features else self.draw_tuning()
+        self.edits = []  # directives that are added to all nodes while they run
+        self.prefix = []  # of each server's command line
 
     @property
     def nodes(self):
@@ -55,6 +60,10 @@ class Installation:
     @property
     def data_nodes(self):
         return [node for node in self.nodes if not node.is_witness]
+
+    @property
+    def has_gateway(self):
+        return self.is_current.is_set() or not self.begins_without_gateway
 
     def shard_of(self, node):
         return next(shard for shard in self.shards if node in shard)
@@ -76,10 +85,10 @@ class Installation:
     async def await_all_features(self):
         """Waits until every workload has results. Those that began after an upgrade count as combined with it."""
         async def unused():
-            return set(self.features) - self.settings - set(self.results) - {*plan.FAULTS, "upgrade"}
+            return set(self.features) - self.settings - set(self.results) - {*plan.FAULTS, *plan.UPGRADES}
 
         await await_none(unused, "all features are in use")
-        self.combined |= plan.pairs_of({*self.settings, *self.results, *self.faults_done & {"upgrade"}})
+        self.combined |= plan.pairs_of({*self.settings, *self.results, *self.faults_done & {*plan.UPGRADES}})
 
     async def conclude_fault(self, name, earlier_results, had_effect):
         """Every workload must get results again. Migrations are left out, because one may take a minute."""
@@ -101,6 +110,16 @@ class Installation:
 
     # --- the configuration ----------------------------------------------------------------------------------------
 
+    def draw_tuning(self):
+        draw = self.random
+        policy = draw.choice(("lru", "lfu", "random", "lru" if self.upgrade else "lrm"))
+        scope = "allkeys" if "allkeys eviction" in self.features else "volatile"
+        return ["--proto-max-bulk-len", "1mb", "--lua-budget", 2000000,
+                "--raft-read-mode", draw.choice(("lease", "index")),
+                *draw.choice(((), ("--raft-log-memory", "1mb", "--raft-snapshot-log-min", "2mb",
+                                   "--raft-log-retain", "0"))),
+                *["--maxmemory", MAXMEMORY, "--maxmemory-policy", f"{scope}-{policy}"] * self.evicts]
+
     def port_arguments(self, name, port):
         prefix = f"--{name}-" if name else "--"
         return [f"{prefix}port", port, *([f"{prefix}tls-port", port + TLS_OFFSET] if self.tls else [])]
@@ -114,20 +133,19 @@ class Installation:
         shard, has, files = self.shard_of(node), self.features.__contains__, self.run.root + "/tls"
         arguments = [*self.port_arguments("", MAIN), "--bind", node.host, "--dir", node.directory, "--http-port", HTTP,
                      "--announce", f"{node.host}:{MAIN}", "--raft-secret", "the-secret-of-the-torture-test",
-                     "--requirepass", PASSWORD, "--enable-debug-command", "yes", "--proto-max-bulk-len", "1mb",
-                     "--lua-budget", 2000000, "--notify-keyspace-events", "K$", *self.tuning]
+                     "--requirepass", PASSWORD, "--enable-debug-command", "yes", "--notify-keyspace-events", "K$",
+                     *self.tuning, *self.edits]
         for is_wanted, more in (
                 (len(shard) > 1, ["--cluster", ",".join(f"{each.host}:{MAIN}" for each in shard)]),
                 (node.is_witness, ["--raft-role", "witness"]),
                 (self.is_in_cluster_mode, ["--cluster-enabled", "yes"]),
-                (self.has_shards and not has("upgrade") and not node.is_witness, self.claim_arguments(shard)),
-                (has("standalone port") and (self.is_current.is_set() or not has("upgrade")),
-                 self.port_arguments("standalone", STANDALONE)),
+                (self.has_shards and not self.begins_without_gateway and not node.is_witness,
+                 self.claim_arguments(shard)),
+                (has("standalone port") and self.has_gateway, self.port_arguments("standalone", STANDALONE)),
                 (has("sentinel"), self.port_arguments("sentinel", SENTINEL)),
                 (has("io-threads"), ["--io-threads", 2]),
                 (has("tls"), ["--tls-cluster", "yes", "--tls-ca-cert-file", f"{files}/ca.crt",
                               "--tls-cert-file", f"{files}/server.crt", "--tls-key-file", f"{files}/server.key"]),
-                (has("eviction"), ["--maxmemory", MAXMEMORY, "--maxmemory-policy", "volatile-lru"]),
                 (has("history") and not node.is_witness, ["--raft-history", "1h"]),
                 (has("replica") and not node.is_old, ["--enabled-modules", "none"])):
             arguments += more if is_wanted else []
@@ -143,7 +161,8 @@ class Installation:
     # --- administration -------------------------------------------------------------------------------------------
 
     def start(self, node):
-        node.launch(self.run.old_server() if node.is_old else self.run.server, self.arguments(node))
+        program = self.run.old_server(self.upgrade) if node.is_old else self.run.server
+        node.launch([*self.prefix, program, *self.arguments(node)])
 
     async def set_links(self, links, change):
         """Cuts (1) or restores (-1) both directions between these pairs of places."""
@@ -208,6 +227,11 @@ class Installation:
                                 for place in range(first, first + size)])
         if "tls" in self.features:
             self.set_up_tls()
+        if "limited defaults" in self.features:  # A control group would be charged for the lab's disks.
+            self.prefix += ["prlimit", f"--data={MEMORY_LIMIT}"]
+        if "slow disk" in self.features:
+            variables = await self.lab.ask("slow-disk", 0, self.random.choice((0, 10, 50)))
+            self.prefix += ["env", *variables.decode().split("\n")]
         await self.start_empty_nodes(is_old=False)
 
     async def start_empty_nodes(self, is_old):
@@ -234,14 +258,15 @@ class Installation:
 
     async def set_up(self):
         await self.await_ready()
-        if "upgrade" not in self.features:
+        if not self.begins_without_gateway:
             await self.await_all_slots()  # A group that joins loses its own users.
         for shard in self.shards:
             for name, rules in USERS.items():
                 await self.order(shard, "ACL", "SETUSER", name, "on", f">{PASSWORD}", *rules.split())
-        if "upgrade" not in self.features:
+            await self.order(shard, "FUNCTION", "LOAD", "REPLACE", LIBRARY)
+        if not self.upgrade:
             await self.enable_new_features()
-        elif self.has_shards:
+        elif self.has_shards and self.begins_without_gateway:
             await self.join_old_shards()
 
     async def has_been_upgraded(self):
@@ -259,7 +284,7 @@ class Installation:
         async def is_unified():
             return await self.ask(self.shards[0], "CLUSTER", "UNIFY") == "OK"
 
-        if self.has_shards and "upgrade" in self.features:
+        if self.has_shards and self.begins_without_gateway:
             await until(is_unified, "CLUSTER UNIFY succeeds")
         await until(is_enabled, "the modules can be chosen")
         await self.order(self.nodes, "ACL", "SETUSER", "generated", "db=0")

@@ -9,6 +9,14 @@ import struct
 
 from client import Error
 
+# Runs the commands in its JSON argument, and returns their replies in the protocol that its second argument names.
+SCRIPT = """redis.setresp(tonumber(ARGV[2]))
+local replies = {}
+for i, words in ipairs(cjson.decode(ARGV[1])) do replies[i] = redis.pcall(unpack(words)) or false end
+return replies"""
+LIBRARY = f"""#!lua name=owners
+redis.register_function('run_commands', function(KEYS, ARGV) {SCRIPT} end)
+redis.register_function{{function_name='spin', callback=function() while true do end end, flags={{'no-writes'}}}}"""
 # Alternatives are separated by |. A capital letter in braces is a key.
 CORE_COMMANDS = """
 SET {S} {v}|SET {S} {n} NX|SET {S} {v} XX GET|GET {S}|INCRBY {S} {n}|APPEND {S} {w}|GETDEL {S}|STRLEN {S}
@@ -71,6 +79,10 @@ class RedisModel:
             return [words]
         size = 2 if words[0] == "MSET" else 1
         return [[words[0], *words[at:at + size]] for at in range(1, len(words), size)]
+
+    async def apply_in_script(self, commands):
+        """Only in RESP3 does the way through Lua change a reply."""
+        return await self.redis.do("EVAL", SCRIPT, 0, json.dumps(commands), 3)
 
     async def apply(self, commands):
         return (await self.redis.pipeline([("MULTI",), *commands, ("EXEC",)]))[-1]

@@ -32,9 +32,9 @@ class Node(Process):
     def __repr__(self):
         return f"node{self.place + 1}"
 
-    def launch(self, program, arguments):
+    def launch(self, command):
         """Starts the program in the place's network namespace."""
-        self.command = ["nsenter", f"--net={self.namespace}", program, *map(str, arguments)]
+        self.command = ["nsenter", f"--net={self.namespace}", *map(str, command)]
         self.may_exit = False
         self.start()
 

@@ -1,22 +1,23 @@
 """Clients that own their keys, so that a model of models.py can predict every reply.
 
-They send commands alone, in pipelines, in transactions and in scripts. A command without a definite outcome may still
-run much later. Its keys are therefore retired with the states that they may have, and are read again at the end."""
+They send commands alone, in pipelines, transactions, scripts and functions. A command without a definite outcome may
+still run much later. Its keys are therefore retired with the states that they may have, and are read again at the
+end."""
 import itertools
 import json
 
-from client import LOST, Error, Workload, has_failed, is_open, is_refused, require
+from client import LOST, Error, Map, Workload, has_failed, is_open, is_refused, require
+from models import SCRIPT
+from plan import MEMORY_MODES
 
-SCRIPT = """local replies = {}
-for i, words in ipairs(cjson.decode(ARGV[1])) do replies[i] = redis.pcall(unpack(words)) end
-return replies"""
+LUA_CALLS = {"script": ("EVAL", SCRIPT), "function": ("FCALL", "run_commands")}
 OPERATIONS_PER_MODEL = 400
 
 
 def comparable(reply):
     """Of an error, only the code counts."""
     if isinstance(reply, list):
-        return [comparable(element) for element in reply]
+        return ["map"] * isinstance(reply, Map) + [comparable(element) for element in reply]
     return Error(reply.split()[0]) if isinstance(reply, Error) else reply
 
 
@@ -28,8 +29,8 @@ def crashes_old_release(commands):
 
 async def send_atomically(client, model, commands, form):
     """Returns a reply for each command. If the whole has failed, each has that error."""
-    if form == "script":
-        reply = await client.do("EVAL", SCRIPT, len(model.keys), *model.keys, json.dumps(commands))
+    if form in LUA_CALLS:
+        reply = await client.do(*LUA_CALLS[form], len(model.keys), *model.keys, json.dumps(commands), client.protocol)
     else:
         watch = [("WATCH", model.keys[0])] * (form == "watch")
         *queued, reply = await client.pipeline([*watch, ("MULTI",), *commands, ("EXEC",)])
@@ -54,31 +55,36 @@ async def possible_states(model, steps):
 
 
 class Owner(Workload):
-    def __init__(self, installation, client, new_model, features):
-        self.installation, self.client, self.new_model, self.features = installation, client, new_model, features
+    def __init__(self, installation, client, new_model):
+        self.installation, self.client, self.new_model = installation, client, new_model
         self.retired = []  # pairs of a model and its possible states
 
     async def operate(self, model):
         """Returns the possible states if the outcome is open."""
         draw = self.installation.random
         commands = [model.next_command() for _ in range(draw.choice((1, 1, 2) if model.is_split else (1, 1, 2, 4)))]
-        forms = ["pipeline"] + ([] if model.is_split else ["pipeline", "transaction", "watch", "script"])
-        form = draw.choice(forms[:-1] if any(words[0].startswith("FT.") for words in commands) else forms)
+        forms = ["pipeline"] + ([] if model.is_split else ["pipeline", "transaction", "watch", *LUA_CALLS])
+        # A script cannot both write and query, and those of Redis 7.0 cannot call a blocking command.
+        not_in_lua = ("FT.", "BL", "BZ") if self.client.protocol == 3 else "FT."
+        fits_lua = not any(words[0].startswith(not_in_lua) for words in commands)
+        form = draw.choice([form for form in forms if fits_lua or form not in LUA_CALLS])
         if form == "pipeline":
             if crashes_old_release(commands) and not self.installation.is_current.is_set():
                 del commands[1:]
             replies = await self.client.pipeline(commands)
         else:
             replies = await send_atomically(self.client, model, commands, form)
-        require("eviction" in self.installation.features or Error("OOM") not in comparable(replies),
+        require({*MEMORY_MODES} & {*self.installation.features} or Error("OOM") not in comparable(replies),
                 f"without a memory limit, {commands} in a {form} get {replies}")
         results = [(words, reply) for words, reply in zip(commands, replies, strict=True) if not is_refused(reply)]
         certain = list(itertools.takewhile(lambda result: not is_open(result[1]), results))
-        for (words, reply), wanted in zip(certain, await model.apply([words for words, _ in certain])):
+        predict = model.apply_in_script if form in LUA_CALLS and self.client.protocol == 3 else model.apply
+        for (words, reply), wanted in zip(certain, await predict([words for words, _ in certain]), strict=True):
             require(comparable(reply) == comparable(wanted),
                     f"{self.client.connection.name} answers {str(words)[:200]} in a {form} with {str(reply)[:300]}, "
                     f"not {str(wanted)[:300]}; sent: {commands}")
-            self.installation.note(model.what, *model.features, *self.features)
+            self.installation.note(model.what, *model.features, *self.client.features,
+                                   *["functions"] * (form == "function"))
         if len(certain) == len(results):
             return None
         self.installation.note("open outcomes")

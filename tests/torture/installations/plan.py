@@ -1,16 +1,25 @@
 """The features that a seed can choose, and the account of which pairs have been combined."""
 import itertools
+import pathlib
 import random
+
+from harness import build
 
 SHAPES = {"one node": (1, 0), "three nodes": (3, 0), "witness": (2, 1)}  # a shard's data nodes and witnesses
 LAYOUTS = ("no cluster mode", "one shard", "shards")
-# In the order in which a seed draws them.
-OPTIONS = ("standalone port", "sentinel", "io-threads", "tls", "eviction", "history", "modules", "indexes", "feeds",
-           "replica", "upgrade")
-FAULTS = ("kill", "restart", "power loss", "pause", "partition", "hung disk", "full disk", "lost volume")
+UPGRADES = {"upgrade from 0.12": "6e87958", "upgrade from 0.21": "966e146"}
+MEMORY_MODES = ("volatile eviction", "allkeys eviction", "limited defaults")
+# Their probabilities, in the order in which a seed draws them.
+OPTIONS = {**dict.fromkeys(("standalone port", "sentinel", "io-threads", "tls", "history", "modules", "indexes",
+                            "feeds", "resp3"), 0.65),
+           **dict.fromkeys(("replica", *UPGRADES, *MEMORY_MODES, "slow disk"), 0.3)}
+FAULTS = ("kill", "restart", "power loss", "pause", "partition", "hung disk", "full disk", "lost volume",
+          "overlapping faults")
 # An installation has all of these that its other features allow.
-STANDARD = ("main port", "users", "core types", "generated commands", *FAULTS, "migration")
-FEATURES = (*SHAPES, *LAYOUTS, *OPTIONS, *STANDARD)
+STANDARD = ("main port", "users", "core types", "functions", "expiry", "generated commands", *FAULTS, "migration")
+# ASan needs more memory than the limit, and must be the first library.
+UNAVAILABLE = ("limited defaults", "slow disk") if b"__asan_init" in pathlib.Path(build.SERVER).read_bytes() else ()
+FEATURES = tuple(feature for feature in (*SHAPES, *LAYOUTS, *OPTIONS, *STANDARD) if feature not in UNAVAILABLE)
 
 CONFLICTS = {frozenset(pair) for pair in (
     *itertools.combinations(SHAPES, 2), *itertools.combinations(LAYOUTS, 2),
@@ -18,7 +27,11 @@ CONFLICTS = {frozenset(pair) for pair in (
     ("shards", "indexes"), ("shards", "feeds"), ("migration", "indexes"), ("migration", "feeds"),
     ("one node", "lost volume"),
     ("replica", "modules"), ("replica", "indexes"),  # Debian's Redis has no modules.
-    ("upgrade", "witness"),  # The old release has none.
+    *itertools.combinations(UPGRADES, 2), *itertools.combinations(MEMORY_MODES, 2),
+    ("upgrade from 0.12", "witness"),  # That release has none.
+    *itertools.product(UPGRADES, ["limited defaults"]),  # Those releases run out of memory.
+    # The oracles of these need keys that stay.
+    *itertools.product(["allkeys eviction"], ("core types", "history", "modules", "indexes", "feeds")),
 )}
 ALLOWED_PAIRS = {frozenset(pair) for pair in itertools.combinations(FEATURES, 2)} - CONFLICTS
 
@@ -30,10 +43,10 @@ def pairs_of(features):
 def features_of(seed):
     draw = random.Random(seed)
     chosen = [draw.choice(list(SHAPES)), draw.choice((*LAYOUTS, "shards"))]
-    wanted = [option for option in OPTIONS if draw.random() < (0.3 if option in ("replica", "upgrade") else 0.65)]
+    wanted = [option for option, probability in OPTIONS.items() if draw.random() < probability]
     draw.shuffle(wanted)
     for feature in (*wanted, *STANDARD):
-        if not pairs_of([*chosen, feature]) & CONFLICTS:
+        if feature in FEATURES and not pairs_of([*chosen, feature]) & CONFLICTS:
             chosen.append(feature)
     return sorted(chosen, key=FEATURES.index)
 

@@ -49,7 +49,7 @@ class Cache(Workload):
 
     def __init__(self, installation, new_client, counter):
         self.installation, self.counter = installation, counter
-        self.client = new_client(setup=[("HELLO", 3), ("CLIENT", "TRACKING", "ON")])
+        self.client = new_client(protocol=3, setup=[("CLIENT", "TRACKING", "ON")])
 
     async def read_once(self):
         """Returns whether the connection can be used again."""
@@ -82,7 +82,7 @@ class Feed(Workload):
     KEY = "feed:counter"
 
     def __init__(self, installation, new_client):
-        self.installation, self.client = installation, new_client()
+        self.installation, self.client = installation, new_client(protocol=2)
         self.last_id, self.count = "0", 0
 
     async def consume(self):
@@ -252,31 +252,3 @@ class Scanner(Workload):
                             f"{len(found)} keys, without {set(self.KEYS) - set(found)}")
                     self.installation.note("listings")
             await asyncio.sleep(0.1)
-
-
-class Filler(Workload):
-    """Keeps the memory full of keys that may be evicted. All other workloads notice if theirs are."""
-
-    def __init__(self, installation, new_client):
-        self.installation, self.new_client = installation, new_client
-
-    async def write(self, client, count):
-        draw = self.installation.random
-        tag = draw.randrange(200)
-        await client.pipeline([("SET", f"cached:{{{tag}}}:{draw.randrange(50)}", bytes(64 << 10), "EX", 10000)
-                               for _ in range(count)])
-
-    async def run(self):
-        """It hurries until it sees evictions, also after a restart or after slots have moved to an emptier shard."""
-        client, is_full = self.new_client(), False
-        while self.installation.is_loaded:
-            await self.write(client, 1 if is_full else 16)
-            node = self.installation.random.choice(self.installation.data_nodes)
-            if stats := await node.info("stats"):
-                is_full = int(stats["evicted_keys"]) > 0
-            if stats and is_full:
-                self.installation.note("writes to a full cache", "eviction")
-            await asyncio.sleep(0.1 if is_full else 0)
-
-    async def finish(self):
-        await self.new_client().insist("SET", "cached:last", 1)

@@ -91,6 +91,34 @@ class Guest(Workload):
             await self.change_until_open(f"guest{number}")
 
 
+class Library(Workload):
+    """A function that has been replaced has its new code in the next call, on any node."""
+
+    def __init__(self, installation, new_client):
+        self.installation, self.client = installation, new_client()
+
+    async def replace_until_open(self, name):
+        installation, draw = self.installation, self.installation.random
+        for version in itertools.takewhile(lambda _: installation.is_loaded, itertools.count()):
+            code = f"#!lua name={name}\nredis.register_function('{name}', function() return {version} end)"
+            reply = await draw.choice(installation.data_nodes).do("FUNCTION", "LOAD", "REPLACE", code)
+            if is_open(reply):
+                break
+            if reply == name.encode():
+                got = await self.client.do("FCALL", name, 1, f"function:{draw.randrange(9)}")
+                require(has_failed(got) or got == version,
+                        f"after version {version}, {self.client.connection.name} answers FCALL with {got}")
+                installation.note("replaced functions", "functions")
+            else:
+                require(has_failed(reply) or reply.startswith("INCOMPLETE"), f"FUNCTION LOAD gets {reply}")
+            await asyncio.sleep(0.3)
+            await self.client.pause()
+
+    async def run(self):
+        for number in itertools.takewhile(lambda _: self.installation.is_loaded, itertools.count()):
+            await self.replace_until_open(f"versioned{number}")
+
+
 class Generated(Workload):
     """Generated commands of all types. They must not crash a node, and their user must not reach other keys."""
 
@@ -98,7 +126,7 @@ class Generated(Workload):
         self.installation, self.new_client = installation, new_client
 
     async def send(self, requests):
-        client = self.new_client(user="generated", setup=self.installation.random.choice(((), [("HELLO", 3)])))
+        client = self.new_client(user="generated", protocol=self.installation.random.choice((2, 3)))
         with contextlib.suppress(*CLOSED), contextlib.closing(client):
             connection = await client.connect()
             # Close with a reset. After a FIN, a node would still answer a WAIT, whose timeout may be days.
@@ -123,9 +151,10 @@ class Generated(Workload):
 
     async def run(self):
         lab = self.installation.lab
+        may_loop = int("limited defaults" not in self.installation.features)  # The default budget lasts for seconds.
         while self.installation.is_loaded:
             await self.send(await lab.ask("generate-setup"))
             for _ in range(40):
                 if self.installation.is_loaded:
-                    await self.send(await lab.ask("generate") + await lab.ask("generate"))
+                    await self.send(await lab.ask("generate", 0, may_loop) + await lab.ask("generate", 0, may_loop))
             await self.delete_keys()

@@ -2,76 +2,96 @@
 import itertools
 
 import copies
+import memory
 import models
 import owners
 import shared_keys
 import users
-from client import MAIN, SENTINEL, STANDALONE, Client, Connection
-from faults import Migrations, Operator
-
-PORT_FEATURES = {MAIN: "main port", STANDALONE: "standalone port", SENTINEL: "sentinel"}
+from client import MAIN, PORT_FEATURES, STANDALONE, Client, Connection
+from faults import BusyScripts, Migrations, Operator
 
 
 class Workloads:
     def __init__(self, installation):
         self.installation, self.has = installation, installation.features.__contains__
         self.names = (f"owner{number}" for number in itertools.count())
+        self.protocols = (2, 3) if self.has("resp3") else (2,)
         self.reference = None  # the socket of the Redis server that predicts replies
-        self.counter = shared_keys.Counter(installation, self.new_client)
 
     def ports(self):
-        is_current = self.installation.is_current.is_set()
         return [port for port, feature in PORT_FEATURES.items()
-                if self.has(feature) and (is_current or port != STANDALONE)]
+                if self.has(feature) and (self.installation.has_gateway or port != STANDALONE)]
 
-    def new_client(self, **options):
-        return Client(self.installation, self.installation.random.choice(self.ports()), **options)
+    def new_client(self, port=None, **options):
+        draw = self.installation.random
+        options.setdefault("protocol", draw.choice(self.protocols))
+        return Client(self.installation, port or draw.choice(self.ports()), **options)
 
-    def owner(self, port, new_model, setup=()):
-        client = Client(self.installation, port, setup=setup)
-        return owners.Owner(self.installation, client, new_model, [PORT_FEATURES[port]])
-
-    async def redis_owner(self, port, setup=(), is_split=False):
-        redis = await Connection.open_unix(self.reference)
-        self.installation.remember(redis)
-        return self.owner(port, lambda: models.RedisModel(redis, self.installation.random, next(self.names), is_split,
-                                                          has_ttls=not self.has("eviction")), setup)
+    async def redis_owners(self, port, setup=(), is_split=False):
+        """One for each protocol."""
+        installation, chosen = self.installation, []
+        for protocol in self.protocols if self.has("core types") else ():
+            redis = await Connection.open_unix(self.reference)
+            await redis.do("HELLO", protocol)
+            installation.remember(redis)
+            chosen.append(owners.Owner(
+                installation, self.new_client(port, setup=setup, protocol=protocol),
+                lambda redis=redis: models.RedisModel(redis, installation.random, next(self.names), is_split,
+                                                      has_ttls=not installation.evicts)))
+        return chosen
 
     def python_owner(self, model):
-        return self.owner(self.installation.random.choice(self.ports()),
-                          lambda: model(self.installation.random, next(self.names)))
+        return owners.Owner(self.installation, self.new_client(protocol=2),
+                            lambda: model(self.installation.random, next(self.names)))
 
     async def for_any_release(self):
         installation, new_client = self.installation, self.new_client
         self.reference = (await installation.start_redis("reference")).name
-        chosen = [self.counter, shared_keys.Cache(installation, new_client, self.counter),
-                  shared_keys.Queue(installation, new_client), shared_keys.Channel(installation, new_client)]
-        chosen += [await self.redis_owner(port) for port in self.ports() if port != STANDALONE]
+        chosen = [shared_keys.Channel(installation, new_client)]
+        if self.has("allkeys eviction"):
+            chosen += [memory.CachedValues(installation, new_client(port, protocol=protocol))
+                       for port in self.ports() for protocol in self.protocols]
+        else:
+            counter = shared_keys.Counter(installation, new_client)
+            chosen += [counter, shared_keys.Cache(installation, new_client, counter),
+                       shared_keys.Queue(installation, new_client)]
+        for port in self.ports():
+            chosen += await self.redis_owners(port)
         if self.has("feeds"):
-            for key, pattern in ((shared_keys.Feed.KEY, self.counter.KEY), (users.SECRET_FEED, "secret:*")):
+            for key, pattern in ((shared_keys.Feed.KEY, counter.KEY), (users.SECRET_FEED, "secret:*")):
                 await installation.ask(installation.nodes, "RAFT", "FEED", "CREATE", key, "MATCH", pattern, "MAXLEN",
-                                       100000 if pattern == self.counter.KEY else 10)
+                                       100000 if pattern == counter.KEY else 10)
             chosen.append(shared_keys.Feed(installation, new_client))
-        for feature, create in (("eviction", lambda: shared_keys.Filler(installation, new_client)),
+        chosen += [memory.Filler(installation, new_client, feature)
+                   for feature in ("volatile eviction", "allkeys eviction") if self.has(feature)]
+        for feature, create in (("limited defaults", lambda: memory.Ballast(installation, new_client)),
                                 ("replica", lambda: copies.Replica(installation)),
                                 ("migration", lambda: Migrations(installation, installation.random))):
             chosen += [create()] if self.has(feature) else []
         return chosen
 
     async def for_this_release(self):
-        """These need features or corrections that the old release lacks."""
+        """These need features or corrections that an old release lacks."""
         installation, new_client = self.installation, self.new_client
-        chosen = [kind(installation, new_client) for kind in (users.Secrets, users.Guest, users.Generated)]
+        chosen = [kind(installation, new_client) for kind in
+                  (users.Secrets, users.Guest, users.Library, users.Generated, memory.Expiry)]
         chosen += [Operator(installation)]
+        if self.has("limited defaults"):  # Otherwise, the budget ends a script at once.
+            chosen.append(BusyScripts(installation))
         # The port on which all keys and databases can be used together.
         whole = STANDALONE if self.has("standalone port") else None if installation.is_in_cluster_mode else MAIN
         if whole is not None:
-            chosen += [await self.redis_owner(whole), await self.redis_owner(whole, is_split=True)]
+            if whole == STANDALONE and installation.begins_without_gateway:
+                chosen += await self.redis_owners(whole)
+            chosen += await self.redis_owners(whole, is_split=True)
             if installation.random.random() < 0.6:  # Its keys keep slot 0 from moving.
-                chosen.append(await self.redis_owner(whole, setup=[("SELECT", 1)]))
+                chosen += await self.redis_owners(whole, setup=[("SELECT", 1)])
         if whole is not None or not installation.has_shards:
-            chosen += [shared_keys.Scanner(installation, Client(installation, whole or MAIN)),
-                       shared_keys.Events(installation, lambda: Client(installation, whole or MAIN))]
+            chosen.append(shared_keys.Events(installation, lambda: new_client(whole or MAIN)))
+            if self.has("allkeys eviction"):
+                chosen.append(memory.CachedValues(installation, new_client(whole or MAIN)))
+            else:
+                chosen.append(shared_keys.Scanner(installation, new_client(whole or MAIN)))
         if self.has("modules"):
             chosen.append(self.python_owner(models.ModulesModel))
         if self.has("indexes"):

@@ -50,8 +50,8 @@ static int print_help(void) {
            "       hamok-server --dir DIR --list\n"
            "       hamok-server --dir DIR --recover [--confirm INDEX] [--skip INDEX[:RECORD],...]\n"
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
-           "                    [--keep-modules json|bloom|search|all] [--drop-modules]\n"
-           "                    [--rdb-version-check relaxed]\n"
+           "                    [--keep-modules json|bloom|search|timeseries|all]\n"
+           "                    [--drop-modules] [--rdb-version-check relaxed]\n"
            "       hamok-server --merge-dumps OUT IN...\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
@@ -70,7 +70,8 @@ static int print_help(void) {
            "  hamok-server --dir n1 --export dump.rdb --until 2023-11-14T22:13:20Z\n"
            "                                           export the data as it was at that time\n"
            "  hamok-server --dir n1 --recover          make the survivor of a lost quorum a\n"
-           "                                           cluster of one (asks for --confirm)\n");
+           "                                           cluster of one (asks for --confirm)\n\n"
+           "The nodes of a cluster also use port + 10000 to connect to each other.\n");
     return 0;
 }
 
@@ -87,9 +88,10 @@ static const char *refused_option(const char *option) {
 
 /* dir: made if it is missing, then worked in, so that relative names mean what they mean to Redis.
  */
-static bool enter_directory(struct server *server, struct buffer *error) {
+static bool enter_directory(struct server *server, bool *is_created, struct buffer *error) {
     const char *dir = CONFIG_STRING(&server->config, DIR);
-    bool done = (mkdir(dir, 0755) == 0 || errno == EEXIST) && chdir(dir) == 0;
+    *is_created = mkdir(dir, 0755) == 0;
+    bool done = (*is_created || errno == EEXIST) && chdir(dir) == 0;
     if (done) done = access(".", W_OK | X_OK) == 0;
     if (!done) {
         buffer_append_format(error,
@@ -228,6 +230,22 @@ static void log_banner(const struct server *server) {
              (long long)config_own_port(&server->config), server->directory, path);
 }
 
+/* Redis refuses a missing directory, and writes dumps by default. */
+static void log_files(const struct server *server, bool is_created) {
+    const struct config *config = &server->config;
+    const char *dump = CONFIG_STRING(config, DBFILENAME);
+    if (is_created)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Created the data directory %s. If this node should have its old data, stop it "
+                 "and correct dir",
+                 server->directory);
+    if (!CONFIG_IS_GIVEN(config, SAVE) && !config_is_witness(config) && access(dump, F_OK) != 0)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "The data is kept in the Raft log and its snapshot. If your backups copy %s, set "
+                 "save or run BGSAVE",
+                 dump);
+}
+
 /* Without maxmemory a full node refuses writes, whatever its eviction policy is. */
 static void log_memory_limit(const struct server *server) {
     unsigned long long limit = config_system_memory(&server->config);
@@ -265,7 +283,8 @@ static bool load_config(struct server *server, int count, char **arguments, stru
 
 static bool start(struct server *server, struct buffer *error) {
     const struct config *config = &server->config;
-    if (!enter_directory(server, error) || !open_log(server, error)) return false;
+    bool is_created;
+    if (!enter_directory(server, &is_created, error) || !open_log(server, error)) return false;
     if (!secret_files_read(&server->config, error)) return false;
     bool detach = should_detach(server);
     if (detach && (server->report = daemon_detach()) < 0) {
@@ -276,6 +295,7 @@ static bool start(struct server *server, struct buffer *error) {
     crash_begin(&server->log);
     crash_set_enabled(CONFIG_IS_ON(config, CRASH_LOG_ENABLED));
     log_banner(server);
+    log_files(server, is_created);
     log_directives_without_effect(server);
     log_suspect_values(server);
     log_memory_limit(server);

@@ -175,10 +175,11 @@ static bool is_in_its_place(const struct server *server, struct host_table *host
     bool same = member->port == port &&
                 (!given || address_compare(hosts, announced.host, member->host) != ADDRESS_DIFFERS);
     if (same) return true;
-    buffer_append_format(error,
-                         "%s belongs to node %u of its cluster, %s:%u: use it with that address, "
-                         "or choose another --dir",
-                         server->directory, identity->id, member->host, member->port);
+    buffer_append_format(
+        error,
+        "%s belongs to node %u of its cluster, %s:%u: use it with that address, "
+        "or choose another --dir. To make a separate server from a copy, run --recover on it",
+        server->directory, identity->id, member->host, member->port);
     return false;
 }
 

@@ -17,6 +17,7 @@
 #include "storages/core/keyspace/allowance.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/shards/shard_commands.h"
+#include "storages/snapshot/source_commands.h"
 
 const char commands_cluster_loading[] = "CLUSTERDOWN this node has not loaded its data yet";
 const char commands_master_down[] =
@@ -81,11 +82,21 @@ static struct verdict not_allowed(const char *text) {
     return verdict_refuse(REASON_NOT_ALLOWED, text);
 }
 
+#define SUBSTITUTE_FOR(commands)                                                                   \
+    "ERR nodes write this into the log for their clients: use " commands
+
 static const char *refuse_substitute(const struct command *command) {
-    if (command->id == COMMAND_ID_RAFT_SHARDS)
-        return "ERR nodes write this into the log for their clients: use CLUSTER";
-    return "ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
-           "CONFIG SET requirepass";
+    switch (command->id) {
+    case COMMAND_ID_RAFT_SHARDS:
+        return SUBSTITUTE_FOR("CLUSTER");
+    case COMMAND_ID_RAFT_HANDOVER:
+        return SUBSTITUTE_FOR("RAFT TRANSFER or FAILOVER");
+    case COMMAND_ID_RAFT_REPLICAOF:
+    case COMMAND_ID_RAFT_SLAVEOF:
+        return SUBSTITUTE_FOR("REPLICAOF");
+    default:
+        return SUBSTITUTE_FOR("ACL SETUSER, ACL LOAD or CONFIG SET requirepass");
+    }
 }
 
 /* RAFT SET changes what CONFIG SET does, so it must not undo the renaming of CONFIG. */

@@ -85,9 +85,10 @@ static bool parse(struct conversion *conversion, int count, char **arguments,
         conversion->target = &targets[i];
         return true;
     }
-    buffer_append_format(error, "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
-                                "[--keep-modules json|bloom|search|all] [--drop-modules] "
-                                "[--rdb-version-check relaxed]");
+    buffer_append_format(error,
+                         "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
+                         "[--keep-modules json|bloom|search|timeseries|all] [--drop-modules] "
+                         "[--rdb-version-check relaxed]");
     return false;
 }
 

@@ -294,6 +294,10 @@ static struct health assess_resources(const struct health_facts *facts) {
             "operate/search-indexes.md"};
     if (facts->low_on_memory != 0)
         return describe_memory(facts->low_on_memory, "warning", "almost full");
+    if (facts->has_unenforced_maxmemory)
+        return (struct health){"warning", "This node is far above its maxmemory.",
+                               "Set the same maxmemory on all data nodes. The leader's applies.",
+                               "reference/memory.md"};
     if (facts->is_disk_low)
         return (struct health){"warning", "This node's disk is almost full.",
                                "Free disk space or enlarge the volume.", "operate/disks.md"};

@@ -30,7 +30,8 @@ struct health_facts {
     bool lacks_candidate; /* outage_is_due_to_priority() */
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */
-    bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;
+    bool is_disk_low, is_out_of_memory, has_unenforced_maxmemory, has_failed_save,
+        has_expiring_certificate;
     /* The id of the fullest member if it is nearly full, and if writes are refused for it; or 0. */
     uint32_t low_on_memory, full_memory;
     /* Nodes that are catching up, and the failed nodes that they will replace. */

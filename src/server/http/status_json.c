@@ -155,7 +155,7 @@ static void add_witness_facts(const struct server *server, struct health_facts *
     facts->replaces_files = witness.replaces_files;
     facts->lacks_snapshot_source = outage_lacks_snapshot_source(&witness);
     facts->source = reported_source_health(replica_followed_source(server->replica));
-    facts->is_out_of_memory = false; /* maxmemory limits data */
+    facts->is_out_of_memory = facts->has_unenforced_maxmemory = false; /* maxmemory limits data */
 }
 
 static bool is_shown(const struct shard_state *state, uint32_t index) {
@@ -201,6 +201,14 @@ static void add_shard_facts(const struct observation *now, struct health_facts *
     count_troubled_shards(state, status_is_serving(server), facts);
 }
 
+/* Only the leader evicts, and by its own setting. */
+static bool is_far_above_maxmemory(const struct server *server) {
+    enum { SLACK_BYTES = 4 << 20 };
+    uint64_t max = (uint64_t)config_maxmemory(&server->config);
+    uint64_t used = server_counted_memory(server);
+    return max != 0 && used > max && used - max > max / 4 + SLACK_BYTES;
+}
+
 static void put_health(const struct observation *now, const struct charts *charts,
                        struct buffer *out) {
     const struct server *server = now->server;
@@ -219,6 +227,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .refuses_writes = server->write_refusal != NULL,
         .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
         .is_out_of_memory = server->over_memory,
+        .has_unenforced_maxmemory = is_far_above_maxmemory(server),
         .awaits_indexes = readiness_awaits_indexes(server),
         .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled") != 0,
         .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") != 0,

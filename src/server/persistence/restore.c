@@ -84,9 +84,16 @@ static bool check_unloaded_files(const struct server *server, struct buffer *err
     const struct config *config = &server->config;
     const char *dump = dump_name(server);
     bool is_state = own_files_have(dump);
-    if (!is_state && file_exists(dump) && known_dumps_judge_strictly(dump) == DUMP_FOREIGN &&
+    bool has_dump = !is_state && file_exists(dump);
+    bool is_foreign = has_dump && known_dumps_judge_strictly(dump) == DUMP_FOREIGN;
+    if (is_foreign &&
         !accept_unloaded(server, dump, "rename it to", last_run_has_new_dump(server), error))
         return false;
+    if (has_dump && !is_foreign && identity_known(&server->identity).count == 1)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Starting from the Raft log, and not from %s. To go back to that dump, for "
+                 "example after a FLUSHALL, rename it to " RESTORE_NAME " and restart",
+                 dump);
     const char *const logs[] = {CONFIG_STRING(config, APPENDDIRNAME),
                                 CONFIG_STRING(config, APPENDFILENAME)};
     for (size_t i = 0; i < COUNT_OF(logs); i++)

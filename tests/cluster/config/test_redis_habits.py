@@ -102,6 +102,33 @@ def test_newest_backup_copied_back():
         expect(ask(node, "GET key"), "saved", "the remedy works")
 
 
+def test_restart_after_a_flush():
+    with single() as node:
+        check("If your backups copy dump.rdb, set save" in node.log(), "the default writes no dump")
+        expect([ask(node, line) for line in ("SET key saved", "SAVE", "FLUSHALL")], ["+OK"] * 3, "a mistake")
+        node.kill()
+        start(node)
+        check("after a FLUSHALL, rename it to restore.rdb" in node.log(), "the remedy")
+        node.kill()
+        path(node).rename(path(node, "restore.rdb"))
+        start(node)
+        expect(ask(node, "GET key"), "saved", "the remedy works")
+
+
+def test_mistyped_directory():
+    with single() as node:
+        stop(node)
+        start(node, "--dir", path(node, "typo"))
+        check(f"Created the data directory {path(node, 'typo')}." in node.log(), "the start explains the empty node")
+
+
+def test_internal_commands_name_the_public_ones():
+    with single() as node:
+        for line, remedy in (("RAFT HANDOVER 2", "RAFT TRANSFER or FAILOVER"), ("RAFT REPLICAOF a 1", "REPLICAOF"),
+                             ("RAFT SLAVEOF a 1", "REPLICAOF")):
+            expect(ask(node, line).partition(": use ")[2], remedy, line)
+
+
 def change_owner(node):
     """Returns whether the file system's clock has advanced since the last write."""
     files = list(path(node, "").iterdir())
@@ -325,6 +352,18 @@ def test_min_replicas_on_one_node():
         expect(ask(node, "SET key 1"), "+OK", "a write, as in the releases")
         with Replica(node):
             await_fact(lambda: NO_REPLICAS not in web.summary(node), "a Redis replica counts")
+
+
+def test_maxmemory_on_a_follower_only():
+    with web.cluster(build.SERVER, 3, [*nodes.CALM, "--maxmemory-policy", "allkeys-lru"]) as members:
+        follower = next(node for node in members if "role:master" not in ask(node, "INFO replication"))
+        expect(ask(follower, "CONFIG SET maxmemory 10mb"), "+OK", "the limit")
+        for number in range(30):
+            expect(ask(follower, f"SETRANGE key{number} 1000000 x"), 1000001, "the leader has no limit")
+        await_fact(lambda: "far above its maxmemory" in web.summary(follower), "the status page warns")
+        for node in members:
+            ask(node, "CONFIG SET maxmemory 10mb")
+        await_fact(lambda: ask(follower, "DBSIZE") < 10 and "maxmemory" not in web.summary(follower), "the remedy")
 
 
 def test_three_nodes():

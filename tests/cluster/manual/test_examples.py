@@ -439,7 +439,7 @@ def test_managed_service(shell):
 @pytest.mark.heavy
 def test_single_node(shell):
     port = nodes.free_port([])
-    for step in Section("docs/start/single-node.md", "Run a single node").steps():
+    for step in Section("docs/start/cluster.md", "Run a single node").steps():
         ends_daemon = re.search("^kill |SHUTDOWN", step.command)
         with shell.ending_daemon() if ends_daemon else contextlib.nullcontext():
             shell.run(step, {6379: port})

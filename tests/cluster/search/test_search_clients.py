@@ -105,18 +105,18 @@ def test_validation_suite():
 
 @pytest.mark.long
 def test_guide():
-    """docs/start/langgraph.md, on the test's own nodes and packages."""
+    """The LangGraph recipe of docs/start/recipes.md, on the test's own nodes and packages."""
     directory = install_frameworks(with_dev=True)
-    page = "docs/start/langgraph.md"
-    (install,) = Section(page, "Set up").sessions()[-1]
+    section = Section("docs/start/recipes.md", "LangGraph checkpoints")
+    (install,), steps = section.sessions()
     pinned = json.loads((FRAMEWORKS / "package.json").read_text())["dependencies"]
     check(set(install.command.split()[2:]) <= set(pinned), f"the test has the packages of: {install.command}")
-    (program,) = Section(page, "Write the agent").blocks("js")
+    (program,) = section.blocks("js")
     pathlib.Path(directory, "agent.mjs").write_text(program)
     with nodes.Cluster(build.SERVER, 3) as cluster:
         def execute(command):
             command = re.sub(r"\b700(\d)\b", lambda port: str(cluster[int(port[1]) - 1].address[1]), command)
             return run_in_terminal(["bash", "-ec", command], cwd=directory)
 
-        for step in Section(page, "Resume after a node failure").steps():
+        for step in steps:
             check_step(step, execute)

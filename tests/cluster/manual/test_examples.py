@@ -491,7 +491,7 @@ def test_lost_volume(shell):
 @pytest.mark.heavy
 def test_search(shell):
     with nodes.Cluster(shell.server, 1) as (node,):
-        for step in (*Section("docs/reference/search.md", "Search").steps(),
-                     *Section("docs/reference/aggregate.md", "Aggregation").steps()):
+        for step in (*Section("docs/reference/search.md", "Search and aggregation").steps(),
+                     *Section("docs/reference/search.md", "Aggregation").steps()):
             command = step.command.replace("redis-cli", f"redis-cli -p {node.address[1]}")
             check_step(dataclasses.replace(step, command=command), shell.execute)

@@ -12,7 +12,7 @@ from harness.examples import check_step, parse_session, run_in_terminal
 
 @pytest.mark.no_sanitizers
 @pytest.mark.cluster(nodes=1)
-@pytest.mark.parametrize("page", ["filters.md", "json.md"])
+@pytest.mark.parametrize("page", ["modules.md", "newer-commands.md"])
 def test_examples(cluster, page):
     (node,) = cluster
 

@@ -148,12 +148,12 @@ def test_tls_cluster(prepared):
 def daily_operations(site):
     for page, heading in (("monitoring", "Health check"),
                           ("monitoring", "Verify the replicas"),
-                          ("acl", "Access control (ACL)"),
+                          ("acl-and-tls", "Access control (ACL)"),
                           ("disks", "Log compaction"),
-                          ("tuning", "Add databases"),
-                          ("restart-and-failover", "Rolling restart"),
-                          ("restart-and-failover", "Keep a node from leading"),
-                          ("restart-and-failover", "Transfer leadership")):
+                          ("configuration", "Add databases"),
+                          ("membership", "Rolling restart"),
+                          ("membership", "Keep a node from leading"),
+                          ("membership", "Transfer leadership")):
         site.follow(f"docs/operate/{page}.md", heading)
 
 

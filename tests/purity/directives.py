@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The generated parts of docs/reference/directives.md and docs/reference/directive-list.md match the server's
+"""The generated parts of docs/operate/configuration.md and docs/reference/directive-list.md match the server's
 table of directives and their descriptions in src/manual.
 
 usage: directives.py WRITE_MANUAL --write
@@ -13,11 +13,11 @@ import subprocess
 import sys
 import textwrap
 
-REFERENCE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference"
-# Their flags or notes do not tell the whole story, so directives.md describes them in prose.
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+# Their flags or notes do not tell the whole story, so configuration.md describes them in prose.
 DESCRIBED_IN_PROSE = {"databases", "dbfilename", "requirepass"}
 SCOPES = {"CLUSTER": "Cluster setting.", "NODE": "Node setting.", "START-UP": "Start-up setting."}
-SPECIAL_SCOPE = "See [special cases](directives.md#special-cases)."
+SPECIAL_SCOPE = "See [special cases](../operate/configuration.md#special-cases)."
 
 
 def read_table(write_manual, table):
@@ -71,21 +71,23 @@ def with_blocks(page, blocks):
 
 
 def outdated_pages(write_manual):
-    """Yields the name and the correct text of each."""
+    """Yields the path and the correct text of each."""
     lists = read_lists(write_manual)
     blocks_by_page = {
-        "directives.md": {title: render_list(lists[title]) for title in ("CLUSTER", "WITHOUT EFFECT", "REJECTED")},
-        "directive-list.md": {"DIRECTIVES": render_descriptions(read_table(write_manual, "descriptions"))},
+        "docs/operate/configuration.md":
+            {title: render_list(lists[title]) for title in ("CLUSTER", "WITHOUT EFFECT", "REJECTED")},
+        "docs/reference/directive-list.md":
+            {"DIRECTIVES": render_descriptions(read_table(write_manual, "descriptions"))},
     }
     for name, blocks in blocks_by_page.items():
-        page = (REFERENCE / name).read_text(encoding="utf-8")
+        page = (ROOT / name).read_text(encoding="utf-8")
         expected = with_blocks(page, blocks)
         if page != expected:
             yield name, expected
 
 
 def complaints(write_manual):
-    return [f"docs/reference/{name} is out of date. Run: {__file__} {write_manual} --write"
+    return [f"{name} is out of date. Run: {__file__} {write_manual} --write"
             for name, _ in outdated_pages(write_manual)]
 
 
@@ -93,7 +95,7 @@ def main():
     if sys.argv[2:] != ["--write"]:
         sys.exit(__doc__)
     for name, expected in outdated_pages(sys.argv[1]):
-        (REFERENCE / name).write_text(expected, encoding="utf-8")
+        (ROOT / name).write_text(expected, encoding="utf-8")
 
 
 if __name__ == "__main__":

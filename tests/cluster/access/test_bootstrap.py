@@ -77,7 +77,7 @@ def test_different_files():
 
 def cluster_settings():
     """Their names, from the list that is generated from the server's table."""
-    path = build.ROOT / "docs/reference/directives.md"
+    path = build.ROOT / "docs/operate/configuration.md"
     with open(path, encoding="utf-8") as file:
         listed = file.read().split("<!-- CLUSTER -->")[1].split("<!-- END -->")[0]
     return ["databases", *re.findall("`(.+?)`", listed)]

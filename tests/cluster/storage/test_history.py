@@ -26,7 +26,7 @@ from versions import old_releases
 pytestmark = pytest.mark.no_sanitizers
 
 FILE = pathlib.Path("dump.rdb")
-PAGE = "docs/operate/point-in-time-restore.md"
+PAGE = "docs/operate/backup-and-restore.md"
 ISO_TIME = r"\d{4}-\d\d-\d\dT[\d:.]+Z"
 WITH_HISTORY = ["--raft-history", "1h", "--raft-log-retain", "0"]
 FILLER = random.randbytes(150000).hex()
@@ -185,7 +185,7 @@ def test_manual(directory):
             manual.follow(Section(PAGE, "Restore to a given time").steps())
             manual.follow(Section(PAGE, "Undo a FLUSHALL").steps())
         check(not manual.samples["--before 5312:7"].endswith(":0"), "the entry has an earlier write")
-        stop, place, start = Section("docs/operate/backup-and-restore.md", "Restore a cluster").sessions()
+        stop, place, start = Section(PAGE, "Restore a cluster").sessions()
         for machine in "abc":
             manual.follow(stop, machine)
         manual.follow(place + start)

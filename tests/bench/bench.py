@@ -21,6 +21,7 @@ sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import cloud
 import cluster_mode
 import consensus
+import contenders
 import discovery
 import encrypted
 import families
@@ -262,7 +263,6 @@ PARTS = {
     "vectors": vectors.measure_vectors,
     "memory": memory.measure_memory,
     "string-memory": string_memory.measure_string_memory,
-    "field-memory": memory.measure_field_memory,
     "fragmentation": fragmentation.measure_fragmentation,
     "instructions": instructions.measure_instructions,
     "growth": growth.measure_growth,
@@ -336,22 +336,21 @@ class Report:
         print(self.parts[-1], flush=True)
         self.blocks[name] = self.parts[-1].split("\n\n", 1)[1].rstrip()
 
-    def markdown(self, command):
-        intro = (f"`{command}`\n\n{machine()}. Medians of alternating pairs with quartiles in "
+    def markdown(self, options, command):
+        intro = (f"`{command}`\n\n{machine(options)}. Medians of alternating pairs with quartiles in "
                  f"brackets; redis-benchmark -c {CLIENTS} -d {VALUE_SIZE} -r {KEYS}.\n")
         voids = "".join(f"\nVoid: {text}\n" for text in self.voids)
         return intro + "\n" + "\n".join(self.parts) + voids
 
 
-def machine():
+def machine(options):
     with open("/proc/cpuinfo", encoding="utf-8") as file:
         model = next((line.split(":")[1].strip() for line in file if "model name" in line), "?")
-    version = subprocess.run(["redis-server", "--version"], capture_output=True, text=True).stdout
-    redis = next((word[2:] for word in version.split() if word.startswith("v=")), "?")
+    output = subprocess.run([options.server, "--version"], capture_output=True, text=True, check=True).stdout
+    version = re.search(r"\d+\.\d+\.\d+", output).group()
     disk = subprocess.run(["df", "--output=fstype", servers.DISK], capture_output=True, text=True)
-    return (f"{os.cpu_count()} cores of {model}, Linux {'.'.join(platform.release().split('.')[:2])}, "
-            f"{disk.stdout.split()[-1]}, {time.strftime('%Y-%m-%d')}.\n"
-            f"Where a table gives no other version of Redis, it is {redis}")
+    return (f"Hamok {version}, measured on {time.strftime('%Y-%m-%d')} on {os.cpu_count()} cores of {model}, "
+            f"Linux {'.'.join(platform.release().split('.')[:2])}, {disk.stdout.split()[-1]}")
 
 
 def choices(allowed, convert=str):
@@ -385,7 +384,8 @@ def check_parts(parser, options):
             parser.error(f"the part {part} needs {' and '.join(missing[part])}")
     if not options.update_manual:
         return
-    if options.keys != KEYS or options.latency_seconds < 20 or options.run_seconds < 1:
+    has_other_keys = options.keys != KEYS and not manual.ANY_KEYS.issuperset(options.parts)
+    if has_other_keys or options.latency_seconds < 20 or options.run_seconds < 1:
         parser.error("--update-manual cannot be combined with --keys or with shorter runs")
     if options.cases.pattern or options.documents != search.DOCUMENTS:
         parser.error("--update-manual cannot be combined with --cases or --documents")
@@ -476,7 +476,7 @@ def measure_part(options, report, part):
     if options.update_manual and len(report.voids) > voids:
         print(f"the manual was not updated for {part}, because a run was void", flush=True)
     elif options.update_manual:
-        manual.update(part, report, machine())
+        manual.update(part, report, machine(options))
 
 
 def main(arguments):
@@ -487,14 +487,14 @@ def main(arguments):
         if shutil.which(program) is None:
             sys.exit(f"bench: {program} is missing")
     report, started_s = Report(), time.monotonic()
-    print(machine(), flush=True)
+    print(f"{machine(options)}. The redis-server in PATH is {contenders.version('redis-server')}.", flush=True)
     for part in options.parts:
         measure_part(options, report, part)
     report.judge_all()
     print(f"took {(time.monotonic() - started_s) / 60:.0f} minutes", flush=True)
     if options.markdown:
         with open(options.markdown, "w", encoding="utf-8") as file:
-            file.write(report.markdown(" ".join(["scripts/bench", *shown])))
+            file.write(report.markdown(options, " ".join(["scripts/bench", *shown])))
     return 1 if report.voids else 0
 
 

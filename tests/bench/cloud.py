@@ -198,10 +198,11 @@ def measure_cases(options: Namespace, report: Any) -> None:
         columns.append(column([*cluster.followers(), cluster.leader()]))
     report.block("cloud", "Median latency in ms with simulated delays",
                  ["Case", valkey.name, "Hamok, 1 node", "1 node, `everysec`", "3 nodes, leader", "3 nodes, follower"],
-                 [list(row) for row in zip(CASES, *columns)],
-                 f"* {WRITERS} independent writers spread over three nodes: {spread} ms.\n"
-                 f"* One WATCH loop on each node, the leader first: {shares}.\n"
-                 f"* Log writes of an idle node while 1,000 keys expire each second: {expiring:.0f} per second.")
+                 [list(row) for row in zip(CASES, *columns)])
+    print(f"cloud: {WRITERS} independent writers spread over three nodes: {spread} ms\n"
+          f"cloud: one WATCH loop on each node, the leader first: {shares}\n"
+          f"cloud: log writes of an idle node while 1,000 keys expire each second: {expiring:.0f} per second",
+          flush=True)
 
 
 def measure_devices(options: Namespace, report: Any) -> None:

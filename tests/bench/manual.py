@@ -6,29 +6,24 @@ import pathlib
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/performance.md"
 CHART, RECALL_CHART = PAGE.with_name("throughput.svg"), PAGE.with_name("vectors.svg")
 # Parts that format their blocks themselves, with Report.block().
-OWN_BLOCKS = {"peers": ["peers", "peers-ratios", "peers-cpu"], "io-threads": ["io-threads"], "etcd": ["etcd"],
-              "latency": ["latency"], "workloads": ["workloads", "workloads-cpu"],
-              "witness": ["witness", "witness-cluster"], "vectors": ["vectors"],
-              "cloud": ["cloud", "cloud-devices"], "everysec": ["everysec"]}
+OWN_BLOCKS = {"workloads": ["workloads", "workloads-cpu"], "cloud": ["cloud", "cloud-devices"],
+              "witness": ["witness", "witness-cluster"], "standalone": ["standalone", "standalone-pipelines"],
+              **{part: [part] for part in ("peers", "etcd", "latency", "restart", "memory", "vectors", "shards",
+                                           "migration")}}
 COLUMNS = {
     "failover": ["Failovers", "Median", "Fastest", "Slowest"],
     "transfer": ["Cause", "Median ms", "Longest ms"],
     "snapshot": ["Nodes", "Command", "Normally, ms", "During the snapshot, ms", "Ratio"],
-    "memory": ["Data", "Redis", "Hamok", "Ratio"],
     "string-memory": ["Keys", "Key bytes", "Value bytes", "Redis 8.8", "Valkey 9.1", "Hamok", "Ratio to Valkey"],
-    "field-memory": ["Data", "Redis 8.8", "Hamok", "Ratio"],
-    "modules": ["Case", "Baseline", "Measured", "Ratio", "Goal"],
-    "search": ["Case", "Baseline", "Measured", "Ratio", "Goal"],
-    "restart": ["Redis", "Hamok", "Ratio"],
+    "modules": ["Case", "Baseline", "Measured", "Ratio"],
+    "search": ["Case", "Baseline", "Measured", "Ratio"],
 }
-# Columns that are shown without quartiles, to keep the page readable.
-MEDIAN_ONLY = {"memory": {1, 2}, "field-memory": {1, 2}}
+# Parts whose blocks state the number of keys. For the others, the page's text does.
+ANY_KEYS = {"migration", "standalone"}
 
 
 def table(part, rows):
-    short = MEDIAN_ONLY.get(part, set())
-    cells = [[cell.split(" (")[0] if column in short else cell for column, cell in enumerate(row)] for row in rows]
-    head, *body = ["| " + " | ".join(row) + " |" for row in [COLUMNS[part], *cells]]
+    head, *body = ["| " + " | ".join(row) + " |" for row in [COLUMNS[part], *rows]]
     return "\n".join([head, "|---" * len(COLUMNS[part]) + "|", *body])
 
 
@@ -52,7 +47,7 @@ def update(part, report, machine):
     if not blocks:
         return
     page = PAGE.read_text(encoding="utf-8")
-    for name, content in {"machine": f"Measured on {machine}.", **blocks}.items():
+    for name, content in {"machine": f"{machine}.", **blocks}.items():
         page = with_block(page, name, content)
     PAGE.write_text(page, encoding="utf-8")
     if part in ("peers", "etcd") and report.chart.baseline:

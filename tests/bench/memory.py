@@ -1,6 +1,7 @@
 """Resident bytes of both servers with the same data: many small values, and single large ones."""
 import time
 
+import contenders
 import servers
 from figures import FAILURES, Summary, expect
 
@@ -50,7 +51,7 @@ def expiring_fields(per_hash):
                *(text for pair in pairs for text in pair))
 
 
-# What, how many, the commands that make them, what DBSIZE is then, the goal as a share of Redis's bytes.
+# What, how many, the commands that make them, what DBSIZE is then, the goal as a share of Redis 7.0's bytes.
 SHAPES = [
     ("strings, 16-byte keys and 32-byte values", 1_000_000, strings, 1_000_000, 0.70),
     ("hashes of 10 fields, 8-byte values", 200_000, hashes, 200_000, 0.75),
@@ -59,11 +60,11 @@ SHAPES = [
     ("sorted set members, 16 bytes each", 1_000_000, one_sorted_set, 1, 0.75),
     ("stream entries, 10-byte values", 1_000_000, one_stream, 1, 0.90),
 ]
-# These are compared with Redis 8.
+# These need Redis 8.
 FIELD_EXPIRY_SHAPES = [
-    ("fields in one hash", 1_000_000, lambda: expiring_fields(1_000_000), 1, 1.0),
-    ("fields in hashes of 10", 1_000_000, lambda: expiring_fields(10), 100_000, 1.0),
-    ("fields in hashes of 1", 1_000_000, lambda: expiring_fields(1), 1_000_000, 1.0),
+    ("fields with an expiry, in one hash", 1_000_000, lambda: expiring_fields(1_000_000), 1, 1.0),
+    ("fields with an expiry, in hashes of 10", 1_000_000, lambda: expiring_fields(10), 100_000, 1.0),
+    ("fields with an expiry, in hashes of 1", 1_000_000, lambda: expiring_fields(1), 1_000_000, 1.0),
 ]
 
 
@@ -97,7 +98,7 @@ def measure_shape(options, report, shape, redis):
     theirs, ours = Summary(figures["redis"]), Summary(figures["hamok"])
     ratio = ours.median / theirs.median
     report.judge(f"memory, {what}", f"at most {goal}", f"{ratio:.2f}", ratio <= goal)
-    return [f"{count:,} {what}", theirs.text(0), ours.text(0), f"{ratio:.2f}"]
+    return [f"{count:,} {what}", f"{theirs.median:.0f}", f"{ours.median:.0f}", f"{ratio:.2f}"]
 
 
 def measure_shapes(options, report, shapes, redis):
@@ -111,13 +112,9 @@ def measure_shapes(options, report, shapes, redis):
 
 
 def measure_memory(options, report):
-    rows = measure_shapes(options, report, SHAPES, "redis-server")
-    report.table("Resident bytes of each", ["what", "Redis", "Hamok", "ratio"], rows)
-
-
-def measure_field_memory(options, report):
-    if options.redis_8 is None:
-        print("field-memory: skipped, because it needs --redis-8", flush=True)
-        return
-    rows = measure_shapes(options, report, FIELD_EXPIRY_SHAPES, options.redis_8)
-    report.table("Resident bytes of each field with an expiry", ["what", "Redis 8", "Hamok", "ratio"], rows)
+    """Against Redis 8, the goal is to need no more memory."""
+    redis, shapes = options.redis_8 or "redis-server", SHAPES
+    if options.redis_8:
+        shapes = [(*shape[:-1], 1.0) for shape in SHAPES] + FIELD_EXPIRY_SHAPES
+    report.block("memory", "Resident bytes of each", ["Data", f"Redis {contenders.version(redis)}", "Hamok", "Ratio"],
+                 measure_shapes(options, report, shapes, redis))

@@ -4,6 +4,7 @@ The modules themselves are in no package, so each figure is a ratio of two comma
 import collections
 import json
 import random
+import time
 
 import families
 import newer
@@ -102,8 +103,9 @@ def counter(count):
     """A regular counter with a sample every second. Timestamps have 13 digits."""
     def load(connection):
         for start in range(0, count, 50_000):
-            connection.call("EVAL", "for i = ARGV[1], ARGV[2] - 1 do redis.call('TS.ADD', 'counter', 1e12 + i * 1000, i) "
-                            "end", 0, start, min(count, start + 50_000))
+            connection.call("EVAL", "for i = ARGV[1], ARGV[2] - 1 do "
+                            "redis.call('TS.ADD', 'counter', 1e12 + i * 1000, i) end",
+                            0, start, min(count, start + 50_000))
     return load
 
 
@@ -145,9 +147,17 @@ def judged(report, name, goal, figures, ratio, part="modules"):
     """One row of texts."""
     if goal is not None:
         report.judge(name, f"at most {goal}", f"{ratio:.2f}", ratio <= goal)
-    row = [name, *figures, f"{ratio:.2f}", "" if goal is None else str(goal)]
+    row = [name, *figures, f"{ratio:.2f}"]
     print(f"{part}: " + "  ".join(row), flush=True)
     return row
+
+
+def without_baseline(report, name, goal, figure, unit, part="modules"):
+    """One row of texts. `unit` formats the figure and its goal."""
+    if goal is not None:
+        report.judge(name, f"at most {unit.format(goal)}", unit.format(figure), figure <= goal)
+    print(f"{part}: {name}  {unit.format(figure)}", flush=True)
+    return [name, "", unit.format(figure), ""]
 
 
 def cpu_row(options, report, cluster, case):
@@ -172,6 +182,7 @@ def bytes_per_key(options, count, *command):
     """On a new node, because flushed values are freed only gradually."""
     cluster = start_node(options)
     try:
+        time.sleep(0.5)  # Just after the start, the log's buffer may still count as data.
         before = data_bytes(cluster)
         with cluster.nodes[0].connect() as connection:
             repeated(count, *command)(connection)
@@ -196,17 +207,16 @@ def memory_rows(options, report):
 
 
 def small_value_rows(options, report):
-    """The baseline is the goal, which includes the key."""
-    
+    """The sizes include the key."""
     full_top_k = "redis.call('TOPK.RESERVE', KEYS[1], 10) for i = 1, 10 do redis.call('TOPK.ADD', KEYS[1], i) end"
     ten_samples = "for i = 1, 10 do redis.call('TS.ADD', KEYS[1], 1e12 + i * 1000, i) end"
-    for name, goal, command in (("a full top-k of 10", 1000, ["EVAL", full_top_k, "1", KEY]),
+    for name, goal, command in (("a default Bloom filter", None, ["BF.ADD", KEY, "item"]),
+                                ("a full top-k of 10", 1000, ["EVAL", full_top_k, "1", KEY]),
                                 ("an empty t-digest", 1000, ["TDIGEST.CREATE", KEY]),
                                 ("a time series of 10 samples", 300, ["EVAL", ten_samples, "1", KEY])):
         if options.cases.search(f"Memory of {name}"):
             size = bytes_per_key(options, 100_000, *command)
-            yield judged(report, f"Memory of {name}, against {goal:,} bytes", 1,
-                         [f"{goal:,} bytes", f"{size:,.0f} bytes"], size / goal)
+            yield without_baseline(report, f"Memory of {name}", goal, size, "{:,.0f} bytes")
 
 
 def sample_rows(options, report):
@@ -220,7 +230,7 @@ def sample_rows(options, report):
             size = connection.call("MEMORY", "USAGE", "counter", "SAMPLES", 0) / count
     finally:
         cluster.stop()
-    yield judged(report, f"{name}, against {goal} bytes", 1, [f"{goal} bytes", f"{size:.2f} bytes"], size / goal)
+    yield without_baseline(report, name, goal, size, "{:.2f} bytes")
 
 
 def measure_modules(options, report):
@@ -235,4 +245,4 @@ def measure_modules(options, report):
     finally:
         cluster.stop()
     report.table(f"JSON, filters, sketches and time series, P = {families.PIPELINE}, one node",
-                 ["case", "baseline", "measured", "ratio", "goal"], rows)
+                 ["case", "baseline", "measured", "ratio"], rows)

@@ -5,6 +5,7 @@ import subprocess
 import threading
 import time
 
+import contenders
 import servers
 from figures import FAILURES, Summary, Void, expect, fields
 
@@ -203,7 +204,8 @@ def restart_s(cluster, keys=KEYS):
 
 
 def measure_restart(options, report):
-    starts = {"redis": servers.start_redis,
+    redis = options.redis_8 or "redis-server"
+    starts = {"redis": lambda: servers.start_redis(program=redis),
               "hamok": lambda: servers.start_hamok(options.server, 1, options.directive)}
     clusters = {}
     try:
@@ -227,5 +229,5 @@ def measure_restart(options, report):
     print("restart: " + "  ".join(row), flush=True)
     report.judge(f"restart with {KEYS} keys", f"at most {GOAL_RESTART} of Redis's time",
                  f"{ratio:.2f}", ratio <= GOAL_RESTART)
-    report.table(f"Restart with {KEYS} keys of 16 bytes, values of 32, from the snapshot: seconds",
-                 ["Redis", "Hamok", "ratio"], [row])
+    report.block("restart", f"Restart with {KEYS} keys of 16 bytes, values of 32, from the snapshot: seconds",
+                 [f"Redis {contenders.version(redis)}", "Hamok", "Ratio"], [row])

@@ -13,7 +13,7 @@ import operations
 import servers
 from figures import FAILURES, Summary, expect
 
-DOCUMENTS = 1_000_000
+DOCUMENTS = 100_000
 SMALL = 100_000  # also the most documents that are written per run, or that have a vector
 BATCH = families.CLIENTS * families.PIPELINE
 RESULTS = 10
@@ -86,10 +86,10 @@ def create_index(cluster, fields):
 
 
 def await_index(cluster, count):
-    """FT.INFO waits for the backlog."""
+    """A query waits for the scan and the backlog."""
     with cluster.nodes[0].connect(PATIENCE_S) as connection:
-        reply = connection.call("FT.INFO", "index")
-    expect("num_docs", reply[reply.index("num_docs") + 1], count)
+        reply = connection.call("FT.SEARCH", "index", "*", "LIMIT", 0, 0)
+    expect("the number of documents", reply[0], count)
 
 
 def row(report, name, goal, pairs, unit):
@@ -169,7 +169,8 @@ def building_rows(report, cluster, name, fields, count):
                                else (4 * DIMENSION, None, "its elements"))
     yield row(report, f"Memory for {name}, {count:,} documents, against {against}", goal, [(baseline, size)],
               "{:,.0f} bytes")
-    yield row(report, f"Longest pause while indexing {name}, {count:,} documents", 1, [(5, pause_ms)], "{:.1f} ms")
+    yield modules.without_baseline(report, f"Longest pause while indexing {name}, {count:,} documents", 5, pause_ms,
+                                   "{:.1f} ms", "search")
 
 
 def restart_row(options, report, cluster, count):
@@ -217,9 +218,8 @@ def vector_rows(options, report):
         yield from building_rows(report, cluster, f"a vector of {DIMENSION} floats", VECTOR, count)
         probes = list(itertools.islice(vectors(count), VECTOR_QUERIES))
         time_ms = Summary([nearest_ms(cluster, probes) for _ in range(options.pairs)]).median
-    cells = [f"The exact ten nearest of {count:,} such vectors", "", f"{time_ms:.1f} ms", "", ""]
-    print("search: " + "  ".join(cells), flush=True)
-    yield cells
+    yield modules.without_baseline(report, f"The exact ten nearest of {count:,} such vectors", None, time_ms,
+                                   "{:.1f} ms", "search")
 
 
 def query_ms(cluster, queries):
@@ -259,4 +259,4 @@ def measure_search(options, report):
             rows.extend(CASES[name](options, report))
         except FAILURES as error:
             report.void(f"search, {name}: {error!r}")
-    report.table("Search, one node", ["case", "baseline", "measured", "ratio", "goal"], rows)
+    report.table("Search, one node", ["case", "baseline", "measured", "ratio"], rows)

@@ -22,6 +22,7 @@ CONNECTIONS, PIPELINE = 16, 16
 MOVING_RANGE = (0, 8191)
 IN_FLIGHT_MAX = 400  # select() takes descriptors below 1024
 QUIET_SECONDS = 3
+PACES = {"default": [], "100": ["--cluster-migration-pace", "100"]}
 BACKUPS, GOAL_HOLD_MS = 20, 100
 
 
@@ -125,14 +126,14 @@ def measure_shards(options, report):
     rows = []
     for size in options.nodes:
         for command, (off, one, three) in compare_layouts(options, size, {"SET": writes, "GET": reads}).items():
-            figures = off, one, three, three / one, three / off
+            figures = off, one, three, three / one
             rows.append([str(size), command, *(f"{figure:.2f}" for figure in figures)])
             print("shards: " + "  ".join(rows[-1]), flush=True)
             report.judge(f"{command}, three shards of {size} against one: CPU", f"at most {GOAL_CPU}",
                          f"{three / one:.2f}", three / one <= GOAL_CPU)
-    report.table("Shards: µs of CPU time per command, all processes",
-                 ["nodes per shard", "command", "mode off", "one shard", "three shards", "ratio to one shard",
-                  "ratio to mode off"], rows)
+    report.block("shards", "Shards: µs of CPU time per command, all processes",
+                 ["Nodes per shard", "Command", "Cluster mode off", "One shard", "Three shards", "Three against one"],
+                 rows)
 
 
 class SteadyLoad:
@@ -204,9 +205,10 @@ def move_slots(source, target):
     return time.monotonic() - began_s
 
 
-def migrate_under_load(options, size, kinds):
+def migrate_under_load(options, size, directives, kinds):
     """Returns the latencies without and during a migration, and its duration."""
-    with started(options, 2, size, MODE) as (source, target), concurrent.futures.ThreadPoolExecutor(1) as pool:
+    with (started(options, 2, size, MODE + directives) as (source, target),
+          concurrent.futures.ThreadPoolExecutor(1) as pool):
         with source.leader().connect() as connection:
             connection.load(("SET", key(number), VALUE) for number in range(options.keys))
         contenders.await_idle(source.cluster)
@@ -225,27 +227,27 @@ def measure_migration(options, report):
     for name in map(key, range(options.keys)):
         (moving if MOVING_RANGE[0] <= shards.key_slot(name) <= MOVING_RANGE[1] else staying).append(name)
     kinds = {"GET": ("GET", staying), "SET": ("SET", staying), "moving": ("SET", moving)}
-    latency_rows, speed_rows = [], []
-    for size in options.nodes:
-        runs = [migrate_under_load(options, size, kinds) for _ in range(options.pairs)]
+    rows = []
+    for (pace, directives), size in itertools.product(PACES.items(), options.nodes):
+        runs = [migrate_under_load(options, size, directives, kinds) for _ in range(options.pairs)]
+        latencies = []
         for command in ("GET", "SET"):
             quiet, busy = ([p99(run[phase][command]) for run in runs] for phase in (0, 1))
             ratio = Summary([b / a for a, b in zip(quiet, busy)])
-            latency_rows.append([str(size), command, Summary(quiet).text(), Summary(busy).text(), ratio.text()])
-            print("migration: " + "  ".join(latency_rows[-1]), flush=True)
-            report.judge(f"{command} on other slots during a migration, shards of {size}: p99", f"at most {GOAL_P99}",
-                         f"{ratio.median:.2f}", ratio.median <= GOAL_P99)
+            latencies.append(f"{statistics.median(quiet):.1f} / {statistics.median(busy):.1f}")
+            if not directives:
+                report.judge(f"{command} on other slots during a migration, shards of {size}: p99",
+                             f"at most {GOAL_P99}", f"{ratio.median:.2f}", ratio.median <= GOAL_P99)
         longest_ms = max(max(busy["moving"]) for _, busy, _ in runs)
         rate = len(moving) / statistics.median(seconds for _, _, seconds in runs)
-        speed_rows.append([str(size), f"{len(moving):,}", f"{longest_ms:.0f}", f"{rate:,.0f}",
-                           f"{rate * (len(key(0)) + len(VALUE)) / 1e6:.1f}"])
-        print("migration: " + "  ".join(speed_rows[-1]), flush=True)
-        report.judge(f"a write to a moving slot, shards of {size}: longest wait", f"at most {GOAL_WAIT_MS} ms",
-                     f"{longest_ms:.0f} ms", longest_ms <= GOAL_WAIT_MS)
-    report.table("Commands on other slots: p99 latency in ms",
-                 ["nodes per shard", "command", "without a migration", "during a migration", "ratio"], latency_rows)
-    report.table("Moving half of the slots",
-                 ["nodes per shard", "keys moved", "longest write to a moving slot, ms", "keys/s", "MB/s"], speed_rows)
+        rows.append([str(size), pace, f"{rate:,.0f}", *latencies, f"{longest_ms:.0f} ms"])
+        print("migration: " + "  ".join(rows[-1]), flush=True)
+        report.judge(f"a write to a moving slot, shards of {size}, pace {pace}: longest wait",
+                     f"at most {GOAL_WAIT_MS} ms", f"{longest_ms:.0f} ms", longest_ms <= GOAL_WAIT_MS)
+    report.block("migration", "Moving half of the slots; p99 on other slots without / during it",
+                 ["Nodes per shard", "`cluster-migration-pace`", "Keys per second", "GET p99, ms", "SET p99, ms",
+                  "Longest write"], rows,
+                 f"Half of {options.keys:,} keys moved, under {options.rate * len(kinds):,} commands per second.")
 
 
 def take_backups(node, words):

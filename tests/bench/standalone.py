@@ -126,13 +126,32 @@ def layouts(options, size):
             layout.check(options)
 
 
+def report_blocks(options, report, cells):
+    """`cells` has the runs of each layout, in the order of layouts()."""
+    lone, pipelined = [], []
+    for (size, kind, clients, pipeline), runs in cells.items():
+        labels = [str(size), kind.upper(), str(clients)]
+        if pipeline > 1:
+            pipelined.append([*labels, *map(contenders.thousands, runs)])
+            continue
+        *plain, proxied = (contenders.ratio(own, runs[0], "cpu_us").text() for own in runs[1:])
+        lone.append([*labels, f"{contenders.median(runs[0], 'cpu_us'):.0f}", *plain, *[""] * (size == 1), proxied])
+    head = ["Nodes per shard", "Command", "Clients"]
+    report.block("standalone", "The standalone port: CPU time relative to a cluster client",
+                 [*head, "Cluster client, µs", "Port of the leaders", "Port of all nodes", "nutcracker"], lone,
+                 f"The shards held {options.keys:,} keys.")
+    report.block("standalone-pipelines", f"The standalone port: requests per second in pipelines of {PIPELINE}",
+                 [*head, "Cluster client", *(f"Order `{order}`" for order in ORDERS), "nutcracker"], pipelined)
+
+
 def measure_cpu(options, report):
-    rows = []
+    rows, cells = [], {}
     for size in options.nodes:
         with layouts(options, size) as by_load:
             for ((clients, pipeline), compared), kind in itertools.product(by_load.items(), ("get", "set")):
                 runs = contenders.alternate(options, compared,
                                             lambda layout: layout.run(options, kind, clients, pipeline))
+                cells[size, kind, clients, pipeline] = [runs[layout] for layout in compared]
                 for layout in compared:
                     ratio = contenders.ratio(runs[layout], runs[compared[0]], "cpu_us")
                     rows.append([str(size), kind.upper(), str(clients), str(pipeline), layout.name,
@@ -144,6 +163,7 @@ def measure_cpu(options, report):
                                      f"at most {GOAL_CPU}", f"{ratio.median:.2f}", ratio.median <= GOAL_CPU)
     report.table("The standalone port of three shards: CPU time of all servers",
                  ["nodes per shard", "command", "clients", "P", "access", "req/s", "µs per command", "ratio"], rows)
+    report_blocks(options, report, cells)
 
 
 @contextlib.contextmanager

@@ -1,5 +1,4 @@
 """Recall, CPU time and memory of vector graphs, beside a vector set (VADD, VSIM) of Redis 8 with equal M and EF."""
-import math
 import time
 
 import modules
@@ -8,7 +7,7 @@ import servers
 from chart import Point, recall_svg
 from figures import Summary, expect
 
-SIZES = [(100_000, 768), (1_000_000, 128)]  # vectors, dimension
+DIMENSIONS = [768, 128]
 CLUSTERS, DIRECTIONS = 200, 24
 QUERIES, RESULTS = 500, 10
 LINKS, BUILD_WIDTH, WIDTHS = 16, 200, [10, 20, 40, 100, 200]
@@ -130,7 +129,7 @@ def judged(report, name, figures, unit, goal=1.25):
 
 def recall_row(report, name, theirs, ours, least):
     report.judge(name, f"at least {least:.3f}", f"{ours:.3f}", ours >= least)
-    return [name, "" if theirs is None else f"{theirs:.3f}", f"{ours:.3f}", "", f"{least:.3f}"]
+    return [name, "" if theirs is None else f"{theirs:.3f}", f"{ours:.3f}", ""]
 
 
 def measure_size(options, report, pair, count, dimension, curves):
@@ -149,25 +148,25 @@ def measure_size(options, report, pair, count, dimension, curves):
                 Point(recall, 1e6 / cpu_us, f"{width}"))
         print(f"vectors: {size}, EF {width}: {results}", flush=True)
         if width in (WIDTHS[0], WIDTHS[-2]):
-            yield recall_row(report, f"{size}: recall at EF {width}", results[0][0], results[1][0], results[0][0] - 0.02)
+            yield recall_row(report, f"{size}: recall at EF {width}", results[0][0], results[1][0],
+                             results[0][0] - 0.02)
             yield judged(report, f"{size}: CPU time per query at EF {width}", [us for _, us in results], "{:,.0f} µs")
     recall, cpu_us = run_queries(hamok, [hamok.query(vector, WIDTHS[0], "@part:{0}") for vector in queries],
                                  true_neighbors(vectors, queries, FILTER_DIVISOR))
     yield recall_row(report, f"{size}: recall with a filter that keeps 2 %, in {cpu_us:,.0f} µs", None, recall, 0.98)
-    report.judge(f"{size}: pause from linking", "at most 5", f"{hamok.pause_ms:.1f}", hamok.pause_ms <= 5)
-    yield [f"{size}: longest pause while linking", "", f"{hamok.pause_ms:.1f} ms", "", "5 ms"]
-    yield [f"{size}: restart until the graph is in use", "", f"{hamok.restart_s(count):.1f} s", "", ""]
+    yield modules.without_baseline(report, f"{size}: longest pause while linking", 5, hamok.pause_ms, "{:.1f} ms",
+                                   "vectors")
+    yield [f"{size}: restart until the graph is in use", "", f"{hamok.restart_s(count):.1f} s", ""]
 
 
 def measure_vectors(options, report):
-    rows, curves = [], {}
-    for count, dimension in SIZES:
-        count = math.ceil(count * options.documents / search.DOCUMENTS)
+    rows, curves, count = [], {}, options.documents
+    for dimension in DIMENSIONS:
         redis = servers.start_redis(program=options.redis_8)
         try:
             with search.running(options) as hamok:
                 rows.extend(measure_size(options, report, (Redis(redis), Hamok(hamok)), count, dimension, curves))
         finally:
             redis.stop()
-    report.block("vectors", "Vector graphs", ["Case", "Redis 8.8", "Hamok", "Ratio", "Goal"], rows)
+    report.block("vectors", "Vector graphs", ["Case", "Redis 8.8", "Hamok", "Ratio"], rows)
     report.recall_chart = recall_svg(curves)

@@ -31,7 +31,7 @@ void replay_destroy(struct replay *replay); /* NULL is allowed. */
 /* Destroys the replay and returns its state. */
 struct applied_state replay_end(struct replay *replay);
 
-/* --- recovery from a lost quorum (docs/internals/recovery.md) --------------------------------- */
+/* --- recovery from a lost quorum (docs/internals/membership.md) ------------------------------- */
 
 /* Call it before each entry that is not known to be committed. Such an entry then gives no slots to
  * another shard: the old group may still return and replace it. */

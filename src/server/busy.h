@@ -1,5 +1,5 @@
 /* busy.h: keeps a node reachable while a script holds the event loop, and reports scripts that were
- * cut short after a write (docs/internals/scripts.md).
+ * cut short after a write (docs/internals/determinism.md#scripts).
  *
  * A running script calls back, and every 20 ms the node then looks at signals. After
  * busy-reply-threshold it also accepts connections, and looks at the next command of each idle

@@ -1,5 +1,5 @@
 /* balance_entries.h: the apply of the entries and commands of balancing. See shard_entries.h for
- * the entries, and docs/internals/balancing.md.
+ * the entries, and docs/internals/shards.md#balancing.
  *
  *   RAFT SHARDS REBALANCE [CANCEL]
  *   RAFT SHARDS DRAIN <ids> [EVICT]   <ids> is an array of struct shard_id

@@ -1,5 +1,5 @@
 /* catalog_changes.h: the apply of a command that changes the catalog, from the shard that its
- * client uses to the home. See docs/internals/catalog.md.
+ * client uses to the home. See docs/internals/shards.md#the-catalog.
  *
  * A request has the user's name with a size (4), the command's id (2), the number of arguments (4),
  * and each of them with a size (4). An empty name means that no rules apply.

@@ -1,5 +1,5 @@
 /* catalog_copies.h: how shards begin to share a catalog, and how one gets it from another. See
- * docs/internals/catalog.md.
+ * docs/internals/shards.md#the-catalog.
  *
  * A copy has the catalog's head (shard_catalog.h), and its content (catalog_content.h) with a size
  * (4). The size is 0 if the receiver has that content already. */

@@ -1,5 +1,5 @@
 /* catalog_invitations.h: how all shards learn that one of them may no longer be apart. See
- * docs/internals/catalog.md.
+ * docs/internals/shards.md#the-catalog.
  *
  * A shard's record of another one may be arbitrarily stale. The home therefore notes an invitation
  * in the catalog before it gives a copy to a shard that is apart, and every later version has it.

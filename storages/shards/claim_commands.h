@@ -1,5 +1,5 @@
 /* claim_commands.h: how a group begins to wait for slots, and how it enters a cluster with its
- * claim. See docs/internals/claims.md. */
+ * claim. See docs/internals/shards.md#claims. */
 #pragma once
 
 #include "storages/shards/shard_report.h"

@@ -1,5 +1,5 @@
 /* claim_steps.h: how vacant slots arise, and how they pass from their holder to a shard that claims
- * them. See docs/internals/claims.md. */
+ * them. See docs/internals/shards.md#claims. */
 #pragma once
 
 #include "storages/shards/shard_changes.h"

@@ -1,5 +1,5 @@
 /* cluster_flush.h: FLUSHALL and FLUSHDB for database 0 of all shards. See
- * docs/internals/all-keys.md.
+ * docs/internals/gateway.md#commands-over-all-keys.
  *
  * The home flushes, and stores the catalog's new version as that of the last flush. Every other
  * shard flushes when it logs a catalog whose last flush is newer than its own version. */

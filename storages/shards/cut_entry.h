@@ -1,5 +1,5 @@
 /* cut_entry.h: the log entry SHARD_ENTRY_CUT, whose fields are also the coordinator's request. See
- * docs/internals/cuts.md. */
+ * docs/internals/shards.md#cuts. */
 #pragma once
 
 #include "storages/core/cluster/cut_state.h"

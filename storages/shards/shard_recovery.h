@@ -1,5 +1,5 @@
 /* shard_recovery.h: the shard state of a group that is recovered from one of its nodes. See
- * docs/internals/recovery.md.
+ * docs/internals/membership.md#recovery-from-a-lost-quorum.
  *
  * The group becomes a new shard that keeps the keys, and records the old one as lost with itself as
  * the heir. It then gets its slots as after CLUSTER FORGET FORCE: when all other shards refuse the

@@ -1,5 +1,5 @@
 /* slot_walk.h: one shard's part of a SCAN, KEYS, DBSIZE or RANDOMKEY that covers all shards. See
- * docs/internals/all-keys.md.
+ * docs/internals/gateway.md#commands-over-all-keys.
  *
  * A part begins at a slot, and ends at the latest where this shard's slots end. Its reply is an
  * error, or an array of `next`, `amount` and an array of keys:

@@ -1,5 +1,5 @@
 """One end of a connection between shards, for tests that send what no node would. See
-docs/internals/peer-protocol.md."""
+docs/internals/membership.md#peer-links."""
 import ctypes
 import hmac
 import os

@@ -9,6 +9,7 @@ FENCED_CODE = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 CODE_SPAN = re.compile(r"`[^`\n]*`")
 LINK = re.compile(r"\]\((?![a-z]+:)([^)\s]+)\)")
 DOCS_PATH = re.compile(r"(?<![\w/.-])docs/[\w/-]*\w(?:\.\w+)?(?:#[\w-]+)?")
+PAGE_IN_C = re.compile(r'"((?:start|operate|reference|internals)/[\w-]+\.md(?:#[\w-]+)?)"')  # the status page's advice
 
 
 def blank(pattern, text):
@@ -45,6 +46,8 @@ def broken_references(root, path):
         return
     text = content.decode("utf-8", "replace")
     searches = [(DOCS_PATH, text, root)] if "docs/" in text else []
+    if path.suffix == ".c":
+        searches.append((PAGE_IN_C, text, root / "docs"))
     if path.suffix == ".md":
         searches.append((LINK, blank(CODE_SPAN, blank(FENCED_CODE, text)), path.parent))
     for pattern, searched, folder in searches:

@@ -22,6 +22,7 @@ CASES = [
     ("src/a.c", f"/* See {DOCS}/page.md. */", False),
     ("src/a.c", f"/* See {DOCS}/gone.md. */", True),
     ("src/a.c", f"/* See {DOCS}/page.md#gone */", True),
+    ("src/a.c", 'page = "operate/gone.md";', True),
 ]
 
 

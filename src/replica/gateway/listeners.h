@@ -1,5 +1,5 @@
 /* listeners.h: the subscribers and client-side caches of standalone clients
- * (docs/internals/gateway-listeners.md).
+ * (docs/internals/gateway.md#subscribers-and-caches).
  *
  * The gateway keeps what its clients need, and what each shard has confirmed. It sends the
  * difference in a RECORD_LISTEN, one at a time for each shard. */

@@ -1,5 +1,5 @@
 /* ordering.c: a subscription applies to every command that its node receives after it, even if its
- * client does not wait for the confirmation (docs/internals/gateway-listeners.md).
+ * client does not wait for the confirmation (docs/internals/gateway.md#subscribers-and-caches).
  *
  * The ordinary path keeps that order by itself, because it has one sequence of batches. The gateway
  * adds a sequence for each shard, so a command that could overtake a subscription waits in

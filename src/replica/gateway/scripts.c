@@ -1,5 +1,5 @@
 /* scripts.c: makes the script caches of all shards look like one. SCRIPT asks all shards, and a
- * script is copied to the shard whose EVALSHA needs it. See docs/internals/all-keys.md. */
+ * script is copied to the shard whose EVALSHA needs it. See docs/internals/gateway.md. */
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/remote/all_keys.h"

@@ -1,5 +1,5 @@
 /* walks.c: SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHALL, FLUSHDB and INFO keyspace over all shards. They
- * ask for ranges of slots until each slot was answered once. See docs/internals/all-keys.md. */
+ * ask for ranges of slots until each slot was answered once. See docs/internals/gateway.md. */
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/remote/all_keys.h"

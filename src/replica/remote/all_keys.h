@@ -1,5 +1,5 @@
 /* all_keys.h: the parts of commands that cover all shards, as a gateway sends them and as a shard
- * runs them. See docs/internals/all-keys.md.
+ * runs them. See docs/internals/gateway.md#commands-over-all-keys.
  *
  * They are records of ordinary commands, which have another meaning from a remote origin and
  * outside a transaction:

@@ -1,5 +1,5 @@
 /* listening.h: what a shard does for the subscribers and caches of gateways
- * (docs/internals/gateway-listeners.md).
+ * (docs/internals/gateway.md#subscribers-and-caches).
  *
  * A gateway sends a RECORD_LISTEN, whose argument is a sequence of notices. The shard answers each
  * with a RESULT_NOTICE. Messages, events and changes follow as RESULT_LETTER. */

@@ -1,4 +1,4 @@
-/* balancing.c: the leaders' part in balancing (docs/internals/balancing.md). Every shard follows
+/* balancing.c: the leaders' part in balancing (docs/internals/shards.md). Every shard follows
  * the goal in its catalog: it measures its data, or starts the job of an order. The home also plans
  * the next round. No message of its own is needed: the catalog brings the goal, and the statuses
  * bring the results. */

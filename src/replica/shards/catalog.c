@@ -1,5 +1,5 @@
 /* catalog.c: the leader sends its shard's requests to the home, and fetches newer catalogs. See
- * docs/internals/catalog.md.
+ * docs/internals/shards.md#the-catalog.
  *
  * MESSAGE_CHANGE has the argument of RAFT SHARDS CHANGE (catalog_changes.h) without the id.
  * MESSAGE_FETCH has the version of the sender's content, and its hash (8) if it is apart.

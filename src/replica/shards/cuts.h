@@ -1,4 +1,4 @@
-/* cuts.h: the driver's interface to the cuts of CLUSTER BACKUP (docs/internals/cuts.md).
+/* cuts.h: the driver's interface to the cuts of CLUSTER BACKUP (docs/internals/shards.md#cuts).
  *
  * The node that gets the command coordinates the cut. Every data node takes part in it, and its
  * driver writes the file. All of this also works in a group that has never met another one. */

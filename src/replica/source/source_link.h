@@ -5,7 +5,7 @@
  * for replication, and a probe that reads the source's offset from INFO.
  *
  * The driver calls source_link_tend() in each event-loop iteration, and then makes its sockets
- * match the connections' numbers. See docs/internals/source.md. */
+ * match the connections' numbers. See docs/internals/psync.md. */
 #pragma once
 
 #include "src/replica/state/replica.h"

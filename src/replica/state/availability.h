@@ -3,7 +3,7 @@
  * A disk is stalled when a log or vote write is outstanding and nothing has completed for
  * raft_disk_stall_us(). A member with a stalled disk counts as failed, although it answers. Each
  * node measures its own disk and reports to all others. None of this is replicated, and no quorum,
- * lease or skip decision uses it. See docs/internals/stalled-disks.md.
+ * lease or skip decision uses it. See docs/internals/log.md#stalled-disks.
  *
  * Sets of nodes are bits 1 << id. All values are as of the end of the last event-loop iteration. */
 #pragma once

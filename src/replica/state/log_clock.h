@@ -3,8 +3,8 @@
  *
  * Log time moves with elapsed time (CLOCK_BOOTTIME), whatever wall clocks do. The leader's counts;
  * the others estimate it from what the leader tells. Wall time is what the clocks of a majority of
- * the voters show, so that one wrong clock of three moves nothing. docs/internals/time.md has the
- * rules.
+ * the voters show, so that one wrong clock of three moves nothing. docs/internals/determinism.md
+ * has the rules.
  *
  * Pure: a value of the replica's. Times are the boot clock's in microseconds, wall and log time
  * milliseconds since 1970. */

@@ -3,7 +3,7 @@
  * A witness is a member with the ordinary log and snapshot files. It loads no data and runs no
  * command, so its keyspace is empty and replica_applied_index() is only the index up to which it
  * has scanned the log. The role is replica_config.is_witness, and is not in the configuration.
- * See docs/internals/witness.md.
+ * See docs/internals/consensus.md#witnesses.
  *
  * Sets of nodes are bits 1 << id. */
 #pragma once

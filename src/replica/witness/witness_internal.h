@@ -1,4 +1,4 @@
-/* witness_internal.h: what only a witness does. See docs/internals/witness.md. */
+/* witness_internal.h: what only a witness does. See docs/internals/consensus.md#witnesses. */
 #pragma once
 
 #include "src/replica/snapshot/snapshot_internal.h"

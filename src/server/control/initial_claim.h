@@ -3,7 +3,7 @@
  * The claim enters the Raft log before the bootstrap's settings, and commands on keys wait for it.
  * So a log that has settings but no claim belongs to a group that was bootstrapped without these
  * directives, and they are ignored. Once the users and settings are in the log too, the leader
- * joins a cluster or forms one. See docs/internals/claims.md. */
+ * joins a cluster or forms one. See docs/internals/shards.md#claims. */
 #pragma once
 
 #include "src/server/state/startup_proposal.h"

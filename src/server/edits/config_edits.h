@@ -1,5 +1,5 @@
 /* config_edits.h: applies what has changed in a node's files since its previous start to the
- * cluster, and reports the differences that remain. See docs/internals/config-edits.md.
+ * cluster, and reports the differences that remain. See docs/internals/server.md.
  *
  * This module writes server->edit_status, by which other modules hold clients back meanwhile. */
 #pragma once

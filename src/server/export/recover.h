@@ -1,5 +1,5 @@
 /* recover.h: hamok-server --recover: turns a stopped node's directory into a new cluster of one,
- * with everything in its snapshot and log. See docs/internals/recovery.md. */
+ * with everything in its snapshot and log. See docs/internals/membership.md. */
 #pragma once
 
 #include "src/replica/state/replica.h"

@@ -1,5 +1,5 @@
 /* history.h: the directive raft-history: keeps old snapshots and log segments for a point-in-time
- * restore (docs/internals/history.md).
+ * restore (docs/internals/snapshots.md#history).
  *
  * The disk's file thread reports the files that it releases and the space that it needs. A thread
  * of the history's own applies the limits in between. The event loop only exchanges numbers with

@@ -25,7 +25,7 @@ static const struct {
     {"halted",
      {"critical", "This node is halted at a command that crashes the server.",
       "Run RAFT STATUS to see the command and whether it can be skipped.",
-      "operate/crashing-commands.md"}},
+      "operate/disaster-recovery.md"}},
     {"damaged",
      {"critical", "This node has stopped participating in the cluster.",
       "Run RAFT STATUS or read the server log for the reason, then repair or replace the node.",
@@ -153,7 +153,7 @@ static struct health describe_leaderless(const struct health_facts *facts) {
         return (struct health){"warning", "The cluster is electing a leader.",
                                "If this lasts, check the server logs for nodes that are loading, "
                                "slow disks and a slow network.",
-                               "operate/restart-and-failover.md"};
+                               "operate/membership.md"};
     struct health health = {"critical", "",
                             "Restart the missing nodes or repair the network. Service resumes "
                             "automatically when a majority is reachable.",
@@ -220,7 +220,7 @@ static struct health describe_unreachable_shards(const struct health_facts *fact
     struct health health = {facts->unavailable_slots > 0 ? "critical" : "warning", "",
                             "Restart its nodes or repair the network. This shard keeps serving its "
                             "own slots.",
-                            "reference/slot-migration.md"};
+                            "operate/shards.md"};
     bool is_one = facts->unreachable_shards == 1;
     snprintf(health.summary, sizeof(health.summary),
              "%u other shard%s unreachable, with %u slot%s.", facts->unreachable_shards,
@@ -251,7 +251,7 @@ static struct health assess_other_shards(const struct health_facts *facts) {
     if (facts->has_failed_migration)
         return (struct health){"warning", "The last slot migration from this shard failed.",
                                "Run CLUSTER GETSLOTMIGRATIONS for the reason. No data was lost.",
-                               "reference/slot-migration.md"};
+                               "reference/cluster-commands.md"};
     if (facts->has_failed_rebalance)
         return (struct health){"warning", "The last rebalance or drain failed.",
                                "Run CLUSTER REBALANCE STATUS for the reason.", "operate/shards.md"};
@@ -268,7 +268,7 @@ static struct health assess_other_shards(const struct health_facts *facts) {
 
 static struct health describe_memory(uint32_t node, const char *level, const char *state) {
     struct health health = {level, "", "Delete keys, or give that node more memory.",
-                            "reference/memory.md"};
+                            "operate/sizing.md"};
     (void)snprintf(health.summary, sizeof(health.summary), "The memory of node %u is %s.", node,
                    state);
     return health;
@@ -297,7 +297,7 @@ static struct health assess_resources(const struct health_facts *facts) {
     if (facts->has_unenforced_maxmemory)
         return (struct health){"warning", "This node is far above its maxmemory.",
                                "Set the same maxmemory on all data nodes. The leader's applies.",
-                               "reference/memory.md"};
+                               "operate/sizing.md"};
     if (facts->is_disk_low)
         return (struct health){"warning", "This node's disk is almost full.",
                                "Free disk space or enlarge the volume.", "operate/disks.md"};
@@ -311,9 +311,10 @@ static struct health assess_resources(const struct health_facts *facts) {
                                "Read the server log for the cause, fix it, and run BGSAVE.",
                                "operate/backup-and-restore.md"};
     if (facts->has_expiring_certificate)
-        return (struct health){
-            "warning", "This node's TLS certificate has expired or expires within 14 days.",
-            "Replace the certificate file. The node reloads it automatically.", "operate/tls.md"};
+        return (struct health){"warning",
+                               "This node's TLS certificate has expired or expires within 14 days.",
+                               "Replace the certificate file. The node reloads it automatically.",
+                               "operate/acl-and-tls.md"};
     if (facts->lacks_replicas)
         return (struct health){
             "warning", "Writes are accepted with fewer replicas than min-replicas-to-write.",
@@ -349,12 +350,12 @@ static struct health assess_shards(const struct health_facts *facts) {
     if (facts->is_forgotten)
         return (struct health){"warning", "This shard has been removed from the cluster.",
                                "Point its clients at the remaining shards, then stop its nodes.",
-                               "reference/slot-migration.md"};
+                               "reference/cluster-commands.md"};
     if (facts->has_unconfirmed_slots)
         return (struct health){
             "critical", "Slots were handed to another shard, which has not confirmed them.",
             "Restart the target's nodes or repair the network. The keys are in the target's log.",
-            "reference/slot-migration.md"};
+            "reference/cluster-commands.md"};
     if (facts->unreachable_shards > 0 && facts->unavailable_slots > 0)
         return describe_unreachable_shards(facts);
     return describe_vacant_slots(facts);
@@ -423,7 +424,7 @@ static struct health assess_members(const struct health_facts *facts) {
             facts, facts->not_serving, "not ready",
             (struct health){"warning", "",
                             "Wait until all nodes are ready before you restart another one.",
-                            "operate/restart-and-failover.md"});
+                            "operate/membership.md"});
     if (facts->paced_successor != 0)
         return describe_nodes(
             facts, 1u << facts->paced_successor, "falling behind, so writes are slowed down",
@@ -478,7 +479,7 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){
             "critical", "No leader is being elected, and this node has raft-priority 0.",
             "Run CONFIG SET raft-priority 1 on this node, or start a node that may lead.",
-            "operate/restart-and-failover.md"};
+            "operate/membership.md"};
     bool is_outage_the_cause =
         facts->outage == OUTAGE_NO_COMMIT ? facts->has_leader : facts->outage != OUTAGE_NONE;
     if (is_outage_the_cause && !facts->refuses_writes) return describe_outage(facts);
@@ -494,7 +495,7 @@ struct health health_assess(const struct health_facts *facts) {
     if (facts->is_out_of_memory)
         return (struct health){
             "critical", "This node has reached maxmemory and refuses writes that add data.",
-            "Delete keys, raise maxmemory, or choose an eviction policy.", "reference/memory.md"};
+            "Delete keys, raise maxmemory, or choose an eviction policy.", "operate/sizing.md"};
     if (facts->source == HEALTH_SOURCE_STOPPED || facts->source == HEALTH_SOURCE_LOADING ||
         facts->source == HEALTH_SOURCE_CUT_OVER_STUCK)
         return source_cases[facts->source];

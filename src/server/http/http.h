@@ -2,7 +2,7 @@
  *
  * The event loop publishes a report once a second, and sooner when the role or readiness changes.
  * The HTTP thread answers from the newest report. Neither thread ever waits for the other, and the
- * event loop's work does not depend on the number of requests. See docs/internals/http.md. */
+ * event loop's work does not depend on the number of requests. See docs/internals/server.md. */
 #pragma once
 
 #include "src/server/state/server_state.h"

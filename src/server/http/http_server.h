@@ -1,7 +1,7 @@
 /* http_server.h: a read-only HTTP server on its own thread, with fixed limits.
  *
  * It answers GET and HEAD, one request per connection. It knows nothing about the node: a handler
- * produces the responses. The limits are explained in docs/internals/http.md. */
+ * produces the responses. The limits are explained in docs/internals/server.md#the-http-port. */
 #pragma once
 
 #include "src/server/net/sockets.h"

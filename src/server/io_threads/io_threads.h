@@ -1,7 +1,7 @@
 /* io_threads.h: the event loop's interface to the threads that read and write client sockets.
  *
  * To the loop, a connection behaves like a socket with one more buffer in each direction. All
- * functions here are for the loop's thread. docs/internals/io-threads.md describes the design. */
+ * functions here are for the loop's thread. docs/internals/server.md describes the design. */
 #pragma once
 
 #include <ev.h>

@@ -1,5 +1,5 @@
 /* peer_shards.c: one-way messages between nodes of different shards, over links of the purpose
- * LINK_SHARD. See docs/internals/peer-protocol.md.
+ * LINK_SHARD. See docs/internals/membership.md#peer-links.
  *
  * The handshake is that of members (peer_auth.c) up to the dialler's proof, and then goes on:
  *

@@ -1,5 +1,6 @@
 /* probe_check.h: keeps a build with another Lua or architecture from replaying the entries whose
- * results depend on that, which would silently give other data. See docs/internals/scripts.md. */
+ * results depend on that, which would silently give other data. See docs/internals/determinism.md.
+ */
 #pragma once
 
 #include "src/server/state/server_state.h"

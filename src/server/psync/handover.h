@@ -3,7 +3,7 @@
  * The node that feeds the replica pauses writes in the whole cluster, waits until the replica has
  * acknowledged the end of the stream, and proposes RAFT HANDOVER. That command applies only at the
  * same offset, so no acknowledged write can be left behind. The leader then promotes the replica
- * (docs/internals/source.md). The pause is renewed in short steps and ends by itself if this node
+ * (docs/internals/psync.md). The pause is renewed in short steps and ends by itself if this node
  * fails. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* source.h: this node's part in following a Redis: it drives the link and its sockets, and writes
- * the changes of the source state to the server log. See docs/internals/source.md. */
+ * the changes of the source state to the server log. See docs/internals/psync.md. */
 #pragma once
 
 #include "src/replica/source/source_link.h"

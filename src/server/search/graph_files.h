@@ -1,5 +1,5 @@
 /* graph_files.h: keeps a file for each large vector graph, so that a restart does not link all its
- * vectors again (docs/internals/vector-graphs.md). */
+ * vectors again (docs/internals/search.md#vector-graphs). */
 #pragma once
 
 #include "src/server/state/server_state.h"

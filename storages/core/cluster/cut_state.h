@@ -1,5 +1,5 @@
 /* cut_state.h: a Raft group's part in the cuts of CLUSTER BACKUP. A cut is one moment in the logs
- * of all shards. See docs/internals/cuts.md.
+ * of all shards. See docs/internals/shards.md#cuts.
  *
  * This is replicated state. It is separate from shard_state.h, because a group that has never met
  * another one takes cuts too. Only storages/shards/cut_entry.c creates it. */

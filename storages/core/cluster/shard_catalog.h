@@ -1,5 +1,5 @@
 /* shard_catalog.h: a shard's part in the catalog, which is what all shards have in common. See
- * docs/internals/catalog.md.
+ * docs/internals/shards.md#the-catalog.
  *
  * The catalog's content (users, functions and settings) is stored where a single group has it. This
  * is the rest: its head, and the changes that this shard has requested from the home. */

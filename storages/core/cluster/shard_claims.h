@@ -1,5 +1,5 @@
 /* shard_claims.h: vacant slots, and the slots that this group claims. It is a part of the shard
- * state. See docs/internals/claims.md. */
+ * state. See docs/internals/shards.md#claims. */
 #pragma once
 
 #include "storages/core/cluster/wire.h"

@@ -52,7 +52,7 @@ struct shard_migrations {
 
 enum order_result { ORDER_RUNNING, ORDER_MOVED, ORDER_EMPTY, ORDER_FAILED, ORDER_CANCELLED };
 
-/* See docs/internals/balancing.md. A round is named by the catalog's version that began it. */
+/* See docs/internals/shards.md. A round is named by the catalog's version that began it. */
 struct shard_round {
     struct catalog_version measured; /* `data` was measured in this round, with no slot moving */
     struct catalog_version order;    /* the last round whose order this shard has accepted */

@@ -271,7 +271,7 @@ struct command {
     bool (*key_prefixes)(const struct storages *storages, const struct bytes *args, uint32_t count,
                          struct buffer *prefixes);
     /* LOG, with `waits`, or NULL: whether these arguments change what several shards share. The
-     * command then runs in the log of the catalog's home (docs/internals/catalog.md). */
+     * command then runs in the log of the catalog's home (docs/internals/shards.md#the-catalog). */
     bool (*changes_catalog)(const struct bytes *args, uint32_t count);
     /* SESSION, or NULL: whether it does nothing with these arguments but name a substitute. */
     bool (*only_substitutes)(const struct bytes *args, uint32_t count);

@@ -1,7 +1,7 @@
 /* script_watch.h: how the driver follows running scripts: it answers some clients while one runs
  * long, and hears of those that have written only a part of what they meant to.
  *
- * Node-local: it changes no replicated result. See docs/internals/scripts.md. */
+ * Node-local: it changes no replicated result. See docs/internals/determinism.md#scripts. */
 #pragma once
 
 #include "base/bytes.h"

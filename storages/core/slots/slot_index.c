@@ -1,4 +1,4 @@
-/* slot_index.c: see slot_index.h, and docs/internals/slot-index.md for the choice of structure.
+/* slot_index.c: see slot_index.h, and docs/internals/shards.md for the choice of structure.
  *
  * An array holds the slot of each position. It is divided into blocks, and each block has a bitmap
  * of the slots that may occur in it, so that a search skips most blocks. Removing a key leaves its

@@ -1,6 +1,6 @@
 /* edit_history.h: the edits of configuration files that the cluster has applied. Every node finds
  * the same edit in its own files, and this history makes it take effect only once. See
- * docs/internals/config-edits.md. Pure; part of the replicated state. */
+ * docs/internals/server.md#configuration-edits. Pure; part of the replicated state. */
 #pragma once
 
 #include "base/buffer.h"

@@ -1,4 +1,4 @@
-/* source_state.h: the replicated state of following a Redis (docs/internals/source.md).
+/* source_state.h: the replicated state of following a Redis (docs/internals/psync.md).
  *
  * The *source* is the server that REPLICAOF named. Only log entries change this state, so it is
  * equal on all nodes at equal indexes. Offsets count bytes as Redis's master_repl_offset does. */

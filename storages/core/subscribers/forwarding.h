@@ -1,5 +1,5 @@
 /* forwarding.h: the emitter's interface for subscribers whose node belongs to another shard
- * (docs/internals/gateway-listeners.md). */
+ * (docs/internals/gateway.md#subscribers-and-caches). */
 #pragma once
 
 #include "storages/core/subscribers/emitter.h"

@@ -1,5 +1,5 @@
 /* balance_goal.h: what the cluster has been asked to do by CLUSTER REBALANCE and CLUSTER DRAIN, and
- * how far it has got. It is stored in the catalog's head. See docs/internals/balancing.md. */
+ * how far it has got. It is stored in the catalog's head. See docs/internals/shards.md. */
 #pragma once
 
 #include "storages/core/cluster/shard_state.h"

@@ -1,5 +1,5 @@
 /* balance_plan.h: the home's decisions. They depend only on the goal and the cluster's facts, so a
- * new leader or a new home continues them. See docs/internals/balancing.md. */
+ * new leader or a new home continues them. See docs/internals/shards.md#balancing. */
 #pragma once
 
 #include "storages/shards/balancing/balance_cluster.h"

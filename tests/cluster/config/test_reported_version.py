@@ -1,4 +1,4 @@
-"""The setting redis-version: which clusters report which version (docs/reference/redis-8-replies.md)."""
+"""The setting redis-version: which clusters report which version (docs/reference/compatibility.md#redis-8-replies)."""
 import os
 import pathlib
 

@@ -1,5 +1,5 @@
 """Sharded channels, keyspace events and CLIENT TRACKING on the standalone port
-(docs/internals/gateway-listeners.md). Races and failures are in tests/unit/shards/test_gateway_listeners.c."""
+(docs/internals/gateway.md). Races and failures are in tests/unit/shards/test_gateway_listeners.c."""
 import os
 import subprocess
 

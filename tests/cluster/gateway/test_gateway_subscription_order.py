@@ -1,5 +1,5 @@
 """A subscription applies to the commands that its node receives afterwards, although its client has not waited for
-the confirmation (docs/internals/gateway-listeners.md). Failures are in tests/unit/shards/test_gateway_ordering.c."""
+the confirmation (docs/internals/gateway.md). Failures are in tests/unit/shards/test_gateway_ordering.c."""
 from functools import partial
 
 import pytest

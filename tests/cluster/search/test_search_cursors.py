@@ -1,4 +1,4 @@
-"""The cursors of FT.AGGREGATE on real nodes (docs/reference/aggregate.md)."""
+"""The cursors of FT.AGGREGATE on real nodes (docs/reference/search.md#aggregation)."""
 
 from harness import build, nodes
 from harness.checks import check, expect

@@ -1,4 +1,4 @@
-"""All shards have the same users, functions and settings (docs/internals/catalog.md)."""
+"""All shards have the same users, functions and settings (docs/internals/shards.md#the-catalog)."""
 import itertools
 import threading
 

@@ -1,4 +1,4 @@
-/* catalogs.h: the invariants of the catalog (docs/internals/catalog.md), which are checked in every
+/* catalogs.h: the invariants of the catalog (docs/internals/shards.md), which are checked in every
  * seed. In some seeds the operators and granting.c also keep changing it while slot 0 moves. Some
  * begin below its feature level, and the groups are upgraded one by one. */
 #pragma once

@@ -1,4 +1,4 @@
-/* Two data nodes and a witness, as whole replicas (docs/internals/witness.md). */
+/* Two data nodes and a witness, as whole replicas (docs/internals/consensus.md#witnesses). */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

@@ -16,9 +16,9 @@ from harness.waits import PATIENCE_SECONDS
 PROMPT = re.compile(r"^(?:\$|root@(\w)#) ", re.MULTILINE)
 # The manual's sample values for what differs between runs: log index, term, time and digest.
 SAMPLE_VALUES = re.compile(r"\b5312\b|(?<=term )\d+|1700000000\.250|8bbec607ad1f5c51")
-# These only report a state, which may take a moment to settle, so they are repeated.
+# These report a state that may take a moment to settle, such as a subscription, so they are repeated.
 STATUS_COMMANDS = re.compile(r"RAFT STATUS|INFO raft|INFO replication|INFO cluster|REBALANCE STATUS|CKQUORUM|"
-                             r"CLUSTER INFO|GETSLOTMIGRATIONS|NODES \| grep")
+                             r"CLUSTER INFO|GETSLOTMIGRATIONS|NODES \| grep|PUBLISH news|tail -n 1 data/news")
 
 
 @dataclasses.dataclass

@@ -122,7 +122,8 @@ def local_cluster(shell, start):
 
 @pytest.mark.heavy
 def test_readme(shell):
-    (start,), _, other_terminal = Section("README.md", "Hamok").sessions()
+    (start, _), other_terminal, _ = Section("README.md", "Hamok").sessions()
+    start.command = start.command.partition("#")[0]
     with local_cluster(shell, start) as ports:
         for step in other_terminal:
             shell.run(step, ports)

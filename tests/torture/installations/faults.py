@@ -10,6 +10,7 @@ import re
 import signal
 
 from client import MAIN, Error, Workload, as_map, await_none, has_failed, is_refused, require, run_all, until
+from harness.process import suspend
 from installation import SLOTS
 from plan import FAULTS, UPGRADES
 
@@ -74,7 +75,7 @@ class ShardFaults:
 
     async def power_loss(self, _):
         for node in self.shard:
-            node.process.send_signal(signal.SIGSTOP)
+            suspend(node)
         for node in self.shard:
             await self.lab.ask("lose-power", node.place)
         for node in self.shard:

@@ -38,6 +38,7 @@ class Filler(Workload):
 
 class Ballast(Workload):
     """Writes until a node is full. It then deletes a part, so that the other workloads get results, and starts over."""
+    SIZE = 60 << 10
 
     def __init__(self, installation, new_client):
         self.installation, self.client = installation, new_client()
@@ -53,11 +54,13 @@ class Ballast(Workload):
     async def run(self):
         was_full = False
         for number in itertools.takewhile(lambda _: self.installation.is_loaded, itertools.count()):
-            keys = [f"ballast:{{{number}}}:{part}" for part in range(16)]
-            replies = await self.client.pipeline([("SET", key, bytes(60 << 10)) for key in keys])
-            require(all(reply == "OK" or has_failed(reply) for reply in replies), f"SET gets {replies}")
-            self.groups.append((keys, [key for key, reply in zip(keys, replies) if reply == "OK"]))
-            if any(reply.startswith("OOM") for reply in replies):
+            keys = [f"ballast:{{{number}}}:{part}" for part in range(16 if was_full else 64)]
+            writes = [("SET", key, bytes(self.SIZE)) if was_full else ("SETRANGE", key, self.SIZE - 1, "x")
+                      for key in keys]
+            replies = await self.client.pipeline(writes)
+            require(all(reply in ("OK", self.SIZE) or has_failed(reply) for reply in replies), f"writes get {replies}")
+            self.groups.append((keys, [key for key, reply in zip(keys, replies) if not has_failed(reply)]))
+            if any(str(reply).startswith("OOM") for reply in replies):
                 was_full = True
                 self.installation.note("full nodes")
                 await asyncio.sleep(self.installation.random.random())

@@ -157,6 +157,8 @@ class Sharded(OneGroup):
         has_keys = re.search(r"^WATCH", "\n".join(before), re.M) or re.search(f"{KEY}|^(KEYS|EVAL)", text, re.M)
         if re.search(f"{KEY}|^(KEYS|EVAL)", line) and re.search("^(AUTH|HELLO)", text, re.M):
             return False
+        if has_keys and "PUBSUB" in text:  # It counts the subscribers on the shard of the keys.
+            return False
         return not line.startswith("ACL SETUSER") and not (has_keys and "SUBSCRIBE" in text)
 
     def attempts(self, lines):

@@ -44,7 +44,7 @@ cms.initbydim k# 9999 5; cms.initbyprob k# 0.001 0.01; cms.incrby sketch # 1; cm
 topk.reserve k# 100 999 5 0.9; topk.add top #{large}; topk.incrby top #{large} 1
 tdigest.create k#{v}; tdigest.add times # 1.# 2.# 3.# 4.# 5.# 6.# 7.#; tdigest.merge k# 1 few
 ts.create k# labels a {v}; ts.add k# 1 1 | ts.add raw #00 0.#; ts.madd raw #00 0.#; ts.alter series labels a #{large}
-ts.incrby k#{v} 1; ts.decrby k#{v} 1; ts.createrule series t# aggregation sum 1
+ts.incrby k#{v} 1; ts.decrby k#{v} 1; ts.createrule t# u# aggregation sum 1
 ft.sugadd k# {v} 1 | ft.sugadd k # 1 payload {v}
 json.set k# $ "{v}" | json.set json $.k# "{v}"; json.mset k# $ "{v}"; json.merge json $.k# "{v}"
 json.arrappend json $.a "{v}"; json.arrinsert json $.a 0 "{v}"; json.strappend json $.s "{v}"; json.toggle json $.b
@@ -74,10 +74,11 @@ for i = ARGV[1] + 1, ARGV[1] + 1000 do
     redis.call('RPUSH', 'list', 'a') redis.call('ZADD', 'scores', i, i) redis.call('XADD', 'stream', '1-' .. i, 'f', 1)
 end
 for i = ARGV[1] + 1, ARGV[1] + 100 do redis.call('TS.ADD', 'series', i, i) end
-for i = 1, 100 do redis.call('TS.ADD', 't' .. i, ARGV[1], 1) redis.call('SADD', 'set', 'member' .. i) redis.call('HSET', 'hash', i, i) end
+for i = 1, 100 do redis.call('SADD', 'set', 'member' .. i) redis.call('HSET', 'hash', i, i) end
 for i = ARGV[1], ARGV[1] + 300 do redis.call('PFADD', 'dense', i) end
 return 1
 """
+PAIRS = "for i = 1, ARGV[1] do redis.call('TS.CREATE', 't' .. i) redis.call('TS.CREATE', 'u' .. i) end return 1"
 OTHER_SAMPLES = ["setrange string 9999 x", "geoadd places 1 1 a 1.01 1 b", "xgroup create stream g 0", "cf.add cuckoo a",
                  "bf.add bloom a", "cms.initbydim sketch 99 5", 'json.set json $ {"a":[],"s":"","b":true,"n":1}',
                  "ft.create index prefix 1 none schema f text", "ft.sugadd words a 1", "topk.reserve top 2000 9999 1 1",
@@ -165,6 +166,8 @@ def test_repeated_writes(kind, forms):
             pipeline(client, [["FLUSHALL"], ["FUNCTION", "FLUSH"], ["SCRIPT", "FLUSH"],
                               ["ACL", "DELUSER", "none", *(set(client.ask("ACL USERS")) - {"default"})]])
             command_of = compile_form(form, create_samples(client))
+            if form.startswith("ts.createrule"):
+                expect(client.do("EVAL", PAIRS, 0, SAMPLES), 1, "a source and a destination for each rule")
             fill_with_ballast(client)
             try:
                 replies = repeat(members[0], command_of, SAMPLES - 250)

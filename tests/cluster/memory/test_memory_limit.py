@@ -2,6 +2,7 @@
 within that limit.
 
 The long cases on full nodes of 512 MB print their peak memory, which pytest shows with -s."""
+import collections
 import contextlib
 import itertools
 import os
@@ -51,7 +52,7 @@ def limited(limits_mb, maxmemory, *options):
             yield members
         finally:
             for node in members:
-                if "crashed" in node.log() or node.process.poll() is not None:
+                if "crashed" in node.log() or node.process and node.process.poll() is not None:
                     print(node.log()[-9000:])
         check_survival(members)
         for node in members:
@@ -270,16 +271,23 @@ def test_cases(limits_mb, maxmemory, case, is_full):
 # --- all at once ----------------------------------------------------------------------------------
 
 def write_to_cache(node, stop):
-    """The size of the values changes, which fragments the memory."""
-    client, number, replies = Connection(node), 0, set()
+    """The size of the values changes, which fragments the memory. Some cases fill it with data that cannot be evicted.
+    A write may then be refused, but only after the node has evicted all keys of the cache."""
+    client, number, wrong = Connection(node), 0, set()
     client.ask("CLIENT NO-EVICT ON")
+    recent = collections.deque(maxlen=100)  # a key of each earlier pipeline
     for size in itertools.cycle((1000, 10000, 100000, 17000)):
         for _ in range(100):
-            keys = range(number, number := number + MB // size)
-            replies |= set(pipeline(client, [["SET", f"{node.address[1]}:{key}", b"v" * size, "EX", 9999]
-                                             for key in keys]))
+            keys = [f"{node.address[1]}:{key}" for key in range(number, number + MB // size)]
+            number += len(keys)
+            replies = pipeline(client, [["SET", key, b"v" * size, "EX", 9999] for key in keys])
+            wrong |= {reply for reply in replies if reply != "+OK" and not reply.startswith("-OOM")}
+            if set(replies) != {"+OK"} and recent and (left := client.do("EXISTS", *recent)) != 0:
+                wrong.add(f"{set(replies)} although {left} keys could be evicted")
+            if replies[0] == "+OK":
+                recent.append(keys[0])
             if stop():
-                expect(replies, {"+OK"}, "the cache accepts every write")
+                expect(wrong, set(), "the cache accepts every write")
                 return
 
 

@@ -278,6 +278,9 @@ static void run_lset(struct command_call *call) {
     int64_t index;
     struct queue_cursor cursor;
     if (!command_integer(call, 2, &index)) return;
+    /* Redis 8 and Valkey use the low 32 bits, and replicate the index as it was sent. */
+    if (UNLIKELY(command_is_from_source(call)) && command_has_level(call, LEVEL_OF_SOURCE_LSET))
+        index = (int32_t)index;
     if (!seek_index(call, opened.queue, index, &cursor)) {
         reply_error(call->reply, REPLY_OUT_OF_RANGE);
         return;

@@ -84,6 +84,7 @@ enum storages_level {
     LEVEL_OF_SEARCH_RIGHTS = 22,  /* the search commands have the ACL categories of Redis */
     LEVEL_OF_SCRIPT_QUERIES = 22, /* a script without flags may query if it writes nothing */
     LEVEL_OF_LONG_QUERIES = 22,   /* peers wait for a query that takes up to a minute */
+    LEVEL_OF_SOURCE_LSET = 22,    /* a source's LSET may have an index that it has truncated */
     LEVEL_OF_TIME_SERIES = 22,    /* the module timeseries */
     LEVEL_NEWEST = LEVEL_OF_CONFIG_EDITS,
 };

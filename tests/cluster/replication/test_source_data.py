@@ -196,6 +196,17 @@ def test_random_commands(pair):
 
 
 @pytest.mark.long
+@programs.with_reference("redis_8", "valkey")
+def test_truncated_index(pair):
+    pair.reset()
+    indexes = (b"-9223372036854775808", b"4294967297", b"-4294967297")
+    dataset.ask_all(sides.Side("source", pair.redis.address).client(2),
+                    [[b"RPUSH", b"list", b"a", b"b", b"c"], *([b"LSET", b"list", index, index] for index in indexes)])
+    check(pair.compare("LSET with indexes beyond 32 bits"), "the cluster still follows")
+    expect(Connection(pair.node).do("LRANGE", "list", 0, -1), [index.decode() for index in indexes], "the list")
+
+
+@pytest.mark.long
 @programs.with_reference("debian", "redis_6", "redis_8", "valkey")
 def test_fresh_random_commands(pair):
     run_random_commands(pair, ((seed, number) for seed in seeds.for_seconds(10) for number in range(10)))

@@ -24,8 +24,9 @@ def torture(*arguments):
 
 @pytest.mark.full
 def test_mix_and_installation():
-    """The seed chooses three nodes in cluster mode, with all ports, TLS, eviction, modules, indexes and feeds."""
-    torture("--mix", "--minutes", 1, "--installations", 1, "--seed", 7)
+    """The seed chooses three nodes in cluster mode, with all ports, TLS, RESP3, eviction, modules, indexes, feeds,
+    history and a slow disk."""
+    torture("--mix", "--minutes", 1, "--installations", 1, "--seed", 1805)
 
 
 @pytest.mark.full

@@ -66,8 +66,8 @@ def test_statistics(cluster):
         check(hits >= key_hits > COUNT // 10, "many keys have moved")
         check(misses >= key_misses > 0, "keys in full slabs have stayed")
         expect(current, 0, "the duration of the current pass")
-        client.ask("CONFIG RESETSTAT")
-        expect(client.info_fields(*STATISTICS), ["0"] * len(STATISTICS), "the statistics after a reset")
+        await_fact(lambda: client.ask("CONFIG RESETSTAT") == "+OK" and set(client.info_fields(*STATISTICS)) == {"0"},
+                   "a reset clears the statistics, unless another pass begins")
 
 
 @pytest.mark.cluster(nodes=1, arguments=["--activedefrag", "yes", "--active-defrag-cycle-max", "50"])

@@ -151,6 +151,8 @@ class Sharded(OneGroup):
 
     def allows(self, before, line):
         queued = open_transaction(before)
+        if line == "CLIENT INFO" and watched(before):  # Only EXEC learns that a watched key has changed.
+            return False
         if queued is None:
             return True
         text = "\n".join([*queued, line])
@@ -180,7 +182,7 @@ class Slots(Sharded):
         if line.startswith("BLMOVE") and len(tags_of(line)) > 1:
             return False
         if queued is None and not line.startswith("WATCH"):
-            return line != "SELECT 1" or not watched(before)
+            return line not in ("SELECT 1", "CLIENT INFO") or not watched(before)
         if line.startswith(("KEYS", "SELECT")):
             return False
         return len(tags_of(" ".join([*watched(before), *(queued or ()), line]))) <= 1 and super().allows(before, line)

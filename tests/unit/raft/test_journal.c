@@ -2336,6 +2336,69 @@ Test(journal, writes_do_not_wait_for_a_background_sync_until_it_is_late) {
     node_destroy(node);
 }
 
+/* A node with `appendfsync everysec` whose next periodic sync is 450 ms away. */
+static struct node *node_between_syncs(void) {
+    struct node *node = node_create(1);
+    node->config.segment_size_min = node->config.segment_size_max = 4 << 20;
+    node->config.fragment_size = node->config.write_size = 0;
+    node->config.sync = JOURNAL_SYNC_EVERYSEC;
+    cr_assert_eq(node_recover(node), JOURNAL_READY);
+    node_append(node, 1, 100);
+    node_rest(node);
+    return node;
+}
+
+static uint64_t entries_after_a_power_loss(struct node *node) {
+    simulated_disk_power_loss(node->disk);
+    node_drop(node);
+    cr_assert_eq(node_recover(node), JOURNAL_READY, "%s", journal_problem(node->journal));
+    return node->recovered;
+}
+
+Test(journal, syncs_early_after_2_mib_of_unsynced_writes) {
+    struct node *node = node_between_syncs();
+    uint64_t synced = journal_synced_number(node->journal);
+    node_append(node, 31, 64 << 10);
+    node_rest(node);
+    cr_expect_eq(journal_synced_number(node->journal), synced);
+    node_append(node, 1, 64 << 10);
+    node_rest(node);
+    cr_expect_gt(journal_synced_number(node->journal), synced);
+    cr_expect_eq(entries_after_a_power_loss(node), 33);
+    node_destroy(node);
+}
+
+Test(journal, records_corruption_without_waiting_for_the_periodic_sync) {
+    struct node *node = node_between_syncs();
+    node_append(node, 1, 100);
+    node_rest(node);
+    journal_damaged(node->journal);
+    node_rest(node);
+    cr_expect_eq(entries_after_a_power_loss(node), 2);
+    cr_expect(journal_is_damaged(node->journal));
+    node_destroy(node);
+}
+
+Test(journal, a_background_sync_does_not_count_after_a_failed_write) {
+    struct node *node = node_between_syncs();
+    node_append(node, 1, 100);
+    node_run(node);
+    uint64_t synced = journal_synced_number(node->journal);
+    simulated_disk_configure(
+        node->disk, &(struct simulated_disk_config){.delay_min_us = 9000, .delay_max_us = 9000});
+    cr_assert_gt(journal_request_sync(node->journal), synced);
+    node_pass(node, 0);
+    simulated_disk_configure(node->disk,
+                             &(struct simulated_disk_config){.append_errors_per_mille = 1000});
+    node_append(node, 1, 100);
+    node_pass(node, 1000);
+    cr_assert_eq(journal_state(node->journal), JOURNAL_FAILED);
+    simulated_disk_configure(node->disk, &(struct simulated_disk_config){0});
+    cr_assert(node_step(node), "the sync completes");
+    cr_expect_eq(journal_synced_number(node->journal), synced);
+    node_destroy(node);
+}
+
 Test(journal, a_requested_sync_survives_a_power_loss_while_the_mode_changes) {
     for (uint64_t seed = 1; seed <= 100; seed++) {
         struct random random;

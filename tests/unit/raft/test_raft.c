@@ -55,6 +55,32 @@ Test(raft, one_node_elects_itself_once_its_vote_is_durable) {
     box_clear(&box);
 }
 
+Test(raft, a_witness_that_leads_does_not_remove_the_last_data_voter) {
+    struct box box;
+    box_init(&box, 3, &test_config);
+    box.nodes[3].config.unfit = RAFT_UNFIT_WITNESS;
+    box_start_all(&box);
+    campaign(&box, 1);
+    box_settle(&box);
+    /* The witness leads while one data node is down and the other is halted. */
+    box_crash(&box, 2);
+    box_unfit(&box, 1, RAFT_UNFIT_HALTED);
+    while (box.now_us < 5000000) {
+        box.now_us += 5000;
+        box_tick(&box, 1);
+        box_tick(&box, 3);
+        box_settle(&box);
+    }
+    cr_assert_eq(raft_role(box.nodes[3].raft), RAFT_LEADER);
+    struct members target = *raft_members(box.nodes[3].raft);
+    members_drop(&target, 1);
+    members_drop(&target, 2);
+    box_change(&box, 3, &target);
+    cr_expect_eq(box.nodes[3].refusal, RAFT_REFUSED_NO_DATA_VOTER);
+    cr_expect_eq(box.violation.size, 0, "%s", box.violation.data);
+    box_clear(&box);
+}
+
 Test(raft, three_nodes_elect_replicate_and_read) {
     struct box box;
     box_init(&box, 3, &test_config);

@@ -239,23 +239,43 @@ Test(halt, a_completed_entry_is_retried_after_a_delay_that_doubles, .fini = end)
     }
 }
 
+Test(halt, the_delay_of_a_retry_is_at_most_320_seconds, .fini = end) {
+    poison_all(1);
+    markers[1].completed_index = poison.index;
+    apply_marker_find(&markers[1], poison.index, 1)->retries = 100;
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, 319 * SECOND_US);
+    expect_halt(1, HALT_COMPLETED, HALT_MEMBER_COMPLETED, 1);
+    replica_box_run(&box, 2 * SECOND_US);
+    expect_reply(1, "GET poisoned\r\n", "$1\r\n1\r\n");
+}
+
 Test(halt, a_promise_is_not_retried, .fini = end) {
     poison_all(3);
     replica_box_boot(&box, 1);
     replica_box_boot(&box, 2);
     replica_box_run(&box, 12 * SECOND_US);
     expect_halt(1, HALT_PROMISED, HALT_WAITS_FOR_MEMBER, 3);
+
+    /* As if a snapshot had taken the node past the entry, and had then been lost. */
+    replica_box_kill(&box, 1);
+    markers[1].completed_index = poison.index;
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, 12 * SECOND_US);
+    cr_expect_eq(replica_halt_status(box.replicas[1]).kind, HALT_COMPLETED);
+    cr_expect_lt(replica_applied_index(box.replicas[1]), poison.index);
 }
 
 Test(halt, an_exit_inside_a_command_counts_as_two_crashes_or_none) {
     static const struct {
         bool gives_up;
         uint64_t completed_index;
-        uint32_t crashes;
-    } cases[] = {{true, 8, HALT_AFTER_CRASHES}, {true, 9, 0}, {false, 8, 0}};
+        uint32_t running, crashes;
+    } cases[] = {
+        {true, 8, 4, HALT_AFTER_CRASHES}, {true, 9, 4, 0}, {false, 8, 4, 0}, {true, 8, 0, 0}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct apply_marker marker = {
-            .index = 9, .running = 4, .completed_index = cases[i].completed_index};
+            .index = 9, .running = cases[i].running, .completed_index = cases[i].completed_index};
         apply_marker_abandon(&marker, cases[i].gives_up);
         apply_marker_recover(&marker);
         const struct apply_crash *found = apply_marker_find(&marker, 9, 1);

@@ -607,6 +607,25 @@ Test(witness, keeps_its_promise_as_a_data_node, .init = begin, .fini = end) {
     expect_skipped(WITNESS);
 }
 
+Test(witness, keeps_the_promise_that_it_gave_as_a_data_node, .init = begin, .fini = end) {
+    poison_data_nodes();
+    replica_box_boot(&box, 1);
+    run(5 * SECOND_US);
+    cr_assert_eq(replica_halt_status(box.replicas[1]).kind, HALT_PROMISED);
+    restart(1, true);
+    run(3 * SECOND_US);
+    cr_assert_geq(replica_applied_index(box.replicas[1]), poison.index);
+    replica_box_kill(&box, 1);
+    apply_marker_reset(&markers[1], false);
+    restart(1, false);
+    run(3 * SECOND_US);
+    cr_expect_eq(replica_halt_status(box.replicas[1]).kind, HALT_PROMISED);
+    cr_expect_lt(replica_applied_index(box.replicas[1]), poison.index);
+    replica_box_boot(&box, 2);
+    cr_assert(replica_box_settle(&box));
+    expect_skipped(1);
+}
+
 Test(witness, does_not_promise_what_it_may_have_applied_in_between, .init = begin, .fini = end) {
     poison_data_nodes();
     restart(WITNESS, false);

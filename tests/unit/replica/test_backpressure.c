@@ -78,6 +78,12 @@ Test(bounds, requests_wait_while_that_takes_less_room_than_their_replies, .init 
     expect_replies(10000);
 }
 
+Test(bounds, nothing_is_read_after_a_protocol_error, .init = begin, .fini = end) {
+    cr_assert(replica_client_may_read(replica, client->session));
+    box_client_send(&box, client, "*x\r\n");
+    cr_expect_not(replica_client_may_read(replica, client->session));
+}
+
 Test(bounds, small_replies_are_made_while_requests_are_large, .init = begin, .fini = end) {
     char echo[REPLY + 32];
     snprintf(echo, sizeof(echo), "STRLEN %0*d\r\n", REPLY, 0);

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/state/replica_internal.h"
+#include "storages/core/acl/users.h"
 #include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
@@ -143,6 +144,35 @@ Test(level, a_newer_command_waits_for_the_leaders_word, .init = begin, .fini = e
         cr_expect(box_client_expect(&box, clients[node], "$1\r\nx\r\n+OK\r\n$5\r\nvalue\r\n"));
         box_client_close(&box, clients[node]);
     }
+}
+
+static void expect_as(const char *user, const char *request, const char *reply) {
+    struct box_client *client = replica_box_client(&box, 1);
+    const struct account *account =
+        storages_find_user(replica_storages(box.replicas[1]), bytes_of_text(user));
+    cr_assert_not_null(account);
+    replica_session_log_in(box.replicas[1], client->session, account->number);
+    box_client_send(&box, client, request);
+    cr_expect(box_client_expect(&box, client, reply), "%s: %s", user, request);
+    box_client_close(&box, client);
+}
+
+/* FT.AGGREGATE is in the category @fast only from LEVEL_OF_SEARCH_RIGHTS on. */
+Test(level, an_upgrade_gives_no_user_a_search_command, .fini = end) {
+    const char *refusal =
+        "-NOPERM this user has no permissions to run the 'ft.aggregate' command\r\n";
+    replica_box_init(&box, 1);
+    box.protocol = LEVEL_OF_SEARCH_RIGHTS - 1;
+    replica_box_start(&box);
+    expect(1, "RAFT SET enabled-modules 7\r\nFT.CREATE i SCHEMA t TAG\r\n", "+OK\r\n+OK\r\n");
+    expect(1, "RAFT USER old resetchannels on allkeys +@fast\r\n", "+OK\r\n");
+    expect_as("old", "FT.AGGREGATE i *\r\n", refusal);
+    replica_box_kill(&box, 1);
+    box.protocol = LEVEL_NEWEST;
+    replica_box_start(&box);
+    expect(1, "RAFT USER new resetchannels on allkeys +@fast\r\n", "+OK\r\n");
+    expect_as("new", "FT.AGGREGATE i *\r\n", "*1\r\n:0\r\n");
+    expect_as("old", "FT.AGGREGATE i *\r\n", refusal);
 }
 
 static uint8_t forwarded_flags;

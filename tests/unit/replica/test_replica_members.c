@@ -142,6 +142,21 @@ Test(replica_members, a_node_that_was_alone_syncs_from_the_first_learner_on) {
     replica_box_clear(&box);
 }
 
+Test(replica_members, a_single_node_changes_its_sync_mode_while_it_reads_its_log) {
+    struct replica_box box;
+    replica_box_init(&box, 1);
+    box.sync = JOURNAL_SYNC_EVERYSEC;
+    replica_box_start(&box);
+    replica_box_kill(&box, 1);
+    replica_box_boot(&box, 1);
+    cr_assert_null(box.replicas[1]->raft);
+    replica_set_sync(box.replicas[1], JOURNAL_SYNC_ALWAYS);
+    cr_assert(replica_box_settle(&box));
+    write_some(&box, 1, 20);
+    cr_expect(journal_is_synced(replica_journal(box.replicas[1])));
+    replica_box_clear(&box);
+}
+
 Test(replica_members, a_learner_that_does_not_answer_is_not_promoted) {
     struct replica_box box;
     uint32_t leader = replica_box_begin(&box, 3);

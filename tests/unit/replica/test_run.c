@@ -89,6 +89,19 @@ Test(run, on_an_unloaded_node) {
     expect_refusals(&probe, RUN_CHECK_LOADED, "-LOADING");
 }
 
+Test(run, an_unloaded_node_runs_local_commands_that_wait_or_need_no_data) {
+    static const struct command rows[] = {
+        {.name = "waits", .place = COMMAND_LOCAL, .waits = true},
+        {.name = "loading", .place = COMMAND_LOCAL, .flags = COMMAND_LOADING},
+    };
+    replica->is_unloaded = true;
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct command_call call;
+        cr_expect_eq(try_context(RUN_LOCAL, &rows[i], NULL, &call), RUN_ALLOWED, "%s",
+                     rows[i].name);
+    }
+}
+
 Test(run, without_permission) {
     configure("RAFT USER default allchannels resetkeys\r\n");
     expect_refusals(&probe, RUN_CHECK_PERMISSIONS, "-NOPERM");

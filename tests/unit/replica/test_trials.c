@@ -114,6 +114,52 @@ Test(trials, a_key_that_is_due_is_gone_before_its_tick, .init = begin, .fini = e
     }
 }
 
+/* This command's row names its second argument as the key, but it reads the first. */
+Test(trials, a_transaction_that_meets_an_undeclared_due_key_goes_to_the_log, .fini = end) {
+    replica_box_init(&box, 3);
+    static struct command peek;
+    peek = *command_find(box.registry, BYTES("get"));
+    peek.id = 990;
+    peek.name = "peek";
+    peek.arity = 3;
+    peek.keys.first = peek.keys.last = 2;
+    static const struct command_family family = {&peek, 1};
+    command_registry_add(box.registry, &family);
+    leader = replica_box_start(&box);
+    replica_box_run(&box, 1000L * MILLISECOND);
+    struct box_client *client = replica_box_client(&box, leader);
+    cr_assert(logs(client, "SET lock a PX 20\r\n", "+OK\r\n"));
+    replica_box_run(&box, 30L * MILLISECOND);
+    cr_expect(logs(client, "MULTI\r\nPEEK lock none\r\nEXISTS none\r\nEXEC\r\n",
+                   QUEUED_2 "*2\r\n$-1\r\n:0\r\n"));
+    box_client_close(&box, client);
+}
+
+Test(trials, a_transaction_of_reads_is_checked_again_when_it_runs, .init = begin, .fini = end) {
+    static const char *const cases[][3] = {
+        {"JSON.GET b", "RAFT SET enabled-modules 0\r\n",
+         "-ERR unknown command 'json.get': the module json is off: add it with CONFIG SET "
+         "enabled-modules"},
+        {"GET b", "RAFT USER default allchannels resetkeys ~a\r\n",
+         "-NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
+         "EXEC call. This command is no longer allowed for the following reason: no permission to "
+         "touch the specified keys"},
+    };
+    struct box_client *admin = replica_box_client(&box, leader);
+    struct box_client *client = replica_box_client(&box, leader);
+    cr_assert(logs(admin, "RAFT SET enabled-modules 1\r\n", "+OK\r\n"));
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char text[512];
+        snprintf(text, sizeof(text), "MULTI\r\n%s\r\nEXISTS a\r\n", cases[i][0]);
+        cr_assert_not(logs(client, text, QUEUED_2));
+        cr_assert(logs(admin, cases[i][1], "+OK\r\n"));
+        snprintf(text, sizeof(text), "*2\r\n%s\r\n:0\r\n", cases[i][2]);
+        cr_expect_not(logs(client, "EXEC\r\n", text), "%s", cases[i][0]);
+    }
+    box_client_close(&box, admin);
+    box_client_close(&box, client);
+}
+
 Test(trials, a_hash_whose_last_field_is_due_is_gone, .init = begin, .fini = end) {
     struct box_client *client = replica_box_client(&box, leader);
     cr_assert(logs(client, "HSETEX lock PX 20 FIELDS 1 f v\r\n", ":1\r\n"));
@@ -160,6 +206,50 @@ Test(trials, local_reads_do_not_make_writes_or_transactions_stale, .fini = end) 
     for (int step = 0; step < 20; step++)
         replica_box_run(&box, MILLISECOND);
     cr_expect_not(logs(client, "GET k\r\n", "$-1\r\n"), "it has expired in time");
+    box_client_close(&box, client);
+}
+
+Test(trials, with_local_reads_a_script_that_reads_a_key_with_a_ttl_is_logged, .fini = end) {
+    replica_box_init(&box, 3);
+    box.configure = read_locally;
+    leader = replica_box_start(&box);
+    struct box_client *client = replica_box_client(&box, leader);
+    const char *script = "EVAL \"return redis.call('exists', 'k')\" 0\r\n";
+    cr_assert(logs(client, "SET k 1\r\n", "+OK\r\n"));
+    for (int run = 0; run < 9; run++)
+        (void)logs(client, script, ":1\r\n");
+    cr_expect_not(logs(client, script, ":1\r\n"));
+    cr_assert(logs(client, "EXPIRE k 100\r\n", ":1\r\n"));
+    cr_expect(logs(client, script, ":1\r\n"));
+    box_client_close(&box, client);
+}
+
+static bool is_out_of_memory;
+
+static struct verdict admit(struct session *session, const struct command *command) {
+    (void)session;
+    bool is_refused = is_out_of_memory && (command->flags & COMMAND_DENYOOM) != 0;
+    return is_refused ? verdict_refuse(REASON_OUT_OF_MEMORY, "OOM no room") : verdict_run();
+}
+
+static void limit_memory(struct replica_config *config) {
+    config->admit = admit;
+}
+
+Test(trials, scripts_are_logged_above_maxmemory, .fini = end) {
+    replica_box_init(&box, 3);
+    box.configure = limit_memory;
+    leader = replica_box_start(&box);
+    struct box_client *client = replica_box_client(&box, leader);
+    const char *never_writes = "EVAL \"return 1\" 0\r\n";
+    cr_assert(logs(client, "SET k 1\r\n", "+OK\r\n"));
+    cr_assert_lt(runs_until_it_is_a_read(client), 1000);
+    for (int run = 0; run < 9; run++)
+        (void)logs(client, never_writes, ":1\r\n");
+    cr_expect_not(logs(client, never_writes, ":1\r\n"));
+    is_out_of_memory = true;
+    cr_expect(logs(client, never_writes, ":1\r\n"));
+    cr_expect(logs(client, CACHING, "$1\r\n1\r\n"));
     box_client_close(&box, client);
 }
 

@@ -123,6 +123,16 @@ Test(gateway, forwards_a_command_that_holds_its_client) {
            "+OK -Cannot create index on db != 0 $-1");
 }
 
+Test(gateway, finds_a_script_without_keys_on_another_shard_when_scripts_are_not_strict) {
+    set_setting(A, "standalone-strict-scripts", 0);
+    shard_box_run(&box, SECOND);
+    EXPECT(ask(client, "EVAL return(7) 1 b\r\nEVAL return(8) 1 b\r\n"), ":7 :8");
+    EXPECT(ask(client, "EVALSHA bc70ae583496ef68242126e5f723b4224435af02 0\r\n"), ":7");
+    EXPECT(ask(client, "MULTI\r\nEVALSHA ac755094c6f49e2db217979cda1c2f2456002853 0\r\nEXEC\r\n"),
+           "+OK +QUEUED *1 :8");
+    EXPECT(ask(client, "EVALSHA bc70ae583496ef68242126e5f723b4224435af02 0\r\n"), ":7");
+}
+
 Test(gateway, of_a_forgotten_shard_neither_subscribes_nor_flushes) {
     struct client *removed = connect_to(C, true);
     move(C, A, "c");
@@ -131,6 +141,18 @@ Test(gateway, of_a_forgotten_shard_neither_subscribes_nor_flushes) {
     AWAIT(replica_shard_is_removed(replica_of(removed)));
     EXPECT(ask(removed, "FLUSHALL\r\n"), "-" REPLY_SHARD_REMOVED);
     EXPECT(ask(removed, "SSUBSCRIBE b\r\n"), "-" REPLY_SHARD_REMOVED);
+}
+
+Test(gateway, of_a_forgotten_shard_refuses_changes_of_the_catalog) {
+    struct client *removed = connect_to(C, true);
+    EXPECT(ask(removed, "FUNCTION FLUSH\r\n"), "+OK");
+    move(C, A, "c");
+    EXPECT(CALL(A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"), shard_box_node(&box, C)),
+           "+OK");
+    AWAIT(replica_shard_is_removed(replica_of(removed)));
+    EXPECT(ask(removed, "FUNCTION FLUSH\r\n"),
+           "-" REPLY_SHARD_REMOVED ". Use another node, or CONFIG SET cluster-enabled no");
+    EXPECT(ask(removed, "RAFT SET cluster-enabled 0\r\n"), "+OK");
 }
 
 Test(admission, a_group_without_other_shards_runs_any_transaction_of_one_slot, .fini = end) {

@@ -164,10 +164,13 @@ Test(commands, pubsub_covers_the_shards_that_are_in_the_cluster) {
         {"PUBSUB CHANNELS\r\n", "*1 $4 news"},
         {"PUBSUB NUMSUB news x\r\n", "*4 $4 news :3 $1 x :0"},
         {"PUBSUB NUMSUB\r\nPUBSUB SHARDNUMSUB\r\n", "*0 *0"},
+        {"PUBSUB NUMPAT\r\n", ":2"},
     };
     struct client *client = begin_impatient();
     for (uint32_t group = A; group <= C; group++)
         subscribe_to_news(group);
+    for (uint32_t group = B; group <= C; group++)
+        EXPECT(ask(connect_to(group, false), "PSUBSCRIBE p*\r\n"), "*3 $10 psubscribe $2 p* :1");
     for (uint8_t protocol = 3; protocol >= 2; protocol--) {
         client->box->session->protocol = protocol;
         run_exchanges(client, cases, COUNT_OF(cases));

@@ -65,6 +65,17 @@ Test(ordering, a_script_waits_for_a_subscription_in_the_own_log) {
     EXPECT(next(writer), ":7");
 }
 
+Test(ordering, a_script_waits_for_a_subscription_in_a_transaction) {
+    begin_with_clients(3);
+    EXPECT(ask(reader, "EXEC\r\nMULTI\r\nSUBSCRIBE x\r\n"), "-ERR EXEC without MULTI +OK +QUEUED");
+    box.groups[A].starved[reader->box->node] = true;
+    send_text(reader, "EXEC\r\n");
+    send_text(writer, SCRIPT_ON("b"));
+    EXPECT(after(50 * MS, writer), "");
+    box.groups[A].starved[reader->box->node] = false;
+    EXPECT(next(writer), ":7");
+}
+
 Test(ordering, a_clients_own_commands_keep_their_order) {
     begin_with_clients(1);
     reader->box->session->protocol = 3;
@@ -132,4 +143,17 @@ Test(ordering, later_subscriptions_do_not_prolong_a_wait) {
     shard_box_run(&box, 1);
     send_text(connect_to(A, true), "SSUBSCRIBE {b}later c\r\n");
     EXPECT(after(50 * MS, writer), ":1");
+}
+
+Test(ordering, a_subscription_still_delays_after_older_ones_have_taken_effect) {
+    begin_with_clients(1);
+    box.is_cut[C] = true;
+    send_text(reader, "SSUBSCRIBE b\r\n");
+    send_text(connect_to(A, true), "SSUBSCRIBE b\r\n");
+    send_text(connect_to(A, true), "SSUBSCRIBE b c\r\n");
+    send_text(writer, "SPUBLISH b m\r\n");
+    EXPECT(after(20 * MS, writer), "");
+    EXPECT(after(0, reader), SUBSCRIBED("b", "1"));
+    box.is_cut[C] = false;
+    EXPECT(next(writer), ":3");
 }

@@ -2340,7 +2340,8 @@ Test(journal, writes_do_not_wait_for_a_background_sync_until_it_is_late) {
 static struct node *node_between_syncs(void) {
     struct node *node = node_create(1);
     node->config.segment_size_min = node->config.segment_size_max = 4 << 20;
-    node->config.fragment_size = node->config.write_size = 0;
+    node->config.fragment_size = 1 << 20;
+    node->config.write_size = 4 << 20;
     node->config.sync = JOURNAL_SYNC_EVERYSEC;
     cr_assert_eq(node_recover(node), JOURNAL_READY);
     node_append(node, 1, 100);

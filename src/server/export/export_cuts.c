@@ -35,8 +35,9 @@ uint64_t export_find_mark(const struct export_source *source, struct cut_id id) 
         if (!catalog_can_start(catalog, base)) continue;
         uint64_t found_before = search.found;
         struct export_log log = export_source_log(source, base);
-        (void)export_source_visit(source, &log, base->index,
-                                  (struct offline_log_visitor){inspect_entry, &search});
+        (void)export_source_visit(
+            source, &log, base->index,
+            (struct offline_log_visitor){.visit = inspect_entry, .context = &search});
         buffer_clear(&log.files);
         if (found_before != 0) break;
         search.last_index = base->index;

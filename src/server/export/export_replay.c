@@ -65,6 +65,14 @@ static bool load_base(struct export_replay *replay) {
     return true;
 }
 
+/* The data of a full node leaves no room for the large entries that its snapshot covers. */
+static struct offline_log_report visit_log(struct export_replay *replay,
+                                           bool (*visit)(void *context, const char *image)) {
+    struct offline_log_visitor visitor = {
+        .visit = visit, .context = replay, .stubs_up_to = replay->snapshot.index};
+    return export_source_visit(replay->source, &replay->log, replay->snapshot.index, visitor);
+}
+
 /* --- the first pass --------------------------------------------------------------------------- */
 
 static void compare_with_snapshot(struct export_replay *replay, struct raft_position position) {
@@ -77,7 +85,8 @@ static bool inspect_entry(void *context, const char *image) {
     struct export_replay *replay = context;
     if (entry_index(image) > replay->source->last_index) return false;
     replay->last_index = entry_index(image);
-    export_skips_inspect(&replay->skips, replay->options, image);
+    if (entry_index(image) > replay->snapshot.index)
+        export_skips_inspect(&replay->skips, replay->options, image);
     compare_with_snapshot(
         replay, (struct raft_position){entry_index(image), entry_term(image), entry_hash(image)});
     return true;
@@ -118,8 +127,7 @@ static void cut_off_end(struct export_replay *replay) {
 static bool inspect_log(struct export_replay *replay) {
     struct offline_log_report *report = &replay->report;
     replay->log = export_source_log(replay->source, replay->base);
-    *report = export_source_visit(replay->source, &replay->log, replay->snapshot.index,
-                                  (struct offline_log_visitor){inspect_entry, replay});
+    *report = visit_log(replay, inspect_entry);
     if (replay->last_index == 0) replay->last_index = report->start.index;
     compare_with_snapshot(replay, report->start);
     if (report->start.index > replay->snapshot.index) return fail_corrupt(replay);
@@ -242,9 +250,7 @@ bool export_replay_run(struct export_replay *replay) {
     crash_watch_apply(&(struct crash_apply){.marker = replay_marker(replay->replay),
                                             .registry = replay->config->registry});
     if (log_continues_snapshot(replay) && replay->last_index > replay->snapshot.index) {
-        struct offline_log_report report =
-            export_source_visit(replay->source, &replay->log, replay->snapshot.index,
-                                (struct offline_log_visitor){apply_entry, replay});
+        struct offline_log_report report = visit_log(replay, apply_entry);
         if (report.error != ERROR_NONE) replay->report = report;
     }
     if (replay->problem.size > 0) return false;

@@ -156,7 +156,8 @@ static struct offline_log_report find_commit_index(struct export_source *source,
     struct export_log log =
         log_from(&source->catalog, catalog_first_segment(&source->catalog, from));
     struct offline_log_report report = export_source_visit(
-        source, &log, UINT64_MAX, (struct offline_log_visitor){ignore_entry, NULL});
+        source, &log, UINT64_MAX,
+        (struct offline_log_visitor){.visit = ignore_entry, .stubs_up_to = UINT64_MAX});
     buffer_clear(&log.files);
     source->last_index = report.commit_index > covered ? report.commit_index : covered;
     return report;

@@ -72,10 +72,12 @@ static void serve(struct journal *journal, const struct offline_log_files *segme
     buffer_clear(&files);
 }
 
-static struct journal *open_journal(const struct identity *identity, uint64_t snapshot_index) {
+static struct journal *open_journal(const struct identity *identity, uint64_t snapshot_index,
+                                    uint64_t stubs_up_to) {
     struct journal_config config = {.base_hash = identity_base_hash(identity),
                                     .has_log = identity->phase == IDENTITY_VOTING,
-                                    .snapshot_index = snapshot_index};
+                                    .snapshot_index = snapshot_index,
+                                    .stubs_up_to = stubs_up_to};
     memcpy(config.cluster, identity->cluster, sizeof(config.cluster));
     memcpy(config.node, identity->node, sizeof(config.node));
     return journal_create(&config);
@@ -100,7 +102,7 @@ struct offline_log_report offline_log_visit_files(const struct identity *identit
                                                   const struct offline_log_files *segments,
                                                   struct offline_log_visitor visitor) {
     struct offline_log_report report = {0};
-    struct journal *journal = open_journal(identity, snapshot_index);
+    struct journal *journal = open_journal(identity, snapshot_index, visitor.stubs_up_to);
     bool goes_on = true;
     while (goes_on && journal_state(journal) == JOURNAL_RECOVERING) {
         struct entry entry;

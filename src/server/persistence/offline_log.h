@@ -9,6 +9,8 @@
 struct offline_log_visitor {
     bool (*visit)(void *context, const char *image);
     void *context;
+    /* Up to this index, a large entry is verified and passed as a stub (entry.h). */
+    uint64_t stubs_up_to;
 };
 
 struct offline_log_report {

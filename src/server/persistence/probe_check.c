@@ -120,7 +120,7 @@ static bool take_over(struct server *server, const char *architecture, struct pr
                                    .snapshot_index = read_snapshot_index()};
     struct offline_log_report log =
         offline_log_visit(&server->identity, search.snapshot_index,
-                          (struct offline_log_visitor){inspect_entry, &search});
+                          (struct offline_log_visitor){.visit = inspect_entry, .context = &search});
     /* The recovery uses only the intact part of a corrupt log, and that part was searched. */
     if (log.error != ERROR_NONE && log.error != ERROR_DAMAGED) {
         buffer_append_format(error, "can't search the Raft log in %s for scripts: %s",

@@ -59,6 +59,7 @@ def test_data_needs_no_second_copy(fill, size_mb):
     with cluster as (node,):
         client = Connection(node)
         limit = data_bytes(node) + (size_mb * 9 // 8 + 12) * MB
+        first_write = int(client.info("raft_commit_index")) + 1
         fill(client, size_mb * MB)
         expect(client.ask("SAVE"), "+OK", "the first save")
         node.kill()
@@ -74,8 +75,10 @@ def test_data_needs_no_second_copy(fill, size_mb):
                 replica.full_sync()
         node.kill()
         path = node.directory + ".rdb"
-        done = subprocess.run(["prlimit", f"--data={limit}", build.SERVER, "--dir", node.directory, "--export", path],
-                              capture_output=True, text=True, check=False)
+        export = ["prlimit", f"--data={limit}", build.SERVER, "--dir", node.directory, "--export", path]
+        done = subprocess.run(export, capture_output=True, text=True, check=False)
         expect(done.returncode, 0, f"an export: {done.stderr}")
         os.remove(path)
+        done = subprocess.run([*export, "--skip", str(first_write)], capture_output=True, text=True, check=False)
+        check("the snapshot already includes" in done.stderr, f"a skip of a covered entry: {done.stderr}")
         check("crashed" not in node.log(), "it has not crashed")

@@ -197,6 +197,8 @@ AGGREGATION_RULES = {"searcher": "+@search -ft.aggregate -ft.cursor", "reader": 
 SKETCH_RULES = {"counter": "+@topk", "no-top-k": "+@all -@topk", "no-adding": "+@write -topk.add"}
 # The names in MODULE LIST, and the level from which a new cluster has each.
 MODULES = {b"ReJSON": 17, b"bf": 17, b"search": 18, b"timeseries": 22}
+MODULE_OF_PREFIX = {"JSON": b"ReJSON", "FT": b"search", "_FT": b"search", "TS": b"timeseries",
+                    **dict.fromkeys(("BF", "CF", "CMS", "TOPK", "TDIGEST"), b"bf")}
 # Programs test for this error, so the commands of modules get it in place of the one that names an older node.
 MODULE_IS_OFF = "unknown command"
 # Writes by commands that every version knows, so it need not wait for a level.
@@ -363,7 +365,7 @@ class Upgrade:
                 check(is_known and got == reply, f"{words} answers {got}")
             except redis.ResponseError as error:
                 # The release's cluster has the modules on that it knows.
-                is_off = "." in words[0] and self.level < MODULES[b"timeseries" if "TS." in words[0] else b"search"]
+                is_off = "." in words[0] and self.level < MODULES[MODULE_OF_PREFIX[words[0].split(".")[0]]]
                 refusal = MODULE_IS_OFF if is_off else "not known to all nodes"
                 expected = reply if is_known else refusal  # a str is an error
                 check(isinstance(expected, str) and expected in str(error), f"{words} answers {error}")

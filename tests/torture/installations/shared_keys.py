@@ -89,9 +89,12 @@ class Feed(Workload):
         reply = await self.client.do("XREAD", "COUNT", 200, "BLOCK", 100, "STREAMS", self.KEY, self.last_id)
         for self.last_id, fields in [] if reply is None or has_failed(reply) else reply[0][1]:
             entry = as_map(fields)
-            wanted = self.count + 1, self.count, self.count + 1
-            require((int(entry["n"]), int(entry.get("old", 0)), int(entry["new"])) == wanted,
-                    f"the feed has {entry} after {self.count} entries")
+            wanted = {"new": self.count + 1} | ({"old": self.count} if self.count > 0 else {})
+            if "limited defaults" in self.installation.features and "new-size" in entry:  # The cluster was full.
+                wanted = {f"{name}-size": len(str(value)) for name, value in wanted.items()}
+            wanted["n"] = self.count + 1
+            found = {name: int(entry[name]) for name in ("n", "old", "new", "old-size", "new-size") if name in entry}
+            require(found == wanted, f"the feed has {entry} after {self.count} entries")
             self.count += 1
             self.installation.note("feed entries", "feeds")
 

@@ -19,9 +19,6 @@
 #include "storages/core/cluster/shard_members.h"
 
 enum {
-    /* A message of any size is accepted while less than this is queued. */
-    QUEUE_BYTES_MAX = 16 << 20,        /* for its destination */
-    ALL_QUEUES_BYTES_MAX = 256 << 20,  /* for all; does not apply to an empty queue */
     MESSAGE_BYTES_MAX = INT32_MAX - 8, /* with its checksum, within the limit of a frame */
     IDLE_INPUT_BYTES_MAX = 64 << 10,
 };
@@ -278,7 +275,12 @@ static bool has_room(const struct peers *peers, const struct destination *destin
     size_t total = 0;
     for (uint32_t i = 0; i < peers->destination_count; i++)
         total += queued_bytes(peers->destinations[i]);
-    return queued_bytes(destination) < QUEUE_BYTES_MAX && total < ALL_QUEUES_BYTES_MAX;
+    return queued_bytes(destination) < peers->shard_queue_limits.each_bytes &&
+           total < peers->shard_queue_limits.all_bytes;
+}
+
+void peers_limit_shard_queues(struct peers *peers, struct shard_queue_limits limits) {
+    peers->shard_queue_limits = limits;
 }
 
 void peers_send_to_shard(struct peers *peers, const struct shard_address *to, struct buffer message,

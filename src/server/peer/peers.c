@@ -223,6 +223,8 @@ struct peers *peers_create(const struct peers_config *config,
     peers->secret = memory_allocate(config->secret.size);
     if (config->secret.size > 0) memcpy(peers->secret, config->secret.data, config->secret.size);
     peers->config.secret.data = peers->secret;
+    peers_limit_shard_queues(
+        peers, (struct shard_queue_limits){SHARD_QUEUE_BYTES_MAX, SHARD_QUEUES_BYTES_MAX});
     links_begin(peers);
     peers->port = peer_port_open(
         config->loop, config->listeners, config->listener_count,

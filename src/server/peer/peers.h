@@ -148,6 +148,14 @@ enum { SHARD_CONNECTIONS_MAX = 256 }; /* in each direction */
 bool peers_are_for_shards_only(const struct peers *peers);
 void peers_allow_members(struct peers *peers);
 
+/* A message of any size is accepted while less than this is queued. */
+struct shard_queue_limits {
+    size_t each_bytes; /* for its destination */
+    size_t all_bytes;  /* for all; does not apply to an empty queue */
+};
+enum { SHARD_QUEUE_BYTES_MAX = 16 << 20, SHARD_QUEUES_BYTES_MAX = 256 << 20 }; /* the defaults */
+void peers_limit_shard_queues(struct peers *peers, struct shard_queue_limits limits);
+
 /* Takes the buffer over, and connects if necessary. The message is dropped if that fails or too
  * much is queued. peers_flush() writes it. With `expects_failure`, a failure is not logged. */
 void peers_send_to_shard(struct peers *peers, const struct shard_address *to, struct buffer message,

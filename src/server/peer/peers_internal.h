@@ -101,6 +101,7 @@ struct peers {
     uint64_t generation[RAFT_NODES_MAX * 2];
     struct destination *destinations[SHARD_CONNECTIONS_MAX];
     uint32_t destination_count;
+    struct shard_queue_limits shard_queue_limits;
     /* Of the latest links to members. A link may be closed before its own HELLO arrives here. */
     char dialled_nonces[RAFT_NODES_MAX * 2][HANDSHAKE_NONCE_SIZE];
     uint64_t dialled_count;

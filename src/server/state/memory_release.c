@@ -7,6 +7,7 @@
 #include "src/lua/runner.h"
 #include "src/replica/state/free_memory.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/peer/peers.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
@@ -96,6 +97,17 @@ static bool limit_entries(struct server *server, uint64_t bytes) {
                                   .inflight_bytes = within_free(server, limits.inflight_bytes, 32),
                                   .window_bytes = within_free(server, limits.window_bytes, 16),
                                   .lag_bytes = within_free(server, LAG_BYTES, 8)});
+    return false;
+}
+
+/* Messages for a node that does not read are repeated, and pile up. */
+static bool limit_shard_queues(struct server *server, uint64_t bytes) {
+    (void)bytes;
+    if (server->peers == NULL) return false;
+    peers_limit_shard_queues(
+        server->peers,
+        (struct shard_queue_limits){.each_bytes = within_free(server, SHARD_QUEUE_BYTES_MAX, 16),
+                                    .all_bytes = within_free(server, SHARD_QUEUES_BYTES_MAX, 4)});
     return false;
 }
 
@@ -216,11 +228,17 @@ static const struct step {
     enum moment safe_from;
     uint32_t buffers; /* that it limits to no less than BUFFER_MINIMUM_BYTES */
 } steps[] = {
-    {free_deleted_values, IN_COMMAND, 0},   {shorten_tail, BETWEEN_COMMANDS, 1},
-    {limit_entries, BETWEEN_COMMANDS, 3},   {drop_compiled_scripts, BETWEEN_COMMANDS, 1},
-    {release_snapshot, IN_COMMAND, 0},      {defragment, BETWEEN_ITERATIONS, 0},
-    {return_free_pages, IN_COMMAND, 1},     {limit_snapshot, IN_COMMAND, 1},
-    {drop_lagging_replicas, IN_COMMAND, 0}, {evict_clients, IN_COMMAND, 1},
+    {free_deleted_values, IN_COMMAND, 0},
+    {shorten_tail, BETWEEN_COMMANDS, 1},
+    {limit_entries, BETWEEN_COMMANDS, 3},
+    {limit_shard_queues, BETWEEN_COMMANDS, 1},
+    {drop_compiled_scripts, BETWEEN_COMMANDS, 1},
+    {release_snapshot, IN_COMMAND, 0},
+    {defragment, BETWEEN_ITERATIONS, 0},
+    {return_free_pages, IN_COMMAND, 1},
+    {limit_snapshot, IN_COMMAND, 1},
+    {drop_lagging_replicas, IN_COMMAND, 0},
+    {evict_clients, IN_COMMAND, 1},
     {return_free_pages, IN_COMMAND, 0}, /* those of the clients */
 };
 

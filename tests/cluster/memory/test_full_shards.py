@@ -156,6 +156,28 @@ def test_slot_leaves_an_exhausted_shard(shape):
         expect(client.do("SET", "key", "v" * MB), "+OK", "the source accepts writes again")
 
 
+@pytest.mark.full
+def test_target_stops_reading():
+    """The source repeats the pieces of a step until it times out. It rests after the first step, for up to 2 s."""
+    with limited_shards([SMALL], [LARGE]) as (source, target):
+        client = Connection(source[0])
+        client.do("SETRANGE", "{b}", 2 * MB, "x")
+        length = fill_queue(client, "{c}")
+        exhaust(client, "{c}")
+        expect(client.ask("CONFIG SET cluster-migration-max-slot-size 100mb cluster-migration-pace 1"), "+OK",
+               "the settings")
+        expect(shards.start_migration(source, target, SLOT, (7365, 7365)), "+OK", "CLUSTER MIGRATESLOTS")
+        await_fact(lambda: target.do("DBSIZE") > 0, "the first slot moves")
+        expect(target.do("SET", "{a}", "v"), "+OK", "a write, by which time the target has answered the source")
+        suspend(target[0])
+        await_fact(lambda: source.jobs()[0]["message"] == "the target does not answer", "the source waits")
+        client.ask("DEL {c}rest")  # It waits until the step has ended.
+        expect(client.ask("LLEN {c}"), length, "the source runs")
+        target[0].process.send_signal(signal.SIGCONT)
+        expect(shards.await_jobs(source)[0]["state"], "success", "the job")
+        expect(target.do("LLEN", "{c}"), length, "the target has the queue")
+
+
 def fill_slots(client):
     value = os.urandom(5000)
     return len(fill(client, lambda number: ["SET", f"{{{number % 2000}}}{number}", value], 100))

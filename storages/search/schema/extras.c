@@ -38,7 +38,7 @@ bool extras_load(struct index_extras *extras, struct bytes text, uint64_t hash_s
     extras->used_ms = (int64_t)wire_u64(&wire);
     extras->knows_skipped = wire_u8(&wire) != 0;
     uint32_t count = wire_u32(&wire);
-    for (uint32_t i = 0; i < count && wire.rest.size > 0; i++) {
+    for (uint32_t i = 0; i < count && !wire.is_malformed; i++) {
         struct synonym pair = {.term = wire_sized(&wire)};
         pair.group = wire_sized(&wire);
         synonyms_add(&extras->synonyms, pair, hash_seed);

@@ -100,14 +100,16 @@ static bool limit_entries(struct server *server, uint64_t bytes) {
     return false;
 }
 
-/* Messages for a node that does not read are repeated, and pile up. */
+/* Messages for a node that does not read are repeated, and pile up. These limits need no minimum,
+ * because an empty queue accepts any message. */
 static bool limit_shard_queues(struct server *server, uint64_t bytes) {
     (void)bytes;
     if (server->peers == NULL) return false;
+    uint64_t spare = spare_of(server);
     peers_limit_shard_queues(
         server->peers,
-        (struct shard_queue_limits){.each_bytes = within_free(server, SHARD_QUEUE_BYTES_MAX, 16),
-                                    .all_bytes = within_free(server, SHARD_QUEUES_BYTES_MAX, 4)});
+        (struct shard_queue_limits){.each_bytes = smaller(SHARD_QUEUE_BYTES_MAX, spare / 8),
+                                    .all_bytes = smaller(SHARD_QUEUES_BYTES_MAX, spare / 3)});
     return false;
 }
 
@@ -231,7 +233,7 @@ static const struct step {
     {free_deleted_values, IN_COMMAND, 0},
     {shorten_tail, BETWEEN_COMMANDS, 1},
     {limit_entries, BETWEEN_COMMANDS, 3},
-    {limit_shard_queues, BETWEEN_COMMANDS, 1},
+    {limit_shard_queues, BETWEEN_COMMANDS, 0},
     {drop_compiled_scripts, BETWEEN_COMMANDS, 1},
     {release_snapshot, IN_COMMAND, 0},
     {defragment, BETWEEN_ITERATIONS, 0},

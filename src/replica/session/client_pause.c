@@ -70,7 +70,7 @@ struct verdict check_paused_request(struct replica *replica, const struct sessio
     if (!stops) return verdict_run();
     if (!replica_is_cut_off(replica)) return verdict_wait(REASON_CLIENT_PAUSE);
     /* A partitioned node would never learn that the pause has ended. */
-    if (delimits_transaction(command)) return verdict_run();
+    if (delimits_transaction(command) || strcmp(command->name, "info") == 0) return verdict_run();
     return verdict_refuse(REASON_UNAVAILABLE, replica_unavailable_error(replica));
 }
 

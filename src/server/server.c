@@ -347,7 +347,7 @@ static void end_turn(struct server *server) {
         flushed = FLUSHED_SLICE; /* Commands may be waiting for this, so the loop does not sleep. */
     }
     replica_search_end_iteration(server->replica); /* after the replies, which it would delay */
-    if (membership_note_level(server)) saver_tend(server->saver);
+    if (membership_note_level(server)) saver_tend(server->saver, membership_level_error(server));
     verifier_tend(server->verifier);
     server->ring_bytes =
         saver_progress(server->saver).ring_bytes + verifier_ring_bytes(server->verifier);

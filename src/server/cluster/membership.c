@@ -19,7 +19,8 @@ struct membership {
     struct bytes span;
     bool is_writing, is_stale;
     uint32_t level_in_text;
-    bool awaits_level; /* the file does not have the identity's level yet */
+    bool awaits_level;      /* the file does not have the identity's level yet */
+    enum error level_error; /* of the last attempt to store it */
     uint64_t level_warned_us;
 };
 
@@ -128,7 +129,7 @@ bool membership_note_level(struct server *server) {
     struct membership *membership = server->membership;
     uint32_t level = storages_level(replica_storages(server->replica));
     if (LIKELY(level <= LEVEL_RELEASED || level == server->identity.level))
-        return !membership->awaits_level;
+        return !membership->awaits_level || membership->level_error != ERROR_NONE;
     if (replica_state(server->replica) != REPLICA_RUNNING) return false;
     server->identity.level = level;
     membership->awaits_level = membership->is_stale = true;
@@ -136,10 +137,15 @@ bool membership_note_level(struct server *server) {
     return false;
 }
 
+enum error membership_level_error(const struct server *server) {
+    return server->membership->level_error;
+}
+
 static void note_level_written(struct server *server, enum error error) {
     const uint64_t warn_again_us = 1000L * 1000;
     struct membership *membership = server->membership;
     if (!membership->awaits_level) return;
+    membership->level_error = error;
     if (error == ERROR_NONE && membership->level_in_text == server->identity.level) {
         membership->awaits_level = false;
         log_line(&server->log, LOG_LEVEL_NOTICE,

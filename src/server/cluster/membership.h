@@ -11,10 +11,12 @@ void membership_destroy(struct membership *membership); /* NULL is allowed. */
 
 /* At a turn's end: carries on what has changed. */
 void membership_note(struct server *server);
-/* At a turn's end: stores the feature level in the file `node`. False until it is durable there. No
- * snapshot may be written before that, or a version that does not know the level would take the
- * directory for a corrupt one. */
+/* At a turn's end: stores the feature level in the file `node`. False until it is durable there, or
+ * the attempt has failed. No snapshot may be written before it is durable, or a version that does
+ * not know the level would take the directory for a corrupt one. */
 bool membership_note_level(struct server *server);
+/* Why the last attempt to store the level failed, or ERROR_NONE. */
+enum error membership_level_error(const struct server *server);
 /* True if this was a disk request of its own. */
 bool membership_completed(struct server *server, const struct disk_completion *completion);
 /* Now and then: what failed is tried again. */

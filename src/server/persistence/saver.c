@@ -85,7 +85,7 @@ static void end_writing(struct saver *saver) {
     replica_snapshot_written(server->replica, report->error, report->size, server_moment(server));
 }
 
-static void begin(struct saver *saver) {
+static void begin(struct saver *saver, enum error obstacle) {
     struct server *server = saver->server;
     struct snapshot_options options = {
         .redis_version = BYTES(REDIS_VERSION),
@@ -101,6 +101,11 @@ static void begin(struct saver *saver) {
     saver->began_us = clock_us();
     saver->figures.began_ms = wall_clock_ms();
     struct snapshot_writer *writer = replica_snapshot_begin(server->replica, &options, saver->name);
+    if (obstacle != ERROR_NONE) {
+        snapshot_writer_destroy(writer);
+        replica_snapshot_written(server->replica, obstacle, 0, server_moment(server));
+        return;
+    }
     server_limit_snapshot(server);
     struct snapshot_thread_options scribe = {
         .name = saver->name,
@@ -217,7 +222,7 @@ static bool is_idle(const struct saver *saver) {
 }
 
 /* The snapshot of a cut cannot serve as a save, which may need later entries. */
-static void tend_cut(struct saver *saver) {
+static void tend_cut(struct saver *saver, enum error obstacle) {
     struct server *server = saver->server;
     struct replica *replica = server->replica;
     bool is_busy = !is_idle(saver) || saver_is_busy(saver) || !replica_snapshot_may_begin(replica);
@@ -232,11 +237,11 @@ static void tend_cut(struct saver *saver) {
         return;
     }
     backup_files_expect(saver->backup_files);
-    begin(saver);
+    begin(saver, obstacle);
     saver_hurry(saver);
 }
 
-void saver_tend(struct saver *saver) {
+void saver_tend(struct saver *saver, enum error obstacle) {
     struct replica *replica = saver->server->replica;
     if (replica_is_witness(replica)) return; /* It fetches its snapshots. */
     if (saver->scribe != NULL && holds_too_much(saver)) put_off(saver);
@@ -248,8 +253,8 @@ void saver_tend(struct saver *saver) {
     if (status.made > saver->made_told || status.failed > saver->failed_told)
         tell_end(saver, &status);
     backup_files_tend(saver->backup_files);
-    if (UNLIKELY(replica_cut_wants_report(replica))) tend_cut(saver);
-    if (is_idle(saver) && replica_snapshot_is_due(replica)) begin(saver);
+    if (UNLIKELY(replica_cut_wants_report(replica))) tend_cut(saver, obstacle);
+    if (is_idle(saver) && replica_snapshot_is_due(replica)) begin(saver, obstacle);
 }
 
 struct backup_files *saver_backup_files(const struct saver *saver) {

@@ -16,8 +16,9 @@ struct saver *saver_create(struct server *server);
 /* Gives up the snapshot under way and removes its file. NULL is allowed. */
 void saver_destroy(struct saver *saver);
 
-/* At the end of a turn: begins what is due, tells what has become of the last one. */
-void saver_tend(struct saver *saver);
+/* At the end of a turn: begins what is due, tells what has become of the last one. Unless
+ * `obstacle` is ERROR_NONE, a snapshot that is due fails with that error, and writes nothing. */
+void saver_tend(struct saver *saver, enum error obstacle);
 /* The saver also writes the snapshots that become the files of CLUSTER BACKUP. */
 struct backup_files *saver_backup_files(const struct saver *saver);
 /* Once a cron call: the save directive's points. */

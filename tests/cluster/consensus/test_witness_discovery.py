@@ -205,6 +205,31 @@ def test_failing_fetch():
         await_verdict(witness, "^Healthy")
 
 
+def test_unwritable_feature_level():
+    """A data node writes no snapshot until its file `node` has the new level, and must not appear able to."""
+    cluster = with_faulty_disks(web.cluster(build.SERVER, 3, witnesses=1))
+    old_level = ["--raft-peer-protocol", "21"]
+    cluster.nodes[2].command += old_level
+    with cluster as members:
+        leader, follower, witness = by_role(members)
+        with fault(leader, "closed"), fault(follower, "closed"):
+            witness.kill()
+            del witness.command[-len(old_level):]
+            witness.start()
+            for node in (leader, follower):
+                await_fact(lambda node=node: "/node: input or output failed" in node.log(), "the level is not stored")
+                expect(ask(node, "BGSAVE"), "+Background saving started", "BGSAVE")
+                await_info(node, {"rdb_bgsave_in_progress": "0", "rdb_last_bgsave_status": "err"})
+                await_verdict(node, "^The last snapshot or backup on this node failed")
+            with Connection(witness) as operator:
+                operator.send("RAFT", "SNAPSHOT")
+                await_verdict(witness, "cannot fetch a snapshot")
+        await_verdict(witness, "^Healthy")
+        for node in (leader, follower):
+            await_fact(lambda node=node: ask(node, "SAVE") == "+OK", "snapshots are written again")
+            await_verdict(node, "^Healthy")
+
+
 def test_diverged_data_nodes():
     cluster, number = web.cluster(build.SERVER, 3, witnesses=1), "0.4242"
     cluster.nodes[0].command[:0] = ["env", f"LD_PRELOAD={OTHER_STRTOD}", f"HAMOK_OTHER_STRTOD_ONLY={number}"]

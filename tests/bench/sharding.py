@@ -213,6 +213,8 @@ def migrate_under_load(options, size, directives, kinds):
             connection.load(("SET", key(number), VALUE) for number in range(options.keys))
         contenders.await_idle(source.cluster)
         with contextlib.closing(SteadyLoad(options, source, kinds)) as load:
+            # A warm-up: after the bulk load, the disk is still busy with new log segments.
+            load.run(pool.submit(poll_jobs, source, QUIET_SECONDS).done)
             quiet = load.run(pool.submit(poll_jobs, source, QUIET_SECONDS).done)
             migration = pool.submit(move_slots, source, target)
             busy = load.run(migration.done)

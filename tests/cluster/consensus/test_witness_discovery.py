@@ -205,25 +205,44 @@ def test_failing_fetch():
         await_verdict(witness, "^Healthy")
 
 
+@contextlib.contextmanager
+def unwritable_identity(node):
+    """Only the file `node` cannot be replaced, because a directory has its temporary name."""
+    temporary = pathlib.Path(node.directory, "node.new")
+
+    def take_name():
+        temporary.unlink(missing_ok=True)
+        with contextlib.suppress(FileExistsError):  # The node is writing the file.
+            temporary.mkdir()
+        return temporary.is_dir()
+
+    await_fact(take_name, "the temporary name is taken")
+    yield
+    temporary.rmdir()
+
+
 def test_unwritable_feature_level():
     """A data node writes no snapshot until its file `node` has the new level, and must not appear able to."""
-    cluster = with_faulty_disks(web.cluster(build.SERVER, 3, witnesses=1))
+    cluster = web.cluster(build.SERVER, 3, witnesses=1)
     old_level = ["--raft-peer-protocol", "21"]
     cluster.nodes[2].command += old_level
     with cluster as members:
         leader, follower, witness = by_role(members)
-        with fault(leader, "closed"), fault(follower, "closed"):
+        for node in (leader, follower):
+            await_fact(lambda node=node: "peer protocol version 21" in node.log(), "the old level is stored")
+        with unwritable_identity(leader), unwritable_identity(follower):
             witness.kill()
             del witness.command[-len(old_level):]
             witness.start()
             for node in (leader, follower):
-                await_fact(lambda node=node: "/node: input or output failed" in node.log(), "the level is not stored")
+                await_fact(lambda node=node: "compaction are suspended" in node.log(), "the level is not stored")
                 expect(ask(node, "BGSAVE"), "+Background saving started", "BGSAVE")
                 await_info(node, {"rdb_bgsave_in_progress": "0", "rdb_last_bgsave_status": "err"})
                 await_verdict(node, "^The last snapshot or backup on this node failed")
             with Connection(witness) as operator:
                 operator.send("RAFT", "SNAPSHOT")
                 await_verdict(witness, "cannot fetch a snapshot")
+            expect([path for node in members for path in pathlib.Path(node.directory).glob("*.rdb")], [], "snapshots")
         await_verdict(witness, "^Healthy")
         for node in (leader, follower):
             await_fact(lambda node=node: ask(node, "SAVE") == "+OK", "snapshots are written again")

@@ -44,17 +44,13 @@ class Workloads:
         return owners.Owner(self.installation, self.new_client(protocol=2),
                             lambda: model(self.installation.random, next(self.names)))
 
-    def caches(self):
-        return [memory.CachedValues(self.installation, self.new_client(port, protocol=protocol))
-                for port in self.ports() for protocol in self.protocols]
-
     async def for_any_release(self):
         installation, new_client = self.installation, self.new_client
         self.reference = (await installation.start_redis("reference")).name
         chosen = [shared_keys.Channel(installation, new_client)]
         if self.has("allkeys eviction"):
-            if not self.has("upgrade from 0.12"):  # That release answers -OOM here, even with few keys.
-                chosen += self.caches()
+            chosen += [memory.CachedValues(installation, new_client(port, protocol=protocol))
+                       for port in self.ports() for protocol in self.protocols]
         else:
             counter = shared_keys.Counter(installation, new_client)
             chosen += [counter, shared_keys.Cache(installation, new_client, counter),
@@ -80,8 +76,6 @@ class Workloads:
         chosen = [kind(installation, new_client) for kind in
                   (users.Secrets, users.Guest, users.Library, users.Generated, memory.Expiry)]
         chosen += [Operator(installation)]
-        if self.has("allkeys eviction") and self.has("upgrade from 0.12"):
-            chosen += self.caches()
         if self.has("limited defaults"):  # Otherwise, the budget ends a script at once.
             chosen.append(BusyScripts(installation))
         # The port on which all keys and databases can be used together.

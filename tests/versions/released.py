@@ -41,6 +41,7 @@ RELEASES = (
     ("0629bbbc986ab086512a3746b4cea320cff984ec", 21),
     ("484061fb36a4905d31e3ef1d245e470347321e77", 21),
     ("966e146d2eb665dc31183f15d4a1e2c7dcfd8b6d", 21),
+    ("74968c4cca3453944cc9155d6a6ca7e45b9a523d", 22),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

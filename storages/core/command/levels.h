@@ -86,5 +86,6 @@ enum storages_level {
     LEVEL_OF_LONG_QUERIES = 22,   /* peers wait for a query that takes up to a minute */
     LEVEL_OF_SOURCE_LSET = 22,    /* a source's LSET may have an index that it has truncated */
     LEVEL_OF_TIME_SERIES = 22,    /* the module timeseries */
-    LEVEL_NEWEST = LEVEL_OF_CONFIG_EDITS,
+    LEVEL_OF_AGREED_REMOVALS = 23, /* a removed line applies once no data member has it */
+    LEVEL_NEWEST = LEVEL_OF_AGREED_REMOVALS,
 };

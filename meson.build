@@ -16,7 +16,7 @@ if meson.get_compiler('c').get_id() == 'clang'
   # Its -Wconversion also objects to enum constants that are used as numbers, and to CHECK(!"text").
   add_project_arguments('-Wno-enum-float-conversion', '-Wno-string-conversion', language: 'c')
 endif
-if get_option('optimization') == '3'
+if get_option('optimization') in ['2', '3']
   # Small structs are cleared by vector stores: gcc's `rep stos` takes 17 ns for 200 bytes, not 4, and each command has one.
   add_project_arguments(meson.get_compiler('c').get_supported_arguments(
     '-mmemset-strategy=vector_loop:256:noalign,libcall:-1:noalign'), language: 'c')
@@ -50,7 +50,7 @@ if get_option('fuzzing')
   add_project_arguments(fuzzing_arguments + ['-fno-sanitize-recover=all', '-w'], language: 'c')
   add_project_link_arguments(fuzzing_arguments, language: 'c')
 endif
-if get_option('tests')
+if get_option('tests') or get_option('injected_bugs')
   add_project_arguments('-DHAMOK_INJECTED_BUGS=1', language: 'c') # See INJECTED() in base/check.h.
 endif
 if get_option('tiny_limits')
@@ -60,6 +60,12 @@ endif
 # For the libraries that scripts/coverage measures. All other code stays optimized, so the tests run faster.
 gcov_arguments = get_option('gcov') ? ['--coverage'] : []
 gcov_options = get_option('gcov') ? ['optimization=0', 'debug=false'] : []
+
+# With units, the compiler starts and reads the headers once for a folder, and not for each file. At -O2, the folders
+# that are not on the path of common commands get -O1, so the three large libraries have a cold part.
+units = get_option('units') and not get_option('gcov')
+write_units = units ? find_program('scripts/write-units') : []
+cold_options = units and get_option('optimization') == '2' ? ['optimization=1'] : []
 
 root = include_directories('.')
 xxhash = dependency('libxxhash')

@@ -26,5 +26,6 @@ base_sources = files(
   'sort.c',
   'table.c',
 )
+# No units: programs replace or wrap functions of these files at link time.
 base_lib = static_library('base', base_sources, include_directories: root, dependencies: [xxhash, libm])
 base = declare_dependency(link_with: base_lib, include_directories: root)

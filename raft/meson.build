@@ -29,6 +29,9 @@ raft_sources = files(
   'types/entry.c',
   'types/members.c',
 )
+if units
+  raft_sources = run_command(write_units, raft_sources, check: true).stdout().strip().split('\n')
+endif
 raft_lib = static_library('raft', raft_sources, include_directories: root,
   c_args: gcov_arguments, override_options: gcov_options)
 raft = declare_dependency(link_with: raft_lib, include_directories: root, dependencies: base,

@@ -34,6 +34,9 @@ lua_sources = files(
   'vm/heap.c',
   'vm/library_text.c',
 )
+if units
+  lua_sources = run_command(write_units, lua_sources, check: true).stdout().strip().split('\n')
+endif
 # Without LTO: scripts must run the same code in every build, and --wrap needs ordinary objects.
 lua_lib = static_library('lua', lua_sources, include_directories: root, dependencies: lua51, c_args: without_lto)
 lua = declare_dependency(link_with: lua_lib, include_directories: root, dependencies: [storages, lua51],
@@ -61,6 +64,9 @@ engine_sources = files(
   'vm/shebang.c',
   'vm/values.c',
 )
+if units
+  engine_sources = run_command(write_units, engine_sources, check: true).stdout().strip().split('\n')
+endif
 engine_lib = static_library('engine', engine_sources, include_directories: root, dependencies: lua51,
   c_args: without_lto, objects: lua_lib.extract_all_objects(recursive: false))
 # The linker leads the interpreter's calls of these to functions of ours.

@@ -189,6 +189,14 @@ replica_sources = files(
   'witness/scan.c',
   'witness/scrub.c',
 )
-replica_lib = static_library('replica', replica_sources, include_directories: root,
-  c_args: gcov_arguments, override_options: gcov_options)
+replica_settings = {'include_directories': root, 'c_args': gcov_arguments}
+replica_cold = []
+if units
+  cold = run_command(write_units, '--cold', replica_sources, check: true).stdout().strip().split('\n')
+  replica_cold = static_library('replica_cold', cold, kwargs: replica_settings, override_options: cold_options,
+    build_by_default: false).extract_all_objects(recursive: false)
+  replica_sources = run_command(write_units, '--hot', replica_sources, check: true).stdout().strip().split('\n')
+endif
+replica_lib = static_library('replica', replica_sources, objects: replica_cold, kwargs: replica_settings,
+  override_options: gcov_options)
 replica = declare_dependency(link_with: replica_lib, include_directories: root, dependencies: [raft, engine])

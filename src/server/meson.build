@@ -8,7 +8,10 @@ config_sources = files(
   'config/config_record.c',
   'config/time_text.c',
 )
-config_lib = static_library('config', config_sources, include_directories: root)
+if units
+  config_sources = run_command(write_units, config_sources, check: true).stdout().strip().split('\n')
+endif
+config_lib = static_library('config', config_sources, include_directories: root, override_options: cold_options)
 config = declare_dependency(link_with: config_lib, include_directories: root, dependencies: [storages, libm])
 
 # How the configurations of a new cluster's nodes are merged: pure as well.
@@ -301,17 +304,25 @@ server_sources = files(
 microhttpd = dependency('libmicrohttpd', version: '>=0.9.71', required: get_option('http'))
 server_dependencies += microhttpd
 server_sources += files(microhttpd.found() ? 'http/http_server.c' : 'http/http_server_disabled.c')
-server_sources += custom_target(output: 'status_page.h', capture: true,
+status_page = custom_target(output: 'status_page.h', capture: true,
   input: ['http/page/status.html', 'http/page/status.css', 'http/page/status.js'],
   command: [find_program('http/embed-page'), '@INPUT@'])
 
 slabs_source = files('os/slabs.c')
 slabs = declare_dependency(sources: slabs_source, dependencies: [base, threads])
+server_settings = {'include_directories': root, 'dependencies': server_dependencies, 'c_args': server_arguments}
+server_cold = []
+if units
+  cold = run_command(write_units, '--cold', server_sources, check: true).stdout().strip().split('\n')
+  server_cold = static_library('server_cold', cold, status_page, kwargs: server_settings, override_options: cold_options,
+    build_by_default: false).extract_all_objects(recursive: false)
+  server_sources = run_command(write_units, '--hot', server_sources, check: true).stdout().strip().split('\n')
+endif
 if server_arguments.contains('-DHAMOK_JEMALLOC=1')
   server_sources += slabs_source
 endif
-server_lib = static_library('server', server_sources, include_directories: root, link_with: version_lib,
-  dependencies: server_dependencies, c_args: server_arguments)
+server_lib = static_library('server', server_sources, status_page, objects: server_cold, link_with: version_lib,
+  kwargs: server_settings)
 server = declare_dependency(link_with: server_lib, include_directories: root,
   dependencies: server_dependencies, compile_args: server_arguments)
 

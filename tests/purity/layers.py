@@ -5,11 +5,10 @@ those that its row names. Otherwise it may use all that are listed before it. Fi
 folder may use every sub-folder. purity.py checks the order of the top-level folders.
 """
 import collections
-import json
 import os
 import re
 
-from purity import purity
+from purity import purity, units
 
 TOPS = ["raft", "storages", "storages/core", "storages/search", "storages/shards",
         "src/lua", "src/replica", "src/server"]
@@ -70,16 +69,10 @@ def check_includes(root, layers, paths):
 
 
 def objects_of(root, build, paths):
-    """{source: object} for the sources that are compiled into the product's own libraries."""
-    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as file:
-        rows = json.load(file)
-    objects = {}
-    for row in rows:
-        source = os.path.realpath(os.path.join(row["directory"], row["file"]))
-        source = os.path.relpath(source, os.path.realpath(root))
-        if source in paths and not row["output"].startswith("tests/"):
-            objects[source] = os.path.join(row["directory"], row["output"])
-    return objects
+    """{source: object} for the sources that are compiled into the product's own libraries. A unit, which never
+    crosses a folder, goes by the name of its first source."""
+    return {sources[0]: os.path.join(row["directory"], row["output"]) for row, sources in units.commands(root, build)
+            if sources[0] in paths and not row["output"].startswith("tests/")}
 
 
 def check_symbols(layers, objects):

@@ -12,6 +12,8 @@ import os
 import re
 import subprocess
 
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+
 # Folder: what it may include besides itself. Longer names first: src/replica is pure, src is not.
 DIRECTIONS = {
     "src/replica": ["src/lua", "storages", "resp", "raft", "base"],
@@ -200,17 +202,17 @@ def run(*command):
 
 
 def symbols(archive):
-    """(source name, symbol, section or None when undefined) of everything in an archive."""
-    source = ""
+    """(object, symbol, section or None when undefined) of everything in an archive."""
+    member = ""
     for line in run("objdump", "-t", archive).splitlines():
         if line.endswith(("file format elf64-x86-64", "file format elf64-littleaarch64")):
-            source = os.path.basename(line.split(":")[0])[: -len(".o")]
+            member = line.split(":")[0]
         match = re.match(r"^[0-9a-f]+ (.{7}) (\S+)\t[0-9a-f]+ +(?:\.\w+ )?(\S+)$", line)
         if match:
             flags, section, name = match.groups()
             # The 6th flag column: d is a section's or file's own symbol, not one of the program's.
             if "d" not in flags and "f" not in flags[6:]:
-                yield source, name, None if section == "*UND*" else section
+                yield member, name, None if section == "*UND*" else section
 
 
 def is_writable(section):
@@ -225,6 +227,25 @@ def plain(name):
     return match.group(1) if match else name
 
 
+def users_in(member, name):
+    """The sources whose code in this object refers to the symbol, or None if its line numbers do not tell. An object
+    may be compiled from several sources (scripts/write-units)."""
+    if not os.path.isabs(member):  # It is stored inside the archive.
+        return None
+    users, section = set(), None
+    for line in run("objdump", "--reloc", member).splitlines():
+        if heading := re.fullmatch(r"RELOCATION RECORDS FOR \[(.+)\]:", line):
+            section = heading[1]
+        elif row := re.fullmatch(rf"([0-9a-f]+) \w+ +{re.escape(name)}(?:[-+]0x\w+)?", line):
+            # The innermost function first. Inline functions of headers count for their callers.
+            places = run("addr2line", "--inlines", "--exe", member, "--section", section, row[1])
+            source = re.search(r"^(.+\.c):\d", places, re.M)
+            if source is None:
+                return None
+            users.add(os.path.relpath(os.path.realpath(source[1]), ROOT))
+    return users
+
+
 def check_objects(archives):
     """archives: {folder: path}. Complaints about what the pure ones refer to and hold."""
     complaints, defined = [], {}
@@ -236,15 +257,16 @@ def check_objects(archives):
         # Meson names the object of sub/file.c sub_file.c.o.
         paths = {path.removeprefix(folder + "/").replace("/", "_"): path
                  for path in PURE_FUNCTIONS_OF if folder_of(path) == folder}
-        for source, name, section in rows:
+        for member, name, section in rows:
+            source = os.path.basename(member).removesuffix(".o")
             path = paths.get(source, f"{folder}/{source}")
             if section is None:
-                allowed = PURE_FUNCTIONS | PURE_FUNCTIONS_OF.get(path, set())
-                extra = PURE_NAMES_IN.get(folder)
-                if extra and extra.fullmatch(name):
+                extra, forms = PURE_NAMES_IN.get(folder), {name, plain(name)}
+                if name in reachable or forms & PURE_FUNCTIONS or (extra and extra.fullmatch(name)):
                     continue
-                if name not in reachable and plain(name) not in allowed and name not in allowed:
-                    complaints.append(f"{path} refers to {name}, which is not for {folder}/")
+                complaints += [f"{user} refers to {name}, which is not for {folder}/"
+                               for user in users_in(member, name) or [path]
+                               if not forms & PURE_FUNCTIONS_OF.get(user, set())]
             elif is_writable(section):
                 complaints.append(f"{path} has a variable that outlives its calls: {name}")
     return sorted(set(complaints))

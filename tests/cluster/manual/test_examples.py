@@ -324,7 +324,7 @@ $ scripts/run start --shards 2 2>&1 | grep -o 'was created with --shards 3;'
 was created with --shards 3;
 $ scripts/run start --witness 2>&1 | grep -o 'was created without --witness;'
 was created without --witness;
-$ scripts/run start -- --requirepass secret | grep -c Moving || true
+$ scripts/run start | grep -c Moving || true
 0
 $ for port in 7001 7002 7003; do cli -p $port DBSIZE; done
 (integer) 2
@@ -349,6 +349,45 @@ $ cli -p 7001 GET a
     cli.write_text('#!/bin/sh\nREDISCLI_AUTH=secret exec redis-cli "$@"\n')
     cli.chmod(0o755)
     with background_clusters(shell, 3) as (run, _):
+        for step in parse_session(session):
+            run(step)
+
+
+@pytest.mark.no_sanitizers
+def test_remembered_directives(shell):
+    session = r"""$ scripts/run start --port 7001 --nodes 1 -- --requirepas x 2>&1 | tail -n 1
+run: no node was started, and nothing new is remembered
+$ scripts/run start --port 7001 --nodes 1 -- --requirepass "$AWKWARD" --save '' --hz 20 --user a on --user b on
+...
+$ stat -c %a data/directives
+600
+$ read -r pid _ <data/7001.pid && kill -KILL $pid && tail --pid $pid -s 0.01 -f /dev/null
+$ scripts/run start >shown && head -n 1 shown && ! grep -q hidden shown
+Using the remembered directives: requirepass save hz user (--forget NAME drops one)
+$ redis-cli -p 7001 GET greeting
+(error) NOAUTH Authentication required.
+$ source <(grep '^    ' shown | sed 's/ -q / -n 1 -c 1 -q /') >replies && head -n 2 replies && ! grep AUTH replies
+OK
+hello
+$ scripts/run start -- --requirepass '' || true
+run: the new password is empty; to remove the remembered one, use --forget requirepass
+$ scripts/run start --forget save -- '--HZ 30' --user b off >shown && head -n 1 shown
+run: these nodes are already running, and get the changed directives at their next start: 7001
+Using the remembered directives: requirepass user (--forget NAME drops one)
+$ scripts/run stop && scripts/run start -- --hz 40 --unixsocket missing/socket 2>&1 | grep remembered$
+run: the changed directives are not remembered
+$ scripts/run start >shown && export REDISCLI_AUTH=$AWKWARD && redis-cli -p 7001 --raw CONFIG GET hz
+hz
+30
+$ tr '\0' '|' <data/directives | tail -n 1 | cut -d '|' -f 2-
+--user|a|on|--HZ 30|--user|b|off|
+$ scripts/run stop && rm data/directives && scripts/run start 2>&1 | grep -o 'give them once more'
+give them once more
+$ scripts/run start --forget requirepass >shown && redis-cli -p 7001 GET greeting
+"hello"
+"""
+    shell.environment["AWKWARD"] = "--hidden 'a' \"b\" $c *\n--hz\\"
+    with background_clusters(shell, 1) as (run, _):
         for step in parse_session(session):
             run(step)
 

@@ -440,7 +440,7 @@ tests:
         eval_time: 6m
         exp_alerts:
           - exp_labels: {severity: "warning", instance: "a"}
-            exp_annotations: {summary: "The TLS certificate of a expires within 14 days."}
+            exp_annotations: {summary: "A TLS certificate or CA of a expires within 14 days."}
 
   - name: "HamokShardUnreachable: b is a follower"
     interval: 1m

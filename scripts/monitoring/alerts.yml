@@ -273,4 +273,4 @@ groups:
         expr: hamok_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The TLS certificate of {{ $labels.instance }} expires within 14 days."
+          summary: "A TLS certificate or CA of {{ $labels.instance }} expires within 14 days."

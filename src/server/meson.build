@@ -45,7 +45,8 @@ handshake = declare_dependency(link_with: handshake_lib, include_directories: ro
 
 # Encrypted connections; on its own so that its test links it alone.
 openssl = dependency('openssl')
-tls_lib = static_library('tls', files('net/tls.c'), include_directories: root, dependencies: [openssl])
+tls_lib = static_library('tls', files('net/certificate_chain.c', 'net/tls.c'), include_directories: root,
+  dependencies: [openssl])
 tls = declare_dependency(link_with: tls_lib, include_directories: root, dependencies: [base, openssl])
 
 libev = meson.get_compiler('c').find_library('ev')

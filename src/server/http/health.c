@@ -311,10 +311,11 @@ static struct health assess_resources(const struct health_facts *facts) {
                                "Read the server log for the cause, fix it, and run BGSAVE.",
                                "operate/backup-and-restore.md"};
     if (facts->has_expiring_certificate)
-        return (struct health){"warning",
-                               "This node's TLS certificate has expired or expires within 14 days.",
-                               "Replace the certificate file. The node reloads it automatically.",
-                               "operate/acl-and-tls.md"};
+        return (struct health){
+            "warning",
+            "A TLS certificate or CA of this node has expired or expires within 14 days.",
+            "The server log names it. Replace its file, which the node reloads automatically.",
+            "operate/acl-and-tls.md"};
     if (facts->lacks_replicas)
         return (struct health){
             "warning", "Writes are accepted with fewer replicas than min-replicas-to-write.",

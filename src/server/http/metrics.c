@@ -632,7 +632,7 @@ static const struct metric metrics[] = {
           .field = "source_state"),
     GAUGE("hamok_source_lag_bytes", "How far the cluster is behind its Redis source. Absent if that is unknown.",
           FIELD("source_lag_bytes"), .omits_unknown = true, .needs_data = true),
-    GAUGE("hamok_certificate_expiry_timestamp_seconds", "Unix time at which tls-cert-file expires, if it is set.",
+    GAUGE("hamok_certificate_expiry_timestamp_seconds", "Unix time at which a certificate or its CA expires, with TLS.",
           FIELD("tls_certificate_expires"), .omits_zero = true),
 
     GAUGE("hamok_witness_scanned_index", "On a witness, the last committed entry that it has read.",

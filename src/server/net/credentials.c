@@ -172,9 +172,23 @@ static const struct tls_context *context_of(const struct credentials_contexts *c
     return contexts->clients != NULL ? contexts->clients : contexts->accepting;
 }
 
+/* NULL if that certificate is not in use. */
+static const struct chain_expiry *expiry_of(const struct credentials_contexts *contexts,
+                                            enum certificate which) {
+    /* Peers are always verified, so their context depends on all CAs that the clients' does. */
+    bool serves_peers = which == SERVER_CERTIFICATE && contexts->dialling != NULL;
+    const struct tls_context *context =
+        serves_peers ? contexts->accepting : context_of(contexts, which);
+    return context == NULL ? NULL : tls_context_chain_expiry(context);
+}
+
 int64_t credentials_expiry(const struct credentials *credentials) {
-    const struct tls_context *context = context_of(&credentials->contexts, SERVER_CERTIFICATE);
-    return context == NULL ? 0 : tls_context_expiry(context);
+    int64_t first_s = 0;
+    for (enum certificate which = 0; which < CERTIFICATES; which++) {
+        const struct chain_expiry *expiry = expiry_of(&credentials->contexts, which);
+        if (expiry != NULL && (first_s == 0 || expiry->at_s < first_s)) first_s = expiry->at_s;
+    }
+    return first_s;
 }
 
 /* Even if it could not be used so far. */
@@ -298,19 +312,24 @@ void credentials_renew(struct credentials *credentials) {
 
 /* Once a day. */
 static void tell_of_expiry(struct credentials *credentials, enum certificate which) {
-    const struct tls_context *context = context_of(&credentials->contexts, which);
+    const struct chain_expiry *expiry = expiry_of(&credentials->contexts, which);
     const char *path = path_of(credentials, which);
-    if (context == NULL || path[0] == '\0') return;
-    int64_t at_s = now_s(), today = at_s / day_s;
-    int64_t expiry = tls_context_expiry(context), days = expiry / day_s - today;
+    if (expiry == NULL || path[0] == '\0') return;
+    int64_t at_s = now_s(), today = at_s / day_s, days = expiry->at_s / day_s - today;
     if (today == credentials->told_day[which] || days > warning_days) return;
     credentials->told_day[which] = today;
-    if (expiry <= at_s)
-        log_line(credentials->log, LOG_LEVEL_WARNING, "The certificate %s has expired: renew it",
-                 path);
+    struct buffer text = {0};
+    if (expiry->authority[0] == '\0')
+        buffer_append_format(&text, "The certificate %s", path);
     else
-        log_line(credentials->log, LOG_LEVEL_WARNING, "The certificate %s expires in %lld days",
-                 path, (long long)days);
+        buffer_append_format(&text, "The CA certificate %s, which is used with %s,",
+                             expiry->authority, path);
+    if (expiry->at_s <= at_s)
+        buffer_append_format(&text, " has expired: renew it");
+    else
+        buffer_append_format(&text, " expires in %lld days", (long long)days);
+    log_line(credentials->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
+    buffer_clear(&text);
 }
 
 void credentials_cron(struct credentials *credentials) {

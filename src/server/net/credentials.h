@@ -50,7 +50,8 @@ void credentials_clear(struct credentials_contexts *contexts);
 void credentials_use(struct credentials *credentials, const struct credentials_contexts *contexts);
 
 const struct credentials_contexts *credentials_contexts(const struct credentials *credentials);
-/* When the certificate is no longer valid, Unix time in seconds; 0: there is none. */
+/* The first expiry among this node's certificates and the CAs that they depend on: Unix time in
+ * seconds, or 0 without a certificate. */
 int64_t credentials_expiry(const struct credentials *credentials);
 /* SIGHUP. */
 void credentials_renew(struct credentials *credentials);

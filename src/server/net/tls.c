@@ -9,7 +9,6 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 
 #include "base/memory.h"
 
@@ -18,6 +17,7 @@ enum { TURN_BYTES_MAX = 256 * 1024, RECORD_BYTES_MAX = 16 * 1024, SEND_BYTES_MAX
 
 struct tls_context {
     SSL_CTX *ssl;
+    struct chain_expiry chain_expiry;
 };
 
 struct tls {
@@ -279,6 +279,8 @@ struct tls_context *tls_context_create(const struct tls_settings *settings, stru
         choose_ciphers(ssl, settings, error) && load_groups(ssl, settings->groups, error)) {
         struct tls_context *context = memory_allocate(sizeof(*context));
         context->ssl = ssl;
+        context->chain_expiry =
+            certificate_chain_expiry(ssl, or_null(settings->authorities_directory));
         return context;
     }
     SSL_CTX_free(ssl);
@@ -294,22 +296,20 @@ void tls_context_destroy(struct tls_context *context) {
 struct tls_context *tls_context_share(const struct tls_context *context) {
     struct tls_context *shared = memory_allocate(sizeof(*shared));
     CHECK(SSL_CTX_up_ref(context->ssl) == 1);
-    shared->ssl = context->ssl;
+    *shared = *context;
     return shared;
 }
 
-static int64_t unix_time_of(const ASN1_TIME *moment) {
-    struct tm time = {0};
-    if (ASN1_TIME_to_tm(moment, &time) != 1) return 0;
-    return timegm(&time);
+const struct chain_expiry *tls_context_chain_expiry(const struct tls_context *context) {
+    return &context->chain_expiry;
 }
 
 int64_t tls_context_expiry(const struct tls_context *context) {
-    return unix_time_of(X509_get0_notAfter(SSL_CTX_get0_certificate(context->ssl)));
+    return certificate_unix_time(X509_get0_notAfter(SSL_CTX_get0_certificate(context->ssl)));
 }
 
 int64_t tls_context_valid_from(const struct tls_context *context) {
-    return unix_time_of(X509_get0_notBefore(SSL_CTX_get0_certificate(context->ssl)));
+    return certificate_unix_time(X509_get0_notBefore(SSL_CTX_get0_certificate(context->ssl)));
 }
 
 /* --- one connection ----------------------------------------------------------------------------

@@ -14,6 +14,7 @@
 #include <sys/uio.h>
 
 #include "base/buffer.h"
+#include "src/server/net/certificate_chain.h"
 
 enum tls_authentication { TLS_CLIENTS_NEED_NONE, TLS_CLIENTS_NEED_CERTIFICATE, TLS_CLIENTS_MAY };
 
@@ -41,6 +42,8 @@ struct tls_context *tls_context_share(const struct tls_context *context);
 int64_t tls_context_expiry(const struct tls_context *context);
 /* When it becomes valid, likewise. */
 int64_t tls_context_valid_from(const struct tls_context *context);
+/* The first expiry among its certificate and the CAs that it depends on. */
+const struct chain_expiry *tls_context_chain_expiry(const struct tls_context *context);
 
 struct tls;
 

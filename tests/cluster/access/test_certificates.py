@@ -27,6 +27,42 @@ policy = any
 [any]
 commonName = supplied
 """
+# Name: subject, key, issuer, and the day on which it expires. The leaves are server and client.
+CHAIN_CERTIFICATES = {
+    "root": ("root", "root", "root", 300),
+    "old-root": ("root", "root", "old-root", 2),
+    "expired-root": ("root", "root", "expired-root", -1),
+    "rekeyed-root": ("root", "other", "rekeyed-root", 400),
+    "other": ("other", "other", "other", 5),
+    "expired-other": ("other", "other", "expired-other", -2),
+    "cross-signed-root": ("root", "root", "other", -3),
+    "middle": ("middle", "middle", "root", 200),
+    "old-middle": ("middle", "middle", "root", 3),
+    "server": ("server", "server", "middle", 364),
+    "client": ("client", "server", "root", 364),
+    "old-client": ("client", "server", "root", 4),
+    "other-client": ("client", "server", "other", 364),
+}
+# The server's file, the CAs, the client's file, and the certificate whose expiry must be reported.
+CHAINS = [
+    ("server middle", "root", "client", "middle"),
+    ("server middle", "old-root", "client", "old-root"),
+    ("server middle", "expired-root", "client", "expired-root"),
+    ("server old-middle", "root", "client", "old-middle"),
+    ("server", "root old-middle", "client", "old-middle"),
+    ("server old-middle", "root middle", "client", "old-middle"),
+    ("server old-middle middle", "root", "client", "middle"),
+    ("server middle", "expired-other other root", "client", "middle"),
+    ("server middle", "expired-root old-root root", "client", "middle"),
+    ("server middle", "root old-root", "client", "middle"),
+    ("server middle", "old-root rekeyed-root", "client", "old-root"),
+    ("server middle old-root", "root", "client", "middle"),
+    ("server middle cross-signed-root", "root other", "client", "middle"),
+    ("server middle", "root", "old-client", "old-client"),
+    ("server middle", "root other", "other-client", "other"),
+    ("server old-middle", "other", "client", "old-middle"),
+    ("server middle", "expired-other other", "client", "other"),
+]
 
 
 def run(*command, **options):
@@ -63,7 +99,7 @@ def await_line(node, text):
 def test_renewals():
     folder = scope.directory()
     run(CERTIFICATES, folder)
-    reissue(folder, "client", -DAY, 10 * DAY)
+    reissue(folder, "client", -DAY, 25 * DAY)
     cluster = nodes.Cluster(build.SERVER, 1, ["--tls-port", str(nodes.free_port([])), *directives(folder),
                                               *directives(folder, "client", "tls-client")])
     if os.geteuid() == 0:  # root would read a file of mode 0
@@ -74,7 +110,7 @@ def test_renewals():
         def expiry():
             return int(client.info("tls_certificate_expires"))
 
-        await_line(node, f"{folder}/client.crt expires in 10 days")
+        await_line(node, f"{folder}/client.crt expires in 25 days")
         old = expiry()
 
         readable = shutil.copy(f"{folder}/server.key", f"{folder}/copy.key")
@@ -95,7 +131,7 @@ def test_renewals():
         await_line(node, f"tls-cert-file {folder}/server.crt: the certificate is not valid yet")
         expect(expiry(), renewed, "nor does one that is not valid yet")
 
-        early = reissue(folder, "server", 3, 40 * DAY)
+        early = reissue(folder, "server", 3, 22 * DAY)
         node.process.send_signal(signal.SIGHUP)
         await_fact(lambda: expiry() == early, "it is loaded when it becomes valid")
 
@@ -103,10 +139,66 @@ def test_renewals():
         node.process.send_signal(signal.SIGHUP)
         await_line(node, f"tls-client-cert-file {folder}/client.crt: the certificate has expired")
 
-        expired = reissue(folder, "server", -2 * DAY, -DAY)
+        expired = reissue(folder, "server", -3 * DAY, -2 * DAY)
         expect(client.do("CONFIG", "SET", "tls-cert-file", f"{folder}/server.crt"), "+OK", "CONFIG SET")
         expect(expiry(), expired, "CONFIG SET loads what it is told to")
         await_line(node, f"{folder}/client.crt has expired: renew it")
+
+
+def issue_chain_certificates(folder):
+    """Returns the expiry of each."""
+    now = int(time.time())
+    (folder / "settings").write_text(f"{CA_SETTINGS}[authority]\nbasicConstraints = critical, CA:true\n[leaf]\n")
+    for key in {row[1] for row in CHAIN_CERTIFICATES.values()}:
+        run("openssl", "genpkey", "-algorithm", "ed25519", "-out", f"{key}.key", cwd=folder)
+    for name, (subject, key, issuer, day) in CHAIN_CERTIFICATES.items():
+        dates = [time.strftime("%y%m%d%H%M%SZ", time.gmtime(now + days * DAY)) for days in (-10, day)]
+        (folder / "index").write_text("")
+        run("openssl", "req", "-new", "-key", f"{key}.key", "-subj", f"/CN={subject}", "-out", "request", cwd=folder)
+        run("openssl", "ca", "-batch", "-notext", "-config", "settings", "-in", "request", "-out", name,
+            *(["-selfsign"] if issuer == name else ["-cert", issuer]),
+            "-keyfile", f"{CHAIN_CERTIFICATES[issuer][1]}.key", "-startdate", dates[0], "-enddate", dates[1],
+            "-extensions", "leaf" if key == "server" else "authority", cwd=folder)
+    return {name: now + row[3] * DAY for name, row in CHAIN_CERTIFICATES.items()}
+
+
+def test_expiry_of_chains(directory):
+    expiries = issue_chain_certificates(directory)
+    hashes = {name: run("openssl", "x509", "-noout", "-hash", "-in", directory / name).decode().strip()
+              for name in ("root", "middle", "other")}
+
+    def join(names):
+        path = directory / f"{names}.pem"
+        path.write_text("".join((directory / name).read_text() for name in names.split()))
+        return str(path)
+
+    def hashed(names):
+        path = tempfile.mkdtemp(dir=directory)
+        for name in names.split():
+            prefix = hashes[CHAIN_CERTIFICATES[name][0]]
+            number = sum(taken.startswith(prefix) for taken in os.listdir(path))
+            os.symlink(directory / name, f"{path}/{prefix}.{number}")
+        return path
+
+    key = str(directory / "server.key")
+    with nodes.Cluster(build.SERVER, 1, ["--tls-port", str(nodes.free_port([])), "--tls-auth-clients", "no",
+                                         "--tls-cert-file", join("server middle"), "--tls-key-file", key,
+                                         "--tls-ca-cert-file", join("expired-other")]) as (node,):
+        connection = Connection(node)
+
+        def expect_expiry(name, case):
+            reported = int(connection.info("tls_certificate_expires"))
+            expect([other for other, at in expiries.items() if at == reported], [name], case)
+
+        expect_expiry("middle", "a CA that verifies nobody does not count")
+        for server, authorities, client, first in CHAINS:
+            for file, folder in ((join(authorities), ""), ("", hashed(authorities))):
+                expect(connection.do("CONFIG", "SET", "tls-replication", "yes", "tls-cert-file", join(server),
+                                     "tls-ca-cert-file", file, "tls-ca-cert-dir", folder,
+                                     "tls-client-cert-file", join(client), "tls-client-key-file", key),
+                       "+OK", "CONFIG SET")
+                expect_expiry(first, f"{server} and {client} with {authorities} in {file or folder}")
+        await_line(node, f"The CA certificate /CN=other, which is used with {join('server middle')}, expires in ")
 
 
 @contextlib.contextmanager

@@ -195,6 +195,7 @@ server_sources = files(
   'monitor/info_fields.c',
   'monitor/login_log.c',
   'monitor/observer.c',
+  'monitor/placeholder_log.c',
   'monitor/precheck.c',
   'monitor/outage.c',
   'monitor/repair_log.c',

@@ -36,6 +36,7 @@
 #include "src/server/monitor/login_log.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/outage.h"
+#include "src/server/monitor/placeholder_log.h"
 #include "src/server/monitor/repair_log.h"
 #include "src/server/monitor/role_log.h"
 #include "src/server/monitor/shard_log.h"
@@ -96,6 +97,7 @@ struct event_loop {
     struct halt_log halt_log;
     struct outage_log outage_log;
     struct clock_warnings clock_warnings;
+    struct placeholder_log placeholder_log;
     struct witness_log witness_log;
     struct search_log search_log;
     struct temporary_indexes temporary_indexes;
@@ -482,6 +484,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     listeners_resume(server);
     credentials_cron(server->credentials);
     login_log_cron(server);
+    placeholder_log_update(&server->event_loop->placeholder_log, server);
     observer_describe_breakage(server, server->breakage, sizeof(server->breakage));
     shard_log_cron(server);
     status_log_slow_syncs(&server->event_loop->status_log, server);

@@ -58,6 +58,8 @@ overrides=   # Bitnami's overrides.conf, or empty
 options=()   # the server's arguments after the file
 directory=   # the data directory
 volume=      # the same if it is another image's, and otherwise empty
+runs_again=  # not empty if the command calls this script
+: "${HAMOK_DEFAULTS=}"
 
 warn() { echo "docker-entrypoint.sh: $*" >&2; }
 
@@ -111,11 +113,43 @@ print_line() {
 
 add_default() { defaults+=$(print_line "$@")$'\n'; }
 
+# Whether Bitnami's image reads `value` as another text. It deletes tabs and line ends, and writes the rest into
+# redis.conf without quoting it. Sets `word` to that rest. A text that is not one word there is taken literally.
+has_quotes() {
+    local double='"([^"\]|\\.)*"' single="'(([^']|\\\\')*([^'\\]|\\\\'))?'"
+    local pattern="^ *[^ \"']*($double|$single)? *$"
+    word=${value//[$'\t\r\n']/}
+    [[ $value == *[$'"\' \t\r\n']* && $word =~ $pattern ]]
+}
+
+# An existing node keeps its passwords as they are, so a file records that a node began without the quotes. The
+# directory is unknown in a shell command, and if an included file may set it.
+drops_quotes() {
+    local marker=$directory/variables-without-quotes
+    [ -n "$directory" ] || return 1
+    [[ -e $marker ]] || { [[ ! -e $directory/node && -z $(configured include) ]] && touch "$marker" 2>/dev/null; }
+}
+
 # add_defaults NAME:DIRECTIVE...
 add_defaults() {
-    local row
+    local row directive word given
     for row; do
-        if read_variable "${row%:*}"; then add_default "${row#*:}" "$value"; fi
+        read_variable "${row%:*}" || continue
+        directive=${row#*:}
+        # An outer call of this script, around a shell command, has added the same line.
+        HAMOK_DEFAULTS=${HAMOK_DEFAULTS#"$(print_line "$directive" "$value")"}
+        given=$(configured "$directive")
+        [[ -z $given || $given == "$value" ]] || warn "the directive $directive overrides $variable"
+        if [ -n "$given" ] || ! has_quotes; then
+            add_default "$directive" "$value"
+        elif drops_quotes; then
+            warn "the quotes or white space in $variable are dropped, as in Bitnami's image"
+            [[ $word =~ ^\ *(\"\"|\'\')?\ *$ ]] || defaults+="$directive $word"$'\n'
+        else
+            [ -n "$runs_again" ] ||
+                warn "the quotes or white space in $variable stay part of the value, unlike in Bitnami's image"
+            add_default "$directive" "$value"
+        fi
     done
 }
 
@@ -125,7 +159,7 @@ split() { read -r -d '' -a words <<<"$1" || true; }
 # Prints the user's directives, one in each line. Included files are not read.
 given_lines() {
     local file line=" ${options[*]}"
-    echo "${HAMOK_DEFAULTS-}"
+    echo "$HAMOK_DEFAULTS"
     for file in "$overrides" "$config_file"; do
         if [[ -f $file && -r $file ]]; then cat -- "$file" && echo; fi
     done
@@ -264,14 +298,20 @@ restrict_addresses() {
     if read_variable ALLOW_REMOTE_CONNECTIONS && ! is_yes; then add_default bind 127.0.0.1 -::1; fi
 }
 
+# Only the server knows all of its configuration. It refuses to start if the password that is demanded here is missing.
+set_password() {
+    unset HAMOK_PASSWORD_REQUIRED_BY
+    add_defaults PASSWORD:requirepass
+    [[ $'\n'$defaults != *$'\nrequirepass '* ]] || export HAMOK_PASSWORD_REQUIRED_BY=$variable
+}
+
 # Users of Bitnami's images rely on this check when a password variable is empty by mistake.
 require_password() {
-    if read_variable PASSWORD || read_variable ACLFILE; then return; fi
-    [ -z "$(configured 'requirepass|requirepass-file|aclfile|user|include')" ] || return 0
-    variable=ALLOW_EMPTY_PASSWORD value=yes
-    [[ $volume != /bitnami/* ]] || value=no
-    value=${ALLOW_EMPTY_PASSWORD:-$value}
-    is_yes || fail "there is no password: set REDIS_PASSWORD, VALKEY_PASSWORD or ALLOW_EMPTY_PASSWORD=yes"
+    local default=yes
+    [ -z "${HAMOK_PASSWORD_REQUIRED_BY-}" ] || return 0
+    if [[ $volume == /bitnami/* ]] || read_variable PASSWORD; then default=no; fi
+    variable=ALLOW_EMPTY_PASSWORD value=${ALLOW_EMPTY_PASSWORD:-$default}
+    is_yes || export HAMOK_PASSWORD_REQUIRED_BY=$variable
 }
 
 set_access() {
@@ -284,14 +324,19 @@ set_access() {
             add_default rename-command "$word" ""
     done
     restrict_addresses
+    set_password
     require_password
-    if read_variable PASSWORD; then
-        word=$(configured requirepass)
-        if [ -z "$word" ] && grep -Eiq '^\s*requirepass(\s|$)' <<<"$(given_lines)"; then
-            fail "an empty requirepass would override $variable: remove one of them"
-        fi
-        [[ -z $word || $word == "$value" ]] || warn "the directive requirepass overrides $variable"
-    fi
+}
+
+# The other images override some lines of the files that they read by convention.
+set_forced_options() {
+    [ -z "$config_file$overrides" ] || options=(--daemonize no "${options[@]}")
+    # Overriding these two could open a node to the network.
+    [[ $config_file == /redis-stack.conf || $config_file == /opt/bitnami/*/etc/* ]] || return 0
+    local remedy="applies, although the replaced image overrides it in $config_file: remove it to admit remote clients"
+    [[ $(configured protected-mode) != yes || -n ${HAMOK_PASSWORD_REQUIRED_BY-}$(configured requirepass) ]] ||
+        warn "protected-mode yes $remedy"
+    [[ $config_file == /redis-stack.conf || $(configured bind) != 127.* ]] || warn "bind $remedy"
 }
 
 set_persistence() {
@@ -321,6 +366,7 @@ set_modules() {
 
 configure_server() {
     if [[ ${options[0]--} != -* ]]; then config_file=${options[0]} options=("${options[@]:1}"); fi
+    local named_file=$config_file
     find_config_files
     add_flags
     set_directory
@@ -328,6 +374,7 @@ configure_server() {
     set_role
     set_tls
     set_access
+    [ -n "$named_file" ] || set_forced_options
     set_persistence
     set_modules
     [ -z "$overrides" ] || HAMOK_DEFAULTS+=$'\n'$(print_line include "$overrides")
@@ -336,21 +383,27 @@ configure_server() {
 # run_other COMMAND...: the arguments of a server in a shell command are unknown, so most variables cannot be merged.
 run_other() {
     local name
-    [[ ${1##*/} =~ ^(ba|da)?sh$ && $* =~ (hamok|redis|valkey)-server && $* != *docker-entrypoint.sh* ]] || run "$@"
+    [[ $* != *docker-entrypoint.sh* ]] || runs_again=yes
+    set_password
+    [[ ${1##*/} =~ ^(ba|da)?sh$ && $* =~ (hamok|redis|valkey)-server && -z $runs_again ]] || run "$@"
     for name in "${SHELL_VARIABLES[@]}"; do
         if read_variable "$name" && [[ $* != *"$variable"* && ! ${value,,} =~ ^(no|false|0|master|primary)$ ]]; then
             fail "$variable does not apply in a shell command: put docker-entrypoint.sh before the server's name"
         fi
     done
     set_directory
-    # The shell command may name users, or a file with them.
-    [[ $* =~ requirepass|aclfile|--user|\.conf ]] || require_password
+    require_password
     restrict_addresses
     run "$@"
 }
 
 run() {
-    export HAMOK_DEFAULTS=$defaults${HAMOK_DEFAULTS-}
+    # The HEALTHCHECK uses this port. Kubernetes ignores HEALTHCHECK, and a pod that was written for Redis
+    # often has a redis_exporter sidecar on the same port, so there the port is opened only on request.
+    if [[ -n ${HAMOK_HTTP_PORT-} || -z ${KUBERNETES_SERVICE_HOST-} ]]; then
+        add_default http-port "${HAMOK_HTTP_PORT:-9121}"
+    fi
+    export HAMOK_DEFAULTS=$defaults$HAMOK_DEFAULTS
     exec "$@"
 }
 
@@ -380,13 +433,6 @@ if ! command -v -- "$1" >/dev/null; then
     /opt/bitnami/scripts/*-sentinel/run.sh | redis-sentinel | valkey-sentinel) fail "$1 $NO_SENTINEL" ;;
     /opt/bitnami/scripts/*/run.sh | /run.sh | /entrypoint.sh | redis-stack-server) set -- hamok-server "${@:2}" ;;
     esac
-fi
-
-add_defaults PASSWORD:requirepass
-# The HEALTHCHECK uses this port. Kubernetes ignores HEALTHCHECK, and a pod that was written for Redis
-# often has a redis_exporter sidecar on the same port, so there the port is opened only on request.
-if [[ -n ${HAMOK_HTTP_PORT-} || -z ${KUBERNETES_SERVICE_HOST-} ]]; then
-    add_default http-port "${HAMOK_HTTP_PORT:-9121}"
 fi
 
 if [ "$(umask)" = 0022 ]; then umask 0077; fi

@@ -41,12 +41,9 @@ FLAGS = [
     ({"VALKEY_EXTRA_FLAGS": "--hz 2"}, ["env", "A=1", "hamok-server"], "--hz|2"),
     ({"REDIS_ARGS": "--hz 2"}, ["timeout", "600", "hamok-server"], "--hz|2"),
     ({"REDIS_TLS_ENABLED": "False"}, ["sh", "-c", "hamok-server --hz 1"], "--hz|1"),
-    ({"ALLOW_EMPTY_PASSWORD": "no"}, ["sh", "-c", "hamok-server --requirepass a"], "--requirepass|a"),
     ({"REDIS_EXTRA_FLAGS": "--hz 2"}, ["a.conf", "--hz", "1"], "a.conf|--hz|2|--hz|1"),
     ({"REDIS_ARGS": "--user a"}, ["--user", "a"], "--user|a"),
     ({"REDIS_ARGS": "--hz 2", "REDIS_NODES": "a"}, ["--dir", ".", "--list"], "--dir|.|--list"),
-    ({"ALLOW_EMPTY_PASSWORD": "no", "REDIS_ARGS": "--requirepass a"}, [], "--requirepass|a"),
-    ({"ALLOW_EMPTY_PASSWORD": "no"}, ["--include", "a"], "--include|a"),
     ({"REDIS_ARGS": "--hz 2"}, ["sh", "-c", "hamok-server $REDIS_ARGS"], "--hz|2"),
     ({"REDIS_MASTER_HOST": "a"}, ["--replicaof", "a", "1"], "--replicaof|a|1"),
     ({"REDIS_MASTER_HOST": "a", "REDIS_REPLICATION_MODE": "master"}, ["--hz", "1"], "--hz|1"),
@@ -55,7 +52,6 @@ FLAGS = [
 REFUSED = [
     {"REDIS_PASSWORD": "secret", "VALKEY_PASSWORD": "another secret"},
     {"REDIS_ARGS": "requirepass secret"},
-    {"ALLOW_EMPTY_PASSWORD": "no", "REDIS_PASSWORD": ""},
     {"REDIS_TLS_ENABLED": "maybe"},
     {"REDIS_DATA_DIR": "missing"},
     {"REDIS_NODES": "a b c"},
@@ -66,6 +62,41 @@ REFUSED = [
     {"REDIS_REPLICATION_MODE": "slave"},
     {"REDIS_REPLICATION_MODE": "follower"},
     {"VALKEY_REPLICATION_MODE": "replica", "VALKEY_SENTINEL_HOST": "a"},
+]
+# The environment, a shell command, and the variable that the server's refusal names.
+NEEDS_PASSWORD = {"ALLOW_EMPTY_PASSWORD": "no"}
+REQUIRED_PASSWORDS = [
+    ({"REDIS_PASSWORD": "a"}, "$ENTRY $SERVER --requirepass ''", "REDIS_PASSWORD"),
+    ({"REDIS_PASSWORD": "a"}, "$ENTRY $SERVER --include empty.conf", "REDIS_PASSWORD"),
+    ({"VALKEY_PASSWORD": "a"}, "$ENTRY $SERVER nested.conf --user app on", "VALKEY_PASSWORD"),
+    ({"REDIS_PASSWORD": "a", "REDIS_OVERRIDES_FILE": "nested.conf"}, "$ENTRY $SERVER", "REDIS_PASSWORD"),
+    ({"REDIS_PASSWORD": "a"}, "$ENTRY sh -c \"$SERVER empty.conf --check-config\"", "REDIS_PASSWORD"),
+    ({"REDIS_PASSWORD": "a"}, "$ENTRY $SERVER --include empty.conf --requirepass b", None),
+    ({"REDIS_PASSWORD": "a"}, "$ENTRY $SERVER --requirepass-file empty.conf", None),
+    ({"REDIS_PASSWORD": '""'}, "$ENTRY $SERVER", "ALLOW_EMPTY_PASSWORD"),
+    ({"REDIS_PASSWORD": '""', "ALLOW_EMPTY_PASSWORD": "yes"}, "$ENTRY $SERVER", None),
+    ({"HAMOK_DEFAULTS": "requirepass a"}, "$ENTRY $SERVER --requirepass ''", None),
+    ({**NEEDS_PASSWORD, "REDIS_PASSWORD": ""}, "$ENTRY $SERVER", "ALLOW_EMPTY_PASSWORD"),
+    (NEEDS_PASSWORD, "$ENTRY $SERVER --include empty.conf", "ALLOW_EMPTY_PASSWORD"),
+    (NEEDS_PASSWORD, "$ENTRY sh -c \"$SERVER --check-config\"", "ALLOW_EMPTY_PASSWORD"),
+    (NEEDS_PASSWORD, "$ENTRY sh -c \"$SERVER --requirepass '' --check-config\"", "ALLOW_EMPTY_PASSWORD"),
+    (NEEDS_PASSWORD, "$ENTRY sh -c \"$SERVER --requirepass a --check-config\"", None),
+    (NEEDS_PASSWORD, "$ENTRY $SERVER --user app on", None),
+]
+# A value of REDIS_PASSWORD, and the directive for a new node.
+QUOTES = [
+    ('"a b"', 'requirepass "a b"'),
+    ("'a\\'b'", "requirepass 'a\\'b'"),
+    ('"a\\"b"', 'requirepass "a\\"b"'),
+    ('a"b"', 'requirepass a"b"'),
+    ("a\r", "requirepass a"),
+    ("a ", "requirepass a "),
+    ('"a"\nport', 'requirepass "\\"a\\"\\nport"'),
+    ('"a', 'requirepass "\\"a"'),
+    ('"a\\"', 'requirepass "\\"a\\\\\\""'),
+    ("'a\\'", "requirepass \"'a\\\\'\""),
+    ("a b", 'requirepass "a b"'),
+    ("a\\n", 'requirepass "a\\\\n"'),
 ]
 SERVICE_LINKS = {f"REDIS{service}_{name}": value
                  for service in ("", "_MASTER", "_REPLICA", "_TLS", "_CLUSTER", "_SENTINEL", "_NODES")
@@ -105,11 +136,8 @@ def test_commands(directory):
     for path, error in (("/dev/null", "empty file"), (str(directory / "missing"), "can't read")):
         output, status = output_of(directory, [], REDIS_PASSWORD_FILE=path)
         check(status == 1 and error in output, f"the password file {path}: {output}")
-    for arguments, name, value in ((["sh", "-c", "exec redis-server"], "REDIS_ARGS", "--requirepass a"),
-                                   (["sh", "-c", "exec redis-server"], "ALLOW_EMPTY_PASSWORD", "no"),
-                                   (["--requirepass", ""], "REDIS_PASSWORD", "a")):
-        output, status = output_of(directory, arguments, **{name: value})
-        check(status == 1 and name in output, f"{arguments} would drop the password: {output}")
+    output, status = output_of(directory, ["sh", "-c", "exec redis-server"], REDIS_ARGS="--requirepass a")
+    check(status == 1 and "REDIS_ARGS" in output, f"a shell command would drop the password: {output}")
     show = ["sh", "-c", 'echo "$HAMOK_DEFAULTS"']
     for environment, defaults in (({}, 'http-port "9121"'), ({"KUBERNETES_SERVICE_HOST": "k"}, ""),
                                   ({"KUBERNETES_SERVICE_HOST": "k", "HAMOK_HTTP_PORT": "80"}, 'http-port "80"')):
@@ -137,10 +165,59 @@ def test_warnings(directory):
         check(status == 0 and text in output, f"{arguments} with {environment}: {output}")
 
     expect_warning("overrides REDIS_PASSWORD", "--requirepass", "a", REDIS_PASSWORD="b")
+    expect_warning("port overrides REDIS_PORT_NUMBER", "--port", "1", REDIS_PORT_NUMBER="2")
     expect_warning("REDIS_NODES is ignored", REDIS_NODES="a b c", HAMOK_DEFAULTS="cluster a:1,b:1,c:1")
     (directory / "node").touch()
     expect_warning("REDIS_NODES is ignored", REDIS_NODES="a b c")
     expect_warning(f"the data is in {directory}\nhamok-server", REDIS_DATA_DIR="missing")
+
+
+def run_shell(directory, command, **environment):
+    """Runs as this user. Returns the output and the exit status."""
+    environment = {"PATH": f"{directory}:{os.environ['PATH']}", "ENTRY": str(ENTRYPOINT), "SERVER": str(build.SERVER),
+                   "HAMOK_HTTP_PORT": "0", "SKIP_DROP_PRIVS": "1", **environment}
+    done = subprocess.run(["bash", "-c", command], cwd=directory, env=environment, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, check=False, timeout=PATIENCE_SECONDS)
+    return done.stdout, done.returncode
+
+
+def test_required_passwords(directory):
+    (directory / "empty.conf").write_text('requirepass ""\n')
+    (directory / "nested.conf").write_text("include emp*.conf\n")
+    for environment, command, name in REQUIRED_PASSWORDS:
+        output, status = run_shell(directory, f"{command} --check-config", **environment)
+        check(status == 1 and name in output if name else status == 0, f"{command} with {environment}: {output}")
+
+
+def test_quotes(directory):
+    (directory / "redis-server").write_text('#!/bin/sh\nprintf %s "$HAMOK_DEFAULTS"\n')
+
+    def expect_line(command, line, warning="", **environment):
+        output, status = run_shell(directory, f"$ENTRY {command}", **environment)
+        lines = re.findall(rf"^{line.split()[0]} .*", output, re.M)
+        check(status == 0 and lines == [line] and warning in output, f"{command} with {environment}: {output}")
+
+    for command in ("redis-server --include other.conf", "sh -c redis-server"):
+        expect_line(command, r'requirepass "\"a\""', "REDIS_PASSWORD stay", REDIS_PASSWORD='"a"')
+    for value, line in QUOTES:
+        expect_line("redis-server", line, REDIS_PASSWORD=value)
+    expect_line("redis-server", 'masterauth "a"', "REDIS_MASTER_PASSWORD are dropped", REDIS_MASTER_PASSWORD='"a"')
+    expect_line('sh -c "$ENTRY redis-server"', 'requirepass "a"', REDIS_PASSWORD='"a"')
+
+
+def test_forced_options(directory):
+    """With a copy of the script that looks for the other images' files in `directory`."""
+    script = ENTRYPOINT.read_text().replace("{,/etc,/opt/redis-stack/etc}", "")
+    (directory / "entry").write_text(re.sub("/redis-stack.conf|/opt/bitnami", rf"{directory}\g<0>", script))
+    for name, warnings in (("opt/bitnami/redis/etc/redis.conf", ["protected-mode", "bind"]),
+                           ("opt/bitnami/redis/mounted-etc/redis.conf", []), ("redis-stack.conf", ["protected-mode"])):
+        path = directory / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("daemonize yes\nprotected-mode yes\nbind 127.0.0.1\n")
+        output, _ = run_shell(directory, "bash entry --hz 1")
+        expect(output.splitlines()[-1], f"hamok-server|{path}|--daemonize|no|--hz|1", name)
+        expect(re.findall(r"^docker-entrypoint.sh: (\S+)", output, re.M), warnings, f"the warnings for {name}")
+        expect(run_shell(directory, f"bash entry {path}"), (f"hamok-server|{path}\n", 0), "a file that is named")
 
 
 @contextlib.contextmanager
@@ -215,6 +292,18 @@ def test_passwords_and_users(directory):
             expect(authenticate(connection, "sesame"), "+OK", name)
             shown = pathlib.Path(f"/proc/{connection.info('process_id')}/cmdline").read_text()
             check("sesame" not in shown, f"ps does not show the password of {name}")
+
+
+def test_quoted_password_at_restarts():
+    """A new node drops the quotes, and an existing one whose password has them keeps them."""
+    for first_start, password in (({"REDIS_PASSWORD": '"se same"'}, "se same"),
+                                  ({"HAMOK_DEFAULTS": "requirepass '\"se same\"'"}, '"se same"')):
+        data = scope.directory()
+        for environment in (first_start, {"REDIS_PASSWORD": '"se same"'}):
+            with server("--dir", data, **environment) as connection:
+                expect(authenticate(connection, password), "+OK", f"{environment} after {first_start}")
+                await_fact(lambda: connection.do("SET", "key", "value") == "+OK", "the server has loaded")
+                expect(connection.do("AUTH", password), "+OK", "the password stays")
 
 
 def test_settings():

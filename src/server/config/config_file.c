@@ -213,6 +213,24 @@ static bool read_arguments(struct config *config, const struct config_validator 
     return read_text(config, validator, buffer_bytes(&startup.arguments), &place, error);
 }
 
+/* The image's entry point cannot see included files or the arguments of a shell command. It passes
+ * the name of the variable that demands a password, and the check is made here. */
+static bool check_required_password(const struct config *config, struct buffer *error) {
+    const char *variable = getenv("HAMOK_PASSWORD_REQUIRED_BY");
+    if (variable == NULL || CONFIG_BYTES(config, REQUIREPASS).size > 0 ||
+        config_secret_file(config, CONFIG_REQUIREPASS_ROW) != CONFIG_ROW_COUNT)
+        return true;
+    if (strcmp(variable, "ALLOW_EMPTY_PASSWORD") != 0)
+        buffer_append_format(error, "an empty requirepass would override %s: remove one of them",
+                             variable);
+    else if (CONFIG_STRING(config, ACLFILE)[0] == '\0' && CONFIG_STRING(config, USER)[0] == '\0')
+        buffer_append_format(error, "there is no password: set REDIS_PASSWORD, VALKEY_PASSWORD or "
+                                    "ALLOW_EMPTY_PASSWORD=yes");
+    else
+        return true;
+    return false;
+}
+
 bool config_load(struct config *config, const struct config_validator *validator, int count,
                  char *const *arguments, struct buffer *path, struct buffer *error) {
     if (!read_defaults(config, validator, error)) return false;
@@ -251,7 +269,7 @@ bool config_load(struct config *config, const struct config_validator *validator
     lines_of_arguments(count, arguments, &startup.arguments);
     if (!read_arguments(config, validator, error)) return false;
     startup.directory = getcwd(NULL, 0);
-    return true;
+    return check_required_password(config, error);
 }
 
 void config_reload(struct config *config, const struct config_validator *validator,

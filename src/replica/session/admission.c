@@ -77,6 +77,9 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     const struct command *command = request->command;
     struct verdict verdict = check_earlier_commands(session, command);
     if (passes(verdict)) verdict = check_exec_conditions(request);
+    /* NOAUTH takes precedence over what the default user may not do. */
+    if (UNLIKELY(!session->authenticated) && passes(verdict))
+        verdict = check_driver(replica, session, command);
     if (passes(verdict)) verdict = check_permissions(replica, session, request);
     if (passes(verdict)) verdict = check_driver(replica, session, command);
     if (passes(verdict)) verdict = check_script_memory(replica, session, command);

@@ -100,6 +100,19 @@ def test_story(cluster):
         expect(got, right, line)
 
 
+@pytest.mark.redis_7_0
+@pytest.mark.cluster(nodes=1)
+def test_disabled_default_user(cluster):
+    """Clients decide by NOAUTH that they need a password, whatever the default user may do."""
+    def replies(server):
+        Connection(server).ask("ACL SETUSER default off -@all resetkeys")
+        client = Connection(server)
+        return [client.ask(line) for line in ("PING", "INFO", "SET a 1", "GET a", "MULTI", "SUBSCRIBE c", "RESET")]
+
+    with RedisServer() as redis_server:
+        expect(replies(cluster[0]), replies(redis_server), "the replies")
+
+
 def try_counts(node):
     operator, client = Connection(node), Connection(node)
     operator.ask("CONFIG RESETSTAT")

@@ -558,16 +558,23 @@ static const struct state_part indexes_part = {.name = RDB_AUX_INDEXES,
                                                .digest = schemas_digest,
                                                .clear = schemas_destroy};
 
-/* --- configuration edits: for each scope, their count (8 bytes) and the edits with a size (4) --
+/* --- configuration edits: for each scope, their count (8 bytes) and the edits with a size (4).
+ * If there are removals, those of each scope follow, with a size (4). ---------------------------
  */
 
 static void save_edits(const struct storages *storages, struct part_writer *writer) {
     const struct edit_history *edits = storages->edits;
-    if (edits[EDIT_SCOPE_CATALOG].count == 0 && edits[EDIT_SCOPE_GROUP].count == 0) return;
+    bool has_edits = false, has_removals = false;
     for (int i = 0; i < EDIT_SCOPES; i++) {
+        has_edits |= edits[i].count > 0;
+        has_removals |= edits[i].removals.rows.size > 0;
+    }
+    for (int i = 0; (has_edits || has_removals) && i < EDIT_SCOPES; i++) {
         buffer_append_u64(&writer->value, edits[i].count);
         wire_put_sized(&writer->value, buffer_bytes(&edits[i].edits));
     }
+    for (int i = 0; has_removals && i < EDIT_SCOPES; i++)
+        wire_put_sized(&writer->value, buffer_bytes(&edits[i].removals.rows));
 }
 
 static bool load_edits(struct storages *storages, struct aux_field field) {
@@ -576,6 +583,9 @@ static bool load_edits(struct storages *storages, struct aux_field field) {
         uint64_t count = wire_u64(&wire);
         if (!edit_history_set(&storages->edits[i], count, wire_sized(&wire))) return false;
     }
+    if (wire_is_complete(&wire)) return true;
+    for (int i = 0; i < EDIT_SCOPES; i++)
+        if (!removals_set(&storages->edits[i].removals, wire_sized(&wire))) return false;
     return wire_is_complete(&wire);
 }
 

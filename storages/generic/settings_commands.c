@@ -15,6 +15,7 @@
 #include "storages/core/keyspace/whole_databases.h"
 #include "storages/core/structures/event_classes.h"
 #include "storages/generic/cluster_mode.h"
+#include "storages/generic/replaced_values.h"
 
 static bool is_databases(const struct setting *setting) {
     return setting->offset == offsetof(struct storages_settings, databases);
@@ -188,6 +189,7 @@ static void run_set(struct command_call *call) {
         bool read = read_pair(call, at, &setting, &value);
         CHECK(read);
         if (is_passed_over(call, setting, value)) continue;
+        if (!only_if_untold(call)) replaced_note_setting(call->storages, setting, value);
         *settings_field_of(storages_settings(call->storages), setting) = value;
         storages_mix_digest(call->storages, hash_bytes(bytes_of_text(setting->name), 0));
         storages_mix_digest(call->storages, (uint64_t)value);

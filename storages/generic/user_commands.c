@@ -1,9 +1,11 @@
 /* user_commands.c: see user_commands.h. */
 #include "storages/generic/user_commands.h"
 
+#include "storages/core/cluster/wire.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/generic/replaced_values.h"
 
 /* The word at args[3] is acl-pubsub-default of the client's node. */
 static bool take_word(struct command_call *call, struct user_rules *by) {
@@ -22,6 +24,13 @@ static void answer(struct command_call *call, bool is_done, const struct buffer 
     reply_ok(call->reply);
 }
 
+static struct buffer copy_user_text(const struct command_call *call, struct bytes name) {
+    const struct account *account = storages_find_user(call->storages, name);
+    struct buffer text = {0};
+    if (account != NULL) buffer_append_bytes(&text, buffer_bytes(&account->text));
+    return text;
+}
+
 /* RAFT USER name allchannels|resetchannels rule … */
 static void run_user(struct command_call *call) {
     struct user_rules by;
@@ -30,10 +39,12 @@ static void run_user(struct command_call *call) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
         return;
     }
-    answer(call,
-           storages_change_user(call->storages, &by, call->args[2], call->args + 4, call->count - 4,
-                                &complaint),
-           &complaint);
+    struct buffer before = copy_user_text(call, call->args[2]);
+    bool is_done = storages_change_user(call->storages, &by, call->args[2], call->args + 4,
+                                        call->count - 4, &complaint);
+    if (is_done) replaced_note_user(call, call->args[2], buffer_bytes(&before));
+    answer(call, is_done, &complaint);
+    buffer_clear(&before);
     buffer_clear(&complaint);
 }
 
@@ -77,6 +88,21 @@ static void run_initial_users(struct command_call *call) {
     buffer_clear(&complaint);
 }
 
+/* The name and the text of each user, both with a size. */
+static struct buffer copy_users(const struct command_call *call) {
+    const struct users *users = storages_users(call->storages);
+    struct buffer copy = {0};
+    if (users->standard == NULL) {
+        wire_put_sized(&copy, BYTES("default"));
+        wire_put_sized(&copy, BYTES(""));
+    }
+    for (uint32_t i = 0; i < users_count(users); i++) {
+        wire_put_sized(&copy, account_name(users_at(users, i)));
+        wire_put_sized(&copy, buffer_bytes(&users_at(users, i)->text));
+    }
+    return copy;
+}
+
 /* RAFT USERS all|first allchannels|resetchannels line … : all users there are; "first": only where
  * nobody has said anything of users. */
 static void run_users(struct command_call *call) {
@@ -92,10 +118,15 @@ static void run_users(struct command_call *call) {
         return;
     }
     bool is_too_late = are_first && storages_users(call->storages)->changes > 0;
-    answer(call,
-           is_too_late ||
-               storages_set_users(call->storages, &by, call->args + 4, call->count - 4, &complaint),
-           &complaint);
+    struct buffer before = are_first ? (struct buffer){0} : copy_users(call);
+    bool is_done = is_too_late || storages_set_users(call->storages, &by, call->args + 4,
+                                                     call->count - 4, &complaint);
+    for (struct wire wire = {.rest = buffer_bytes(&before)}; is_done && wire.rest.size > 0;) {
+        struct bytes name = wire_sized(&wire);
+        replaced_note_user(call, name, wire_sized(&wire));
+    }
+    answer(call, is_done, &complaint);
+    buffer_clear(&before);
     buffer_clear(&complaint);
 }
 
@@ -106,8 +137,12 @@ void users_run_delete(struct command_call *call) {
         reply_error(call->reply, "ERR The 'default' user cannot be removed");
         return;
     }
-    for (uint32_t i = 2; i < call->count; i++)
+    for (uint32_t i = 2; i < call->count; i++) {
+        struct buffer before = copy_user_text(call, call->args[i]);
         deleted += storages_delete_user(call->storages, call->args[i]);
+        replaced_note_user(call, call->args[i], buffer_bytes(&before));
+        buffer_clear(&before);
+    }
     if (deleted > 0) waiters_judge(call->storages, call->registry);
     reply_integer(call->reply, deleted);
 }

@@ -13,23 +13,26 @@
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-static const struct bytes edits_prefix = BYTES("edits:");
+static const struct bytes edits_prefix = BYTES("edits:"), removals_prefix = BYTES("removals:");
 
-static void write_edits(const struct edit_history *history, struct buffer *out) {
-    buffer_append_u32(out, (uint32_t)(edits_prefix.size + history->edits.size));
-    buffer_append_bytes(out, edits_prefix);
-    buffer_append_bytes(out, buffer_bytes(&history->edits));
-    buffer_append_u64(out, history->count);
+static void write_as_setting(struct bytes prefix, const struct buffer *content, uint64_t value,
+                             struct buffer *out) {
+    buffer_append_u32(out, (uint32_t)(prefix.size + content->size));
+    buffer_append_bytes(out, prefix);
+    buffer_append_bytes(out, buffer_bytes(content));
+    buffer_append_u64(out, value);
 }
 
 static void write_settings(const struct storages *storages, struct buffer *out) {
     const struct storages_settings *settings = &storages->settings;
     const struct edit_history *history = &storages->edits[EDIT_SCOPE_CATALOG];
-    uint32_t count = history->count > 0;
+    const struct buffer *removals = &history->removals.rows;
+    uint32_t count = (uint32_t)(history->count > 0) + (removals->size > 0);
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++)
         count += setting_is_in_catalog(bytes_of_text(settings_name(i)));
     buffer_append_u32(out, count);
-    if (history->count > 0) write_edits(history, out);
+    if (history->count > 0) write_as_setting(edits_prefix, &history->edits, history->count, out);
+    if (removals->size > 0) write_as_setting(removals_prefix, removals, 0, out);
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++) {
         struct bytes name = bytes_of_text(settings_name(i));
         if (!setting_is_in_catalog(name)) continue;
@@ -117,6 +120,10 @@ static void adopt_settings(struct storages *storages, struct wire *wire, bool re
             bytes_equal(bytes_slice(name, 0, edits_prefix.size), edits_prefix))
             (void)edit_history_set(history, (uint64_t)value,
                                    bytes_slice(name, edits_prefix.size, SIZE_MAX));
+        if (storages_level(storages) >= LEVEL_OF_AGREED_REMOVALS &&
+            bytes_equal(bytes_slice(name, 0, removals_prefix.size), removals_prefix))
+            (void)removals_set(&history->removals,
+                               bytes_slice(name, removals_prefix.size, SIZE_MAX));
         if (!setting_is_in_catalog(name) || setting->protocol > storages_level(storages)) continue;
         int64_t *field = settings_field_of(settings, setting);
         if (field == &settings->enabled_modules)
@@ -220,7 +227,8 @@ uint64_t catalog_content_fingerprint(struct storages *storages) {
         const struct account *account = users_at(users, i);
         hash = hash_bytes(buffer_bytes(&account->text), hash_chain(hash, account->number));
     }
-    return hash + storages->edits[EDIT_SCOPE_CATALOG].count;
+    const struct edit_history *history = &storages->edits[EDIT_SCOPE_CATALOG];
+    return hash_bytes(buffer_bytes(&history->removals.rows), hash) + history->count;
 }
 
 /* Clears the user. A copy made with ACL LIST and `reset` may differ in flags without an effect. */

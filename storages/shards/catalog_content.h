@@ -6,7 +6,8 @@
  *      4  the number of libraries; each has its source with a size (4)
  *
  * The edit history has the form of a setting, because older shards skip unknown ones. Its name is
- * "edits:" followed by the edits, and its value is their count.
+ * "edits:" followed by the edits, and its value is their count. The pending removals follow in the
+ * same way, as "removals:" and their rows.
  *
  * User numbers are not part of it: each shard keeps its own. */
 #pragma once

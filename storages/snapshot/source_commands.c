@@ -30,6 +30,18 @@ const char *source_parse_request(const struct bytes *args, uint32_t count,
     return request->is_no_one ? NULL : parse_address(args, &request->address);
 }
 
+bool source_parse_directive(const char *value, struct source_address *address) {
+    const char *space = strchr(value, ' ');
+    if (space == NULL) return false;
+    const struct bytes words[] = {bytes_of(value, (size_t)(space - value)),
+                                  bytes_of_text(space + 1)};
+    struct source_request request;
+    if (source_parse_request(words, COUNT_OF(words), &request) != NULL || request.is_no_one)
+        return false;
+    *address = request.address;
+    return true;
+}
+
 /* --- RAFT REPLICAOF --------------------------------------------------------------------------- */
 
 static void end_following(struct command_call *call, bool is_forced) {

@@ -25,6 +25,9 @@ struct source_request {
 const char *source_parse_request(const struct bytes *args, uint32_t count,
                                  struct source_request *request) MUST_USE;
 
+/* The same for the value "host port" of the directive. False if it names no address. */
+bool source_parse_directive(const char *value, struct source_address *address);
+
 /* As the last argument of RAFT REPLICAOF, from LEVEL_OF_MODULES on: the operator has chosen
  * `enabled-modules`, so a first source does not turn them off. */
 #define SOURCE_KEEP_MODULES "keep-modules"

@@ -5,5 +5,6 @@ storages_sources += files(
   'database_rules.c',
   'foreign_commands.c',
   'user.c',
+  'user_comparison.c',
   'users.c',
 )

@@ -20,13 +20,19 @@ enum edit_verdict edit_history_check(const struct edit_history *history, struct 
     return EDIT_NEW;
 }
 
-bool edit_history_ends_with_author(const struct edit_history *history, struct edit edit,
-                                   struct edit_position position) {
-    const struct edit *edits = (const struct edit *)(const void *)history->edits.data;
-    size_t left = history->edits.size / sizeof(edit);
-    for (uint64_t number = history->count; left > 0 && number > position.started; number--)
-        if (edits[--left].item == edit.item) return edits[left].author == edit.author;
-    return false;
+struct edit *edit_history_at(const struct edit_history *history, uint64_t number) {
+    size_t kept = history->edits.size / sizeof(struct edit);
+    if (number > history->count || history->count - number >= kept) return NULL;
+    return (struct edit *)(void *)history->edits.data + (kept - 1 - (history->count - number));
+}
+
+const struct edit *edit_history_latest(const struct edit_history *history, uint64_t item,
+                                       uint64_t after) {
+    for (uint64_t number = history->count; number > after; number--) {
+        const struct edit *edit = edit_history_at(history, number);
+        if (edit == NULL || edit->item == item) return edit;
+    }
+    return NULL;
 }
 
 void edit_history_add(struct edit_history *history, struct edit edit) {
@@ -38,6 +44,7 @@ void edit_history_add(struct edit_history *history, struct edit edit) {
 
 void edit_history_clear(struct edit_history *history) {
     buffer_clear(&history->edits);
+    buffer_clear(&history->removals.rows);
     history->count = 0;
 }
 
@@ -51,6 +58,8 @@ bool edit_history_set(struct edit_history *history, uint64_t count, struct bytes
 }
 
 uint64_t edit_history_digest(const struct edit_history *history, uint64_t digest) {
+    if (history->removals.rows.size > 0)
+        digest = hash_bytes(buffer_bytes(&history->removals.rows), digest);
     if (history->count == 0) return digest;
     return hash_bytes(buffer_bytes(&history->edits), hash_chain(digest, history->count));
 }

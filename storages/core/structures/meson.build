@@ -11,6 +11,7 @@ storages_sources += files(
   'module_names.c',
   'pause.c',
   'power.c',
+  'removals.c',
   'source_state.c',
   'watch_ring.c',
 )

@@ -48,6 +48,71 @@ Test(edit_history, forgets_the_oldest_edit) {
     edit_history_clear(&copy);
 }
 
+/* Each vote is a member, a stance, and the members that it knows. The rows are "member flags". */
+static const struct {
+    const char *name, *votes, *rows;
+} ballot_cases[] = {
+    {"a drop", "a3abc", "a3b0c0"},
+    {"no drop", "a1abc", ""},
+    {"an agreement", "a3abc b1abc", "a3b2c0"},
+    {"a start repeats the round", "a3abc b1abc c2abc", "a1b0c2"},
+    {"so does a drop", "a3abc b3abc", "a1b3c0"},
+    {"the line returns", "a3abc b3abc a0abc", "a0b3c0"},
+    {"on the only node that dropped it", "a3abc b1abc a0abc", ""},
+    {"a member that has left still counts", "a3abc b1abd", "a3b2c0d0"},
+    {"until the next drop", "a3abc b3ab", "a1b3"},
+};
+
+Test(edit_history, counts_the_votes_of_a_removal) {
+    for (size_t i = 0; i < COUNT_OF(ballot_cases); i++) {
+        struct removals removals = {0};
+        for (const char *at = ballot_cases[i].votes; *at != '\0'; at += strspn(at, " ")) {
+            const struct removal_vote votes[] = {{1, 1, (uint64_t)(at[1] - '0')},
+                                                 {2, 1, STANCE_DROPS}};
+            uint64_t members[4], member = (uint64_t)at[0];
+            size_t count = 0;
+            for (at += 2; *at > ' '; at++)
+                members[count++] = (uint64_t)*at;
+            struct removal_ballot ballot = {member, bytes_of(members, count * sizeof(*members)),
+                                            bytes_of(votes, sizeof(votes))};
+            cr_assert(removal_ballot_is_valid(ballot) && removals_vote(&removals, ballot));
+            ballot.member = 'z';
+            cr_expect_not(removal_ballot_is_valid(ballot));
+        }
+        cr_expect(removals_cancel(&removals, 2) && !removals_cancel(&removals, 2));
+        char rows[16] = "";
+        struct removal removal = removals_find(&removals, 1, 1);
+        for (size_t k = 0; k < removal.count; k++) {
+            rows[2 * k] = (char)removal.rows[k].member;
+            rows[2 * k + 1] = (char)('0' + removal.rows[k].flags);
+        }
+        cr_expect_str_eq(rows, ballot_cases[i].rows, "%s: %s", ballot_cases[i].name, rows);
+        buffer_clear(&removals.rows);
+    }
+}
+
+#define ONE "\\x01\\x00\\x00\\x00\\x00\\x00\\x00\\x00"
+#define TWO "\\x02\\x00\\x00\\x00\\x00\\x00\\x00\\x00"
+#define THREE "\\x03\\x00\\x00\\x00\\x00\\x00\\x00\\x00"
+#define VOTE(stance) " vote group \"" TWO THREE "\" \"" ONE ONE stance "\""
+
+/* The fixture also saves and loads the removals. */
+Test(edit_history, completes_a_removal_when_all_agree) {
+    static const struct fixture_case cases[] = {
+        {"%level 22", NULL},
+        {"RAFT EDIT 0 0 2 0 0" VOTE(THREE), "-ERR syntax error"},
+        {"%level 23", NULL},
+        {"RAFT EDIT 0 0 4 0 0" VOTE(THREE), "-ERR syntax error"},
+        {"RAFT EDIT 0 0 2 1 1" VOTE(THREE), "+SKIPPED"},
+        {"RAFT EDIT 0 0 2 0 0" VOTE(THREE), "+OK"},
+        {"RAFT EDIT 1 1 1 0 0 RAFT SET raft-election-timeout 900", "+SKIPPED"},
+        {"RAFT EDIT 0 0 3 0 0" VOTE(ONE), "+OK"},
+        {"RAFT EDIT 1 1 1 0 0 RAFT SET raft-election-timeout 900", "+OK"},
+        {"RAFT EDIT 1 1 1 9 9 RAFT SET raft-election-timeout 900", "+SKIPPED"},
+    };
+    RUN_CASES(cases);
+}
+
 Test(edit_history, decides_in_the_apply) {
     static const struct fixture_case cases[] = {
         {"%level 22", NULL},

@@ -16,9 +16,8 @@
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/config/secret_files.h"
-#include "src/server/control/cluster_mode.h"
+#include "src/server/control/cluster_directives.h"
 #include "src/server/control/control.h"
-#include "src/server/control/initial_claim.h"
 #include "src/server/control/witness.h"
 #include "src/server/export/convert_dump.h"
 #include "src/server/export/export.h"
@@ -350,8 +349,7 @@ int main(int count, char **arguments) {
     server->report = -1;
     bool only_checks = take_option(&count, arguments, "--check-config");
     bool is_loaded = load_config(server, count - 1, arguments + 1, &error) &&
-                     cluster_mode_check_config(&server->config, &error) &&
-                     initial_claim_check_config(&server->config, &error);
+                     cluster_directives_check(&server->config, &error);
     if (is_loaded && only_checks && startup_check_config(server, &error)) {
         printf("The configuration is valid\n");
         status = 0;

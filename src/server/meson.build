@@ -43,6 +43,30 @@ handshake_lib = static_library('handshake', files('peer/frame.c', 'peer/handshak
 handshake = declare_dependency(link_with: handshake_lib, include_directories: root,
   dependencies: [founding, libcrypto])
 
+# The start-up state machine: pure as well.
+startup_sources = files(
+  'config/claim_directives.c',
+  'config/log_arguments.c',
+  'config/user_lines.c',
+  'startup/configured.c',
+  'startup/differences.c',
+  'startup/edit_decision.c',
+  'startup/edit_texts.c',
+  'startup/edits.c',
+  'startup/first_settings.c',
+  'startup/first_source.c',
+  'startup/first_users.c',
+  'startup/removal_votes.c',
+  'startup/setting_values.c',
+  'startup/startup.c',
+)
+if units
+  startup_sources = run_command(write_units, startup_sources, check: true).stdout().strip().split('\n')
+endif
+startup_lib = static_library('startup', startup_sources, include_directories: root, dependencies: [libcrypto],
+  override_options: cold_options)
+startup = declare_dependency(link_with: startup_lib, dependencies: [bootstrap_plan, libcrypto])
+
 # Encrypted connections; on its own so that its test links it alone.
 openssl = dependency('openssl')
 tls_lib = static_library('tls', files('net/certificate_chain.c', 'net/tls.c'), include_directories: root,
@@ -51,7 +75,7 @@ tls = declare_dependency(link_with: tls_lib, include_directories: root, dependen
 
 libev = meson.get_compiler('c').find_library('ev')
 server_arguments = ['-DHAMOK_VERSION="' + meson.project_version() + '"']
-server_dependencies = [replica, sentinel, bootstrap_plan, config, disk, founding, handshake, tls, libev]
+server_dependencies = [replica, sentinel, startup, bootstrap_plan, config, disk, founding, handshake, tls, libev]
 # Sanitizers bring an allocator of their own.
 if get_option('b_sanitize') == 'none' and not get_option('fuzzing')
   server_arguments += '-DHAMOK_JEMALLOC=1'
@@ -74,11 +98,9 @@ version_lib = static_library('version', 'os/version.c', commit_header, include_d
 
 server_sources = files(
   'acl/auth_cache.c',
-  'acl/initial_users.c',
-  'acl/log_arguments.c',
+  'acl/file_users.c',
   'acl/logins.c',
   'acl/user_files.c',
-  'acl/user_lines.c',
   'client/appearance.c',
   'client/client.c',
   'client/file_command.c',
@@ -134,25 +156,17 @@ server_sources = files(
   'commands/tracking_commands.c',
   'commands/user_validator.c',
   'commands/wait_commands.c',
-  'config/claim_directives.c',
   'config/config_file.c',
   'config/daemon.c',
   'config/secret_files.c',
   'control/anonymous_gate.c',
-  'control/bootstrap.c',
-  'control/cluster_mode.c',
+  'control/cluster_directives.c',
   'control/cluster_settings.c',
   'control/control.c',
-  'control/initial_claim.c',
-  'control/more_databases.c',
-  'control/startup_gate.c',
-  'control/startup_proposals.c',
+  'control/record_file.c',
+  'control/startup_driver.c',
   'control/stop.c',
   'control/witness.c',
-  'edits/config_edits.c',
-  'edits/configured.c',
-  'edits/edit_queue.c',
-  'edits/record_file.c',
   'disk/known_dumps.c',
   'disk/own_files.c',
   'disk/paced_writer.c',
@@ -259,7 +273,6 @@ server_sources = files(
   'psync/psync.c',
   'psync/rdb_transfer.c',
   'replication/migrate_link.c',
-  'replication/initial_source.c',
   'replication/member_address.c',
   'replication/migration.c',
   'replication/promotion.c',

@@ -18,16 +18,10 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
 #include "src/server/cluster/shard_port.h"
-#include "src/server/config/daemon.h"
-#include "src/server/control/bootstrap.h"
-#include "src/server/control/cluster_mode.h"
-#include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
-#include "src/server/control/startup_gate.h"
-#include "src/server/control/startup_proposals.h"
+#include "src/server/control/startup_driver.h"
 #include "src/server/control/stop.h"
 #include "src/server/control/witness.h"
-#include "src/server/edits/config_edits.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
 #include "src/server/monitor/catch_up_log.h"
@@ -238,18 +232,14 @@ static void exit_if_stalled(struct server *server) {
     _exit(1);
 }
 
-static void note_edits(struct server *server) {
-    bool is_refused = !config_edits_tend(server) || server->source_edit == SOURCE_EDIT_REFUSED;
-    if (!is_refused || server->stop_phase != STOP_NONE) return;
-    server->event_loop->exit_status = 1;
-    server_stop(server, (struct stop_options){.now = true, .failover = true, .nosave = true});
-}
-
-static bool is_ready(const struct server *server) {
-    if (replica_is_witness(server->replica))
-        return replica_witness_status(server->replica).participates;
-    if (server->source_edit != SOURCE_EDIT_NONE || server->edit_status.is_pending) return false;
-    return replica_serves(server->replica) && !server->awaits_users; /* else nobody may log in */
+/* Returns whether commands that have waited may run now. */
+static bool tend_startup(struct server *server) {
+    struct startup_outcome outcome = startup_driver_tend(server);
+    if (outcome.must_exit && server->stop_phase == STOP_NONE) {
+        server->event_loop->exit_status = 1;
+        server_stop(server, (struct stop_options){.now = true, .failover = true, .nosave = true});
+    }
+    return outcome.has_opened;
 }
 
 static void note_state(struct server *server) {
@@ -274,22 +264,8 @@ static void note_state(struct server *server) {
     membership_note(server);
     if (runs) note_transfers(server);
     if (runs) witness_log_update(&state->witness_log, server);
-    if (!server->has_served && replica_serves(server->replica)) {
-        cluster_settings_found(server);
-        server->has_served = true;
-    }
-    startup_proposals_tend(server);
-    if (server->cluster_mode.is_expected) cluster_mode_tend(server);
     if (server->promotions != NULL) promotions_tend(server);
-    if (server->plan != NULL) bootstrap_tend(server);
-    note_edits(server);
     auth_cache_tend(server);
-    if (server->ready_announced || !is_ready(server)) return;
-    server->ready_announced = true;
-    uint64_t took_ms = (clock_us() - server->started_us) / 1000;
-    log_line(&server->log, LOG_LEVEL_NOTICE, "Ready to accept connections (after %llu ms)",
-             (unsigned long long)took_ms);
-    daemon_notify(&server->config, &server->log, "READY=1\nSTATUS=Ready to accept connections\n");
 }
 
 /* Vote and log are on the disk: from now on their absence is damage. Durable before the first word
@@ -358,7 +334,7 @@ static void end_turn(struct server *server) {
     if (server->closing != NULL) clients_close_marked(server);
     if (server->paused != NULL) clients_resume(server);
     note_state(server);
-    bool gate_opened = server->startup_gate.is_closed && startup_gate_tend(server);
+    bool gate_opened = tend_startup(server);
     readiness_tend(server);
     bool graphs_go_on = graph_files_tend(server->graph_files);
     profiles_tend(server);
@@ -453,8 +429,7 @@ static void on_disk(struct ev_loop *loop, struct ev_io *watcher, int events) {
     while (disk_poll(server->disk, &completion)) {
         if (membership_completed(server, &completion)) continue;
         if (auth_cache_completed(server, &completion)) continue;
-        if (config_edits_completed(server, &completion)) continue;
-        if (bootstrap_completed(server, &completion)) continue;
+        if (startup_driver_completed(server, &completion)) continue;
         replica_disk_completed(server->replica, &completion, server_moment(server));
     }
     journal_note_room(replica_journal(server->replica), disk_awaits_room(server->disk));

@@ -4,8 +4,6 @@
 #include <errno.h>
 
 #include "src/server/acl/auth_cache.h"
-#include "src/server/acl/initial_users.h"
-#include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
 #include "src/server/busy.h"
 #include "src/server/client/client.h"
@@ -21,15 +19,10 @@
 #include "src/server/commands/commands.h"
 #include "src/server/commands/registry.h"
 #include "src/server/config/daemon.h"
-#include "src/server/control/bootstrap.h"
-#include "src/server/control/cluster_mode.h"
-#include "src/server/control/cluster_settings.h"
+#include "src/server/config/log_arguments.h"
 #include "src/server/control/control.h"
-#include "src/server/control/initial_claim.h"
-#include "src/server/control/more_databases.h"
-#include "src/server/control/startup_gate.h"
+#include "src/server/control/startup_driver.h"
 #include "src/server/control/stop.h"
-#include "src/server/edits/config_edits.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
 #include "src/server/http/http.h"
@@ -45,6 +38,7 @@
 #include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/last_run.h"
@@ -54,8 +48,6 @@
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
 #include "src/server/psync/psync.h"
-#include "src/server/replication/initial_source.h"
-#include "src/server/replication/member_address.h"
 #include "src/server/replication/migration.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
@@ -137,7 +129,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.registry = server->registry;
     wanted.has_log = server->identity.phase == IDENTITY_VOTING;
     wanted.is_witness = config_is_witness(config);
-    wanted.witness_users = initial_users_of_witness(server);
+    wanted.witness_users = startup_driver_witness_users(server);
     wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
     wanted.protocol = (uint32_t)CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL);
     wanted.sync = server_sync_mode(config);
@@ -224,17 +216,6 @@ static void resolve_bind(struct server *server) {
         bind_names_await(server->bind_names, CONFIG_STRING(config, HTTP_BIND), limit_us);
 }
 
-/* The users, settings and source of this node's configuration. A witness proposes nothing. */
-static bool begin_proposals(struct server *server, struct buffer *error) {
-    auth_cache_open(server);
-    initial_users_begin(server);
-    initial_source_begin(server);
-    initial_claim_begin(server);
-    if (!config_edits_begin(server, error)) return false;
-    startup_gate_begin(server);
-    return true;
-}
-
 static bool open_process(struct server *server, struct buffer *error) {
     server->started_us = server->turn_began_us = clock_us();
     server->wall_ms = server->started_wall_ms = wall_clock_ms();
@@ -243,7 +224,7 @@ static bool open_process(struct server *server, struct buffer *error) {
     server->user_arguments = log_arguments_create();
     server->stop = stop_create();
     server->client_list = client_list_create();
-    server->cluster_settings = cluster_settings_create();
+    server->setting_arguments = log_arguments_create();
     thread_limit_stacks();
     memory_give_back_in_background(CONFIG_IS_ON(&server->config, JEMALLOC_BG_THREAD));
     server->loop = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV | EVFLAG_SIGNALFD); /* busy.c */
@@ -265,9 +246,7 @@ static bool open_configured_parts(struct server *server, struct buffer *error) {
     registry_fill(server->registry);
     if (!registry_rename(server->registry, &server->config, error)) return false;
     registry_warn_of_renamings(server->registry, &server->log);
-    if (!initial_users_open(server, error)) return false;
-    config_edits_open(server);
-    bootstrap_open(server);
+    if (!startup_driver_open(server, error)) return false;
     resolve_bind(server);
     return open_credentials(server, error) && listeners_open(server, error) &&
            sentinel_open(server, error) && http_open(server, error) &&
@@ -294,10 +273,6 @@ static void create_parts_before_replica(struct server *server) {
     CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients; /* what is in force */
     io_setup_start(server);
     server->observer = observer_create();
-    if (!config_is_witness(&server->config)) {
-        more_databases_init(server);
-        cluster_mode_expect(server, CONFIG_IS_ON(&server->config, CLUSTER_ENABLED));
-    }
     server->acl_log = acl_log_create();
     server->elections = elections_create();
     server->login_log = login_log_create();
@@ -329,7 +304,8 @@ static void create_parts_after_replica(struct server *server) {
 
 /* The node has got its cluster, or its initial data, since the replica was created. */
 static bool bootstrap_replica(struct server *server, struct buffer *error) {
-    if (!bootstrap_resume(server, error) || !startup_begin_with_data(server, error)) return false;
+    if (!startup_driver_resume_plan(server, error) || !startup_begin_with_data(server, error))
+        return false;
     if (server->stopping) return true;
     if (!marker_file_open(server, error)) return false;
     struct replica_config described = describe_replica(server);
@@ -341,7 +317,8 @@ static bool bootstrap_replica(struct server *server, struct buffer *error) {
 
 /* Each step may run the event loop, and so see a signal to stop. */
 static bool find_cluster(struct server *server, bool is_unfounded, struct buffer *error) {
-    if (!bootstrap_resume(server, error) || !startup_import_data(server, error)) return false;
+    if (!startup_driver_resume_plan(server, error) || !startup_import_data(server, error))
+        return false;
     if (server->stopping) return true;
     if (!open_cluster(server, error)) return false;
     if (server->stopping || !is_unfounded || !identity_is_founded(&server->identity)) return true;
@@ -352,13 +329,11 @@ static bool begin_serving(struct server *server, struct buffer *error) {
     last_run_begin(server);
     saver_inherit_points(server->saver);
     if (server->peers != NULL) cluster_start(server);
-    if (config_is_witness(&server->config))
-        auth_cache_mark_witness(server);
-    else if (!begin_proposals(server, error))
-        return false;
+    if (!startup_driver_begin(server, error)) return false;
     /* These clients connected before the file `access` was read. */
     for (struct client *client = server->clients; client != NULL; client = client->next)
-        if ((auth_cache_judges(server) || server->edit_status.is_pending) &&
+        if ((auth_cache_judges(server) || server->startup->has_edits ||
+             server->startup->keeps_password) &&
             client->session->login_barrier != 0)
             client_review_login(client->session);
     server_look_at_memory(server);
@@ -403,7 +378,6 @@ void server_close(struct server *server) {
     evictor_destroy(server->evictor);
     migrations_clear(server);
     promotions_clear(server);
-    member_address_end_check(&server->source_check);
     source_driver_destroy(server->source);
     verifier_destroy(server->verifier);
     graph_files_destroy(server->graph_files);
@@ -425,13 +399,12 @@ void server_close(struct server *server) {
     login_log_destroy(server->login_log);
     if (server->loop != NULL) ev_loop_destroy(server->loop);
     event_loop_destroy(server->event_loop);
-    config_edits_close(server);
-    initial_users_close(server);
+    startup_driver_close(server);
     bootstrap_close(server);
     log_arguments_destroy(server->user_arguments);
     shard_log_destroy(server->shard_log);
     auth_cache_destroy(server->access);
-    cluster_settings_destroy(server->cluster_settings);
+    log_arguments_destroy(server->setting_arguments);
     client_list_destroy(server->client_list);
     stop_destroy(server->stop);
     buffer_clear(&server->config_path);

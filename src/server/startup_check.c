@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "src/server/acl/initial_users.h"
 #include "src/server/cluster/placement.h"
 #include "src/server/commands/registry.h"
 #include "src/server/config/secret_files.h"
+#include "src/server/control/startup_driver.h"
 #include "src/server/http/http_server.h"
 #include "src/server/net/credentials.h"
 
@@ -93,6 +93,6 @@ bool startup_check_config(struct server *server, struct buffer *error) {
     if (!secret_files_read(config, error)) return false;
     server->registry = command_registry_create();
     registry_fill(server->registry);
-    return registry_rename(server->registry, config, error) && initial_users_open(server, error) &&
+    return registry_rename(server->registry, config, error) && startup_driver_open(server, error) &&
            check_certificates(config, error) && placement_check_directives(config, error);
 }

@@ -11,7 +11,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     CHECK(config_record_decode(buffer_bytes(&text), &decoded));
     for (uint32_t i = 0; i < config_record_count(&record); i++) {
         const struct config_item *item = config_record_at(&record, i);
-        CHECK(config_record_value(&decoded, buffer_bytes(&item->name)) == item->value);
+        const struct config_item *copy = config_record_item(&decoded, buffer_bytes(&item->name));
+        CHECK(copy->value == item->value);
+        CHECK(config_item_base(copy) == config_item_base(item));
+        CHECK(copy->drop.value == item->drop.value);
+        CHECK(config_record_current(&decoded, buffer_bytes(&item->name)) == 0);
     }
     config_record_clear(&record);
     config_record_clear(&decoded);

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "src/server/acl/log_arguments.h"
+#include "src/server/config/log_arguments.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/keyspace/storages.h"
 
@@ -22,7 +22,7 @@ struct auth_cache {
     bool admits_nobody; /* until the log has users: a former witness, whose files restrict "default"
                          */
     struct buffer of_file, of_client; /* digests of passwords; empty: none */
-    bool has_new_password;            /* requirepass had neither at the start */
+    struct buffer of_previous;        /* of_file, as the start found it */
     struct buffer expected;           /* a password, as CONFIG SET has it */
     bool is_expected;
     uint64_t first_barrier;                 /* since it serves. 0: not begun */
@@ -108,16 +108,11 @@ static void print_digest(const struct buffer *digest, struct buffer *out) {
     buffer_append_byte(out, '\n');
 }
 
-static bool is_founding(const struct server *server) {
-    return server->tells_users && server->first_users_wait &&
-           storages_users(replica_storages(server->replica))->changes == 0;
-}
-
 static void print_file(struct server *server) {
     struct auth_cache *cache = server->access;
     const struct users *users = storages_users(replica_storages(server->replica));
     cache->written_changes = users->changes;
-    cache->is_founding = is_founding(server);
+    cache->is_founding = server->startup->offers_users;
     cache->text.size = 0;
     print_cluster(server, &cache->text);
     buffer_append_byte(&cache->text, '\n');
@@ -168,14 +163,14 @@ static bool is_of_witness(struct bytes text) {
     return text.size > id_size && bytes_equal(bytes_slice(text, id_size, SIZE_MAX), witness_lines);
 }
 
-void auth_cache_open(struct server *server) {
+void auth_cache_open(struct server *server, struct startup_directory *directory) {
     struct auth_cache *cache = server->access = memory_allocate_zeroed(sizeof(*cache));
     struct buffer text = {0}, digest = {0};
     bool is_there = text_file_read("access", &text);
     bool was_witness = is_there && is_of_witness(buffer_bytes(&text));
     bool is_known = is_there && !was_witness && read_text(server, cache, buffer_bytes(&text));
     cache->was_read = is_known && !cache->is_founding;
-    cache->admits_nobody = was_witness && server->first_users_bind;
+    cache->admits_nobody = was_witness && server->startup->restricts_default;
     if (is_there && !is_known && !was_witness) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "%s/access is corrupt or belongs to another cluster: rewriting it",
@@ -183,15 +178,22 @@ void auth_cache_open(struct server *server) {
         users_clear(&cache->users);
     }
     digest_of_config(server, &digest);
-    cache->has_new_password = is_known && digest.size > 0 && !is_same(&digest, &cache->of_file) &&
-                              !is_same(&digest, &cache->of_client);
+    directory->has_new_password = is_known && digest.size > 0 &&
+                                  !is_same(&digest, &cache->of_file) &&
+                                  !is_same(&digest, &cache->of_client);
+    set(&cache->of_previous, buffer_bytes(&cache->of_file));
+    directory->previous_password = buffer_bytes(&cache->of_previous);
     if (digest.size > 0 || !is_known) set(&cache->of_file, buffer_bytes(&digest));
     if (!is_known) cache->of_client.size = 0;
     cache->is_stale = true;
-    server->tells_users = server->founded_now || (is_known && cache->is_founding);
+    directory->offered_users = is_known && cache->is_founding;
     buffer_clear(&text);
     buffer_clear(&digest);
-    if (!is_founding(server)) return;
+}
+
+void auth_cache_begin(struct server *server) {
+    struct auth_cache *cache = server->access;
+    if (!server->startup->offers_users) return;
     print_file(server);
     if (!text_file_replace("access", buffer_bytes(&cache->text), 0600))
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/access: %s", server->directory,
@@ -203,6 +205,7 @@ void auth_cache_destroy(struct auth_cache *cache) {
     users_clear(&cache->users);
     buffer_clear(&cache->of_file);
     buffer_clear(&cache->of_client);
+    buffer_clear(&cache->of_previous);
     buffer_clear(&cache->expected);
     buffer_clear(&cache->text);
     memory_release(cache);
@@ -226,7 +229,10 @@ void auth_cache_settle(const struct server *server, struct user *user) {
     struct bytes password = CONFIG_BYTES(&server->config, REQUIREPASS);
     char digest[PASSWORD_SIZE];
     if (password.size > 0) password_digest(password, digest);
-    user_settle_own(user, bytes_of(digest, password.size > 0 ? sizeof(digest) : 0));
+    if (password.size == 0 && server->startup->keeps_password)
+        user_settle_own(user, buffer_bytes(&server->access->of_file));
+    else
+        user_settle_own(user, bytes_of(digest, password.size > 0 ? sizeof(digest) : 0));
 }
 
 /* What was known of the user of this name; false: there was none. */
@@ -308,10 +314,6 @@ void auth_cache_refresh_password(struct server *server) {
     auth_cache_note_password(server);
 }
 
-bool auth_cache_has_new_password(const struct server *server) {
-    return server->access->has_new_password;
-}
-
 /* Whether all that was committed when this was first asked is applied here. */
 static bool has_caught_up(struct server *server, uint64_t *barrier) {
     if (*barrier == 0) *barrier = replica_barrier_begin(server->replica);
@@ -333,7 +335,7 @@ void auth_cache_tend(struct server *server) {
     bool is_changed = users->changes != cache->written_changes;
     if (is_changed) auth_cache_refresh_password(server);
     cache->is_stale |= is_changed;
-    cache->is_stale |= is_founding(server) != cache->is_founding;
+    cache->is_stale |= server->startup->offers_users != cache->is_founding;
     if (cache->is_stale && !cache->is_writing && !auth_cache_judges(server) && !server->stopping)
         write_file(server);
 }

@@ -11,8 +11,9 @@
 #include "src/server/state/server_state.h"
 #include "storages/core/acl/users.h"
 
-/* Once this node's identity is settled. */
-void auth_cache_open(struct server *server);
+/* Once this node's identity is settled. Adds what the file says about the previous start. */
+void auth_cache_open(struct server *server, struct startup_directory *directory);
+void auth_cache_begin(struct server *server); /* after startup_begin() */
 /* Instead, on a witness. It ignores the file, and leaves one from its time as a data node as it is.
  * Otherwise it records that a later start as a data node knows nothing about the users. */
 void auth_cache_mark_witness(const struct server *server);
@@ -47,7 +48,5 @@ void auth_cache_tend(struct server *server);
 /* True: the completion was this module's. */
 bool auth_cache_completed(struct server *server, const struct disk_completion *completion);
 
-/* Whether the configured `requirepass` matched neither hash at this start. */
-bool auth_cache_has_new_password(const struct server *server);
 /* Whether the write of the users that the node has applied is complete, or has failed. */
 bool auth_cache_is_current(const struct server *server);

@@ -2,7 +2,7 @@
 #include "src/server/acl/logins.h"
 
 #include "src/server/acl/auth_cache.h"
-#include "src/server/acl/log_arguments.h"
+#include "src/server/config/log_arguments.h"
 #include "src/server/state/server_state.h"
 #include "storages/core/acl/users.h"
 #include "storages/generic/user_commands.h"
@@ -14,8 +14,8 @@ bool logins_lack_users(const struct server *server) {
     if (replica_is_removed(replica)) return true; /* No change of users reaches it again. */
     bool has_bootstrapped =
         server->founded_now && server->identity.joined_index == 0 && server->access != NULL;
-    return !(server->has_served || replica_serves(replica) || auth_cache_has_users(server) ||
-             has_bootstrapped || server->imports_without_users);
+    return !(server->startup->has_served || replica_serves(replica) ||
+             auth_cache_has_users(server) || has_bootstrapped || server->imports_without_users);
 }
 
 bool logins_is_unconfirmed(const struct session *session) {
@@ -36,8 +36,8 @@ const char *logins_unknown_error(const struct server *server) {
 }
 
 bool server_knows_users(const struct server *server) {
-    return replica_state(server->replica) == REPLICA_RUNNING && !server->awaits_users &&
-           server->edit_status.users.size == 0 && !auth_cache_judges(server) &&
+    return replica_state(server->replica) == REPLICA_RUNNING && !server->startup->awaits_users &&
+           server->startup->edited_users.size == 0 && !auth_cache_judges(server) &&
            !logins_lack_users(server);
 }
 
@@ -80,9 +80,10 @@ static bool is_default_locked(const struct server *server) {
 }
 
 bool server_has_password(const struct server *server) {
-    if (server->edit_status.is_pending && server_awaits_user(server, BYTES("default"))) return true;
+    if (server->startup->has_edits && startup_awaits_user(server->startup, BYTES("default")))
+        return true;
     if (auth_cache_judges(server)) return !auth_cache_lets_in(server);
-    return (server->first_users_bind && server->awaits_users) ||
+    return (server->startup->restricts_default && server->startup->awaits_users) ||
            (flags_of_default(server) & USER_NEEDS_NO_PASSWORD) == 0;
 }
 

@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/table.h"
-#include "src/server/acl/log_arguments.h"
 #include "src/server/config/config_text.h"
+#include "src/server/config/log_arguments.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/acl/users.h"
 

@@ -4,7 +4,7 @@
  * What is read becomes the arguments of RAFT USERS, a line for each user, passwords as digests. */
 #pragma once
 
-#include "src/server/acl/log_arguments.h"
+#include "src/server/config/log_arguments.h"
 
 /* The text of an ACL file. It tells of all users: where it leaves "default" out, that one may do
  * everything, without a password. False: `errors` says what is wrong in each line. */

@@ -43,7 +43,9 @@ const char *appearance_redis_version(const struct server *server) {
         settings.raft_heartbeat_interval == 0 && !config_is_witness(&server->config);
     if (awaits_settings &&
         CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_REDIS_VERSION) {
-        settings.redis_version = bootstrap_redis_version(server, true);
+        const struct bootstrap_plan *plan = server->startup->plan;
+        settings.redis_version =
+            bootstrap_plan_redis_version(plan != NULL ? plan : bootstrap_own_plan(server), true);
         settings.redis_compatibility =
             bootstrap_own_plan(server)->settings[CONFIG_REDIS_COMPATIBILITY_ROW].value;
     }

@@ -172,7 +172,7 @@ static void make_room(struct evictor *evictor) {
     note_excess(evictor, is_full, now_us);
     uint64_t shortage = shortage_of_fullest(evictor);
     if ((!is_full && shortage == 0) || !server->room_is_made || evictor->asks != NULL) return;
-    if (server->edit_status.is_pending) return; /* The policy may be about to change. */
+    if (server->startup->has_edits) return; /* The policy may be about to change. */
     /* What is deleted and takes long to free comes first: that may be enough. */
     struct storages *storages = replica_storages(server->replica);
     bool had_garbage = storages_free_some(storages, 0);

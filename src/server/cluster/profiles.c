@@ -54,9 +54,10 @@ static bool find_member(const struct server *server, uint32_t id, struct member 
 
 static bool serves(const struct server *server) {
     const struct replica *replica = server->replica;
-    return server->has_served && !server->initial_source_waits && !replica_is_witness(replica) &&
-           replica_state(replica) == REPLICA_RUNNING && !replica_is_unloaded(replica) &&
-           !replica_is_halted(replica) && replica_outage(replica) != OUTAGE_OWN_DISK;
+    return server->startup->has_served && !server->startup->awaits_source &&
+           !replica_is_witness(replica) && replica_state(replica) == REPLICA_RUNNING &&
+           !replica_is_unloaded(replica) && !replica_is_halted(replica) &&
+           replica_outage(replica) != OUTAGE_OWN_DISK;
 }
 
 /* A witness opens its origin when it has scanned the log up to the present. */

@@ -46,7 +46,8 @@ static void await_read_index(const struct server *server, struct readiness *read
 }
 
 static bool has_started(const struct server *server) {
-    return replica_is_witness(server->replica) ? server->ready_announced : server->has_served;
+    return replica_is_witness(server->replica) ? server->startup->is_ready
+                                               : server->startup->has_served;
 }
 
 /* Later scans do not count: FT.CREATE starts one on all nodes at once. */
@@ -85,7 +86,7 @@ void readiness_tend(struct server *server) {
 
 static bool is_serving(const struct server *server) {
     const struct replica *replica = server->replica;
-    return server->ready_announced && !server->startup_gate.is_closed &&
+    return server->startup->is_ready && !server->startup->is_closed &&
            replica_state(replica) == REPLICA_RUNNING && !replica_is_removed(replica) &&
            !replica_is_unloaded(replica) && !replica_is_halted(replica);
 }

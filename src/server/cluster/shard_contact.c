@@ -95,7 +95,7 @@ enum shard_verdict shard_contact_check(void *context, const struct shard_contact
     }
     const struct member *self =
         runs(server) ? members_find(replica_members(server->replica), server->identity.id) : NULL;
-    if (self == NULL || (!server_is_cluster_mode(server) && !server->has_served)) {
+    if (self == NULL || (!server_is_cluster_mode(server) && !server->startup->has_served)) {
         buffer_append_format(reason, "is loading its Raft log or has stopped participating");
         return SHARD_DEFERRED;
     }

@@ -6,12 +6,12 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
 #include "src/server/acl/user_files.h"
 #include "src/server/client/file_command.h"
 #include "src/server/commands/commands.h"
-#include "src/server/edits/config_edits.h"
+#include "src/server/config/log_arguments.h"
+#include "src/server/control/startup_driver.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/acl/users.h"
@@ -309,7 +309,7 @@ static void finish_load(struct file_work *work, struct command_call *call) {
     if (work->has_succeeded && user_files_read_text(work->path.data, buffer_bytes(&work->text), &by,
                                                     arguments, &work->error)) {
         log_arguments_end(arguments);
-        config_edits_note_acl_load(server, buffer_bytes(&work->text));
+        startup_driver_note_acl_load(server, buffer_bytes(&work->text));
         call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_USERS);
         call->instead_args = arguments->args;
         call->instead_count = arguments->count;
@@ -335,8 +335,8 @@ static bool write_file(struct file_work *work) {
 static void finish_save(struct file_work *work, struct command_call *call) {
     struct server *server = call_server(call);
     if (work->has_succeeded) {
-        config_edits_note_acl_save(server, buffer_bytes(&work->text));
-        config_edits_reply_ok(call);
+        startup_driver_note_acl_save(server, buffer_bytes(&work->text));
+        startup_driver_reply_ok(call);
     } else {
         log_line(&server->log, LOG_LEVEL_WARNING, "ACL SAVE can't write %s: %s", work->path.data,
                  strerror(work->error_number));
@@ -347,7 +347,7 @@ static void finish_save(struct file_work *work, struct command_call *call) {
 
 static void run_save(struct command_call *call) {
     if (!has_file(call)) return;
-    if (server_knows_users(call_server(call)) && !call_server(call)->edit_status.is_pending)
+    if (server_knows_users(call_server(call)) && !call_server(call)->startup->has_edits)
         file_command_run(call, (struct file_steps){prepare_save, write_file, finish_save}, NULL);
     else
         reply_error(call->reply, commands_still_loading);

@@ -2,9 +2,9 @@
 #include "src/server/commands/claim_commands.h"
 
 #include "base/number.h"
-#include "src/server/acl/log_arguments.h"
 #include "src/server/commands/cluster_setup.h"
 #include "src/server/commands/commands.h"
+#include "src/server/config/log_arguments.h"
 #include "src/server/shards/catch_up.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/shards/claim_commands.h"

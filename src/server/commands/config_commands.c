@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/acl/auth_cache.h"
-#include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/config_transaction.h"
@@ -11,13 +10,13 @@
 #include "src/server/commands/commands.h"
 #include "src/server/commands/user_validator.h"
 #include "src/server/config/config_file.h"
+#include "src/server/config/log_arguments.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
-#include "src/server/edits/config_edits.h"
+#include "src/server/control/startup_driver.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/system_memory.h"
-#include "src/server/replication/initial_source.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/module_table.h"
 #include "storages/generic/settings_commands.h"
@@ -62,7 +61,7 @@ static void reply_pair(struct command_call *call, enum config_id id, struct byte
 static void refresh(struct server *server) {
     cluster_settings_refresh(server);
     auth_cache_refresh_password(server);
-    initial_source_refresh(server);
+    startup_driver_refresh_source(server);
 }
 
 static bool is_on_witness(const struct command_call *call) {
@@ -513,9 +512,8 @@ static void finish_rewrite(struct file_work *work, struct command_call *call) {
     const struct buffer *error = &work->error;
     if (work->has_succeeded) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
-        if (error->size == 0) config_edits_note_rewrite(server, &work->config);
-        if (error->size == 0) initial_source_note_rewrite(server, &work->config);
-        config_edits_reply_ok(call);
+        if (error->size == 0) startup_driver_note_rewrite(server, &work->config);
+        startup_driver_reply_ok(call);
     } else {
         log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG REWRITE failed: %.*s", (int)error->size,
                  error->data);
@@ -526,7 +524,7 @@ static void finish_rewrite(struct file_work *work, struct command_call *call) {
 static void run_rewrite(struct command_call *call) {
     if (call_server(call)->config_path.size == 0)
         reply_error(call->reply, "ERR The server is running without a config file");
-    else if (call_server(call)->edit_status.is_pending) /* It would overwrite the edits. */
+    else if (call_server(call)->startup->has_edits) /* It would overwrite the edits. */
         reply_error(call->reply, commands_still_loading);
     else
         file_command_run(call, (struct file_steps){prepare_rewrite, store_config, finish_rewrite},

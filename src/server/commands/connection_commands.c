@@ -52,8 +52,8 @@ static bool is_undecided(const struct command_call *call, int64_t db) {
     const struct storages_settings *settings = storages_settings(call->storages);
     bool follows_mode = !call_session(call)->is_standalone;
     if (db == 0 || (follows_mode && settings->cluster_enabled != 0)) return false;
-    return (follows_mode && server->cluster_mode.is_expected) ||
-           (db >= settings->databases && db < server->databases_wanted);
+    return (follows_mode && server->startup->expects_cluster_mode) ||
+           (db >= settings->databases && db < server->startup->databases_wanted);
 }
 
 static void select_database(struct command_call *call, int64_t db) {
@@ -62,7 +62,7 @@ static void select_database(struct command_call *call, int64_t db) {
     bool depends_on_mode = db != 0 && !call_session(call)->is_standalone;
     if (depends_on_mode && settings->cluster_enabled != 0) {
         reply_error(call->reply, REPLY_SELECT_IN_CLUSTER);
-    } else if (depends_on_mode && server->cluster_mode.is_expected) {
+    } else if (depends_on_mode && server->startup->expects_cluster_mode) {
         reply_error(call->reply, "LOADING it is not known yet whether cluster mode is on");
     } else if (db >= 0 && db < settings->databases) {
         call_session(call)->db = (uint8_t)db;
@@ -136,7 +136,7 @@ const char commands_still_loading[] = "LOADING Redis is loading the dataset in m
 static bool authenticate(struct command_call *call, struct bytes user, struct bytes password) {
     struct server *server = call_server(call);
     uint32_t number;
-    if (server_awaits_user(server, user)) {
+    if (startup_awaits_user(server->startup, user)) {
         reply_error(call->reply, commands_still_loading);
         return false;
     }
@@ -166,7 +166,7 @@ void commands_log_in_certified(struct session *session, bool users_are_known) {
     struct bytes name = buffer_bytes(&client->certificate_name);
     uint32_t user = USER_DEFAULT;
     users_are_known &= !auth_cache_judges(server); /* else the log may say otherwise */
-    users_are_known &= !logins_lack_users(server) && !server_awaits_user(server, name);
+    users_are_known &= !logins_lack_users(server) && !startup_awaits_user(server->startup, name);
     bool is_user = users_are_known && server_knows(server, name, &user);
     replica_session_log_in(server->replica, session, user);
     session->authenticated = is_user || server_lets_in(server);

@@ -2,16 +2,16 @@
  * The main one, commands_admit(), decides whether a client's command may run. */
 #include "src/server/commands/commands.h"
 
+#include "src/server/acl/logins.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/registry.h"
 #include "src/server/control/anonymous_gate.h"
-#include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
-#include "src/server/control/startup_gate.h"
-#include "src/server/control/startup_proposals.h"
+#include "src/server/control/startup_driver.h"
 #include "src/server/control/witness.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/replication/source.h"
+#include "src/server/startup/setting_values.h"
 #include "src/server/state/memory_release.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/allowance.h"
@@ -47,31 +47,24 @@ static bool may_be_forwarded(const struct session *session, const struct command
            storages_shards(replica_storages(server->replica)) != NULL;
 }
 
-static struct verdict hold_back(const struct server *server, const struct session *session) {
+static struct verdict admit_at_startup(const struct session *session,
+                                       const struct command *command) {
+    const struct server *server = session->server;
+    enum startup_verdict verdict =
+        startup_driver_admit(server, command, session->authenticated || server_lets_in(server));
     uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
+    if (verdict == STARTUP_RUNS) return verdict_run();
     if (clock_us() - session->last_active_us < limit_us) return verdict_wait(REASON_STARTUP);
-    return verdict_refuse(REASON_STARTUP, commands_still_loading);
+    return verdict == STARTUP_DELAYS ? verdict_run()
+                                     : verdict_refuse(REASON_STARTUP, commands_still_loading);
 }
 
-/* A node-local command runs when it has waited in vain, since an operator may depend on it. */
-static struct verdict admit_at_bootstrap(const struct session *session,
-                                         const struct command *command) {
+static struct verdict admit_cluster_command(const struct session *session) {
     const struct server *server = session->server;
-    if (session->owner == NULL || !startup_gate_holds(server, command)) return verdict_run();
-    struct verdict verdict = hold_back(server, session);
-    bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
-    return verdict.kind == VERDICT_REFUSE && is_local ? verdict_run() : verdict;
-}
-
-static struct verdict admit_in_cluster_mode(const struct session *session,
-                                            const struct command *command) {
-    const struct server *server = session->server;
-    if (session->owner != NULL && cluster_mode_holds_back(server, command))
-        return hold_back(server, session);
     bool is_loading =
         replica_state(server->replica) < REPLICA_RUNNING || replica_is_unloaded(server->replica);
     /* Cluster clients try the next node after CLUSTERDOWN, but some give up after LOADING. */
-    if (command->id == COMMANDS_ID_CLUSTER && is_loading && server_is_cluster_mode(server))
+    if (is_loading && server_is_cluster_mode(server))
         return verdict_refuse(REASON_UNAVAILABLE, session->is_standalone
                                                       ? commands_still_loading
                                                       : commands_cluster_loading);
@@ -106,7 +99,7 @@ static struct verdict admit_raft_set(const struct server *server, const struct c
         return not_allowed("ERR RAFT SET is disabled because CONFIG is renamed: edit the "
                            "configuration and restart the node, or use the admin-socket");
     if (cluster_settings_are_held_back(server))
-        return verdict_refuse(REASON_FEATURE_LEVEL, cluster_settings_older);
+        return verdict_refuse(REASON_FEATURE_LEVEL, setting_older_member);
     return verdict_run();
 }
 
@@ -122,8 +115,8 @@ static bool reads_stale_source(const struct server *server, const struct command
 
 struct verdict commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
-    if (UNLIKELY(server->startup_gate.is_closed)) {
-        struct verdict verdict = admit_at_bootstrap(session, command);
+    if (UNLIKELY(server->startup->may_hold) && session->owner != NULL) {
+        struct verdict verdict = admit_at_startup(session, command);
         if (verdict.kind != VERDICT_RUN) return verdict;
     }
     bool is_witness = UNLIKELY(CONFIG_NUMBER(&server->config, RAFT_ROLE) == CONFIG_ROLE_WITNESS);
@@ -131,7 +124,7 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (unguarded != NULL) return not_allowed(unguarded);
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
         !client_is_in(session->owner))
-        return server_awaits_user(server, BYTES("default"))
+        return startup_awaits_user(server->startup, BYTES("default"))
                    ? verdict_refuse(REASON_STARTUP, commands_still_loading)
                    : verdict_refuse(REASON_NO_LOGIN, "NOAUTH Authentication required.");
     if (UNLIKELY(session->login_barrier != 0 || session->awaits_user || is_witness)) {
@@ -152,11 +145,8 @@ struct verdict commands_admit(struct session *session, const struct command *com
         return not_allowed("ERR Replica can't interact with the keyspace");
     if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
         return not_allowed(refuse_substitute(command));
-    if (UNLIKELY(!server->startup_proposals.hold_nothing) &&
-        startup_proposals_hold(server, command))
-        return hold_back(server, session);
-    if (UNLIKELY(server->cluster_mode.is_expected || command->id == COMMANDS_ID_CLUSTER)) {
-        struct verdict verdict = admit_in_cluster_mode(session, command);
+    if (UNLIKELY(command->id == COMMANDS_ID_CLUSTER)) {
+        struct verdict verdict = admit_cluster_command(session);
         if (verdict.kind != VERDICT_RUN) return verdict;
     }
     /* Redis uses this text for a monitor too. */

@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/commands/commands.h"
-#include "src/server/persistence/bootstrap_file.h"
 #include "src/server/replication/member_address.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
@@ -27,7 +26,8 @@ static void substitute(struct command_call *call) {
 
 static void follow(struct command_call *call) {
     substitute(call);
-    if (bootstrap_keeps_modules(call_server(call)))
+    if (bootstrap_plan_keeps_modules(call_server(call)->startup->plan, &call_server(call)->config,
+                                     storages_level(call->storages)))
         call_server(call)->replicaof_args[call->instead_count++] = BYTES(SOURCE_KEEP_MODULES);
 }
 

@@ -2,8 +2,8 @@
 #include "src/server/commands/user_validator.h"
 
 #include "base/memory.h"
-#include "src/server/acl/user_lines.h"
 #include "src/server/commands/registry.h"
+#include "src/server/config/user_lines.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/storages.h"
 

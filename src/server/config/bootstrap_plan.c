@@ -27,6 +27,21 @@ bool bootstrap_plan_set(struct bootstrap_plan *plan, struct bytes name,
     return true;
 }
 
+bool bootstrap_plan_keeps_modules(const struct bootstrap_plan *plan, const struct config *config,
+                                  uint32_t level) {
+    bool is_planned =
+        plan != NULL && plan->settings[CONFIG_ENABLED_MODULES_ROW].source == SETTING_FROM_FILE;
+    return level >= LEVEL_OF_MODULES && (is_planned || config_chooses_modules(config));
+}
+
+int64_t bootstrap_plan_redis_version(const struct bootstrap_plan *plan, bool is_new_cluster) {
+    const struct planned_setting *settings = plan->settings;
+    if (settings[CONFIG_REPORTED_VERSION_ROW].source != SETTING_DEFAULT)
+        return settings[CONFIG_REPORTED_VERSION_ROW].value;
+    bool follows_replies = settings[CONFIG_REDIS_COMPATIBILITY_ROW].source == SETTING_FROM_FILE;
+    return is_new_cluster && !follows_replies ? REDIS_VERSION_8_6 : REDIS_VERSION_AUTO;
+}
+
 /* --- merging ---------------------------------------------------------------------------------- */
 
 /* NULL if all are witnesses. */
@@ -42,7 +57,7 @@ bool bootstrap_plans_have_data_node(const struct bootstrap_plan *plans, uint32_t
 }
 
 /* A tie goes to the earlier node, except that the largest `databases` above the default applies, as
- * it does after any start (more_databases.h). */
+ * it does after any start (startup/first_settings.c). */
 static bool takes_precedence(enum config_id id, const struct planned_setting *setting,
                              const struct planned_setting *earlier) {
     if (setting->source != earlier->source) return setting->source > earlier->source;

@@ -42,6 +42,14 @@ bool bootstrap_plan_merge(const struct bootstrap_plan *plans, uint32_t count,
 
 bool bootstrap_plans_have_data_node(const struct bootstrap_plan *plans, uint32_t count);
 
+/* Whether the operator has chosen the modules, and a log of this feature level can say so
+ * (SOURCE_KEEP_MODULES). `plan` may be NULL. */
+bool bootstrap_plan_keeps_modules(const struct bootstrap_plan *plan, const struct config *config,
+                                  uint32_t level);
+/* The planned `redis-version`. Its default applies only to a new cluster, and only if no
+ * configuration has `redis-compatibility`. */
+int64_t bootstrap_plan_redis_version(const struct bootstrap_plan *plan, bool is_new_cluster);
+
 /* Text, for peers and for the file `bootstrap`. Decoding skips settings that this version does not
  * accept, and returns false if the text is malformed. */
 void bootstrap_plan_encode(const struct bootstrap_plan *plan, struct buffer *out);

@@ -3,11 +3,18 @@
  *   cluster HASH FORMAT
  *   position STARTED SEEN       for each scope
  *   NAME VALUE IS_UNSETTLED     for each item
+ *   end 0 0
+ *
+ * Release 0.22 reads and writes only those. Later ones add:
+ *
+ *   tracked IS_TRACKED 0
+ *   NAME KEPT_VALUE 0, since SINCE IS_TRACKED and drop VALUE BASIS     for each kept line
  *   end 0 0 */
 #include "src/server/config/config_record.h"
 
 #include <inttypes.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/table.h"
@@ -15,9 +22,9 @@
 
 enum { FORMAT = 1 };
 
-static struct bytes name_of(const void *entry) {
+static struct bytes key_of_item(const void *entry) {
     const struct config_item *item = entry;
-    return buffer_bytes(&item->name);
+    return bytes_of(&item->hash, sizeof(item->hash));
 }
 
 void config_record_clear(struct config_record *record) {
@@ -38,18 +45,23 @@ struct config_item *config_record_at(const struct config_record *record, uint32_
 }
 
 struct config_item *config_record_item(struct config_record *record, struct bytes name) {
-    if (record->items == NULL) record->items = table_create(name_of, 0);
-    struct config_item *item = table_get(record->items, name);
+    if (record->items == NULL) record->items = table_create(key_of_item, 0);
+    struct config_item *item = config_record_find(record, hash_bytes(name, 0));
     if (item != NULL) return item;
     item = memory_allocate_zeroed(sizeof(*item));
     buffer_append_bytes(&item->name, name);
+    item->hash = hash_bytes(name, 0);
     (void)table_add(record->items, item);
     return item;
 }
 
-uint64_t config_record_value(const struct config_record *record, struct bytes name) {
-    const struct config_item *item = record->items == NULL ? NULL : table_get(record->items, name);
-    return item == NULL ? 0 : item->value;
+struct config_item *config_record_find(const struct config_record *record, uint64_t hash) {
+    return record->items == NULL ? NULL : table_get(record->items, bytes_of(&hash, sizeof(hash)));
+}
+
+uint64_t config_record_current(const struct config_record *record, struct bytes name) {
+    const struct config_item *item = config_record_find(record, hash_bytes(name, 0));
+    return item == NULL ? 0 : item->current;
 }
 
 /* --- encoding --------------------------------------------------------------------------------- */
@@ -72,7 +84,17 @@ void config_record_encode(const struct config_record *record, struct buffer *out
     for (uint32_t i = 0; i < config_record_count(record); i++) {
         const struct config_item *item = config_record_at(record, i);
         if (item->value != 0 || item->is_unsettled)
-            put_line(out, (struct line){name_of(item), item->value, item->is_unsettled});
+            put_line(out,
+                     (struct line){buffer_bytes(&item->name), item->value, item->is_unsettled});
+    }
+    put_line(out, (struct line){.word = BYTES("end")});
+    put_line(out, (struct line){BYTES("tracked"), record->is_tracked, 0});
+    for (uint32_t i = 0; i < config_record_count(record); i++) {
+        const struct config_item *item = config_record_at(record, i);
+        if (!item->kept.is_set) continue;
+        put_line(out, (struct line){buffer_bytes(&item->name), item->kept.value, 0});
+        put_line(out, (struct line){BYTES("since"), item->kept.since, item->kept.is_tracked});
+        put_line(out, (struct line){BYTES("drop"), item->drop.value, item->drop.basis});
     }
     put_line(out, (struct line){.word = BYTES("end")});
 }
@@ -86,6 +108,21 @@ static bool take_line(struct bytes *rest, struct config_words *words, struct lin
            number_parse_u64(words->at[2], &line->second);
 }
 
+static bool take_kept_lines(struct bytes text, struct config_words *words,
+                            struct config_record *record) {
+    struct line line, since, drop;
+    if (!take_line(&text, words, &line)) return false;
+    record->is_tracked = line.first != 0;
+    while (take_line(&text, words, &line)) {
+        if (bytes_equal(line.word, BYTES("end"))) return true;
+        struct config_item *item = config_record_item(record, line.word);
+        if (!take_line(&text, words, &since) || !take_line(&text, words, &drop)) return false;
+        item->kept = (struct kept_line){true, since.second != 0, line.first, since.first};
+        item->drop = (struct dropped_line){drop.first, drop.second};
+    }
+    return false;
+}
+
 static bool take_lines(struct bytes text, struct config_words *words,
                        struct config_record *record) {
     struct line line;
@@ -96,7 +133,8 @@ static bool take_lines(struct bytes text, struct config_words *words,
         record->positions[i] = (struct edit_position){.started = line.first, .seen = line.second};
     }
     while (take_line(&text, words, &line)) {
-        if (bytes_equal(line.word, BYTES("end"))) return true;
+        if (bytes_equal(line.word, BYTES("end")))
+            return text.size == 0 || take_kept_lines(text, words, record);
         struct config_item *item = config_record_item(record, line.word);
         item->value = line.first;
         item->is_unsettled = line.second != 0;

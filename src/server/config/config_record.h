@@ -6,15 +6,38 @@
 
 #include "storages/core/structures/edit_history.h"
 
+/* The line before a removal that has not taken effect. */
+struct kept_line {
+    bool is_set, is_tracked;
+    uint64_t value;
+    uint64_t since; /* `started`, like is_tracked, of the last start that had the line */
+};
+
+/* A removal that the log does not have yet. */
+struct dropped_line {
+    uint64_t value; /* of its removal_row; 0: none */
+    uint64_t basis; /* a hash of the cluster's value and members at that time */
+};
+
 struct config_item {
     struct buffer name; /* a directive, or "user:" and a user's name */
-    uint64_t value;     /* a hash; 0: it is not configured */
+    uint64_t hash;      /* of the name */
+    uint64_t value;     /* a hash of the line at the previous start; 0: there was none */
+    uint64_t current;   /* likewise, now. It is not stored. */
     bool is_unsettled;  /* the node may have applied another value since */
+    struct kept_line kept;
+    struct dropped_line drop;
 };
+
+/* What an edit is compared with. */
+static inline uint64_t config_item_base(const struct config_item *item) {
+    return item->kept.is_set ? item->kept.value : item->value;
+}
 
 struct config_record {
     uint64_t cluster; /* a hash of the cluster's id */
     struct edit_position positions[EDIT_SCOPES];
+    bool is_tracked; /* the history has noted every change since the previous start */
     struct table *items;
 };
 
@@ -24,7 +47,9 @@ uint32_t config_record_count(const struct config_record *record);
 struct config_item *config_record_at(const struct config_record *record, uint32_t index);
 /* Adds the item, as not configured, if it is missing. It is valid until the record is cleared. */
 struct config_item *config_record_item(struct config_record *record, struct bytes name);
-uint64_t config_record_value(const struct config_record *record, struct bytes name);
+struct config_item *config_record_find(const struct config_record *record,
+                                       uint64_t hash); /* or NULL */
+uint64_t config_record_current(const struct config_record *record, struct bytes name);
 
 void config_record_encode(const struct config_record *record, struct buffer *out);
 /* Into an empty record, which stays empty if the text is malformed or truncated. */

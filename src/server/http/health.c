@@ -324,7 +324,12 @@ static struct health assess_resources(const struct health_facts *facts) {
     if (shards.summary[0] != '\0') return shards;
     struct health health =
         facts->source != HEALTH_SOURCE_NONE ? source_cases[facts->source] : describe_healthy(facts);
-    if (!facts->config_differs || strcmp(health.level, "ok") != 0) return health;
+    if (strcmp(health.level, "ok") != 0) return health;
+    if (facts->awaits_removal)
+        return (struct health){"warning", "A line was removed from only some of the nodes' files.",
+                               "It stays in force. Restore it, or remove it on all data nodes.",
+                               "operate/configuration.md"};
+    if (!facts->config_differs) return health;
     return (struct health){
         "warning", "This node's configuration differs from the cluster's settings or users.",
         "Search the server log for \"Without effect\". Then change the cluster, or update the "

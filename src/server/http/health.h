@@ -41,8 +41,9 @@ struct health_facts {
     /* Search indexes on this node. */
     bool awaits_indexes; /* it is not ready before they are built */
     bool has_disabled_index, has_oversized_index;
-    bool awaits_edits, config_differs; /* struct edit_status */
-    bool lacks_replicas;               /* for min-replicas-to-write */
+    bool awaits_edits, config_differs; /* struct startup_status */
+    bool awaits_removal;
+    bool lacks_replicas;     /* for min-replicas-to-write */
     bool has_crashed_graphs; /* vector graphs are disabled, and not by the configuration */
     /* With several shards. */
     uint32_t unreachable_shards, unavailable_slots;

@@ -231,8 +231,9 @@ static void put_health(const struct observation *now, const struct charts *chart
         .awaits_indexes = readiness_awaits_indexes(server),
         .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled") != 0,
         .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") != 0,
-        .awaits_edits = server->edit_status.is_pending,
-        .config_differs = server->edit_status.differs,
+        .awaits_edits = server->startup->has_edits,
+        .config_differs = server->startup->differs,
+        .awaits_removal = server->startup->removal[0] != '\0',
         .lacks_replicas = server->lacks_replicas,
         .has_crashed_graphs = replica_search_graphs_crashed(server->replica),
         .has_failed_save =
@@ -253,6 +254,7 @@ static void put_health(const struct observation *now, const struct charts *chart
     put_text(out, "summary", health.summary);
     put_text(out, "advice", health.advice);
     put_text(out, "manual", health.manual);
+    put_text(out, "removal", server->startup->removal);
     buffer_append_byte(out, '}');
 }
 

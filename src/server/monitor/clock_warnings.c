@@ -58,7 +58,7 @@ static void note_error(struct clock_warnings *logged, struct server *server) {
 }
 
 void clock_warnings_log(struct clock_warnings *logged, struct server *server) {
-    if (!server->ready_announced) return; /* What is being caught up with is old. */
+    if (!server->startup->is_ready) return; /* What is being caught up with is old. */
     note_jump(logged, server);
     note_offset(logged, server);
     note_error(logged, server);

@@ -2,7 +2,7 @@
 #include "src/server/monitor/placeholder_log.h"
 
 #include "base/hash.h"
-#include "src/server/acl/log_arguments.h"
+#include "src/server/config/log_arguments.h"
 #include "storages/core/acl/users.h"
 
 enum { SHOWN_NAMES_BYTES_MAX = 200 };
@@ -59,7 +59,7 @@ static void list_users_with_placeholders(const struct users *users, struct buffe
 static void check_users(struct placeholder_log *logged, const struct server *server) {
     const struct users *users = storages_users(replica_storages(server->replica));
     /* Before that, the node may be replaying passwords that have been replaced. */
-    if (!server->ready_announced || users->changes == logged->user_changes) return;
+    if (!server->startup->is_ready || users->changes == logged->user_changes) return;
     logged->user_changes = users->changes;
     struct buffer names = {0};
     list_users_with_placeholders(users, &names);

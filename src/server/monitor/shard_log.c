@@ -202,7 +202,7 @@ static void log_claims(struct server *server, const struct shard_claims *claims,
 }
 
 void shard_log_cron(struct server *server) {
-    if (!server->has_served || replica_is_unloaded(server->replica)) return;
+    if (!server->startup->has_served || replica_is_unloaded(server->replica)) return;
     const struct shard_state *state = storages_shards(replica_storages(server->replica));
     if (server->shard_log == NULL) {
         server->shard_log = memory_allocate_zeroed(sizeof(*server->shard_log));

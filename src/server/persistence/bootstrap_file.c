@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "src/server/acl/initial_users.h"
 #include "src/server/config/config_text.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
@@ -34,24 +33,23 @@ static bool is_given(const struct config *config, enum config_id id) {
            CONFIG_IS_GIVEN(config, RAFT_ELECTION_TIMEOUT);
 }
 
-void bootstrap_open(struct server *server) {
+struct bootstrap_plan *bootstrap_open(struct server *server) {
     server->bootstrap = memory_allocate_zeroed(sizeof(*server->bootstrap));
     struct bootstrap_plan *own = &server->bootstrap->own;
     own->is_of_witness = config_is_witness(&server->config);
-    if (own->is_of_witness) return;
+    if (own->is_of_witness) return own;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         if ((config_rows[id].flags & CONFIG_CLUSTER) == 0 || !is_given(&server->config, id))
             continue;
         own->settings[id] = (struct planned_setting){.source = SETTING_FROM_FILE,
                                                      .value = server->config.values[id].number};
     }
-    initial_users_describe(server, own);
+    return own;
 }
 
 void bootstrap_close(struct server *server) {
     memory_release(server->bootstrap);
     server->bootstrap = NULL;
-    server->plan = NULL;
 }
 
 const struct bootstrap_plan *bootstrap_own_plan(const struct server *server) {
@@ -133,23 +131,6 @@ void bootstrap_need_modules(struct server *server) {
         *setting = (struct planned_setting){.source = SETTING_FROM_BACKUP, .value = MODULES_ALL};
 }
 
-bool bootstrap_keeps_modules(const struct server *server) {
-    const struct bootstrap_plan *plan = server->plan;
-    bool is_planned =
-        plan != NULL && plan->settings[CONFIG_ENABLED_MODULES_ROW].source == SETTING_FROM_FILE;
-    return storages_level(replica_storages(server->replica)) >= LEVEL_OF_MODULES &&
-           (is_planned || config_chooses_modules(&server->config));
-}
-
-int64_t bootstrap_redis_version(const struct server *server, bool is_new_cluster) {
-    const struct planned_setting *settings =
-        (server->plan != NULL ? server->plan : &server->bootstrap->own)->settings;
-    if (settings[CONFIG_REPORTED_VERSION_ROW].source != SETTING_DEFAULT)
-        return settings[CONFIG_REPORTED_VERSION_ROW].value;
-    bool follows_replies = settings[CONFIG_REDIS_COMPATIBILITY_ROW].source == SETTING_FROM_FILE;
-    return is_new_cluster && !follows_replies ? REDIS_VERSION_8_6 : REDIS_VERSION_AUTO;
-}
-
 /* --- the file --------------------------------------------------------------------------------- */
 
 static bool remove_file(void) {
@@ -190,7 +171,9 @@ static bool decode_file(const struct server *server, struct bytes text,
            bootstrap_plan_decode(text, plan);
 }
 
-bool bootstrap_load(struct server *server, struct buffer *error) {
+bool bootstrap_load(struct server *server, const struct bootstrap_plan **plan,
+                    struct buffer *error) {
+    *plan = NULL;
     struct buffer text = {0};
     bool is_read = text_file_read(BOOTSTRAP_FILE_NAME, &text);
     bool is_absent = !is_read && errno == ENOENT;
@@ -206,6 +189,6 @@ bool bootstrap_load(struct server *server, struct buffer *error) {
                              server->directory, problem);
         return false;
     }
-    server->plan = &server->bootstrap->merged;
+    *plan = &server->bootstrap->merged;
     return true;
 }

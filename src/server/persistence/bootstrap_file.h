@@ -13,8 +13,8 @@
 
 struct rdb_reader;
 
-/* Describes this node's files. Requires initial_users_open(). */
-void bootstrap_open(struct server *server);
+/* Returns this node's plan, with the settings of its files. The caller adds the users. */
+struct bootstrap_plan *bootstrap_open(struct server *server);
 void bootstrap_close(struct server *server);
 
 /* After reading a dump with `keeps_configuration`: loads the backup's users into `storages` and
@@ -29,17 +29,13 @@ bool bootstrap_take_feeds(struct server *server, const struct rdb_reader *reader
 void bootstrap_prefer_redis_8(struct server *server);
 /* The initial data uses a module: all are on, unless the configuration or a backup has a value. */
 void bootstrap_need_modules(struct server *server);
-/* Whether the operator has chosen the modules, and the log can say so (SOURCE_KEEP_MODULES). */
-bool bootstrap_keeps_modules(const struct server *server);
-/* The planned `redis-version`. Its default applies only to a new cluster, and only if no
- * configuration has `redis-compatibility`. */
-int64_t bootstrap_redis_version(const struct server *server, bool is_new_cluster);
 const struct bootstrap_plan *bootstrap_own_plan(const struct server *server);
 
 /* Merges and stores the plans of all nodes of `identity`, or removes the file if `plans` is NULL.
  * Call it before that identity is stored. Returns false with one line in `error`. */
 bool bootstrap_store(struct server *server, const struct identity *identity,
                      const struct bootstrap_plan *plans, struct buffer *error) MUST_USE;
-/* Sets server->plan to the stored plan, if there is one. Returns false with one line in `error` if
+/* Lends the stored plan, or NULL if there is none. Returns false with one line in `error` if
  * the file cannot be used. */
-bool bootstrap_load(struct server *server, struct buffer *error) MUST_USE;
+bool bootstrap_load(struct server *server, const struct bootstrap_plan **plan,
+                    struct buffer *error) MUST_USE;

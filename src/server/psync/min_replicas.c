@@ -25,7 +25,7 @@ static bool lacks_replicas(const struct server *server) {
 
 void min_replicas_update(struct server *server) {
     bool lacked = server->lacks_replicas;
-    server->lacks_replicas = server->has_served && lacks_replicas(server);
+    server->lacks_replicas = server->startup->has_served && lacks_replicas(server);
     if (server->lacks_replicas && !lacked)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Accepting writes with fewer replicas than min-replicas-to-write: a write needs "

@@ -111,7 +111,7 @@ static struct source_settings settings_of(const struct server *server) {
         .announced_port = (uint16_t)port,
         .timeout_us = (uint64_t)CONFIG_NUMBER(config, REPL_TIMEOUT) * 1000 * 1000,
         .is_out_of_memory = is_out_of_memory(server),
-        .awaits_bootstrap = server->startup_gate.is_closed,
+        .awaits_bootstrap = server->startup->is_closed,
     };
 }
 

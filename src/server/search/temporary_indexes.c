@@ -82,7 +82,7 @@ void temporary_indexes_tend(struct temporary_indexes *state, struct server *serv
     struct replica *replica = server->replica;
     uint64_t now_us = clock_us();
     state->server = server;
-    if (!replica_search_has_keys(replica) || !server->has_served ||
+    if (!replica_search_has_keys(replica) || !server->startup->has_served ||
         raft_leader(replica_raft(replica)) == 0 ||
         source_is_followed(storages_source(replica_storages(replica)))) {
         state->primary_since_us = 0;

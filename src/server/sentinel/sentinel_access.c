@@ -1,8 +1,8 @@
 /* sentinel_access.c: authentication on the Sentinel ports, permissions, and SENTINEL FAILOVER. */
 #include <openssl/crypto.h>
 
-#include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
+#include "src/server/config/log_arguments.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/sentinel/sentinel_internal.h"
 #include "storages/core/acl/users.h"
@@ -35,7 +35,7 @@ static bool needs_no_password(const struct server *server, struct bytes user) {
 /* A user without a password must not be a way around sentinel-requirepass. */
 static bool is_cluster_user(const struct server *server,
                             const struct sentinel_credentials *credentials, uint32_t *number) {
-    return !server_awaits_user(server, credentials->user) &&
+    return !startup_awaits_user(server->startup, credentials->user) &&
            server_accepts(server, credentials->user, credentials->password, number) &&
            !(sentinel_has_password(server) && needs_no_password(server, credentials->user));
 }

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "resp/reply.h"
-#include "src/server/acl/log_arguments.h"
+#include "src/server/config/log_arguments.h"
 #include "src/server/shards/shard_map.h"
 
 struct migration_request {

@@ -16,19 +16,12 @@ struct replica_moment server_moment(const struct server *server) {
  */
 
 bool server_is_cluster_mode(const struct server *server) {
-    return server->cluster_mode.is_expected ||
+    return server->startup->expects_cluster_mode ||
            storages_settings(replica_storages(server->replica))->cluster_enabled != 0;
 }
 
 bool server_serves(const struct server *server) {
-    return replica_serves(server->replica) && !server->startup_gate.is_closed;
-}
-
-bool server_awaits_user(const struct server *server, struct bytes name) {
-    const struct bytes *edited = (const struct bytes *)(const void *)server->edit_status.users.data;
-    for (size_t i = 0; i < server->edit_status.users.size / sizeof(*edited); i++)
-        if (bytes_equal(edited[i], name)) return true;
-    return server->awaits_users;
+    return replica_serves(server->replica) && !server->startup->is_closed;
 }
 
 uint64_t rate_of(const struct rate *rate) {

@@ -18,6 +18,7 @@
 #include "src/server/peer/handshake.h"
 #include "src/server/peer/identity.h"
 #include "src/server/peer/profile.h"
+#include "src/server/startup/startup.h"
 #include "src/server/state/defragmenter.h"
 #include "storages/core/slots/key_slot.h"
 
@@ -25,11 +26,8 @@ struct acl_log;
 struct admission;
 struct auth_cache;
 struct bootstrap;
-struct bootstrap_plan;
 struct client;
 struct client_list;
-struct cluster_settings;
-struct config_edits;
 struct credentials;
 struct elections;
 struct event_loop;
@@ -38,9 +36,7 @@ struct graph_files;
 struct history;
 struct http;
 struct handover;
-struct initial_users;
 struct io_threads;
-struct log_arguments;
 struct login_log;
 struct marker_file;
 struct membership;
@@ -54,6 +50,7 @@ struct psync_links;
 struct saver;
 struct sentinel;
 struct shard_log;
+struct startup_driver;
 struct stop;
 struct submission;
 struct tls_worker;
@@ -101,45 +98,15 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
     uint64_t thread_reads[IO_THREADS_MAX], thread_writes[IO_THREADS_MAX]; /* by I/O thread */
 };
 
-/* An edit of the directive replicaof. If it is refused, the process exits. */
-enum source_edit { SOURCE_EDIT_NONE, SOURCE_EDIT_PENDING, SOURCE_EDIT_REFUSED };
-
 enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
 
 /* Which data connections are closed so that their clients ask a Sentinel again: client/release.h */
 enum client_release { RELEASE_NONE, RELEASE_REFUSED, RELEASE_ALL };
 
-enum { STARTUP_PROPOSALS = 5 };
-
 struct busy_state {      /* busy.h */
     bool is_polling;     /* connections that are accepted now get no I/O thread */
     uint64_t exit_us;    /* when a script of this iteration no longer delays a shutdown; 0: none */
     uint64_t partial_us; /* when a partial script was last logged */
-};
-
-struct startup_proposals { /* control/startup_proposals.h */
-    struct proposal_attempt {
-        struct server *server;
-        struct submission *submission; /* in flight, or NULL */
-        uint64_t retry_us;             /* the earliest time of the next one */
-    } attempts[STARTUP_PROPOSALS];
-    bool hold_nothing; /* no command has to wait for them any more */
-};
-
-struct expected_cluster_mode {
-    bool is_expected;   /* this node's configuration has it, and the log has not decided yet */
-    uint64_t served_us; /* when the node began to serve; 0: not yet */
-};
-
-struct startup_gate {
-    bool is_closed;
-    uint64_t began_us, served_us; /* served_us: when the node began to serve; 0: not yet */
-};
-
-struct edit_status {
-    bool is_pending;     /* edits of this node's files are not applied yet */
-    struct buffer users; /* of struct bytes: the users that they concern */
-    bool differs;        /* the files differ from the cluster, since a start or an edit */
 };
 
 struct leader_outage {
@@ -214,14 +181,10 @@ struct server {
     struct psync *psync;             /* Redis replicas: psync.h */
     struct psync_links *psync_links; /* link.h */
     struct handover *handover;
-    struct submission *submissions; /* open ones: submission.h */
-    struct startup_proposals startup_proposals;
-    int64_t databases_wanted; /* by this node's file; 0: the cluster has that many */
-    struct expected_cluster_mode cluster_mode; /* control/cluster_mode.h */
-    struct startup_gate startup_gate;          /* control/startup_gate.h */
-    struct leader_outage leader_outage;        /* shards/shard_view.h */
-    struct edit_status edit_status;            /* edits/config_edits.h */
-    struct config_edits *edits;
+    struct submission *submissions;        /* open ones: submission.h */
+    const struct startup_status *startup;  /* of its state machine */
+    struct startup_driver *startup_driver; /* control/startup_driver.h */
+    struct leader_outage leader_outage;    /* shards/shard_view.h */
     struct cluster_setup cluster_setup;
     struct shard_port shard_port; /* cluster/shard_port.h */
     struct peers *peers;          /* NULL in a cluster of one */
@@ -231,24 +194,12 @@ struct server {
     struct founding_wait *founding_wait;  /* while the cluster is being founded */
     bool found_cluster; /* this node is empty, and a node in --cluster has a cluster to join */
     bool founded_now;   /* by this start */
-    struct cluster_settings *cluster_settings;
-    bool founding_waits; /* some settings of this bootstrap node's file are not in the log yet */
-    struct initial_users *initial_users;
     bool imports_without_users; /* a new single node: its configuration alone defines the users */
-    bool first_users_wait;      /* to be told, or compared with the cluster's */
-    bool first_users_bind;      /* "default" is among them, and is not open to all */
-    bool awaits_users; /* the cluster is being founded with such: who may log in is not known yet */
     struct bootstrap *bootstrap;
-    const struct bootstrap_plan *plan; /* bootstrap.h: being carried out, or NULL */
     struct evictor *evictor;
     void *script_region; /* script_memory.h */
     uint32_t script_probes[HANDSHAKE_PROBES];
     struct source_driver *source;
-    bool initial_source_waits; /* the directive replicaof is not in the log yet */
-    enum source_edit source_edit;
-    struct address_check *source_check; /* whether that directive names a member */
-    uint64_t source_check_us;           /* when to repeat that; 0: it has not failed */
-    bool source_is_checked;
     struct promotion *promotions;      /* in progress: promotion.h */
     struct bytes replicaof_args[6];    /* scratch of replicaof_commands.c */
     struct migration *migrations;      /* under way: migration.h */
@@ -288,15 +239,15 @@ struct server {
     enum stop_phase stop_phase; /* stop.c */
     bool is_leaving;            /* is to lead no more: it stops */
     bool stopping, stop_now;    /* CLOSING; and that at once */
-    bool has_served, ready_announced;
-    const char *write_refusal; /* the error while no node has room for writes; else NULL */
-    bool lacks_replicas;       /* min_replicas.h */
+    const char *write_refusal;  /* the error while no node has room for writes; else NULL */
+    bool lacks_replicas;        /* min_replicas.h */
     struct last_run *last_run;
     struct import *import; /* the dump.rdb that this start takes over; else NULL */
     uint64_t loaded_us;    /* the last turn in which the node had its data: replica_is_unloaded() */
 
     struct server_statistics statistics;
-    struct log_arguments *user_arguments; /* scratch for a command's substitute in the log */
+    struct log_arguments *user_arguments;    /* scratch for a command's substitute in the log */
+    struct log_arguments *setting_arguments; /* likewise, for CONFIG SET */
     struct acl_log *acl_log;
     struct login_log *login_log;
     struct shard_log *shard_log;
@@ -331,21 +282,16 @@ struct server {
     bool room_is_made;      /* above it keys are evicted, here or by the leader (evictor.h) */
     size_t max_input_bytes, max_output_bytes; /* lately, of one client */
     struct auth_cache *access;                /* NULL before the node knows its cluster */
-    bool tells_users; /* its files' are the first: a founder, until the cluster has some */
 };
 
 /* Now. The clock that counts suspend is read at each call, the wall clock once a turn. */
 struct replica_moment server_moment(const struct server *server);
 
-/* Whether clients see cluster mode: it is on, or the node expects it (control/cluster_mode.h). */
+/* Whether clients see cluster mode: it is on, or the node expects it. */
 bool server_is_cluster_mode(const struct server *server);
 
-/* Whether the node knows a leader and runs commands: control/startup_gate.h no longer holds them.
- */
+/* Whether the node knows a leader and runs commands: they wait for no start-up. */
 bool server_serves(const struct server *server);
-
-/* Whether this user cannot log in yet, because its configured rules are on their way to the log. */
-bool server_awaits_user(const struct server *server, struct bytes name);
 
 uint64_t rate_of(const struct rate *rate); /* per second */
 void rate_sample(struct rate *rate, uint64_t count, uint64_t now_us);

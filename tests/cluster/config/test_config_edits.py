@@ -12,8 +12,9 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
-APPLIED, REPEATED, OUTDATED, REFUSED = (f"Configuration edit {outcome}"
-                                        for outcome in ("applied", "was already applied", "skipped", "refused"))
+APPLIED, REPEATED, OUTDATED, REFUSED, PENDING = (
+    f"Configuration edit {outcome}"
+    for outcome in ("applied", "was already applied", "skipped", "refused", "is pending"))
 ALL = "~* allchannels +@all"
 
 
@@ -88,6 +89,11 @@ def failed_start(node):
     expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status")
     check("Ready to accept" not in node.log()[before:], "it never served")
     return node.log()[before:]
+
+
+def positions(node):
+    """In the history of edits: at its start, and now."""
+    return re.search(r'"position" (\d+) (\d+)', path(node, "configured").read_text()).groups()
 
 
 def logins(node, *candidates):
@@ -209,7 +215,8 @@ def test_old_rights_do_not_apply_in_between():
         write(node, kept, "requirepass p", f"user changed on >2 {ALL}")
         node.start()
         await_fact(lambda: node.ask("PING").startswith(b"-LOADING"), "an anonymous client is refused")
-        expect(logins(node, "kept 1", "removed 1", "changed 1"), ["kept 1"], "the logins")
+        expect(logins(node, "kept 1", "removed 1", "changed 1"), ["kept 1", "removed 1"],
+               "the logins: the other nodes still have the removed line")
         with Connection(node) as early:
             for command in ("CONFIG GET requirepass", "SHUTDOWN"):
                 check(shards.is_error(early.ask(command)), f"{command} is refused")
@@ -219,7 +226,8 @@ def test_old_rights_do_not_apply_in_between():
             await_ready(node, members[1])
             check(shards.is_error(early.read()), "a write that has waited is refused")
             check(shards.is_error(early.ask("GET anonymous"), "-NOAUTH"), "its connection needs the password")
-        expect(logins(members[1], "p", "removed 1", "changed 1", "changed 2"), ["p", "changed 2"], "on another node")
+        expect(logins(members[1], "p", "removed 1", "changed 1", "changed 2"), ["p", "removed 1", "changed 2"],
+               "on another node")
 
 
 # --- files that the server writes or loads ----------------------------------------------------------------------------
@@ -328,7 +336,8 @@ def test_rolling_restart_applies_once():
             expect(edit(first, *lines).count(APPLIED), 2, "the first data node applies the edits")
             expect((setting(second), logins(second, "p", "q")), (samples, [password]), "to all nodes")
             do(first, "CONFIG SET maxmemory-samples 9")
-            expect(edit(second, *lines).count(REPEATED), 2, "the second finds them applied")
+            text = edit(second, *lines)
+            expect((text.count(REPEATED), text.count(OUTDATED)), (1, 1), "the second finds them applied or replaced")
             expect(setting(second), "9", "and does not undo CONFIG SET")
             first, second = second, first
         check(nodes.equal_states([first, second]), "the nodes agree")
@@ -339,12 +348,12 @@ def test_outdated_edit_is_skipped():
     with cluster(3) as (first, second, late):
         late.kill()
         edit(first, "user a on >1", "maxmemory-samples 7")
-        edit(first, "maxmemory-samples 7")
+        edit(first, "user a on >2", "maxmemory-samples 7")
         text = edit(late, "user a on >1", "maxmemory-samples 6", "lfu-log-factor 2")
         expect((text.count(OUTDATED), text.count(APPLIED)), (2, 1), "the outcomes")
         expect((setting(second), logins(second, "a 1")), ("7", []), "the newer edits stay")
         await_fact(lambda: "configuration differs" in web.summary(late), "the status page warns")
-        await_fact(lambda: '"position" 0 4' in path(second, "configured").read_text(), "a running node has seen them")
+        await_fact(lambda: positions(second)[1] == positions(late)[1], "a running node has seen them")
         edit(second, "maxmemory-samples 8")
         expect(setting(first), "8", "so its edit is newer")
 
@@ -408,3 +417,169 @@ def test_shards_share_the_history():
             expect(setting(second, "raft-election-timeout"), f"90{number}", "and a group's own in each group")
         other.command += ["--cluster-enabled", "no"]
         check("while there are other shards" in failed_start(other), "cluster mode cannot end")
+
+
+# --- removed lines ----------------------------------------------------------------------------------------------------
+
+
+def address(node):
+    return "%s:%d" % node.address
+
+
+def await_pending(node, what, *members):
+    """The latest report names exactly these members."""
+    def is_reported():
+        reports = re.findall(f"{PENDING}: removal of {what} waits for (.*?)\\. Restore", log(node))
+        return reports and set(reports[-1].split(", ")) == {m if isinstance(m, str) else address(m) for m in members}
+    wait_until(is_reported, f"the removal of {what} is pending", [node])
+
+
+@pytest.mark.http
+def test_removal_needs_all_data_members():
+    lines = ("requirepass p", f"user a on >1 {ALL}", "maxmemory-policy allkeys-lru")
+    with cluster(4, *lines, witnesses=1) as (first, second, third, _):
+        edit(first)
+        for what, command in (("requirepass", 'CONFIG SET requirepass ""'), ("user a", "ACL DELUSER a"),
+                              ("maxmemory-policy", "CONFIG SET maxmemory-policy noeviction")):
+            await_pending(first, what, second, third)
+            await_pending(third, what, second, third)
+            check(f"To apply it now, run {command}\n" in log(first), f"the command for {what}")
+        await_fact(lambda: "removed from only some" in web.summary(second), "the status page warns")
+        named = web.status(second)["health"]["removal"]
+        check(address(second) in named and address(third) in named and address(first) not in named, named)
+        edit(second, 'requirepass ""')
+        first.kill()
+        edit(third)
+        await_pending(third, "requirepass", first)
+        expect((is_open(third), logins(third, "p", "a 1"), setting(third, "maxmemory-policy")),
+               (False, ["p", "a 1"], "allkeys-lru"), "a member that is down still has the lines")
+        restart(first)
+        await_fact(lambda: is_open(third) and not logins(third, "a 1")
+                   and setting(third, "maxmemory-policy") == "noeviction", "the removals are complete")
+        await_fact(lambda: web.status(second)["health"]["removal"] == "", "nothing is pending")
+        edit(second, *lines)
+        expect((is_open(third), logins(third, "p", "a 1")), (False, ["p", "a 1"]), "the lines may return")
+
+
+def test_no_omission_opens_the_cluster():
+    """Each is the mistake of one node, which is corrected before the next node makes it."""
+    with cluster(3, "aclfile users.acl", users=(f"user default on >p {ALL}", f"user a on >1 {ALL}")) as members:
+        mistakes = (("redis.conf", ()), ("users.acl", ()), ("users.acl", (f"user default on nopass {ALL}",)),
+                    ("users.acl", (f"user default on > {ALL}", f"user a on > {ALL}")))
+        for node, (name, lines) in zip((*members, members[0]), mistakes):
+            right = path(node, name).read_text().splitlines()
+            edit(node, *lines, name=name)
+            await_fact(lambda node=node: PENDING in log(node), "a warning")
+            for member in members:
+                expect((is_open(member), logins(member, "p", "a 1")), (False, ["p", "a 1"]), f"{name} with {lines}")
+                check(shards.is_error(shards.do(member, "AUTH", "a", "")), "an empty password")
+            check(APPLIED not in edit(node, *right, name=name), "the corrected file is no edit")
+
+
+def test_default_is_loosened_only_if_all_had_the_line():
+    with cluster(3) as (first, second, third):
+        edit(first, "requirepass p", "user a on >1")
+        edit(first)
+        await_fact(lambda: not logins(second, "a 1"), "no other member has the user's line")
+        await_pending(first, "requirepass", second, third)
+        check(not is_open(first), "but none has dropped the password")
+
+
+def test_leaving_completes_no_removal_and_a_command_cancels_it():
+    with cluster(3, "requirepass p", "maxmemory-samples 6") as (first, second, third):
+        edit(first, "requirepass p")
+        expect(do(second, "CONFIG SET maxmemory-samples 6"), "+OK", "CONFIG SET")
+        edit(first)
+        check(f"{OUTDATED}, because it may undo a later command or edit: removal of maxmemory-samples" in edit(second),
+              "the removal was cancelled")
+        with Connection(str(path(third, "admin.sock"))) as admin:
+            third_id = admin.info("raft_node_id")
+        wait_until(lambda: do(first, f"RAFT REMOVE {third_id}") == "+OK", "RAFT REMOVE")
+        restart(first)
+        await_pending(first, "requirepass", "a member that has left")
+        expect((is_open(first), setting(first)), (False, "6"), "nothing was removed")
+
+
+def test_own_password_outlasts_a_forgotten_flag():
+    """The log has no password, as after an upgrade from a release without users."""
+    with cluster(3) as members:
+        node = members[0]
+        node.kill()
+        for name in ("access", "configured"):
+            path(node, name).unlink()
+        edit(node, "requirepass own")
+        for _ in range(2):
+            edit(node)
+            expect((is_open(node), logins(node, "own")), (False, ["own"]), "the node keeps its password")
+
+
+def test_removal_waits_for_older_members():
+    with cluster(3, "requirepass p", "maxmemory-samples 6", arguments=("--raft-peer-protocol", "22")) as members:
+        for node in members:
+            node.command.remove("--raft-peer-protocol")
+            node.command.remove("22")
+            check(not is_open(node), "an older member has the line")
+            edit(node)
+            if node is members[0]:
+                await_pending(node, "requirepass", *members[1:])
+                do(node, "CONFIG SET maxmemory-samples 7")
+        await_fact(lambda: is_open(members[0]), "the upgrade completes the removal")
+        expect(setting(members[0]), "7", "except the one that a command has cancelled")
+
+
+def test_source_is_followed_until_all_drop_it():
+    with nodes.RedisServer() as source, cluster(3, "replicaof %s %d" % source.address) as members:
+        await_fact(lambda: "master_link_status:up" in do(members[0], "INFO replication"), "the cluster follows")
+        for number, node in enumerate(members[:2]):
+            edit(node)
+            await_pending(node, "replicaof", *members[number + 1:])
+        check("To apply it now, run REPLICAOF NO ONE" in log(members[0]) and not is_open(members[0]), "it is read-only")
+        edit(members[2])
+        await_fact(lambda: is_open(members[0]), "the cut-over")
+        await_fact(lambda: "No removal of a configured line is pending" in log(members[0]), "the votes lapse")
+        check(not any("edit cancelled" in log(node) for node in members), "no node reports a refusal")
+
+
+def test_removal_waits_for_all_shards():
+    groups = shards.Shards(build.SERVER, [1, 1])
+    for (node,) in groups.groups:
+        configure(node, "user a on >1", "raft-election-timeout 900")
+    with groups as ((home,), (other,)):
+        edit(other)
+        await_pending(other, "user a", home)
+        await_pending(home, "user a", home)
+        expect((logins(other, "a 1"), setting(other, "raft-election-timeout") == "900"), (["a 1"], False),
+               "only the group's own setting is removed")
+        edit(home)
+        await_fact(lambda: not logins(home, "a 1") and not logins(other, "a 1"), "the user is removed")
+
+
+# --- replaced values --------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("protocol", ["23", "22"])
+def test_revoked_login_stays_revoked(protocol):
+    with cluster(3, "requirepass p", arguments=("--raft-peer-protocol", protocol)) as (first, second, third):
+        for node in (first, second, third):
+            write(node, "requirepass q", f"user a on >1 {ALL}", "maxmemory-samples 6")
+        for command in ("CONFIG SET requirepass q", "ACL SETUSER a on >1 allkeys +@all",
+                        "CONFIG SET maxmemory-samples 6", "CONFIG SET requirepass r", "ACL DELUSER a",
+                        "CONFIG SET maxmemory-samples 7"):
+            check(not shards.is_error(do(first, command)), command)
+        text = restart(second)
+        for command in ("CONFIG SET requirepass", "ACL SETUSER a", "CONFIG SET maxmemory-samples 6"):
+            check(f"To apply it, run {command}" in text, f"the warning names {command}: {text}")
+        lines = path(second, "redis.conf").read_text().splitlines()
+        edit(second)
+        edit(second, *lines)
+        expect((logins(first, "p", "q", "r", "a 1"), setting(first)), (["r"], "7"), "even after a forgotten file")
+
+
+def test_passwords_and_rules_are_decided_separately():
+    with cluster(1, f"user a on >1 {ALL}", f"user b on >1 {ALL}", f"user c on >1 {ALL}") as (node,):
+        for command in ("ACL SETUSER a -set", "ACL SETUSER b resetpass >2", "ACL SETUSER c off resetpass nopass"):
+            expect(do(node, command), "+OK", command)
+        edit(node, f"user a on >2 {ALL}", f"user b on >1 {ALL} -set", f"user c on >1 {ALL} -set")
+        expect(logins(node, "a 1", "a 2", "b 1", "b 2", "c any"), ["a 2", "b 2"], "the passwords")
+        for user in "ab":
+            check("no permissions" in do(node, f"ACL DRYRUN {user} SET k v"), f"the rules of {user}")

@@ -2,16 +2,20 @@
 seconds.
 
 No job is lost, none is done twice, nobody waits for ever."""
+import contextlib
+import itertools
 import json
 import os
 import subprocess
+import threading
 import time
 
 import pytest
 
-from harness import build, nodes, packages
+from harness import build, nodes, packages, shards
 from harness.checks import check, expect
 from harness.process import die_with_parent
+from harness.waits import wait_until
 
 pytestmark = [pytest.mark.libraries]
 
@@ -59,3 +63,45 @@ def test_leaders_are_killed(program, seconds):
         check(not any(result["counts"].values()), "nothing is left over or went wrong")
         expect(result.get("twice", []), [], "no job was done twice")
         check(nodes.equal_states(cluster), "equal digests on all nodes")
+
+
+@pytest.mark.full
+def test_forgotten_password_flag():
+    """Each node is killed, and restarted first without its password and then with it."""
+    packages.install(build.NPM)
+    flag, replies, is_over = ["--requirepass", "a-password"], set(), threading.Event()
+
+    def write_anonymously(members):
+        while not is_over.wait(0.002):
+            for node in members:
+                with contextlib.suppress(OSError):
+                    replies.add(str(shards.do(node, "SET", "anonymous", "1")).split()[0])
+
+    cluster = nodes.Cluster(build.SERVER, 3)
+    bare = {node: list(node.command) for node in cluster.nodes}
+
+    def start(flags, *members):
+        for node in members:
+            node.command = bare[node] + flags
+            node.start()
+        wait_until(lambda: all(node.has_logged_ready() for node in members), "a start", members)
+
+    start(flag, *cluster.nodes)
+    prober = threading.Thread(target=write_anonymously, args=(cluster.nodes,))
+    prober.start()
+    ports = [str(node.address[1]) for node in cluster.nodes]
+    with subprocess.Popen(["node", os.path.join(build.NPM, "bullmq.mjs"), "4", *ports], stdout=subprocess.PIPE,
+                          text=True, env=dict(os.environ, REDIS_PASSWORD=flag[1]),
+                          preexec_fn=die_with_parent) as process:
+        try:
+            expect(process.stdout.readline(), "started\n", "the program connects")
+            for node, flags in itertools.product(cluster.nodes, ([], flag)):
+                node.kill()
+                start(flags, node)
+            result = json.loads(process.communicate(timeout=LONGEST_SECONDS)[0].splitlines()[-1])
+        finally:
+            process.kill()
+            is_over.set()
+            prober.join()
+    check(not any(result["counts"].values()) and not result["twice"], f"each job was done once: {result}")
+    check("-NOAUTH" in replies and "+OK" not in replies, f"an anonymous client is refused throughout: {replies}")

@@ -1,14 +1,14 @@
 // BullMQ's everyday jobs, taken by workers on three nodes.
 //
 // usage: node bullmq.mjs SECONDS PORT PORT PORT; prints "started", adds jobs for that long, and ends with
-// one line of JSON when all jobs are done.
+// one line of JSON when all jobs are done. REDIS_PASSWORD may have a password.
 import { FlowProducer, Queue, Worker } from 'bullmq';
 
 const [SECONDS, ...ports] = process.argv.slice(2).map(Number);
 const JOBS = 40 * SECONDS;
 const connection = at => ({
   host: '127.0.0.1', port: ports[at % ports.length], maxRetriesPerRequest: null,
-  retryStrategy: () => 50,
+  password: process.env.REDIS_PASSWORD, retryStrategy: () => 50,
 });
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 const times = new Map(); // a job's name, and how often it was done

@@ -4,9 +4,9 @@
 
 #include <criterion/criterion.h>
 
-#include "src/server/acl/user_lines.h"
 #include "src/server/commands/registry.h"
 #include "src/server/commands/user_validator.h"
+#include "src/server/config/user_lines.h"
 #include "storages/core/keyspace/storages.h"
 
 #define END                                                                                        \

@@ -65,11 +65,13 @@ const CONDITIONS = {
   unknown: ["", "Unknown"],
 };
 
-function renderHealth({ level, summary, advice, manual }, label = LEVELS[level]) {
+function renderHealth({ level, summary, advice, manual, removal = "" }, label = LEVELS[level]) {
   byId("health").className = `card ${level}`;
   patch(byId("level"), [label]);
   patch(byId("summary"), [capitalized(summary.replace(/^Healthy: /, ""))]);
   patch(byId("advice"), manual ? [`${advice} See `, html("code", {}, `docs/${manual}`), "."] : [advice]);
+  patch(byId("removal"), [removal]);
+  byId("removal").hidden = !removal;
   const color = getComputedStyle(byId("level")).color;
   const icon = "data:image/svg+xml," + encodeURIComponent(
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 2 2"><circle cx="1" cy="1" r=".8" fill="${color}"/></svg>`);

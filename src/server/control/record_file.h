@@ -1,11 +1,10 @@
-/* record_file.h: the file `configured` in the data directory, which stores a config_record. */
+/* record_file.h: the file `configured` in the data directory, which stores the record of startup.h.
+ */
 #pragma once
 
-#include "src/server/config/config_record.h"
 #include "src/server/state/server_state.h"
 
 struct record_file {
-    struct config_record record;
     bool is_stale; /* set it after each change of the record */
     bool is_writing;
     uint64_t retry_us;  /* after a failed write; otherwise 0 */
@@ -13,15 +12,17 @@ struct record_file {
     struct bytes span;
 };
 
-/* False if there is no usable file. The record is then empty. */
-bool record_file_read(struct record_file *file, const struct server *server) MUST_USE;
+/* Lends its text to `directory`. */
+void record_file_read(struct record_file *file, struct startup_directory *directory);
 /* Blocks, so it is only for start-up. */
-void record_file_write_now(struct record_file *file, const struct server *server);
+void record_file_write_now(struct record_file *file, const struct server *server,
+                           const struct startup *startup);
 void record_file_clear(struct record_file *file); /* after disk_close() */
 
 /* Starts a write if the file is stale. Returns true if there is nothing to wait for: the record is
  * durable, or writing fails and is retried in the background. */
-bool record_file_flush(struct record_file *file, const struct server *server);
+bool record_file_flush(struct record_file *file, const struct server *server,
+                       const struct startup *startup);
 /* True if this was the completion of such a write. */
 bool record_file_completed(struct record_file *file, const struct server *server,
                            const struct disk_completion *completion);

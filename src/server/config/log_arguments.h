@@ -24,6 +24,9 @@ void log_arguments_clear(struct log_arguments *arguments);
 void log_arguments_add(struct log_arguments *arguments, struct bytes argument);
 void log_arguments_add_all(struct log_arguments *arguments, const struct bytes *args,
                            uint32_t count);
+void log_arguments_add_number(struct log_arguments *arguments, int64_t number);
+/* Adds each word. A selector in parentheses is one word. */
+void log_arguments_add_words(struct log_arguments *arguments, struct bytes words);
 /* By password_hide(). */
 void log_arguments_add_rule(struct log_arguments *arguments, struct bytes rule);
 /* Then `args` are there, until the next change. */

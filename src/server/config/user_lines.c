@@ -1,8 +1,8 @@
 /* user_lines.c: see user_lines.h. */
-#include "src/server/acl/user_lines.h"
+#include "src/server/config/user_lines.h"
 
-#include "src/server/acl/log_arguments.h"
 #include "src/server/config/config.h"
+#include "src/server/config/log_arguments.h"
 #include "storages/core/acl/users.h"
 
 void user_lines_print(const struct bytes *words, uint32_t count, struct buffer *line) {

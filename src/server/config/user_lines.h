@@ -1,8 +1,8 @@
 /* user_lines.h: the `user` lines of redis.conf. */
 #pragma once
 
-#include "src/server/acl/log_arguments.h"
 #include "src/server/config/config_text.h"
+#include "src/server/config/log_arguments.h"
 
 struct config;
 

@@ -1,9 +1,11 @@
 /* log_arguments.c: see log_arguments.h. */
-#include "src/server/acl/log_arguments.h"
+#include "src/server/config/log_arguments.h"
 
 #include <openssl/sha.h>
 
 #include "base/memory.h"
+#include "base/number.h"
+#include "storages/core/acl/users.h"
 
 void password_digest(struct bytes password, char digest[PASSWORD_SIZE]) {
     static const char digits[] = "0123456789abcdef";
@@ -76,6 +78,16 @@ void log_arguments_add_all(struct log_arguments *arguments, const struct bytes *
                            uint32_t count) {
     for (uint32_t i = 0; i < count; i++)
         log_arguments_add(arguments, args[i]);
+}
+
+void log_arguments_add_number(struct log_arguments *arguments, int64_t number) {
+    char text[NUMBER_TEXT_MAX];
+    log_arguments_add(arguments, bytes_of(text, number_print_i64(text, number)));
+}
+
+void log_arguments_add_words(struct log_arguments *arguments, struct bytes words) {
+    for (struct bytes word; user_line_next_rule(&words, &word);)
+        log_arguments_add(arguments, word);
 }
 
 void log_arguments_add_rule(struct log_arguments *arguments, struct bytes rule) {

@@ -1,37 +1,25 @@
 /* record_file.c: see record_file.h. */
-#include "src/server/edits/record_file.h"
+#include "src/server/control/record_file.h"
 
 #include <errno.h>
 
-#include "base/hash.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/text_file.h"
 
-/* After that of control/bootstrap.c. */
+/* After that of startup_driver.c. */
 static const uint64_t RECORD_REQUEST = (1ull << 62) + 3;
 static const uint64_t retry_interval_us = 1000L * 1000;
 
-bool record_file_read(struct record_file *file, const struct server *server) {
-    uint64_t cluster = hash_bytes(bytes_of(server->identity.cluster, IDENTITY_ID_SIZE), 0);
+void record_file_read(struct record_file *file, struct startup_directory *directory) {
     bool is_read = text_file_read(CONFIGURED_FILE_NAME, &file->text);
-    bool is_missing = !is_read && errno == ENOENT;
-    if (is_read && config_record_decode(buffer_bytes(&file->text), &file->record) &&
-        file->record.cluster == cluster)
-        return true;
-    if (!is_missing)
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%s/" CONFIGURED_FILE_NAME " is corrupt or belongs to another cluster: this start "
-                 "applies no edits of the configuration",
-                 server->directory);
-    config_record_clear(&file->record);
-    file->record.cluster = cluster;
-    return false;
+    directory->has_record = is_read || errno != ENOENT;
+    if (is_read) directory->record = buffer_bytes(&file->text);
 }
 
-static void encode(struct record_file *file) {
+static void encode(struct record_file *file, const struct startup *startup) {
     file->is_stale = false;
     file->text.size = 0;
-    config_record_encode(&file->record, &file->text);
+    startup_encode_record(startup, &file->text);
     file->span = buffer_bytes(&file->text);
 }
 
@@ -43,20 +31,21 @@ static void note_failure(struct record_file *file, const struct server *server, 
     file->is_stale = true;
 }
 
-void record_file_write_now(struct record_file *file, const struct server *server) {
-    encode(file);
+void record_file_write_now(struct record_file *file, const struct server *server,
+                           const struct startup *startup) {
+    encode(file, startup);
     if (!text_file_replace(CONFIGURED_FILE_NAME, file->span, 0600))
         note_failure(file, server, strerror(errno));
 }
 
 void record_file_clear(struct record_file *file) {
-    config_record_clear(&file->record);
     buffer_clear(&file->text);
 }
 
-bool record_file_flush(struct record_file *file, const struct server *server) {
+bool record_file_flush(struct record_file *file, const struct server *server,
+                       const struct startup *startup) {
     if (file->is_stale && !file->is_writing && !server->stopping && clock_us() >= file->retry_us) {
-        encode(file);
+        encode(file, startup);
         file->is_writing = true;
         disk_submit(server->disk, &(struct disk_request){.number = RECORD_REQUEST,
                                                          .call = DISK_REPLACE,

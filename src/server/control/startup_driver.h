@@ -1,0 +1,41 @@
+/* startup_driver.h: the I/O of the start-up state machine (startup/startup.h). It gathers the
+ * facts, and carries out the actions: proposals, files, log lines and the report of readiness. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+struct command_call;
+
+/* Reads the users of the files, and sets server->startup. Call it while server->config still has
+ * the files' values. These three return false with one line in `error`. */
+bool startup_driver_open(struct server *server, struct buffer *error) MUST_USE;
+/* Puts a stored bootstrap plan into effect, once the node belongs to a cluster. */
+bool startup_driver_resume_plan(struct server *server, struct buffer *error) MUST_USE;
+/* When the node has its cluster and its initial data. */
+bool startup_driver_begin(struct server *server, struct buffer *error) MUST_USE;
+void startup_driver_close(struct server *server); /* after disk_close() and submissions_close() */
+
+/* For replica_config.witness_users. Lent until startup_driver_close(). */
+struct bytes startup_driver_witness_users(const struct server *server);
+
+struct startup_outcome {
+    bool has_opened; /* commands that have waited may run */
+    bool must_exit;  /* an edit was refused */
+};
+/* Call after each event-loop iteration. */
+struct startup_outcome startup_driver_tend(struct server *server);
+/* True if the completion was this module's. */
+bool startup_driver_completed(struct server *server, const struct disk_completion *completion);
+
+/* For a client's command, while server->startup->may_hold. */
+enum startup_verdict startup_driver_admit(const struct server *server,
+                                          const struct command *command, bool is_logged_in);
+
+/* Once the directive replicaof has been dealt with, sets it to the source that the cluster has. */
+void startup_driver_refresh_source(struct server *server);
+/* After CONFIG REWRITE, with what the next start would read; and with the text of the ACL file. */
+void startup_driver_note_rewrite(struct server *server, const struct config *reloaded);
+void startup_driver_note_acl_save(struct server *server, struct bytes text);
+void startup_driver_note_acl_load(struct server *server, struct bytes text);
+/* Replies OK when such a note is durable. */
+void startup_driver_reply_ok(struct command_call *call);

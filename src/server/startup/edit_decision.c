@@ -1,0 +1,448 @@
+/* edit_decision.c: what becomes of one edited item, and the command that applies it. The rules are
+ * in docs/internals/server.md#configuration-edits. */
+#include "base/hash.h"
+#include "src/server/config/config_text.h"
+#include "src/server/startup/machine.h"
+#include "src/server/startup/setting_values.h"
+#include "storages/core/acl/user_comparison.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/generic/cluster_mode.h"
+#include "storages/generic/edit_command.h"
+
+/* --- the history ------------------------------------------------------------------------------ */
+
+bool edits_are_tracked(const struct storages *storages, enum edit_scope scope) {
+    const struct shard_state *shards =
+        scope == EDIT_SCOPE_CATALOG ? storages_shards(storages) : NULL;
+    for (uint32_t i = 1; shards != NULL && i < shards->record_count; i++) {
+        const struct shard_record *record = &shards->records[i];
+        if (shard_state_is_listed(shards, (uint8_t)i) && record->standing != STANDING_LOST &&
+            (record->status.level < LEVEL_OF_AGREED_REMOVALS || record->members.size == 0))
+            return false;
+    }
+    return storages_level(storages) >= LEVEL_OF_AGREED_REMOVALS;
+}
+
+/* What has happened to an item since this node last had its line in force. */
+struct past {
+    const struct edit_history *history;
+    uint64_t item, author, since;
+    bool is_complete;   /* the history has all changes of that time */
+    bool has_own_edit;  /* the latest edit is this node's */
+    bool is_superseded; /* another node has replaced this edit, or made one while this was down */
+};
+
+/* Release 0.22 has an item of its own for requirepass. */
+static bool is_edit_of(const struct edit *edit, uint64_t item, bool is_default) {
+    return !edit_is_note(edit) &&
+           (edit->item == item || (is_default && edit->item == hash_bytes(ITEM_PASSWORD, 0)));
+}
+
+static struct past find_past(const struct step *step, const struct config_item *item) {
+    const struct startup *startup = step->startup;
+    struct bytes name = buffer_bytes(&item->name);
+    enum edit_scope scope = item_scope(name);
+    struct edit_position position = startup->record.positions[scope];
+    struct past past = {.history = storages_edits(step->storages, scope),
+                        .item = item->hash,
+                        .author = startup->author,
+                        .since = item->kept.is_set ? item->kept.since : position.started};
+    past.is_complete = (item->kept.is_set ? item->kept.is_tracked : startup->record.is_tracked) &&
+                       past.since <= past.history->count &&
+                       past.history->count - past.since <= EDIT_HISTORY_MAX;
+    uint64_t value = edit_value(startup, name);
+    bool is_default = bytes_equal(name, ITEM_DEFAULT_USER), is_latest = true;
+    const struct edit *edit;
+    for (uint64_t number = past.history->count;
+         number > past.since && (edit = edit_history_at(past.history, number)) != NULL; number--) {
+        if (!is_edit_of(edit, item->hash, is_default)) continue;
+        past.has_own_edit = is_latest && edit->author == startup->author;
+        if (edit->author == startup->author || edit->author == EDIT_BY_ALL) break;
+        /* With a complete history, the notes show whether the same edit was replaced. */
+        past.is_superseded |= edit->value == value ? !past.is_complete : number > position.seen;
+        is_latest = false;
+    }
+    return past;
+}
+
+/* Whether a command or another node has replaced it. */
+static bool was_replaced(const struct past *past, uint64_t hash) {
+    const struct edit *edit;
+    for (uint64_t number = past->history->count;
+         number > past->since && (edit = edit_history_at(past->history, number)) != NULL; number--)
+        if (edit->item == past->item && edit->value == replaced_value(hash) &&
+            edit->author != past->author && edit->author != EDIT_BY_ALL)
+            return true;
+    return false;
+}
+
+bool edit_is_cancelled(const struct step *step, const struct config_item *item) {
+    const struct past past = find_past(step, item);
+    return was_replaced(&past, REPLACED_REMOVAL);
+}
+
+static const struct config_item *item_named(const struct startup *startup, struct bytes name) {
+    const struct config_item *item = config_record_find(&startup->record, hash_bytes(name, 0));
+    CHECK(item != NULL);
+    return item;
+}
+
+uint64_t edit_value(const struct startup *startup, struct bytes name) {
+    uint64_t value = item_named(startup, name)->current;
+    if (!bytes_equal(name, ITEM_DEFAULT_USER)) return value;
+    bool is_of_password = value == 0 || value == config_item_base(item_named(startup, name));
+    return is_of_password ? item_named(startup, ITEM_PASSWORD)->current : value;
+}
+
+/* Files that are changed back undo an edit that this node has applied and not recorded. */
+static bool is_changed(const struct config_item *item, const struct past *past) {
+    return item->current != config_item_base(item) || (item->is_unsettled && past->has_own_edit);
+}
+
+/* --- settings --------------------------------------------------------------------------------- */
+
+static int64_t value_in_force(const struct step *step, enum config_id id) {
+    return setting_in_force(step->storages, id, step->startup->files.values[id]);
+}
+
+static bool has_effect(const struct step *step, const struct config_item *item, enum config_id id) {
+    const struct configured *files = &step->startup->files;
+    /* A new line above the default asks for at least that many, which databases_propose() gives. */
+    if (id == CONFIG_DATABASES_ROW && files->values[id] > STORAGES_DATABASES_DEFAULT)
+        return config_item_base(item) != 0 &&
+               settings_level_of_databases(files->values[id]) <= step_level(step);
+    /* A chart that is rolled back to one shard drops the line. Only an explicit "no" is refused. */
+    if (id == CONFIG_CLUSTER_ENABLED_ROW && !files->is_given[id] &&
+        !cluster_mode_may_end(step->storages)) {
+        if (item->is_unsettled)
+            step_log(step, LOG_LEVEL_WARNING,
+                     "Without effect: removal of cluster-enabled (there are other shards)");
+        return false;
+    }
+    /* A setting that the feature level lacks has no value to reset. */
+    return files->is_given[id] || setting_level(id) <= step_level(step);
+}
+
+/* Without a complete history, only the value that the previous files gave is known to be old. */
+static bool is_setting_as_before(const struct step *step, const struct config_item *item,
+                                 enum config_id id) {
+    int64_t value = value_in_force(step, id);
+    if (!settings_is_told(storages_settings(step->storages), buffer_bytes(&item->name)) &&
+        setting_level(id) == LEVEL_RELEASED)
+        return true;
+    if (config_item_base(item) != 0)
+        return config_item_base(item) == (replaced_hash_of_setting(value) | 1);
+    return value == configured_default(step->storages, id) ||
+           value == settings_find(buffer_bytes(&item->name))->usual;
+}
+
+static struct edit_decision decide_setting(const struct step *step, const struct config_item *item,
+                                           enum config_id id) {
+    const struct past past = find_past(step, item);
+    int64_t wanted = configured_value(&step->startup->files, step->storages, id);
+    struct edit_decision decision = {.is_edit = is_changed(item, &past)};
+    if (!decision.is_edit || wanted == setting_in_force(step->storages, id, ~wanted))
+        return decision;
+    if (!has_effect(step, item, id)) return (struct edit_decision){0};
+    bool is_removed = decision.is_omission = item->current == 0;
+    if (past.is_superseded || was_replaced(&past, replaced_hash_of_setting(wanted)) ||
+        (is_removed && was_replaced(&past, REPLACED_REMOVAL)) ||
+        (!past.is_complete && !past.has_own_edit && !is_setting_as_before(step, item, id)))
+        decision.outdated = PART_VALUE;
+    else if (is_removed)
+        decision.removed = PART_VALUE;
+    else
+        decision.applied = PART_VALUE;
+    return decision;
+}
+
+/* --- users ------------------------------------------------------------------------------------ */
+
+/* False if the cluster has no such user. */
+static bool load_present(const struct step *step, struct bytes name, struct user *user) {
+    const struct account *account = storages_find_user(step->storages, name);
+    struct user_rules by = step_user_rules(step);
+    *user = (struct user){0};
+    if (account != NULL) return user_load(user, by.rights, buffer_bytes(&account->text));
+    if (bytes_equal(name, BYTES("default"))) user_init_default(user, &by);
+    return user->selector_count > 0;
+}
+
+/* The user's line, which is empty if the files do not have the user. CONFIG REWRITE writes a line
+ * for "default" beside requirepass, and an edit of only requirepass applies all the same. */
+static struct buffer wanted_line(const struct startup *startup, struct bytes name, unsigned parts) {
+    const struct bytes *given = configured_line(&startup->files, name);
+    struct buffer line = {0};
+    bool is_default = bytes_equal(name, BYTES("default"));
+    bool is_of_password =
+        is_default && parts == PART_PASSWORDS && !startup->files.has_acl_file &&
+        edit_value(startup, ITEM_DEFAULT_USER) != 0 &&
+        edit_value(startup, ITEM_DEFAULT_USER) == item_named(startup, ITEM_PASSWORD)->current;
+    if (given != NULL && !is_of_password)
+        buffer_append_bytes(&line, *given);
+    else if (is_default)
+        configured_print_default(&startup->files, &line);
+    return line;
+}
+
+/* False if there is no line, or if the feature level does not support it. */
+static bool read_wanted(const struct step *step, struct bytes name, unsigned parts,
+                        struct user *user) {
+    struct buffer line = wanted_line(step->startup, name, parts), complaint = {0};
+    struct user_rules by = step_user_rules(step);
+    *user = (struct user){0};
+    bool is_read = line.size > 0 && user_line_read(buffer_bytes(&line), &by, user, &complaint);
+    buffer_clear(&line);
+    buffer_clear(&complaint);
+    return is_read;
+}
+
+static bool has_flag(const struct user *user, uint32_t flag) {
+    return (user->flags & flag) != 0;
+}
+
+static bool has_digest(const struct user *user, struct bytes digest) {
+    for (uint32_t i = 0; i < user_password_count(user); i++)
+        if (bytes_equal(user_password_at(user, i), digest)) return true;
+    return false;
+}
+
+static bool has_empty_password(const struct user *user) {
+    char digest[PASSWORD_SIZE];
+    password_digest(BYTES(""), digest);
+    return has_digest(user, bytes_of(digest, sizeof(digest)));
+}
+
+struct user_edit {
+    struct past past;
+    bool is_default, has_line;
+    struct user wanted, present;
+    uint64_t previous_password; /* of requirepass, for the default user */
+    bool had_only_password;     /* that user had no line */
+};
+
+/* requirepass, `user default` and aclfile are one line, and the latter two override the first. */
+static unsigned changed_parts_of_default(const struct step *step, const struct user_edit *edit) {
+    const struct startup *startup = step->startup;
+    const struct config_item *line = item_named(startup, ITEM_DEFAULT_USER);
+    const struct config_item *password = item_named(startup, ITEM_PASSWORD);
+    const struct config_item *file = item_named(startup, ITEM_ACL_FILE);
+    if (is_changed(line, &edit->past)) return PART_ALL;
+    bool is_open = has_flag(&edit->present, USER_NEEDS_NO_PASSWORD);
+    bool is_uncovered = config_item_base(file) != 0 && file->current == 0 && password->current != 0;
+    if (!is_changed(password, &edit->past) && (!is_uncovered || edit->has_line)) return 0;
+    if (password->current == 0) return edit->has_line ? 0 : PART_PASSWORDS;
+    /* While each node has its own password, a change concerns only that node's clients. */
+    if (step_level(step) < LEVEL_OF_USERS) return 0;
+    if (has_flag(&edit->present, USER_KEEPS_OWN))
+        return config_item_base(password) == 0 ? PART_PASSWORDS : 0;
+    bool applies = edit->has_line ? !is_open && file->current == 0 : !is_open || file->current == 0;
+    return applies ? PART_PASSWORDS : 0;
+}
+
+static unsigned differing_parts(const struct user_edit *edit) {
+    bool has_own = has_flag(&edit->present, USER_KEEPS_OWN) && edit->previous_password != 0;
+    bool same_passwords = user_hash_passwords(&edit->wanted) == user_hash_passwords(&edit->present);
+    bool same_rules = user_hash_rules(&edit->wanted) == user_hash_rules(&edit->present);
+    return (same_passwords && !has_own ? 0 : PART_PASSWORDS) | (same_rules ? 0 : PART_VALUE);
+}
+
+/* The parts that an omission would loosen: an empty password, a default user that needs none, and
+ * the rules of a default user without a line. */
+static unsigned omitted_parts(const struct user_edit *edit) {
+    const struct user *wanted = &edit->wanted;
+    bool is_open = has_flag(wanted, USER_ON) &&
+                   (has_empty_password(wanted) ||
+                    (edit->is_default && has_flag(wanted, USER_NEEDS_NO_PASSWORD)));
+    bool widens = !user_rules_are_within(wanted, &edit->present);
+    return (is_open ? PART_PASSWORDS : 0) |
+           (widens && (is_open || !edit->has_line) ? PART_VALUE : 0);
+}
+
+static bool has_previous_password(const struct user_edit *edit) {
+    const struct user *present = &edit->present;
+    if (has_flag(present, USER_KEEPS_OWN)) return true;
+    if (has_flag(present, USER_NEEDS_NO_PASSWORD)) return edit->previous_password % 2 == 0;
+    return user_password_count(present) == 1 &&
+           configured_hash_of_password(user_password_at(present, 0)) == edit->previous_password;
+}
+
+static bool are_passwords_outdated(const struct user_edit *edit, bool is_omitted) {
+    const struct past *past = &edit->past;
+    bool adds = has_flag(&edit->wanted, USER_NEEDS_NO_PASSWORD);
+    for (uint32_t i = 0; i < user_password_count(&edit->wanted); i++) {
+        struct bytes digest = user_password_at(&edit->wanted, i);
+        if (has_digest(&edit->present, digest)) continue;
+        if (was_replaced(past, replaced_hash_of_password(digest))) return true;
+        adds = true;
+    }
+    if (was_replaced(past, user_hash_passwords(&edit->wanted)) ||
+        (adds && was_replaced(past, REPLACED_ANY_PASSWORD)))
+        return true;
+    if (past->is_complete || past->has_own_edit) return false;
+    return edit->had_only_password ? !has_previous_password(edit) : adds && !is_omitted;
+}
+
+static bool are_rules_outdated(const struct user_edit *edit, bool is_omitted) {
+    const struct past *past = &edit->past;
+    bool is_unknown = !past->is_complete && !past->has_own_edit && !is_omitted;
+    return was_replaced(past, user_hash_rules(&edit->wanted)) ||
+           ((is_unknown || was_replaced(past, REPLACED_RIGHTS)) &&
+            !user_rules_are_within(&edit->wanted, &edit->present));
+}
+
+static struct edit_decision decide_change(const struct user_edit *edit, unsigned parts) {
+    unsigned differing = parts & differing_parts(edit), omitted = differing & omitted_parts(edit);
+    unsigned outdated = edit->past.is_superseded ? PART_ALL : 0;
+    if (are_passwords_outdated(edit, (omitted & PART_PASSWORDS) != 0)) outdated |= PART_PASSWORDS;
+    if (are_rules_outdated(edit, (omitted & PART_VALUE) != 0)) outdated |= PART_VALUE;
+    if (was_replaced(&edit->past, REPLACED_REMOVAL)) outdated |= omitted;
+    outdated &= differing;
+    /* New rules must not enable a login that the line's passwords were meant to replace. */
+    if (!has_flag(&edit->present, USER_ON) || has_flag(&edit->present, USER_NEEDS_NO_PASSWORD)) {
+        if ((outdated & PART_PASSWORDS) != 0) outdated = differing;
+        if ((omitted & PART_PASSWORDS) != 0) omitted = differing;
+    }
+    return (struct edit_decision){.applied = differing & ~omitted & ~outdated,
+                                  .removed = omitted & ~outdated,
+                                  .outdated = outdated,
+                                  .is_edit = true,
+                                  .is_omission = omitted != 0};
+}
+
+/* For a user that only the files have, or only the cluster. */
+static struct edit_decision decide_existence(const struct step *step,
+                                             const struct user_edit *edit) {
+    const struct users *users = storages_users(step->storages);
+    const struct past *past = &edit->past;
+    bool has_deleted_any = users->last_number != users_count(users) - (users->standard != NULL);
+    bool is_omitted = !edit->has_line || has_empty_password(&edit->wanted);
+    struct edit_decision decision = {.is_edit = true, .is_omission = is_omitted};
+    if (past->is_superseded || was_replaced(past, REPLACED_USER) ||
+        (is_omitted ? was_replaced(past, REPLACED_REMOVAL)
+                    : !past->is_complete && !past->has_own_edit && has_deleted_any))
+        decision.outdated = PART_ALL;
+    else if (is_omitted)
+        decision.removed = PART_ALL;
+    else
+        decision.applied = PART_ALL;
+    return decision;
+}
+
+static struct edit_decision decide_user(const struct step *step, const struct config_item *item,
+                                        struct bytes name) {
+    const struct startup *startup = step->startup;
+    struct user_edit edit = {.past = find_past(step, item),
+                             .is_default = bytes_equal(name, BYTES("default")),
+                             .has_line = item->current != 0};
+    bool exists = load_present(step, name, &edit.present);
+    unsigned parts = is_changed(item, &edit.past) ? PART_ALL : 0;
+    if (edit.is_default) {
+        parts = changed_parts_of_default(step, &edit);
+        edit.previous_password = config_item_base(item_named(startup, ITEM_PASSWORD));
+        edit.had_only_password = config_item_base(item) == 0;
+    }
+    bool is_read = parts != 0 && read_wanted(step, name, parts, &edit.wanted);
+    struct edit_decision decision = {.is_edit = parts != 0};
+    if (is_read && exists)
+        decision = decide_change(&edit, parts);
+    else if (parts != 0 && edit.has_line && !is_read)
+        decision.applied = PART_ALL; /* The cluster refuses it, and names the rule. */
+    else if (parts != 0 && edit.has_line != exists)
+        decision = decide_existence(step, &edit);
+    user_clear(&edit.wanted);
+    user_clear(&edit.present);
+    return decision;
+}
+
+struct edit_decision edit_decide(const struct step *step, const struct config_item *item) {
+    struct bytes name = buffer_bytes(&item->name), user;
+    return item_is_user(name, &user) ? decide_user(step, item, user)
+                                     : decide_setting(step, item, item_setting(name));
+}
+
+/* --- hashes ----------------------------------------------------------------------------------- */
+
+static uint64_t hash_of_parts(const struct user *user, unsigned parts) {
+    return hash_chain((parts & PART_PASSWORDS) != 0 ? user_hash_passwords(user) : 0,
+                      (parts & PART_VALUE) != 0 ? user_hash_rules(user) : 0);
+}
+
+uint64_t edit_removal_value(const struct step *step, const struct config_item *item,
+                            unsigned parts) {
+    uint64_t hash = item == NULL ? 0 : item->current;
+    struct bytes name;
+    struct user user = {0};
+    if (item != NULL && item_is_user(buffer_bytes(&item->name), &name) &&
+        (hash != 0 || bytes_equal(name, BYTES("default"))) && read_wanted(step, name, parts, &user))
+        hash = hash_of_parts(&user, parts);
+    user_clear(&user);
+    /* Its command does not end the removal, so the votes lapse when the source changes. */
+    if (item != NULL && bytes_equal(buffer_bytes(&item->name), ITEM_SOURCE))
+        hash = hash_chain(hash | step->startup->removals.keeps_source, first_source_hash(step));
+    return hash << 3 | parts << 1 | 1;
+}
+
+uint64_t edit_hash_of_cluster(const struct step *step, struct bytes name) {
+    struct bytes user_name;
+    if (bytes_equal(name, ITEM_SOURCE)) return first_source_hash(step);
+    if (!item_is_user(name, &user_name)) return (uint64_t)value_in_force(step, item_setting(name));
+    struct user user;
+    uint64_t hash = load_present(step, user_name, &user) ? hash_of_parts(&user, PART_ALL) : 0;
+    user_clear(&user);
+    return hash;
+}
+
+/* --- commands --------------------------------------------------------------------------------- */
+
+void edit_add_head(const struct step *step, enum edit_scope scope, struct edit edit) {
+    uint64_t count = storages_edits(step->storages, scope)->count;
+    const uint64_t numbers[] = {edit.item, edit.value, edit.author, count, count};
+    log_arguments_add_words(&step->actions->proposal, BYTES("raft edit"));
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
+        log_arguments_add_number(&step->actions->proposal, (int64_t)numbers[i]);
+}
+
+static void add_passwords(const struct user *user, struct log_arguments *proposal) {
+    log_arguments_add(proposal, BYTES("resetpass"));
+    if (has_flag(user, USER_NEEDS_NO_PASSWORD)) log_arguments_add(proposal, BYTES("nopass"));
+    for (uint32_t i = 0; i < user_password_count(user); i++) {
+        char rule[1 + PASSWORD_SIZE] = "#";
+        memcpy(rule + 1, user_password_at(user, i).data, PASSWORD_SIZE);
+        log_arguments_add(proposal, bytes_of(rule, sizeof(rule)));
+    }
+}
+
+static void add_user_command(const struct step *step, struct bytes name, unsigned parts) {
+    struct log_arguments *proposal = &step->actions->proposal;
+    struct buffer line = wanted_line(step->startup, name, parts);
+    log_arguments_add_words(proposal, line.size == 0 ? BYTES("acl deluser") : BYTES("raft user"));
+    log_arguments_add(proposal, name);
+    if (line.size == 0) return;
+    log_arguments_add(proposal, step->startup->files.all_channels ? BYTES("allchannels")
+                                                                  : BYTES("resetchannels"));
+    if ((parts & PART_VALUE) != 0) {
+        log_arguments_add(proposal, BYTES("reset"));
+        log_arguments_add_words(proposal, bytes_slice(buffer_bytes(&line), name.size, SIZE_MAX));
+    }
+    struct user user = {0};
+    if ((parts == PART_VALUE && load_present(step, name, &user)) ||
+        (parts == PART_PASSWORDS && read_wanted(step, name, parts, &user)))
+        add_passwords(&user, proposal);
+    user_clear(&user);
+    buffer_clear(&line);
+}
+
+void edit_add_command(const struct step *step, struct bytes name, unsigned parts) {
+    struct bytes user;
+    if (item_is_user(name, &user)) {
+        add_user_command(step, user, parts);
+        return;
+    }
+    enum config_id id = item_setting(name);
+    log_arguments_add_words(&step->actions->proposal, BYTES("raft set"));
+    setting_add_pair(step->storages, step->startup->config, id,
+                     configured_value(&step->startup->files, step->storages, id),
+                     &step->actions->proposal);
+}

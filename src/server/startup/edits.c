@@ -1,0 +1,442 @@
+/* edits.c: finds what has changed in the files since the previous start, takes it through the log
+ * one item at a time, and keeps the record for the next start. */
+#include "base/hash.h"
+#include "base/memory.h"
+#include "src/server/startup/machine.h"
+#include "src/server/startup/setting_values.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/generic/edit_command.h"
+#include "storages/generic/settings_commands.h"
+
+/* --- the record ------------------------------------------------------------------------------- */
+
+enum { LINE_ITEMS_MAX = 3 };
+
+/* The items that count as one line with this one, which is the first. */
+static size_t list_line(struct startup *startup, struct config_item *item,
+                        struct config_item *line[static LINE_ITEMS_MAX]) {
+    line[0] = item;
+    if (!bytes_equal(buffer_bytes(&item->name), ITEM_DEFAULT_USER)) return 1;
+    line[1] = config_record_item(&startup->record, ITEM_PASSWORD);
+    line[2] = config_record_item(&startup->record, ITEM_ACL_FILE);
+    return LINE_ITEMS_MAX;
+}
+
+static bool is_line_unsettled(struct startup *startup, struct config_item *item) {
+    struct config_item *line[LINE_ITEMS_MAX];
+    bool is_unsettled = false;
+    for (size_t i = list_line(startup, item, line); i-- > 0;)
+        is_unsettled |= line[i]->is_unsettled;
+    return is_unsettled;
+}
+
+/* While a removal has not taken effect, later edits are compared with the line before it. */
+static void keep_line(struct startup *startup, struct config_item *item, bool is_kept) {
+    struct config_item *line[LINE_ITEMS_MAX];
+    uint64_t since = startup->record.positions[item_scope(buffer_bytes(&item->name))].started;
+    for (size_t i = list_line(startup, item, line); i-- > 0;) {
+        if (is_kept && !line[i]->kept.is_set)
+            line[i]->kept =
+                (struct kept_line){true, startup->record.is_tracked, line[i]->value, since};
+        line[i]->kept.is_set = is_kept;
+    }
+}
+
+static void record_files(struct startup *startup, struct startup_actions *actions) {
+    for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
+        struct config_item *item = config_record_at(&startup->record, i);
+        item->value = item->current;
+        item->is_unsettled = false;
+    }
+    actions->writes_record = true;
+}
+
+static void read_record(const struct step *step, const struct startup_directory *directory) {
+    struct startup *startup = step->startup;
+    struct config_record *record = &startup->record;
+    uint64_t cluster = hash_bytes(bytes_of(directory->cluster, sizeof(directory->cluster)), 0);
+    bool is_read = config_record_decode(directory->record, record) && record->cluster == cluster;
+    if (!is_read) config_record_clear(record);
+    record->cluster = cluster;
+    configured_describe(&startup->files, record);
+    if (is_read) return;
+    if (directory->has_record)
+        step_log(step, LOG_LEVEL_WARNING,
+                 "The file configured is corrupt or belongs to another cluster: this start applies "
+                 "no edits of the configuration");
+    record_files(startup, step->actions);
+    if (directory->has_new_password)
+        config_record_item(record, ITEM_PASSWORD)->value =
+            directory->previous_password.size == 0
+                ? ITEM_OTHER_VALUE
+                : configured_hash_of_password(directory->previous_password);
+}
+
+/* --- finding the edits ------------------------------------------------------------------------ */
+
+/* Edits that the cluster may refuse come first. The default user comes last, so that the users who
+ * take its place exist before it is restricted. */
+enum edit_rank { RANK_REFUSABLE, RANK_SETTING, RANK_USER, RANK_DEFAULT_USER, RANK_NONE };
+
+static enum edit_rank rank_of(const struct config_item *item) {
+    struct bytes name = buffer_bytes(&item->name), user;
+    if (item_is_user(name, &user))
+        return bytes_equal(name, ITEM_DEFAULT_USER) ? RANK_DEFAULT_USER : RANK_USER;
+    enum config_id id = item_setting(name);
+    if (id == CONFIG_ROW_COUNT) return RANK_NONE;
+    return id == CONFIG_DATABASES_ROW || !setting_is_in_catalog(name) ? RANK_REFUSABLE
+                                                                      : RANK_SETTING;
+}
+
+static void fill_queue(struct startup *startup) {
+    struct config_record *record = &startup->record;
+    struct edit_queue *queue = &startup->edits;
+    queue->items = memory_allocate(config_record_count(record) * sizeof(struct config_item *));
+    for (uint32_t i = 0; i < config_record_count(record); i++) {
+        struct config_item *item = config_record_at(record, i);
+        item->is_unsettled |= item->value != item->current;
+        startup->removals.has_drops |= item->drop.value != 0;
+    }
+    for (enum edit_rank rank = 0; rank < RANK_NONE; rank++) {
+        for (uint32_t i = 0; i < config_record_count(record); i++) {
+            struct config_item *item = config_record_at(record, i);
+            if (rank_of(item) == rank && is_line_unsettled(startup, item))
+                queue->items[queue->count++] = item;
+        }
+    }
+}
+
+/* The same mistake on all nodes must not remove the users and settings. */
+static bool check_config_file(const struct startup *startup, struct buffer *error) {
+    const struct config_record *record = &startup->record;
+    if (startup->files.has_config_file || startup->directory.is_alone ||
+        config_record_find(record, hash_bytes(ITEM_CONFIG_FILE, 0))->value == 0)
+        return true;
+    for (uint32_t i = 0; i < config_record_count(record); i++) {
+        const struct config_item *item = config_record_at(record, i);
+        struct bytes name = buffer_bytes(&item->name);
+        if (item->value == 0 || item->current != 0 ||
+            (rank_of(item) == RANK_NONE && !bytes_equal(name, ITEM_PASSWORD)))
+            continue;
+        buffer_append_format(error,
+                             "this node had a configuration file, and starting without it would "
+                             "remove %.*s from the whole cluster: name the file, or an empty one "
+                             "to confirm",
+                             (int)name.size, name.data);
+        return false;
+    }
+    return true;
+}
+
+/* A user whose line is gone can still log in, as on the other nodes. */
+static void hold_edited_users(struct startup *startup) {
+    for (uint32_t i = 0; i < startup->edits.count; i++) {
+        const struct config_item *item = startup->edits.items[i];
+        struct bytes name = buffer_bytes(&item->name), user;
+        if (item_is_user(name, &user) &&
+            (startup->directory.is_alone || item->current != 0 || edit_value(startup, name) != 0))
+            buffer_append(&startup->status.edited_users, &user, sizeof(user));
+    }
+}
+
+bool edits_begin(const struct step *step, const struct startup_directory *directory,
+                 struct buffer *error) {
+    struct startup *startup = step->startup;
+    startup->author = hash_bytes(bytes_of(directory->uuid, sizeof(directory->uuid)), 0);
+    read_record(step, directory);
+    if (!check_config_file(startup, error)) return false;
+    fill_queue(startup);
+    for (enum edit_scope scope = 0; scope < EDIT_SCOPES; scope++)
+        startup->followed[scope] = startup->record.positions[scope].seen;
+    const struct config_item *password = config_record_item(&startup->record, ITEM_PASSWORD);
+    startup->status.keeps_password = password->current == 0 && config_item_base(password) != 0 &&
+                                     (!directory->is_alone || password->kept.is_set);
+    startup->status.has_edits = startup->edits.count > 0;
+    if (!startup->status.has_edits) return true;
+    hold_edited_users(startup);
+    step_log(step, LOG_LEVEL_NOTICE,
+             "The configuration has changed since the previous start: clients wait until this node "
+             "has a leader and has applied the edits");
+    return true;
+}
+
+/* --- applying them ---------------------------------------------------------------------------- */
+
+static void follow_completed_removals(const struct step *step) {
+    struct startup *startup = step->startup;
+    for (enum edit_scope scope = 0; scope < EDIT_SCOPES; scope++) {
+        const struct edit_history *history = storages_edits(step->storages, scope);
+        const struct edit *edit;
+        for (uint64_t number = history->count;
+             number > startup->followed[scope] && (edit = edit_history_at(history, number)) != NULL;
+             number--) {
+            struct config_item *item = config_record_find(&startup->record, edit->item);
+            if (edit->author == EDIT_BY_ALL && item != NULL) keep_line(startup, item, false);
+        }
+        startup->followed[scope] = history->count;
+    }
+}
+
+static bool differs_from_cluster(struct edit_decision decision) {
+    return (decision.applied | decision.removed | decision.outdated) != 0;
+}
+
+/* The line of a user that a command has deleted stays kept, because its return may be a mistake. */
+static bool is_missing_user(const struct config_item *item) {
+    return rank_of(item) == RANK_USER && item->current == 0;
+}
+
+/* The unsettled items are durable first, so that the next start notices if the files are changed
+ * back after a crash. */
+void edits_prepare(const struct step *step) {
+    struct startup *startup = step->startup;
+    follow_completed_removals(step);
+    for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
+        struct config_item *item = config_record_at(&startup->record, i);
+        if (item->kept.is_set && rank_of(item) != RANK_NONE && !is_missing_user(item) &&
+            !is_line_unsettled(startup, item) && !differs_from_cluster(edit_decide(step, item)))
+            keep_line(startup, item, false);
+    }
+    step->actions->writes_record |= startup->status.has_edits;
+}
+
+/* The election timeout must be twice the heartbeat interval after each step, so it changes first if
+ * it rises and last if it falls. */
+bool edit_must_follow(const struct step *step, struct bytes name, struct bytes other) {
+    const enum config_id election = CONFIG_RAFT_ELECTION_TIMEOUT_ROW;
+    const enum config_id heartbeat = CONFIG_RAFT_HEARTBEAT_INTERVAL_ROW;
+    int64_t wanted = step->startup->files.values[election];
+    bool rises = wanted > setting_in_force(step->storages, election, wanted);
+    return bytes_equal(name, bytes_of_text(config_rows[rises ? heartbeat : election].name)) &&
+           bytes_equal(other, bytes_of_text(config_rows[rises ? election : heartbeat].name));
+}
+
+static struct config_item *next_item(const struct step *step) {
+    struct edit_queue *queue = &step->startup->edits;
+    struct config_item *item = queue->items[queue->next];
+    for (uint32_t i = queue->next + 1; i < queue->count && rank_of(item) == RANK_REFUSABLE; i++) {
+        if (!edit_must_follow(step, buffer_bytes(&item->name),
+                              buffer_bytes(&queue->items[i]->name)))
+            continue;
+        queue->items[queue->next] = queue->items[i];
+        queue->items[i] = item;
+        break;
+    }
+    return queue->items[queue->next];
+}
+
+static void log_outcome(const struct step *step, struct bytes name, struct edit_decision decision) {
+    struct buffer edit = {0}, remedy = {0};
+    if (decision.applied != 0) {
+        edit_print(step, name, decision.applied, &edit);
+        step_log(step, LOG_LEVEL_WARNING, "Configuration edit applied to the cluster: %.*s",
+                 (int)edit.size, edit.data);
+        edit.size = 0;
+    }
+    if (decision.outdated != 0) {
+        edit_print(step, name, decision.outdated, &edit);
+        edit_print_remedy(step, name, decision.outdated, &remedy);
+        step_log(step, LOG_LEVEL_WARNING,
+                 "Configuration edit skipped, because it may undo a later command or edit: %.*s. "
+                 "To apply it, run %.*s",
+                 (int)edit.size, edit.data, (int)remedy.size, remedy.data);
+    } else if (decision.is_edit && !differs_from_cluster(decision)) {
+        bool has_line = config_record_current(&step->startup->record, name) != 0;
+        edit_print(step, name, has_line ? PART_ALL : PART_PASSWORDS, &edit);
+        step_log(step, LOG_LEVEL_NOTICE, "Configuration edit was already applied: %.*s",
+                 (int)edit.size, edit.data);
+    }
+    buffer_clear(&edit);
+    buffer_clear(&remedy);
+}
+
+static void finish_item(const struct step *step) {
+    struct startup *startup = step->startup;
+    struct edit_queue *queue = &startup->edits;
+    struct config_item *item = queue->items[queue->next++];
+    struct edit_decision decision = queue->decision;
+    queue->has_failed = false;
+    log_outcome(step, buffer_bytes(&item->name), decision);
+    keep_line(startup, item,
+              (decision.is_omission && (decision.removed | decision.outdated) != 0) ||
+                  (decision.applied == 0 && is_missing_user(item)));
+    item->drop = (struct dropped_line){0};
+    if (decision.removed != 0) removal_drop(step, item, decision.removed);
+}
+
+static void note_error(const struct step *step, struct bytes reply) {
+    struct edit_queue *queue = &step->startup->edits;
+    struct bytes name = buffer_bytes(&queue->items[queue->next]->name);
+    struct bytes error = bytes_slice(reply, 1, SIZE_MAX);
+    struct buffer edit = {0}, remedy = {0};
+    enum config_id id = item_setting(name);
+    edit_print(step, name, queue->decision.applied, &edit);
+    buffer_append_format(&remedy, "undo the edit");
+    if (id != CONFIG_ROW_COUNT) {
+        buffer_append_format(&remedy, "; the cluster has %s ", config_rows[id].name);
+        config_print_number(id, (int64_t)edit_hash_of_cluster(step, name), &remedy);
+    }
+    if (reply_is_refusal(reply)) {
+        step->startup->phase = PHASE_REFUSED;
+        step_log(step, LOG_LEVEL_WARNING,
+                 "Configuration edit refused, so this node exits: %.*s (%.*s). To start, %.*s",
+                 (int)edit.size, edit.data, (int)error.size, error.data, (int)remedy.size,
+                 remedy.data);
+    } else if (!queue->has_failed) {
+        step_log(step, LOG_LEVEL_WARNING,
+                 "Configuration edit failed, and is retried while clients wait: %.*s (%.*s)",
+                 (int)edit.size, edit.data, (int)error.size, error.data);
+    }
+    queue->has_failed = true;
+    buffer_clear(&edit);
+    buffer_clear(&remedy);
+}
+
+/* Whether RAFT EDIT is known here and in the shard that would run it. */
+static bool has_history(const struct storages *storages) {
+    if (storages_level(storages) < LEVEL_OF_CONFIG_EDITS) return false;
+    const struct shard_state *shards = storages_shards(storages);
+    if (shards == NULL || shard_state_is_home(shards) || shards->owners[0] == SHARD_NOBODY)
+        return true;
+    return shards->records[shards->owners[0]].status.level >= LEVEL_OF_CONFIG_EDITS;
+}
+
+static void submit_item(const struct step *step, const struct config_item *item, unsigned parts) {
+    const struct startup *startup = step->startup;
+    struct bytes name = buffer_bytes(&item->name);
+    /* The apply of the first release cannot refuse these like the other nodes. */
+    if (settings_protocol(name) > 0 && step->facts->has_first_release) {
+        struct buffer reply = {0};
+        buffer_append_format(&reply, "-%s", setting_older_member);
+        note_error(step, buffer_bytes(&reply));
+        buffer_clear(&reply);
+        return;
+    }
+    struct edit edit = {item->hash, edit_value(startup, name), startup->author};
+    /* Nodes of release 0.22 look for the edit of requirepass under its own name. */
+    if (edit.value != item->current && step_level(step) < LEVEL_OF_AGREED_REMOVALS)
+        edit.item = hash_bytes(ITEM_PASSWORD, 0);
+    if (has_history(step->storages)) edit_add_head(step, item_scope(name), edit);
+    edit_add_command(step, name, parts);
+}
+
+void edits_propose(const struct step *step) {
+    struct edit_queue *queue = &step->startup->edits;
+    if (step->startup->phase != PHASE_APPLYING || step->facts->is_writing_record) return;
+    while (queue->next < queue->count) {
+        struct config_item *item = next_item(step);
+        struct edit_decision *decision = &queue->decision;
+        *decision = edit_decide(step, item);
+        if (decision->removed != 0 &&
+            removal_is_immediate(step, item_scope(buffer_bytes(&item->name)))) {
+            decision->applied |= decision->removed;
+            decision->removed = 0;
+        }
+        if (decision->applied != 0) {
+            submit_item(step, item, decision->applied);
+            return;
+        }
+        finish_item(step);
+    }
+}
+
+/* After SKIPPED the history has more, and the item is decided again. */
+void edits_done(const struct step *step, struct bytes reply) {
+    if (reply_is_failure(reply))
+        note_error(step, reply);
+    else if (!bytes_equal(reply, BYTES("+SKIPPED")))
+        finish_item(step);
+}
+
+/* --- after the start -------------------------------------------------------------------------- */
+
+static uint64_t hash_of_state(const struct step *step) {
+    return settings_digest(storages_settings(step->storages),
+                           storages_users(step->storages)->changes);
+}
+
+void edits_finish(const struct step *step) {
+    struct startup *startup = step->startup;
+    for (enum edit_scope scope = 0; scope < EDIT_SCOPES; scope++) {
+        uint64_t count = storages_edits(step->storages, scope)->count;
+        startup->record.positions[scope] = (struct edit_position){count, count};
+    }
+    startup->record.is_tracked = edits_are_tracked(step->storages, EDIT_SCOPE_CATALOG);
+    startup->state_at_start = hash_of_state(step);
+    follow_completed_removals(step);
+    record_files(startup, step->actions);
+}
+
+/* An item that a written or loaded file has changed is settled. */
+static void note_files(struct startup *startup, struct startup_actions *actions) {
+    if (startup->phase == PHASE_OPENING || config_is_witness(startup->config) ||
+        startup->status.has_edits)
+        return;
+    configured_describe(&startup->files, &startup->record);
+    for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
+        struct config_item *item = config_record_at(&startup->record, i);
+        item->is_unsettled = item->value != item->current;
+    }
+    for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
+        struct config_item *item = config_record_at(&startup->record, i);
+        if (rank_of(item) == RANK_NONE || !is_line_unsettled(startup, item)) continue;
+        keep_line(startup, item, false);
+        item->drop = (struct dropped_line){0};
+    }
+    record_files(startup, actions);
+}
+
+void edits_follow(const struct step *step) {
+    struct startup *startup = step->startup;
+    struct config_record *record = &startup->record;
+    follow_completed_removals(step);
+    for (enum edit_scope scope = 0; scope < EDIT_SCOPES; scope++) {
+        struct edit_position *position = &record->positions[scope];
+        const struct edit_history *history = storages_edits(step->storages, scope);
+        if (history->count == position->seen) continue;
+        /* Another node's edit may have made this node's files outdated. */
+        const struct edit *edit;
+        bool has_edit = history->count < position->seen;
+        for (uint64_t number = history->count;
+             number > position->seen && (edit = edit_history_at(history, number)) != NULL; number--)
+            has_edit |= !edit_is_note(edit);
+        startup->compares |= has_edit && !startup->status.differs;
+        /* A group that joins other shards takes their history, which may be shorter. */
+        if (history->count < position->started) position->started = history->count;
+        position->seen = history->count;
+        step->actions->writes_record |= has_edit;
+    }
+    /* The last member has been upgraded, and nothing has changed since this node's start. */
+    if (!record->is_tracked && edits_are_tracked(step->storages, EDIT_SCOPE_CATALOG) &&
+        hash_of_state(step) == startup->state_at_start)
+        record->is_tracked = step->actions->writes_record = true;
+    if (startup->awaits_load && startup->load_changes != storages_users(step->storages)->changes) {
+        startup->load_changes = storages_users(step->storages)->changes;
+        if (users_match_cluster(step, &startup->loaded))
+            startup_note_acl_save(startup, &startup->loaded, step->actions);
+    }
+}
+
+void startup_note_rewrite(struct startup *startup, const struct config *config,
+                          struct startup_actions *actions) {
+    configured_take_rewrite(&startup->files, startup->config, config);
+    note_files(startup, actions);
+}
+
+void startup_note_acl_save(struct startup *startup, const struct log_arguments *users,
+                           struct startup_actions *actions) {
+    startup->awaits_load = false;
+    configured_set_users(&startup->files, users);
+    note_files(startup, actions);
+}
+
+void startup_note_acl_load(struct startup *startup, const struct log_arguments *users) {
+    if (startup->phase == PHASE_OPENING || startup->status.has_edits) return;
+    log_arguments_clear(&startup->loaded);
+    log_arguments_add_all(&startup->loaded, users->args, users->count);
+    log_arguments_end(&startup->loaded);
+    startup->awaits_load = true;
+    startup->load_changes = UINT64_MAX;
+    startup->review_us = 0;
+}

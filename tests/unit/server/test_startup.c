@@ -1,0 +1,655 @@
+/* The start-up state machines of a cluster, on one log, with edits, commands, kills, lagging and
+ * joining nodes, a witness and an upgrade. A model that knows only the files and the order of
+ * events checks every change of the users and settings. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "base/random.h"
+#include "src/server/commands/registry.h"
+#include "src/server/config/config_lines.h"
+#include "src/server/config/user_lines.h"
+#include "src/server/startup/startup.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/storages.h"
+
+enum { NODES = 6, WITNESS = 3, VALUES = 5, FRESH = VALUES, ENTRIES_MAX = 4096 };
+
+/* The lines of the files. Each has one value, which is 0 if it is missing: a password of the
+ * default user, one of the user "a", and maxmemory-samples above its default. */
+enum line { LINE_DEFAULT, LINE_USER, LINE_SETTING, LINES };
+enum { DEFAULT_SAMPLES = 5 };
+
+struct files {
+    int values[LINES];
+    bool names_default; /* the password is in `user default`, not in requirepass */
+    bool has_empty;     /* a missing password of "default" is an empty one */
+    bool may_write;     /* the user "a" */
+};
+
+/* What is in force. Bit v: password v is accepted; bit 0: none is needed, or there is no user. */
+struct rights_in_force {
+    unsigned values[LINES];
+    bool may_write;
+};
+
+struct node {
+    bool is_member, is_old, has_started;
+    struct files files, running, recorded; /* on disk; at this start; at the last complete one */
+    struct buffer record;
+
+    struct startup *machine; /* NULL: it is down */
+    struct config config;
+    struct bootstrap_plan plan;
+    struct storages *storages;
+    uint32_t applied, barrier;
+    bool serves, is_writing, is_recorded, is_submitting;
+    struct log_arguments proposal;
+    uint32_t proposed; /* its place in the log, from 1 */
+    struct buffer reply, log;
+
+    /* The model. */
+    unsigned replaced[LINES]; /* by a command or another node, since its previous start */
+    bool lost_write;
+    bool has_edited[LINES]; /* since then, in a start that may not have been completed */
+    bool may_lack[LINES], has_had_default;
+};
+
+struct world {
+    uint64_t seed, now_us;
+    struct random random;
+    struct node nodes[NODES];
+    struct members members;
+    struct storages *truth;
+    struct log_arguments entries[ENTRIES_MAX]; /* an empty one raises the feature level */
+    struct buffer replies[ENTRIES_MAX];
+    uint32_t entry_count;
+    bool is_blocked[LINES]; /* by a command or a member that has left, until the next drop */
+    bool has_tracking;      /* all nodes have started at the newest level */
+};
+
+static struct command_registry *registry;
+static struct { uint32_t applied, skipped, completed; } seen;
+
+static bool is_traced;
+
+/* `node` is NULL for the operator. */
+static void trace(const struct world *world, const struct node *node, const char *what,
+                  struct bytes text) {
+    if (is_traced)
+        (void)fprintf(stderr, "%d %s %.*s\n", node == NULL ? -1 : (int)(node - world->nodes), what,
+                      (int)text.size, text.data);
+}
+
+static bool chance(struct world *world, uint64_t one_in) {
+    return random_below(&world->random, one_in) == 0;
+}
+
+static bool is_data_member(const struct world *world, int index) {
+    return world->nodes[index].is_member && index != WITNESS;
+}
+
+/* --- the log ---------------------------------------------------------------------------------- */
+
+static void apply(struct storages *storages, const struct log_arguments *entry,
+                  struct buffer *out) {
+    if (entry->count == 0) {
+        storages_raise_level(storages, LEVEL_NEWEST);
+        return;
+    }
+    struct reply reply = {.out = out, .protocol = 2};
+    struct command_call call = {.command = command_lookup(registry, entry->args, entry->count),
+                                .registry = registry,
+                                .storages = storages,
+                                .args = entry->args,
+                                .count = entry->count,
+                                .reply = &reply};
+    storages_run(&call);
+    out->size -= strlen("\r\n");
+}
+
+static void print_password(int value, struct buffer *out) {
+    char password[8];
+    password_digest(bytes_of(password, (size_t)sprintf(password, "p%d", value)),
+                    buffer_reserve(out, PASSWORD_SIZE));
+    out->size += PASSWORD_SIZE;
+}
+
+static unsigned logins_of(const struct user *user) {
+    if (user == NULL || (user->flags & USER_NEEDS_NO_PASSWORD) != 0) return 1;
+    char empty[PASSWORD_SIZE];
+    password_digest(BYTES(""), empty);
+    unsigned logins = user_accepts(user, bytes_of(empty, sizeof(empty)));
+    for (int value = 1; value <= FRESH; value++) {
+        struct buffer digest = {0};
+        print_password(value, &digest);
+        logins |= (unsigned)user_accepts(user, buffer_bytes(&digest)) << value;
+        buffer_clear(&digest);
+    }
+    return logins;
+}
+
+static struct rights_in_force in_force(struct storages *storages) {
+    const struct account *account = storages_find_user(storages, BYTES("a"));
+    struct rights_in_force rights = {0};
+    rights.values[LINE_DEFAULT] = logins_of(storages_user(storages, registry, USER_DEFAULT));
+    const struct user *user = account ? storages_user(storages, registry, account->number) : NULL;
+    rights.values[LINE_USER] = logins_of(user);
+    uint16_t set = rights_find(storages_rights(storages, registry), BYTES("set"));
+    rights.may_write = user != NULL && command_rules_have(&user->selectors[0].commands, set);
+    rights.values[LINE_SETTING] =
+        1u << (storages_settings(storages)->maxmemory_samples - DEFAULT_SAMPLES);
+    return rights;
+}
+
+/* --- the model -------------------------------------------------------------------------------- */
+
+static bool is_changed(const struct node *node, enum line line) {
+    const struct files *now = &node->running, *before = &node->recorded;
+    return now->values[line] != before->values[line] ||
+           (line == LINE_DEFAULT && now->names_default != before->names_default) ||
+           (line == LINE_DEFAULT && now->has_empty != before->has_empty) ||
+           (line == LINE_USER && now->may_write != before->may_write);
+}
+
+static void check_removal(struct world *world, enum line line) {
+    cr_assert_not(world->is_blocked[line], "seed %lu: a cancelled removal of %d", world->seed,
+                  line);
+    for (int i = 0; i < NODES; i++) {
+        const struct node *node = &world->nodes[i];
+        if (!is_data_member(world, i)) continue;
+        cr_assert(node->may_lack[line] && !node->is_old &&
+                      (line != LINE_DEFAULT || node->has_had_default),
+                  "seed %lu: line %d was removed without node %d", world->seed, line, i);
+    }
+    seen.completed++;
+}
+
+/* Below the newest level, a node cannot see that a command has set a value and put the old one
+ * back, so there the model requires only that the value is that of an edit. */
+static void check_edit(struct world *world, struct node *author, enum line line, unsigned added) {
+    cr_assert_eq(added, 1u << author->running.values[line], "seed %lu: not in the files",
+                 world->seed);
+    cr_assert(is_changed(author, line) || author->has_edited[line],
+              "seed %lu: the unchanged line %d was applied", world->seed, line);
+    cr_assert(!world->has_tracking || (author->replaced[line] & added) == 0,
+              "seed %lu: line %d has brought back a replaced value", world->seed, line);
+    author->has_edited[line] = true;
+    seen.applied++;
+}
+
+/* `author` is NULL for a command. */
+static void check_change(struct world *world, struct node *author, struct rights_in_force before) {
+    struct rights_in_force after = in_force(world->truth);
+    for (enum line line = 0; line < LINES; line++) {
+        unsigned added = after.values[line] & ~before.values[line];
+        bool is_removal = author != NULL && (added & 1) != 0;
+        if (is_removal)
+            check_removal(world, line);
+        else if (author != NULL && added != 0)
+            check_edit(world, author, line, added);
+        bool is_deleted = line == LINE_USER && (added & 1) != 0;
+        for (struct node *node = world->nodes; !is_removal && node < world->nodes + NODES; node++)
+            if (node != author)
+                node->replaced[line] |=
+                    before.values[line] & ~after.values[line] & (is_deleted ? ~0u : ~1u);
+    }
+    if (author != NULL && after.may_write && !before.may_write)
+        cr_assert(author->running.may_write && (!world->has_tracking || !author->lost_write ||
+                                                before.values[LINE_USER] == 1),
+                  "seed %lu: a revoked right has returned", world->seed);
+    for (struct node *node = world->nodes; node < world->nodes + NODES; node++)
+        node->lost_write |=
+            node != author && before.may_write && !after.may_write && after.values[LINE_USER] != 1;
+}
+
+static void commit(struct world *world, struct node *author, struct log_arguments *entry) {
+    cr_assert_lt(world->entry_count, ENTRIES_MAX, "seed %lu: the nodes never rest", world->seed);
+    trace(world, author, entry->count == 0 ? "new level" : "commits", buffer_bytes(&entry->text));
+    struct rights_in_force before = in_force(world->truth);
+    bool is_bootstrap = world->nodes[0].recorded.values[LINE_SETTING] < 0;
+    log_arguments_end(entry);
+    apply(world->truth, entry, &world->replies[world->entry_count]);
+    world->entries[world->entry_count++] = *entry;
+    *entry = (struct log_arguments){0};
+    if (!is_bootstrap) check_change(world, author, before);
+}
+
+/* --- a node ----------------------------------------------------------------------------------- */
+
+static void print_files(const struct files *files, struct buffer *text) {
+    const int *values = files->values;
+    const char *form = files->names_default ? "user default on ~* &* +@all >" : "requirepass ";
+    if (values[LINE_DEFAULT] != 0)
+        buffer_append_format(text, "%sp%d\n", form, values[LINE_DEFAULT]);
+    else if (files->has_empty)
+        buffer_append_format(text, "%s%s\n", form, files->names_default ? "" : "\"\"");
+    if (values[LINE_USER] != 0)
+        buffer_append_format(text, "user a on >p%d ~* +get%s\n", values[LINE_USER],
+                             files->may_write ? " +set" : "");
+    if (values[LINE_SETTING] != 0)
+        buffer_append_format(text, "maxmemory-samples %d\n",
+                             DEFAULT_SAMPLES + values[LINE_SETTING]);
+}
+
+static void load_files(const struct world *world, struct node *node, struct log_arguments *users) {
+    struct buffer text = {0}, error = {0};
+    struct config_words words = {0};
+    print_files(&node->files, &text);
+    trace(world, node, "starts with\n", buffer_bytes(&text));
+    config_init(&node->config);
+    struct bytes rest = buffer_bytes(&text);
+    for (struct bytes line; config_next_line(&rest, &line);)
+        cr_assert_neq(config_read_line(&node->config, line, &words, &error), CONFIG_LINE_WRONG);
+    user_lines_add(&node->config, users);
+    log_arguments_end(users);
+    config_words_clear(&words);
+    buffer_clear(&text);
+}
+
+static void write_record(struct node *node) {
+    node->record.size = 0;
+    startup_encode_record(node->machine, &node->record);
+    node->is_writing = false;
+}
+
+static struct startup_facts facts_of(struct world *world, struct node *node) {
+    int leader = 0;
+    while (!is_data_member(world, leader) || world->nodes[leader].machine == NULL)
+        leader++;
+    return (struct startup_facts){.now_us = world->now_us,
+                                  .storages = node->storages,
+                                  .is_running = true,
+                                  .has_leader = node->serves,
+                                  .leads = node == &world->nodes[leader],
+                                  .serves = node->serves,
+                                  .has_caught_up = node->serves && node->applied >= node->barrier,
+                                  .members = &world->members,
+                                  .witnesses = 1u << (WITNESS + 1),
+                                  .reply = buffer_bytes(&node->reply),
+                                  .is_submitting = node->is_submitting,
+                                  .is_writing_record = node->is_writing};
+}
+
+/* Release 0.22 stores only the first part of the record. */
+static void upgrade(struct node *node) {
+    const char *end = memmem(node->record.data, node->record.size, "\"tracked\"", 9);
+    if (node->is_old && end != NULL) node->record.size = (size_t)(end - node->record.data);
+    node->is_old = false;
+}
+
+static void start(struct world *world, struct node *node, bool is_new) {
+    if (node->has_started) upgrade(node);
+    struct log_arguments users = {0};
+    load_files(world, node, &users);
+    node->machine = startup_create(&node->config, registry, false, &users);
+    log_arguments_clear(&users);
+    struct startup_directory directory = {.id = (uint32_t)(node - world->nodes) + 1,
+                                          .is_new = is_new,
+                                          .own_plan = &node->plan,
+                                          .previous_source = "",
+                                          .has_record = node->has_started,
+                                          .record = buffer_bytes(&node->record)};
+    directory.uuid[0] = (char)directory.id;
+    struct startup_facts facts = facts_of(world, node);
+    struct startup_actions actions = {0};
+    struct buffer error = {0};
+    cr_assert(startup_begin(node->machine, &directory, &facts, &actions, &error));
+    if (actions.writes_record) write_record(node);
+    startup_actions_clear(&actions);
+
+    node->running = node->files;
+    if (!node->has_started && !is_new) node->recorded = node->files;
+    node->has_started = true;
+    node->is_recorded = false;
+    node->barrier = world->entry_count;
+    node->log.size = 0;
+    for (enum line line = 0; line < LINES; line++)
+        node->may_lack[line] |= node->files.values[line] == 0;
+    node->has_had_default |= node->files.values[LINE_DEFAULT] != 0;
+    if (is_changed(node, LINE_DEFAULT) && node->running.values[LINE_DEFAULT] != 0 && !is_new &&
+        node->running.values[LINE_DEFAULT] != node->recorded.values[LINE_DEFAULT])
+        cr_assert(startup_awaits_user(startup_status(node->machine), BYTES("default")),
+                  "seed %lu: the old password is accepted meanwhile", world->seed);
+}
+
+/* A proposal may outlive its node, but not enter the log after the next start. */
+static void kill_node(struct world *world, struct node *node) {
+    if (node->machine == NULL) return;
+    if (node->proposal.count > 0 && chance(world, 2)) commit(world, node, &node->proposal);
+    trace(world, node, "is killed", BYTES(""));
+    log_arguments_clear(&node->proposal);
+    startup_destroy(node->machine);
+    config_clear(&node->config);
+    node->machine = NULL;
+    node->serves = node->is_writing = node->is_submitting = false;
+    node->proposed = 0;
+    node->reply.size = 0;
+}
+
+/* A start is complete when its record has no unsettled item. */
+static void complete_start(struct node *node) {
+    struct config_record record = {0};
+    bool is_complete = config_record_decode(buffer_bytes(&node->record), &record);
+    for (uint32_t i = 0; i < config_record_count(&record); i++)
+        is_complete &= !config_record_at(&record, i)->is_unsettled;
+    config_record_clear(&record);
+    if (node->is_recorded || !is_complete) return;
+    node->is_recorded = true;
+    node->recorded = node->running;
+    node->lost_write = false;
+    for (enum line line = 0; line < LINES; line++) {
+        node->replaced[line] = 0;
+        node->has_edited[line] = false;
+        node->may_lack[line] = node->running.values[line] == 0;
+    }
+}
+
+static void advance_io(struct world *world, struct node *node, bool lags) {
+    if (!node->serves && node->applied >= node->barrier && (!lags || chance(world, 3))) {
+        node->serves = true;
+        node->barrier = world->entry_count;
+    }
+    if (node->is_writing && (!lags || chance(world, 2))) {
+        write_record(node);
+        complete_start(node);
+    }
+    if (node->proposal.count > 0 && (!lags || chance(world, 2))) {
+        commit(world, node, &node->proposal);
+        node->proposed = world->entry_count;
+    }
+    while (node->applied < world->entry_count && (!lags || !chance(world, 3))) {
+        struct buffer reply = {0};
+        apply(node->storages, &world->entries[node->applied++], &reply);
+        cr_assert(
+            bytes_equal(buffer_bytes(&reply), buffer_bytes(&world->replies[node->applied - 1])));
+        if (node->applied == node->proposed) {
+            buffer_append_bytes(&node->reply, buffer_bytes(&reply));
+            node->is_submitting = false;
+        }
+        buffer_clear(&reply);
+    }
+}
+
+static void step_node(struct world *world, struct node *node, bool lags) {
+    if (node->machine == NULL) return;
+    advance_io(world, node, lags);
+    if (startup_is_idle(node->machine, node->storages, world->now_us)) return;
+    struct startup_facts facts = facts_of(world, node);
+    struct startup_actions actions = {0};
+    startup_step(node->machine, &facts, &actions);
+    node->reply.size = 0;
+    cr_assert_not(actions.exits, "seed %lu: %s", world->seed, actions.log.data + 1);
+    for (size_t at = 0; at < actions.log.size; at += strlen(actions.log.data + at) + 1)
+        trace(world, node, "logs", bytes_of_text(actions.log.data + at + 1));
+    buffer_append_bytes(&node->log, buffer_bytes(&actions.log));
+    node->is_writing |= actions.writes_record;
+    if (actions.proposal.count > 0) {
+        cr_assert_not(node->is_submitting);
+        node->proposal = actions.proposal;
+        node->is_submitting = true;
+        actions.proposal = (struct log_arguments){0};
+    }
+    startup_actions_clear(&actions);
+    for (enum line line = 0; line < LINES; line++)
+        if (node->running.values[line] == 0 && is_changed(node, line))
+            world->is_blocked[line] = false;
+}
+
+static void run_world(struct world *world, int rounds, bool lags) {
+    for (int round = 0; round < rounds; round++) {
+        world->now_us += 30L * 1000;
+        for (int i = 0; i < NODES; i++)
+            if (!lags || !chance(world, 3)) step_node(world, &world->nodes[i], lags);
+    }
+}
+
+/* --- the operator ----------------------------------------------------------------------------- */
+
+static void run_command(struct world *world, enum line line, const char *head, int password) {
+    struct buffer text = {0};
+    struct log_arguments entry = {0};
+    buffer_append_format(&text, "%s%s", head, password != 0 ? " #" : "");
+    if (password != 0) print_password(password, &text);
+    log_arguments_add_words(&entry, buffer_bytes(&text));
+    struct rights_in_force before = in_force(world->truth);
+    commit(world, NULL, &entry);
+    world->is_blocked[line] |= storages_level(world->truth) == LEVEL_NEWEST &&
+                               world->has_tracking && before.values[line] != 1;
+    buffer_clear(&text);
+}
+
+static void set_by_command(struct world *world, enum line line, int value, bool may_write) {
+    char text[64];
+    (void)sprintf(text, "raft set maxmemory-samples %d", DEFAULT_SAMPLES + value);
+    if (line == LINE_SETTING)
+        run_command(world, line, text, 0);
+    else if (line == LINE_DEFAULT)
+        run_command(world, line,
+                    value == 0 ? "raft password default allchannels resetpass nopass"
+                               : "raft password default allchannels resetpass",
+                    value);
+    else if (value == 0)
+        run_command(world, line, "acl deluser a", 0);
+    else
+        run_command(world, line,
+                    may_write ? "raft user a resetchannels reset on allkeys +get +set"
+                              : "raft user a resetchannels reset on allkeys +get",
+                    value);
+}
+
+static void restart(struct world *world, struct node *node) {
+    kill_node(world, node);
+    start(world, node, false);
+}
+
+static void add_member(struct world *world, int index) {
+    struct member member = {.id = (uint32_t)index + 1, .port = 7001 + (uint32_t)index, .host = "n"};
+    member.uuid[0] = (char)member.id;
+    cr_assert(members_put(&world->members, &member));
+    world->nodes[index].is_member = true;
+}
+
+static void remove_member(struct world *world, int index) {
+    struct node *node = &world->nodes[index];
+    kill_node(world, node);
+    trace(world, node, "is removed", BYTES(""));
+    node->is_member = false;
+    members_drop(&world->members, (uint32_t)index + 1);
+    for (enum line line = 0; line < LINES; line++)
+        world->is_blocked[line] |= !node->may_lack[line];
+}
+
+static void raise_level_if_possible(struct world *world) {
+    for (int i = 0; i < NODES; i++)
+        if (is_data_member(world, i) && world->nodes[i].is_old) return;
+    if (storages_level(world->truth) < LEVEL_NEWEST)
+        commit(world, NULL, &(struct log_arguments){0});
+}
+
+static void edit_files(struct world *world, struct node *one) {
+    enum line line = (enum line)random_below(&world->random, LINES);
+    int value = chance(world, 3) ? 0 : (int)random_below(&world->random, VALUES);
+    bool names_default = chance(world, 3), has_empty = chance(world, 4),
+         may_write = chance(world, 2);
+    bool is_everywhere = chance(world, 2);
+    for (struct node *node = world->nodes; node < world->nodes + NODES; node++) {
+        if (node != one && !is_everywhere) continue;
+        node->files.values[line] = value;
+        if (line == LINE_USER) node->files.may_write = may_write && value != 0;
+        if (line != LINE_DEFAULT) continue;
+        node->files.has_empty = has_empty && value == 0;
+        node->files.names_default = names_default && (value != 0 || has_empty);
+    }
+    if (chance(world, 3)) set_by_command(world, line, value, may_write);
+}
+
+static void act_at_random(struct world *world) {
+    int index = (int)random_below(&world->random, NODES), data_members = 0;
+    struct node *node = &world->nodes[index];
+    for (int i = 0; i < NODES; i++)
+        data_members += is_data_member(world, i);
+    uint64_t choice = random_below(&world->random, 20);
+    if (choice < 4) {
+        edit_files(world, node);
+    } else if (choice < 6) {
+        set_by_command(world, (enum line)random_below(&world->random, LINES),
+                       (int)random_below(&world->random, VALUES), chance(world, 2));
+    } else if (!is_data_member(world, index)) {
+        if (index == WITNESS || node->has_started || !chance(world, 3)) return;
+        add_member(world, index);
+        start(world, node, false);
+    } else if (choice == 6 && data_members > 2 && chance(world, 2)) {
+        remove_member(world, index);
+    } else if (choice < 10) {
+        kill_node(world, node);
+    } else {
+        restart(world, node);
+    }
+    raise_level_if_possible(world);
+}
+
+static void rolling_restart(struct world *world) {
+    for (int i = 0; i < NODES; i++) {
+        if (!is_data_member(world, i)) continue;
+        restart(world, &world->nodes[i]);
+        raise_level_if_possible(world);
+        run_world(world, 12, false);
+    }
+    run_world(world, 25, false);
+}
+
+static bool has_logged(const struct world *world, const char *text) {
+    for (int i = 0; i < NODES; i++) {
+        const struct buffer *log = &world->nodes[i].log;
+        if (is_data_member(world, i) && log->size > 0 &&
+            memmem(log->data, log->size, text, strlen(text)) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* The manual's procedure: edit all files, restart the nodes one by one, and run the commands that
+ * they name. Returns how many that were. */
+static int follow_procedure(struct world *world, struct files files) {
+    static const char *const named[LINES][2] = {{"run CONFIG SET requirepass", "run ACL SETUSER d"},
+                                                {"run ACL SETUSER a", "run ACL DELUSER a"},
+                                                {"run CONFIG SET maxmemory-samples", "?"}};
+    int commands = 0;
+    for (int i = 0; i < NODES; i++)
+        world->nodes[i].files = files;
+    rolling_restart(world);
+    for (enum line line = 0; line < LINES; line++) {
+        struct rights_in_force rights = in_force(world->truth);
+        if (rights.values[line] == 1u << files.values[line] &&
+            (line != LINE_USER || rights.may_write == files.may_write))
+            continue;
+        cr_assert(has_logged(world, named[line][0]) || has_logged(world, named[line][1]),
+                  "seed %lu: line %d has no effect, and no node names a command", world->seed,
+                  line);
+        set_by_command(world, line, files.values[line], files.may_write);
+        commands++;
+    }
+    seen.skipped += (uint32_t)commands;
+    return commands;
+}
+
+/* --- a run ------------------------------------------------------------------------------------ */
+
+static struct storages *create_storages(uint32_t level) {
+    struct storages *storages = storages_create(level);
+    storages_raise_level(storages, level);
+    return storages;
+}
+
+/* No client's command runs before the cluster has the files' users and settings. */
+static void bootstrap(struct world *world) {
+    const struct bytes get[] = {BYTES("get"), BYTES("key")};
+    const struct files files = {.values = {1, 1, 1}};
+    uint32_t level = chance(world, 3) ? LEVEL_OF_CONFIG_EDITS : LEVEL_NEWEST;
+    world->truth = create_storages(level);
+    world->has_tracking = level == LEVEL_NEWEST;
+    for (int i = 0; i < NODES; i++) {
+        struct node *node = &world->nodes[i];
+        *node = (struct node){.files = files,
+                              .recorded.values[LINE_SETTING] = -1,
+                              .is_old = level < LEVEL_NEWEST && i < WITNESS,
+                              .storages = create_storages(level)};
+        if (i <= WITNESS) add_member(world, i);
+    }
+    for (int i = 0; i < WITNESS; i++)
+        start(world, &world->nodes[i], true);
+    for (int round = 0; round < 60; round++) {
+        run_world(world, 1, round < 40);
+        for (struct node *node = world->nodes; node < world->nodes + WITNESS; node++) {
+            struct startup_facts facts = facts_of(world, node);
+            struct rights_in_force rights = in_force(node->storages);
+            bool runs = startup_admit(node->machine, &facts, command_lookup(registry, get, 2),
+                                      true) == STARTUP_RUNS;
+            cr_assert(runs ? rights.values[LINE_DEFAULT] == 2 && rights.values[LINE_SETTING] == 2
+                           : round < 59,
+                      "seed %lu", world->seed);
+        }
+    }
+}
+
+static void destroy_world(struct world *world) {
+    for (struct node *node = world->nodes; node < world->nodes + NODES; node++) {
+        log_arguments_clear(&node->proposal);
+        kill_node(world, node);
+        storages_destroy(node->storages);
+        buffer_clear(&node->record);
+        buffer_clear(&node->reply);
+        buffer_clear(&node->log);
+    }
+    for (uint32_t i = 0; i < world->entry_count; i++) {
+        log_arguments_clear(&world->entries[i]);
+        buffer_clear(&world->replies[i]);
+    }
+    storages_destroy(world->truth);
+    memory_release(world);
+}
+
+static void run_seed(uint64_t seed) {
+    struct world *world = memory_allocate_zeroed(sizeof(*world));
+    world->seed = seed;
+    world->now_us = 1;
+    random_init(&world->random, seed);
+    bootstrap(world);
+    for (int action = 0; action < 80; action++) {
+        act_at_random(world);
+        run_world(world, (int)random_below(&world->random, 16), true);
+    }
+    rolling_restart(world);
+    (void)follow_procedure(world,
+                           (struct files){.values = {FRESH, FRESH, FRESH}, .may_write = true});
+    rolling_restart(world);
+    cr_assert_eq(follow_procedure(world, (struct files){0}), 0, "seed %lu: no removal", seed);
+    cr_assert_eq(follow_procedure(world, (struct files){.values = {FRESH, FRESH, FRESH}}), 0,
+                 "seed %lu: the lines do not return", seed);
+    destroy_world(world);
+}
+
+/* STARTUP_SEED chooses the first seed, and STARTUP_TRACE=yes prints all events. */
+static void run_seeds(uint64_t count) {
+    const char *given = getenv("STARTUP_SEED"); /* NOLINT(concurrency-mt-unsafe) */
+    uint64_t first = given == NULL ? 1 : strtoull(given, NULL, 10);
+    is_traced = getenv("STARTUP_TRACE") != NULL; /* NOLINT(concurrency-mt-unsafe) */
+    registry = command_registry_create();
+    registry_fill(registry);
+    for (uint64_t seed = first; seed < first + count; seed++)
+        run_seed(seed);
+    command_registry_destroy(registry);
+    cr_expect(seen.applied > count && seen.completed > 3 * count && seen.skipped > 0,
+              "%u applied, %u completed, %u skipped", seen.applied, seen.completed, seen.skipped);
+}
+
+Test(startup, grants_only_what_the_operator_has_granted) {
+    run_seeds(60);
+}
+
+/* pytest marks: long */
+Test(startup, grants_only_that_with_many_seeds) {
+    run_seeds(5000);
+}

@@ -69,8 +69,7 @@ static bool allows_databases(const struct database_rules *rules, const struct ri
  */
 
 static bool allows_command(const struct selector *selector, const struct rights *rights,
-                           const struct acl_request *judged) {
-    uint16_t number = rights_number(rights, judged->command, judged->args, judged->count);
+                           const struct acl_request *judged, uint16_t number) {
     if (LIKELY(command_rules_have(&selector->commands, number))) return true;
     if (rights->of[number].is_open) return true;
     return judged->count > 1 &&
@@ -241,13 +240,48 @@ const char *acl_verdict_text(enum acl_verdict verdict, const struct command *com
     return room;
 }
 
+/* --- what a command implies ------------------------------------------------------------------- */
+
+static bool causes_writes(const struct implied_rights *implied, const struct acl_request *judged) {
+    if (implied->option == NULL) {
+        struct buffer prefixes = {0};
+        bool deletes =
+            judged->storages == NULL ||
+            judged->command->key_prefixes(judged->storages, judged->args, judged->count, &prefixes);
+        buffer_clear(&prefixes);
+        return deletes;
+    }
+    for (uint32_t i = 2; i < judged->count; i++)
+        if ((implied->option_at == 0 || implied->option_at == i) &&
+            bytes_equal_ignoring_case(judged->args[i], bytes_of_text(implied->option)))
+            return true;
+    return false;
+}
+
+static bool allows_implied(const struct selector *selector, const struct rights *rights,
+                           const struct acl_request *judged, uint16_t number) {
+    const struct implied_rights *implied = rights->of[number].implied;
+    if (LIKELY(implied == NULL)) return true;
+    if (implied->writers[0] == NULL)
+        return command_rules_allow_equivalents(&selector->commands, rights, number);
+    bool may_write = false;
+    for (size_t i = 0; i < COUNT_OF(implied->writers) && implied->writers[i] != NULL; i++)
+        may_write |= command_rules_have(&selector->commands,
+                                        rights_find(rights, bytes_of_text(implied->writers[i])));
+    if (implied->writes_any_key) may_write &= allows_every_key(selector, KEY_WRITE);
+    return may_write || !causes_writes(implied, judged);
+}
+
 /* --- all of it ----------------------------------------------------------------------------------
  */
 
 static enum acl_verdict selector_judge(const struct selector *selector, const struct rights *rights,
                                        const struct acl_request *judged, uint32_t *at) {
     if (!allows_databases(&selector->databases, rights, judged, at)) return VERDICT_NO_DATABASE;
-    if (!allows_command(selector, rights, judged)) return VERDICT_NO_COMMAND;
+    uint16_t number = rights_number(rights, judged->command, judged->args, judged->count);
+    if (!allows_command(selector, rights, judged, number) ||
+        !allows_implied(selector, rights, judged, number))
+        return VERDICT_NO_COMMAND;
     if (!allows_keys(selector, rights, judged, at)) return VERDICT_NO_KEY;
     if (!allows_channels(selector, rights, judged, at)) return VERDICT_NO_CHANNEL;
     return VERDICT_ALLOWED;

@@ -222,6 +222,31 @@ static void note_indirect_access(struct rights *rights) {
     }
 }
 
+/* Commands of Redis, such as REPLICAOF and CONFIG SET maxmemory, need only their own rule. */
+static void note_implied_rights(struct rights *rights) {
+#define DELETERS "del", "unlink", "expire"
+    static const struct implied_rights rows[] = {
+        {"raft|add", .equivalents = {"replicaof"}},
+        {"raft|promote", .equivalents = {"replicaof"}},
+        {"raft|remove", .equivalents = {"replicaof", "shutdown"}},
+        {"raft|leave", .equivalents = {"replicaof", "shutdown"}},
+        {"raft|transfer", .equivalents = {"failover"}},
+        {"raft|crash", .equivalents = {"debug"}},
+        {"ft.create", .writers = {DELETERS, "ft.dropindex"}},
+        {"raft|feed", .writers = {"xadd"}, .option = "create", .option_at = 2},
+        {"cluster|claimslots", .writers = {DELETERS}, .option = "discard", .writes_any_key = true},
+        {"cluster|drain", .writers = {DELETERS}, .option = "evict", .writes_any_key = true},
+        {"cluster|migrateslots", .writers = {DELETERS}, .option = "evict", .writes_any_key = true},
+    };
+#undef DELETERS
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        uint16_t number = rights_find(rights, bytes_of_text(rows[i].name));
+        if (number == 0) continue;
+        rights->of[number].implied = &rows[i];
+        if (rows[i].equivalents[0] != NULL) command_set_add(&rights->with_equivalents, number);
+    }
+}
+
 struct rights *rights_create(const struct command_registry *registry, uint32_t level) {
     struct rights *rights = memory_allocate_zeroed(sizeof(*rights));
     rights->registry = registry;
@@ -245,6 +270,7 @@ struct rights *rights_create(const struct command_registry *registry, uint32_t l
     note_substitutes(rights);
     if (level >= LEVEL_OF_SEARCH) note_replicated_forms(rights);
     if (level >= LEVEL_OF_INDIRECT_ACCESS) note_indirect_access(rights);
+    if (level >= LEVEL_OF_IMPLIED_RIGHTS) note_implied_rights(rights);
     return rights;
 }
 

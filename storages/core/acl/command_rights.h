@@ -44,6 +44,21 @@ enum command_databases {
     DATABASES_ZERO,    /* database 0, the only one in cluster mode */
 };
 
+/* A command needs more than its own rule. All names are those of ACL rules. */
+struct implied_rights {
+    const char *name;
+    /* For a subcommand of RAFT: the commands of Redis with the same effect. It needs all of them,
+     * unless a rule allows it or RAFT by name. */
+    const char *equivalents[2];
+    /* For a command outside @write that causes writes or deletions: it needs one of these. */
+    const char *writers[4];
+    /* It causes them only with this option, at this position or, with 0, at any. NULL: only if its
+     * command.key_prefixes says so. */
+    const char *option;
+    uint8_t option_at;
+    bool writes_any_key; /* it then needs write permission for all keys */
+};
+
 struct command_rights {
     const char *name;    /* NULL: no command has this number */
     uint32_t categories; /* a bit for each, in the order of command_category_names() */
@@ -60,7 +75,8 @@ struct command_rights {
     bool splits;           /* one row for all subcommands, which rules may name: rights_number() */
     bool has_parts;        /* it is the container of others */
     uint8_t channels;
-    uint8_t databases; /* enum command_databases */
+    uint8_t databases;                    /* enum command_databases */
+    const struct implied_rights *implied; /* or NULL */
 };
 
 /* A bit for each number. */
@@ -81,6 +97,7 @@ struct rights {
     struct command_rights of[RIGHTS_NUMBERS];
     struct command_set all;                                 /* that there are */
     struct command_set of_category[COMMAND_CATEGORIES_MAX]; /* by the number of its bit */
+    struct command_set with_equivalents;                    /* see struct implied_rights */
 };
 
 struct rights *rights_create(const struct command_registry *registry, uint32_t level);

@@ -170,6 +170,38 @@ static void make_given_effective(struct command_rules *rules, const struct right
     compile_text(rules, rights);
 }
 
+static bool names_command(const struct rights *rights, struct bytes text, uint16_t number) {
+    const struct command_rights *row = &rights->of[number];
+    while (text.size > 0) {
+        struct bytes rule = take_text(&text), name = bytes_slice(rule, 1, SIZE_MAX);
+        if (rule.size > 0 && rule.data[0] == '+' &&
+            (bytes_equal(name, bytes_of_text(row->name)) ||
+             bytes_equal(name, bytes_of_text(rights->of[row->container].name))))
+            return true;
+    }
+    return false;
+}
+
+bool command_rules_allow_equivalents(const struct command_rules *rules, const struct rights *rights,
+                                     uint16_t number) {
+    const struct implied_rights *implied = rights->of[number].implied;
+    for (size_t i = 0; i < COUNT_OF(implied->equivalents) && implied->equivalents[i] != NULL; i++)
+        if (!command_rules_have(rules, rights_find(rights, bytes_of_text(implied->equivalents[i]))))
+            return names_command(rights, buffer_bytes(&rules->text), number);
+    return true;
+}
+
+/* Below LEVEL_OF_IMPLIED_RIGHTS, "+raft" after "+@all" was stored only among the given rules. */
+static bool lacks_given_name(const struct command_rules *rules, const struct rights *rights) {
+    for (uint16_t number = 1; number < (uint16_t)COMMAND_IDS; number++)
+        if (command_set_has(&rights->with_equivalents, number) &&
+            command_rules_have(rules, number) &&
+            !command_rules_allow_equivalents(rules, rights, number) &&
+            names_command(rights, buffer_bytes(&rules->given), number))
+            return true;
+    return false;
+}
+
 /* Below its module's level, a rule such as "-@json" or "-ft.search" may have had no effect, and was
  * then stored only among the given rules. From that level on it applies. For the commands of
  * search, so does a rule for another category, such as "-@dangerous". */
@@ -177,6 +209,7 @@ void command_rules_compile(struct command_rules *rules, const struct rights *rig
     compile_text(rules, rights);
     struct bytes given = buffer_bytes(&rules->given);
     if (rights->level < LEVEL_OF_MODULES || given.size == 0) return;
+    if (lacks_given_name(rules, rights)) make_given_effective(rules, rights);
     const struct command_set *commands = &rights->all;
     if (!names_module(rights, given)) {
         if (rights->level < LEVEL_OF_SEARCH) return;
@@ -315,12 +348,20 @@ static bool says_something(const struct command_rules *rules, const struct rule_
     return false;
 }
 
-static void add_plain(struct command_rules *rules, struct bytes text,
+/* Such a rule has an effect even if its commands are allowed already. */
+static bool overrides_equivalents(const struct rights *rights, const struct rule_note *note) {
+    for (uint32_t i = 0; note->allows && note->number != 0 && i < RIGHTS_WORDS; i++)
+        if ((note->covers.words[i] & rights->with_equivalents.words[i]) != 0) return true;
+    return false;
+}
+
+static void add_plain(struct command_rules *rules, const struct rights *rights, struct bytes text,
                       const struct rule_note *newest) {
-    if (!says_something(rules, newest)) return;
+    bool overrides = overrides_equivalents(rights, newest);
+    if (!overrides && !says_something(rules, newest)) return;
     bool has_dropped = drop_void_rules(rules, newest);
     set_bits(rules, &newest->covers, newest->allows);
-    if (has_dropped && is_needless(rules, newest)) {
+    if (!overrides && has_dropped && is_needless(rules, newest)) {
         struct command_set open = newest->covers;
         decide(rules, &open);
     } else {
@@ -386,7 +427,7 @@ enum rule_error command_rules_add(struct command_rules *rules, const struct righ
     take_notes(rules, rights);
     struct rule_note newest = make_note(rights, &rule);
     if (rule.argument.data == NULL) {
-        add_plain(rules, text, &newest);
+        add_plain(rules, rights, text, &newest);
     } else if (!command_rules_have(rules, rule.number) && !has_argument(rules, &rule)) {
         append_text(&rules->text, text);
         add_note(rules, &newest);

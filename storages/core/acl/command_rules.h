@@ -65,3 +65,7 @@ static inline bool command_rules_have(const struct command_rules *rules, uint16_
 /* With this first argument, though not with every one. */
 bool command_rules_allow_argument(const struct command_rules *rules, const struct rights *rights,
                                   uint16_t number, struct bytes argument);
+/* Whether they allow all equivalents of this command (struct implied_rights), or allow it or its
+ * container by name. */
+bool command_rules_allow_equivalents(const struct command_rules *rules, const struct rights *rights,
+                                     uint16_t number);

@@ -87,5 +87,8 @@ enum storages_level {
     LEVEL_OF_SOURCE_LSET = 22,    /* a source's LSET may have an index that it has truncated */
     LEVEL_OF_TIME_SERIES = 22,    /* the module timeseries */
     LEVEL_OF_AGREED_REMOVALS = 23, /* a removed line applies once no data member has it */
+    LEVEL_OF_IMPLIED_RIGHTS = 23,  /* a command needs the permissions for what it causes */
+    LEVEL_OF_USER_KILLS = 23,      /* CLIENT KILL USER reaches all nodes */
+    LEVEL_OF_SCRIPT_NAMES = 23,    /* scripts follow rename-command */
     LEVEL_NEWEST = LEVEL_OF_AGREED_REMOVALS,
 };

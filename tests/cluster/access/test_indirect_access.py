@@ -140,6 +140,22 @@ def test_indexes(cluster):
     check(nodes.equal_states(cluster), "the nodes agree")
 
 
+@pytest.mark.cluster(nodes=1)
+def test_implied_permissions(cluster):
+    """The tables of rules are in tests/unit/server/test_users.c."""
+    admin, user = Connection(cluster[0]), Connection(cluster[0])
+    for line in ("ACL SETUSER u on nopass ~* +@all -@write -replicaof -failover -shutdown", "HSET a f 1"):
+        admin.ask(line)
+    expect(user.ask("AUTH u any"), "+OK", "AUTH")
+    create = "FT.CREATE i TEMPORARY 1 SCHEMA f TAG"
+    for line in (create, CREATE, "RAFT LEAVE", "RAFT REMOVE 2", "RAFT TRANSFER"):
+        check(user.ask(line).startswith("-NOPERM"), line)
+    check("can't run" in user.do("EVAL", "return redis.call(unpack(ARGV))", 0, *create.split()), "in a script")
+    expect(admin.ask("ACL SETUSER u +raft"), "+OK", "a rule that names RAFT")
+    check(not user.ask("RAFT REMOVE 2").startswith("-NOPERM"), "it is honored")
+    check("+raft" in admin.ask("ACL LIST")[-1], "and listed, so that it survives ACL SAVE")
+
+
 @IN_CLUSTER_MODE
 def test_completeness(cluster):
     admin = Connection(cluster[0])

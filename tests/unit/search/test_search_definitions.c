@@ -579,6 +579,30 @@ Test(permissions, whatever_deletes_keys_needs_write_access) {
     }
 }
 
+Test(permissions, a_temporary_index_needs_a_command_that_deletes) {
+    static const struct {
+        const char *rules, *line;
+        enum acl_verdict verdict;
+    } cases[] = {
+        {"+@all -@write ~*", "FT.CREATE n SCHEMA t TAG", VERDICT_ALLOWED},
+        {"+@all -@write ~*", "FT.CREATE n PREFIX 1 temporary SCHEMA t TAG", VERDICT_ALLOWED},
+        {"+@all -@write ~*", "FT.CREATE n TEMPORARY 1 SCHEMA t TAG", VERDICT_NO_COMMAND},
+        {"+@all -@write ~*", "_FT._CREATEIFNX n TEMPORARY 1 SCHEMA t TAG", VERDICT_NO_COMMAND},
+        {"+ft.create|n ~*", "FT.CREATE n TEMPORARY 1 SCHEMA t TAG", VERDICT_NO_COMMAND},
+        {"+@all -@dangerous ~*", "FT.CREATE n TEMPORARY 1 SCHEMA t TAG", VERDICT_ALLOWED},
+        {"+@search ~*", "FT.CREATE n TEMPORARY 1 SCHEMA t TAG", VERDICT_ALLOWED},
+    };
+    (void)fixture_format(fixture, "%%level %d", LEVEL_OF_IMPLIED_RIGHTS - 1);
+    set_rules("+@all -@write ~*");
+    cr_expect_eq(verdict_for("FT.CREATE n TEMPORARY 1 SCHEMA t TAG"), VERDICT_ALLOWED);
+    (void)fixture_format(fixture, "%%level %d", LEVEL_OF_IMPLIED_RIGHTS);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        set_rules(cases[i].rules);
+        cr_expect_eq(verdict_for(cases[i].line), cases[i].verdict, "%s: %s", cases[i].rules,
+                     cases[i].line);
+    }
+}
+
 /* The rules are stored at the level before these commands. */
 Test(permissions, older_rules_apply_to_suggestions_and_inspection) {
     static const struct {

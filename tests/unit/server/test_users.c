@@ -573,6 +573,63 @@ static enum acl_verdict verdict_at_level(uint32_t level, const char *rules, cons
     return verdict;
 }
 
+Test(users, need_the_permissions_for_what_a_command_causes) {
+    static const struct {
+        const char *rules, *command;
+        bool is_allowed;
+    } cases[] = {
+        {"+@all -replicaof -failover -shutdown", "raft remove 2", false},
+        {"+@all -replicaof -failover -shutdown", "raft leave", false},
+        {"+@all -replicaof -failover -shutdown", "raft transfer", false},
+        {"+@all -replicaof -failover -shutdown", "raft add a:1", false},
+        {"+@all -replicaof -failover -shutdown", "raft promote 2", false},
+        {"+@all -replicaof -failover -shutdown", "raft status", true},
+        {"+@all -shutdown", "raft leave", false},
+        {"+@all -shutdown", "raft transfer", true},
+        {"+@all -failover", "raft remove 2", true},
+        {"+@all -debug", "raft crash", false},
+        {"+@admin", "raft remove 2", true},
+        {"+raft", "raft remove 2", true},
+        {"+raft|transfer", "raft transfer", true},
+        {"+@all -failover +raft", "raft transfer", true},
+        {"+@all +raft -failover", "raft transfer", true},
+        {"+@all -raft +raft -failover", "raft transfer", true},
+        {"+@all -failover -shutdown +raft|transfer", "raft leave", false},
+        {"+@all -failover +raft -raft|transfer", "raft transfer", false},
+        {"+raft -@admin", "raft transfer", false},
+        {"+raft +@all -failover", "raft transfer", false},
+        {"+@all -@write ~*", "raft feed create f match * maxlen 1", false},
+        {"+@all -@write ~*", "raft feed drop create", true},
+        {"+raft|feed +xadd ~*", "raft feed create f match * maxlen 1", true},
+        {"+@all -@write ~*", "cluster drain id evict", false},
+        {"+@all -@write ~*", "cluster drain id", true},
+        {"+@all -@write ~*", "cluster migrateslots slotsrange 1 2 node id EVICT", false},
+        {"+@all -@write ~*", "cluster claimslots discard 1 2", false},
+        {"+@all -@write ~*", "cluster claimslots first 1 2", true},
+        {"+@all ~a*", "cluster claimslots discard 1 2", false},
+        {"+cluster +unlink %W~*", "cluster claimslots discard 1 2", true},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct user user;
+        struct buffer complaint = {0};
+        cr_assert(make(&user, cases[i].rules, &complaint), "%s", cases[i].rules);
+        check_texts(&user);
+        expect_verdict(&user, cases[i].rules, cases[i].command,
+                       cases[i].is_allowed ? BYTES("+") : BYTES("c"));
+        user_clear(&user);
+    }
+    cr_expect_eq(verdict_at_level(LEVEL_OF_IMPLIED_RIGHTS - 1, "+@all -debug", "raft crash"),
+                 VERDICT_ALLOWED);
+}
+
+Test(users, keep_a_rule_for_raft_that_had_no_effect_at_an_older_level) {
+    struct user user;
+    cr_assert(user_load(&user, rights, BYTES("on +@all -failover =-failover =+raft ")));
+    expect_verdict(&user, "+raft", "raft transfer", BYTES("+"));
+    check_texts(&user);
+    user_clear(&user);
+}
+
 Test(users, a_comparison_needs_read_permission) {
     static const char *const comparing[] = {"set k v ifeq a", "set k v ex 1 IFDNE a",
                                             "delex k ifne a", "delifeq k a",

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/core/acl/user_kills.h"
 #include "storages/core/cluster/cut_state.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/cluster/staged_keys.h"
@@ -606,6 +607,23 @@ static const struct state_part edits_part = {.name = RDB_AUX_EDITS,
                                              .digest = digest_edits,
                                              .clear = clear_edits};
 
+/* --- CLIENT KILL USER: after the users -------------------------------------------------------- */
+
+static void save_kills(const struct storages *storages, struct part_writer *writer) {
+    user_kills_save(&storages->users, &writer->value);
+}
+
+static bool load_kills(struct storages *storages, struct aux_field field) {
+    return user_kills_merge(&storages->users, field.value);
+}
+
+static uint64_t digest_kills(const struct storages *storages, uint64_t digest) {
+    return user_kills_digest(&storages->users, digest);
+}
+
+static const struct state_part kills_part = {
+    .name = RDB_AUX_KILLS, .save = save_kills, .load = load_kills, .digest = digest_kills};
+
 /* --- the two orders: both are released formats, so add new rows at the end -------------------- */
 
 /* clang-format off */
@@ -635,6 +653,7 @@ static const struct state_part *const file_order[] = {
     &libraries_part,
     &indexes_part,
     &edits_part,
+    &kills_part,
 };
 
 static const struct state_part *const digest_order[] = {
@@ -656,6 +675,7 @@ static const struct state_part *const digest_order[] = {
     &indexes_part,
     &cuts_part,
     &edits_part,
+    &kills_part,
 };
 /* clang-format on */
 

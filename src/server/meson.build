@@ -154,6 +154,7 @@ server_sources = files(
   'commands/shard_commands.c',
   'commands/slot_migration_commands.c',
   'commands/tracking_commands.c',
+  'commands/user_kill.c',
   'commands/user_validator.c',
   'commands/wait_commands.c',
   'config/config_file.c',

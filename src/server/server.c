@@ -18,6 +18,7 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
 #include "src/server/cluster/shard_port.h"
+#include "src/server/commands/user_kill.h"
 #include "src/server/control/control.h"
 #include "src/server/control/startup_driver.h"
 #include "src/server/control/stop.h"
@@ -307,6 +308,7 @@ static void manage_memory(struct server *server) {
 
 static void end_turn(struct server *server) {
     source_tend(server);
+    if (UNLIKELY(server->unsent_kills != NULL)) user_kill_send(server);
     leader_notice_tend(&server->event_loop->leader_notice, server);
     hand_out(server);
     /* This comes before the apply, so that an element popped for one of them is put back. */
@@ -342,7 +344,7 @@ static void end_turn(struct server *server) {
     sentinel_tend(server);
     set_replica_timer(server);
     if (stop_goes_on || psync_goes_on || graphs_go_on || gate_opened || flushed == FLUSHED_SLICE ||
-        clients_have_peeked(server))
+        clients_have_peeked(server) || server->unsent_kills != NULL)
         ev_idle_start(server->loop, &server->event_loop->no_wait);
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))

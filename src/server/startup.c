@@ -18,6 +18,7 @@
 #include "src/server/cluster/readiness.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/registry.h"
+#include "src/server/commands/user_kill.h"
 #include "src/server/config/daemon.h"
 #include "src/server/config/log_arguments.h"
 #include "src/server/control/control.h"
@@ -388,6 +389,7 @@ void server_close(struct server *server) {
     history_destroy(server->history);
     if (is_clean) unsynced_end();
     psync_close(server, is_clean);
+    user_kill_close(server);
     submissions_close(server);
     if (server->replica != NULL) replica_destroy(server->replica);
     script_memory_close(server);

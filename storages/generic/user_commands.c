@@ -2,6 +2,7 @@
 #include "storages/generic/user_commands.h"
 
 #include "storages/core/cluster/wire.h"
+#include "storages/core/acl/user_kills.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
@@ -147,6 +148,23 @@ void users_run_delete(struct command_call *call) {
     reply_integer(call->reply, deleted);
 }
 
+/* RAFT KILL name wall-ms caller */
+static void run_kill(struct command_call *call) {
+    struct storages *storages = call->storages;
+    int64_t wall_ms, caller;
+    if (!command_integer(call, 3, &wall_ms) || !command_integer(call, 4, &caller)) return;
+    if (wall_ms < 0 || wall_ms > USER_KILL_MS_MAX) {
+        reply_error(call->reply, REPLY_NOT_INTEGER);
+        return;
+    }
+    struct user_kill kill = {wall_ms, (uint64_t)caller};
+    if (user_kills_add(&storages->users, call->args[2], kill)) {
+        storages_mix_digest(storages, (uint64_t)wall_ms);
+        outbox_note(&storages->outbox, LETTER_USERS, call->args[2], 0, 0);
+    }
+    reply_ok(call->reply);
+}
+
 #define SUBSTITUTE_FLAGS                                                                           \
     (COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SKIP_SLOWLOG | COMMAND_SUBSTITUTE)
 
@@ -193,6 +211,20 @@ static const struct command commands[] = {
      .since = "7.0.0",
      .complexity = "O(N) where N is the number of rules",
      .summary = "Make these all the users of the cluster: what ACL LOAD becomes in the log"},
+    {.id = COMMAND_ID_RAFT_KILL,
+     .name = "raft|kill",
+     .run = run_kill,
+     .arity = 5,
+     .place = COMMAND_LOG,
+     .changes_catalog = command_always_changes_catalog,
+     .waits = true,
+     .effect = EFFECT_NONE,
+     .level = LEVEL_OF_USER_KILLS,
+     .flags = SUBSTITUTE_FLAGS | COMMAND_IGNORES_PAUSE | COMMAND_NEVER_GROWS,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of client connections",
+     .summary = "The log's record of CLIENT KILL USER"},
 };
 
 const struct command_family user_family = {commands, COUNT_OF(commands)};

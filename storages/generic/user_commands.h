@@ -5,6 +5,7 @@
 #include "storages/core/command/command.h"
 
 enum { COMMAND_ID_RAFT_USER = 695, COMMAND_ID_RAFT_PASSWORD, COMMAND_ID_RAFT_USERS };
+enum { COMMAND_ID_RAFT_KILL = 686 };
 
 void users_run_delete(struct command_call *call); /* ACL DELUSER */
 

@@ -265,6 +265,15 @@ static bool concerns_other_shards(const struct command_call *call) {
     return false;
 }
 
+uint32_t catalog_level(const struct storages *storages) {
+    const struct shard_state *state = storages->shards;
+    if (state == NULL || !shard_state_shares_catalog(state) || state->owners[0] == SHARD_NOBODY ||
+        shard_state_is_home(state))
+        return storages->level;
+    uint32_t home_level = state->records[state->owners[0]].status.level;
+    return home_level < storages->level ? home_level : storages->level;
+}
+
 enum catalog_outcome catalog_submit(const struct command_call *call, struct buffer *reply,
                                     uint64_t *serial) {
     const struct shard_state *state = call->storages->shards;

@@ -21,5 +21,8 @@ enum catalog_outcome {
 enum catalog_outcome catalog_submit(const struct command_call *call, struct buffer *reply,
                                     uint64_t *serial);
 
+/* The feature level at which a change would run: the lower of this shard's and the home's. */
+uint32_t catalog_level(const struct storages *storages);
+
 /* RAFT SHARDS CHANGE. It is ignored unless this is the home, and the request is the next one. */
 void catalog_run_request(const struct command_call *call, struct bytes argument);

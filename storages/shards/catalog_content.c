@@ -3,7 +3,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/core/acl/users.h"
+#include "storages/core/acl/user_kills.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
@@ -13,26 +13,32 @@
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-static const struct bytes edits_prefix = BYTES("edits:"), removals_prefix = BYTES("removals:");
+static const struct bytes edits_prefix = BYTES("edits:"), kills_prefix = BYTES("kills:");
+static const struct bytes removals_prefix = BYTES("removals:");
 
-static void write_as_setting(struct bytes prefix, const struct buffer *content, uint64_t value,
-                             struct buffer *out) {
-    buffer_append_u32(out, (uint32_t)(prefix.size + content->size));
+static void write_extra(struct bytes prefix, struct bytes text, uint64_t value,
+                        struct buffer *out) {
+    buffer_append_u32(out, (uint32_t)(prefix.size + text.size));
     buffer_append_bytes(out, prefix);
-    buffer_append_bytes(out, buffer_bytes(content));
+    buffer_append_bytes(out, text);
     buffer_append_u64(out, value);
 }
 
 static void write_settings(const struct storages *storages, struct buffer *out) {
     const struct storages_settings *settings = &storages->settings;
     const struct edit_history *history = &storages->edits[EDIT_SCOPE_CATALOG];
-    const struct buffer *removals = &history->removals.rows;
-    uint32_t count = (uint32_t)(history->count > 0) + (removals->size > 0);
+    struct buffer kills = {0};
+    user_kills_save(&storages->users, &kills);
+    struct bytes removals = buffer_bytes(&history->removals.rows);
+    uint32_t count = (uint32_t)(history->count > 0) + (kills.size > 0);
+    count += removals.size > 0;
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++)
         count += setting_is_in_catalog(bytes_of_text(settings_name(i)));
     buffer_append_u32(out, count);
-    if (history->count > 0) write_as_setting(edits_prefix, &history->edits, history->count, out);
-    if (removals->size > 0) write_as_setting(removals_prefix, removals, 0, out);
+    if (history->count > 0) write_extra(edits_prefix, buffer_bytes(&history->edits), history->count, out);
+    if (kills.size > 0) write_extra(kills_prefix, buffer_bytes(&kills), 0, out);
+    buffer_clear(&kills);
+    if (removals.size > 0) write_extra(removals_prefix, removals, 0, out);
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++) {
         struct bytes name = bytes_of_text(settings_name(i));
         if (!setting_is_in_catalog(name)) continue;
@@ -105,6 +111,26 @@ bool catalog_content_is_valid(struct bytes content) {
         wire_require(&wire, read_library_name(wire_sized(&wire), &name));
     buffer_clear(&name);
     return has_default && wire_is_complete(&wire);
+}
+
+/* The text after the prefix, or an empty one. */
+static struct bytes find_extra(struct bytes content, struct bytes prefix) {
+    struct wire wire = {.rest = content};
+    for (uint32_t left = wire_u32(&wire); left > 0; left--) {
+        struct bytes name = wire_sized(&wire);
+        (void)wire_u64(&wire);
+        if (bytes_equal(bytes_slice(name, 0, prefix.size), prefix))
+            return bytes_slice(name, prefix.size, SIZE_MAX);
+    }
+    return BYTES("");
+}
+
+/* Requires the users. */
+static void adopt_kills(struct storages *storages, struct bytes kills) {
+    if (storages_level(storages) < LEVEL_OF_USER_KILLS || kills.size == 0) return;
+    (void)user_kills_merge(&storages->users, kills);
+    storages_mix_digest(storages, hash_bytes(kills, 0));
+    outbox_note(&storages->outbox, LETTER_USERS, BYTES(""), 0, 0);
 }
 
 /* A setting or value that this shard's feature level lacks is left out. */
@@ -203,6 +229,7 @@ void catalog_content_adopt(const struct command_call *call, struct bytes content
     struct wire wire = {.rest = content};
     adopt_settings(call->storages, &wire, replaces_modules);
     adopt_users(call->storages, &wire);
+    adopt_kills(call->storages, find_extra(content, kills_prefix));
     adopt_libraries(call, &wire);
     CHECK(wire_is_complete(&wire));
     waiters_judge(call->storages, call->registry);
@@ -228,7 +255,8 @@ uint64_t catalog_content_fingerprint(struct storages *storages) {
         hash = hash_bytes(buffer_bytes(&account->text), hash_chain(hash, account->number));
     }
     const struct edit_history *history = &storages->edits[EDIT_SCOPE_CATALOG];
-    return hash_bytes(buffer_bytes(&history->removals.rows), hash) + history->count;
+    hash = hash_bytes(buffer_bytes(&history->removals.rows), hash);
+    return user_kills_digest(users, hash) + history->count;
 }
 
 /* Clears the user. A copy made with ACL LIST and `reset` may differ in flags without an effect. */

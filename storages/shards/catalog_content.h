@@ -6,8 +6,9 @@
  *      4  the number of libraries; each has its source with a size (4)
  *
  * The edit history has the form of a setting, because older shards skip unknown ones. Its name is
- * "edits:" followed by the edits, and its value is their count. The pending removals follow in the
- * same way, as "removals:" and their rows.
+ * "edits:" followed by the edits, and its value is their count. Likewise, "kills:" is followed by
+ * user_kills_save().
+ * "removals:" comes after the history, with its pending removals.
  *
  * User numbers are not part of it: each shard keeps its own. */
 #pragma once

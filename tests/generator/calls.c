@@ -21,6 +21,7 @@ static const struct {
     {"raft|slaveof", "t:no=NO t:one=ONE t:force=FORCE?"},
     {"raft|user", "s:username " CHANNELS "s:rule?*"},
     {"raft|password", "t:user=default " CHANNELS "t:reset=resetpass t:password=nopass"},
+    {"raft|kill", "s:username i:wall-ms i:caller"},
     {"raft|edit", "i:item i:value i:author i:started i:seen t:raft=raft "
                   "o:change(b:set(t:set=set s:setting i:number) "
                   "b:user(t:user=user s:username " CHANNELS "s:rule?*))"},

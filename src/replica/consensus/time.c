@@ -78,6 +78,12 @@ int64_t replica_log_ms(struct replica *replica) {
     return (int64_t)replica->time.present_told_ms;
 }
 
+int64_t replica_cluster_wall_ms(const struct replica *replica) {
+    if (!replica->clock.is_known || replica->state != REPLICA_RUNNING || replica->is_unloaded)
+        return (int64_t)replica->now.wall_ms;
+    return (int64_t)replica_peek_present_ms(replica) + storages_offset_ms(replica->storages);
+}
+
 /* A follower takes the log's time for its reference, lest it lead with a clock that was wrong from
  * its start on. An entry may be old, for a node that was cut off, so its stamp counts only where it
  * is later than expected; but `is_present`: it was made at this node's request. */

@@ -3,6 +3,7 @@
 
 #include "base/table.h"
 #include "src/replica/session/provisional_login.h"
+#include "storages/core/acl/user_kills.h"
 #include "storages/core/keyspace/compatibility.h"
 
 /* --- texts --------------------------------------------------------------------------------------
@@ -149,6 +150,45 @@ struct verdict check_against_users(struct replica *replica, struct session *sess
                           refusal_text(replica, session->user, request->command, finding.verdict));
 }
 
+/* --- CLIENT KILL USER on any node ----------------------------------------------------------------
+ *
+ * A kill concerns only earlier logins, however late it is committed or applied. Both have the
+ * cluster's wall time, which one wrong clock does not move. If the node was up to date at the
+ * login, a kill that follows in its log is probably later, so a close call goes against the login.
+ * After a restart or in a partition, it does not. */
+
+static uint64_t begin_login_barrier(struct replica *replica, const struct session *session) {
+    if (replica->config.is_witness) return 0;
+    if (replica->is_unloaded) return UINT64_MAX; /* It may apply old entries again. */
+    if (replica->config.read_mode != REPLICA_READ_LOCAL && session_is_current(replica, session))
+        return 0;
+    return replica_barrier_begin(replica);
+}
+
+static void note_login(struct replica *replica, struct session *session) {
+    session->login.wall_ms = replica_cluster_wall_ms(replica);
+    session->login.barrier = begin_login_barrier(replica, session);
+    session->login.last_kill_ms =
+        user_kills_find(storages_users(replica->storages), session->user).wall_ms;
+}
+
+static bool has_logged_in_before(const struct replica *replica, const struct session *session,
+                                 struct user_kill kill) {
+    bool was_current = replica_barrier_is_passed(replica, session->login.barrier);
+    return session->login.wall_ms <= kill.wall_ms + (was_current ? USER_KILL_TOLERANCE_MS : 0);
+}
+
+static void follow_kills(struct replica *replica, struct session *session) {
+    struct user_kill kill = user_kills_find(storages_users(replica->storages), session->user);
+    if (kill.wall_ms <= session->login.last_kill_ms) return;
+    session->login.last_kill_ms = kill.wall_ms;
+    bool is_caller = session->kill_caller != 0 && session->kill_caller == kill.caller;
+    if (is_caller || !has_logged_in_before(replica, session, kill)) return;
+    session->login.is_killed = true;
+    session_end(session, SESSION_ENDS_NOW);
+    session_mark_dirty(replica, session);
+}
+
 /* --- sessions -----------------------------------------------------------------------------------
  */
 
@@ -166,13 +206,17 @@ void replica_session_log_in(struct replica *replica, struct session *session, ui
     session->authenticated = true;
     session->awaits_user = false;
     session->login_barrier = 0;
+    note_login(replica, session);
     bind(replica, session);
 }
 
 void replica_note_users(struct replica *replica) {
     const struct users *users = storages_users(replica->storages);
+    /* An idle follower would learn of the commit only from the next heartbeat. */
+    if (replica->leading) replica->notify_nodes = UINT32_MAX;
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         struct session *session = table_at(replica->sessions, i);
+        follow_kills(replica, session);
         if (login_is_provisional(replica, session)) provisional_login_review(replica, session);
         /* Above the last number: no account, or one that this node's log has not come to yet. */
         if (!users_may_bind(users, session->user) || session->user > users->last_number) continue;

@@ -25,5 +25,5 @@ static inline struct verdict check_permissions(struct replica *replica, struct s
 bool replica_refuses(struct replica *replica, uint32_t user, struct session *session,
                      const struct request *request, struct reply *reply);
 /* Users have changed, or the state is another one: ends those of this node's clients whose user is
- * gone, or that listen to what is forbidden now. */
+ * gone or was killed, or that listen to what is forbidden now. */
 void replica_note_users(struct replica *replica);

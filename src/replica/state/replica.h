@@ -788,6 +788,9 @@ void replica_check(const struct replica *replica);
 /* The rows that the replica carries out itself (MULTI, EXEC, …): to be put into the registry. */
 const struct command_family *replica_family(void);
 
+/* The wall time on which the members agree; this node's own until it knows that. */
+int64_t replica_cluster_wall_ms(const struct replica *replica);
+
 /* The session is this user's from now on (storages/core/acl/users.h). */
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user);
 /* The client was admitted without credentials: see session/provisional_login.h. */

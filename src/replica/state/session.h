@@ -89,6 +89,14 @@ struct session_subscribing {
     uint64_t stopped_us; /* when the oldest of that input arrived */
 };
 
+/* What decides whether a CLIENT KILL USER on another node concerns a client: session/rights.c. */
+struct session_login {
+    int64_t wall_ms;
+    uint64_t barrier;     /* when it has passed, the node has applied all earlier kills */
+    int64_t last_kill_ms; /* the last kill of its user that was considered */
+    bool is_killed;
+};
+
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
 struct session {
     /* Written by: clients.c, ../server/ */
@@ -124,6 +132,12 @@ struct session {
     bool is_bound;    /* rules say what its user may do: rights.h */
     bool awaits_user; /* who it is, is found out before its next command is judged: as by AUTH */
     uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */
+
+    /* Written by: session/rights.c */
+    struct session_login login;
+
+    /* Written by: ../server/commands/user_kill.c */
+    uint64_t kill_caller; /* user_kill.caller of its own kills; 0: it has issued none */
 
     /* Written by: session/, clients.c */
     struct request_parser parser;

@@ -480,7 +480,7 @@ void client_flush(struct client *client, struct replica_moment moment) {
     struct session *session = client->session;
     if (client->closing) return;
     if (session->ending == SESSION_ENDS_NOW && !session->has_overflowed) {
-        note_query_limit(client);
+        if (!session->login.is_killed) note_query_limit(client);
         client_close_later(client);
         return;
     }

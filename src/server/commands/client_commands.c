@@ -2,6 +2,7 @@
 #include "base/number.h"
 #include "src/server/commands/client_filter.h"
 #include "src/server/commands/commands.h"
+#include "src/server/commands/user_kill.h"
 #include "storages/core/keyspace/waiters.h"
 
 static void run_client(struct command_call *call) {
@@ -169,21 +170,12 @@ static uint64_t kill_matching(struct command_call *call, const struct client_fil
     return count;
 }
 
-static void warn_of_other_nodes(const struct server *server, const struct client_filter *filter) {
-    if (filter->required[CLIENT_FIELD_USER].values != NULL &&
-        identity_known(&server->identity).count > 1)
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "CLIENT KILL USER covers this node only, and the user can still write through "
-                 "the others: repeat it there, or use ACL DELUSER");
-}
-
 static void run_kill(struct command_call *call) {
     bool is_old_form = call->count == 3; /* one address, which may be the caller's */
     struct client_filter filter = {.skips_caller = !is_old_form};
     if (!is_old_form) {
         if (!client_filter_parse(call, &filter)) return;
-        warn_of_other_nodes(call_server(call), &filter);
-        reply_integer(call->reply, (int64_t)kill_matching(call, &filter));
+        user_kill_finish(call, &filter, kill_matching(call, &filter));
         return;
     }
     filter.required[CLIENT_FIELD_ADDR] =
@@ -370,6 +362,7 @@ static const struct command client_commands[] = {
      .run = run_kill,
      .arity = -3,
      .place = COMMAND_LOCAL,
+     .waits = true,
      .flags = CLIENT_FLAGS | COMMAND_ADMIN,
      .categories = "connection",
      .group = "connection",

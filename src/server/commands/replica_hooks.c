@@ -16,6 +16,7 @@
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/generic/settings_commands.h"
+#include "storages/generic/user_commands.h"
 #include "storages/shards/shard_commands.h"
 #include "storages/snapshot/source_commands.h"
 
@@ -82,6 +83,8 @@ static const char *refuse_substitute(const struct command *command) {
     switch (command->id) {
     case COMMAND_ID_RAFT_SHARDS:
         return SUBSTITUTE_FOR("CLUSTER");
+    case COMMAND_ID_RAFT_KILL:
+        return SUBSTITUTE_FOR("CLIENT KILL USER");
     case COMMAND_ID_RAFT_HANDOVER:
         return SUBSTITUTE_FOR("RAFT TRANSFER or FAILOVER");
     case COMMAND_ID_RAFT_REPLICAOF:

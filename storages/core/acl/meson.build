@@ -6,5 +6,6 @@ storages_sources += files(
   'foreign_commands.c',
   'user.c',
   'user_comparison.c',
+  'user_kills.c',
   'users.c',
 )

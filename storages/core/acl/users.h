@@ -17,11 +17,18 @@ enum { USER_DEFAULT = 0 }; /* "default", who can't be deleted */
 /* Who came in by a node's admin socket: no account, and allowed everything. */
 static const uint32_t USER_OPERATOR = UINT32_MAX - 1;
 
+/* The last CLIENT KILL USER of a user: see user_kills.h. Zeroed: there was none. */
+struct user_kill {
+    int64_t wall_ms; /* when it was issued; it rises with each kill */
+    uint64_t caller; /* identifies the connection that issued it */
+};
+
 struct account {
     uint32_t number;
     struct buffer text; /* user_save() */
     struct user rules;  /* what follows from it; without selectors: not asked for yet */
     uint64_t list;      /* the last that named it (struct users); not kept */
+    struct user_kill kill;
     uint32_t name_size;
     char name[];
 };
@@ -36,7 +43,8 @@ struct users {                         /* zeroed: nobody has said anything of us
     struct account *recent;            /* whose rules were asked for last, or NULL; not kept */
     uint64_t changes;                  /* of all users, ever */
     uint32_t last_number;
-    uint64_t lists;        /* that storages_set_users() has taken over; not kept */
+    struct user_kill default_kill; /* "default" may have no account */
+    uint64_t lists;                /* that storages_set_users() has taken over; not kept */
     struct rights *rights; /* node-local, as all that follows from it; NULL: not asked for yet */
 };
 

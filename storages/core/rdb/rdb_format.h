@@ -121,6 +121,7 @@ enum {
 #define RDB_AUX_INTAKE "hamok-intake"
 #define RDB_AUX_TOUCHES "hamok-touches"
 #define RDB_AUX_USERS "hamok-users"
+#define RDB_AUX_KILLS "hamok-kills"
 /* The histories of configuration edits: structures/edit_history.h. */
 #define RDB_AUX_EDITS "hamok-edits"
 #define RDB_AUX_WAITERS "hamok-waiters"

@@ -70,7 +70,7 @@ WITHOUT_DATA = {
     # As in Redis, channel rules do not hide the names of channels.
     "pubsub": "channels help numpat numsub shardchannels shardnumsub",
 }
-NOT_FOR_CLIENTS = "edit handover password replicaof shards slaveof user users"  # of RAFT
+NOT_FOR_CLIENTS = "edit handover kill password replicaof shards slaveof user users"  # of RAFT
 IN_CLUSTER_MODE = pytest.mark.cluster(nodes=1, arguments=["--cluster-enabled", "yes"])
 
 

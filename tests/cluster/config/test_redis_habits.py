@@ -390,7 +390,7 @@ def test_three_nodes():
         start(last, "--replicaof", *redis.address)
         await_log(last, "the cluster has made its cut-over")
         expect(ask(last, "GETSET key later"), "own", "an outdated edit stops no member")
-        for command, warning in (("CLIENT KILL USER default", "CLIENT KILL USER covers this node only"),
+        for command, warning in (("CLIENT KILL USER default TYPE normal", "it has other filters"),
                                  ("REPLICAOF NO ONE", "REPLICAOF NO ONE does not detach this node")):
             ask(last, command)
             await_log(last, warning)

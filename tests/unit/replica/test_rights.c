@@ -337,3 +337,89 @@ Test(rights, decide_what_a_client_without_a_password_can_reach) {
                      "step %zu", i);
     }
 }
+
+/* --- CLIENT KILL USER ------------------------------------------------------------------------- */
+
+enum { CALLER = 7 };
+
+static void kill_worker(uint64_t age_ms) {
+    char request[64];
+    snprintf(request, sizeof(request), "RAFT KILL worker %llu %d\r\n",
+             (unsigned long long)(replica_box_moment(&box, operating->node).wall_ms - age_ms),
+             CALLER);
+    exchange(operating, request, "+OK\r\n");
+}
+
+static struct box_client *log_in(uint32_t node, uint32_t user) {
+    struct box_client *client = replica_box_client(&box, node);
+    replica_session_log_in(box.replicas[node], client->session, user);
+    return client;
+}
+
+Test(rights, a_kill_reaches_a_follower_whose_clock_is_ahead) {
+    box.ahead_ms[working->node] = 60 * 1000;
+    struct box_client *worker = log_in(working->node, working->session->user);
+    struct box_client *other = log_in(working->node, USER_DEFAULT);
+    struct box_client *caller = log_in(working->node, working->session->user);
+    caller->session->kill_caller = CALLER;
+    exchange(worker, "GET a\r\n", "$1\r\n1\r\n");
+    kill_worker(0);
+    replica_box_run(&box, 1000);
+    cr_expect_eq(worker->session->ending, SESSION_ENDS_NOW);
+    cr_expect_eq(other->session->ending, SESSION_STAYS);
+    cr_expect_eq(caller->session->ending, SESSION_STAYS);
+    box_client_close(&box, worker);
+    box_client_close(&box, other);
+    box_client_close(&box, caller);
+}
+
+static void kill_during_partition(bool is_compacted) {
+    box.cut[working->node] = true;
+    replica_box_run(&box, 1000 * 1000);
+    struct box_client *earlier = log_in(working->node, working->session->user);
+    replica_box_run(&box, 10 * 1000);
+    kill_worker(0);
+    for (int i = 0; is_compacted && i < 200; i++)
+        exchange(operating, "SET padding 0123456789012345678901234567890123456789\r\n", "+OK\r\n");
+    if (is_compacted) cr_assert(replica_box_snapshot(&box, operating->node));
+    replica_box_run(&box, 10 * 1000);
+    struct box_client *later = log_in(working->node, working->session->user);
+    box.cut[working->node] = false;
+    replica_box_run(&box, 5 * 1000 * 1000);
+    cr_expect_eq(box.replicas[working->node]->statistics.snapshots_installed, is_compacted);
+    cr_expect_eq(working->session->ending, SESSION_ENDS_NOW);
+    cr_expect_eq(earlier->session->ending, SESSION_ENDS_NOW);
+    exchange(later, "SET a 2\r\n", "+OK\r\n");
+    box_client_close(&box, earlier);
+    box_client_close(&box, later);
+}
+
+Test(rights, a_late_kill_closes_only_earlier_logins) {
+    kill_during_partition(false);
+}
+
+Test(rights, a_kill_in_a_snapshot_closes_only_earlier_logins) {
+    kill_during_partition(true);
+}
+
+Test(rights, a_kill_that_is_committed_late_closes_only_earlier_logins) {
+    replica_box_run(&box, 5 * 1000 * 1000);
+    struct box_client *later = log_in(working->node, working->session->user);
+    exchange(later, "GET a\r\n", "$1\r\n1\r\n");
+    kill_worker(2000);
+    exchange(later, "SET a 2\r\n", "+OK\r\n");
+    cr_expect_eq(working->session->ending, SESSION_ENDS_NOW);
+    box_client_close(&box, later);
+}
+
+Test(rights, a_restart_does_not_replay_a_kill) {
+    uint32_t node = working->node, user = working->session->user;
+    kill_worker(0);
+    replica_box_run(&box, 100 * 1000);
+    box_client_close(&box, working);
+    replica_box_kill(&box, node);
+    replica_box_boot(&box, node);
+    working = log_in(node, user);
+    cr_assert(replica_box_settle(&box));
+    exchange(working, "SET a 2\r\n", "+OK\r\n");
+}

@@ -44,6 +44,19 @@ Test(accounts, get_one_password_by_settings) {
     RUN_CASES(cases);
 }
 
+Test(accounts, a_kill_needs_a_valid_time) {
+    static const struct fixture_case cases[] = {
+        {"%level 23", NULL},
+        {"RAFT KILL default 1 1", "+OK"},
+        {"RAFT KILL absent 1 1", "+OK"},
+        {"RAFT KILL default 1152921504606846976 1", "+OK"},
+        {"RAFT KILL default 0 -1", "+OK"},
+        {"RAFT KILL default 9223372036854775807 1", "-ERR value is not an integer or out of range"},
+        {"RAFT KILL default -1 1", "-ERR value is not an integer or out of range"},
+    };
+    RUN_CASES(cases);
+}
+
 /* One entry for all of them: who stays keeps its number. */
 Test(accounts, are_replaced_all_at_once) {
     static const struct fixture_case cases[] = {

@@ -473,6 +473,7 @@ static const struct {
     {669, "raft|slaveof"},
     {670, "raft"},
     {671, "raft|set"},
+    {686, "raft|kill"},
     {687, "raft|feed"},
     {688, "raft|effects"},
     {689, "raft|evict"},

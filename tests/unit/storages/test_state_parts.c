@@ -203,13 +203,13 @@ Test(state_parts, keep_their_file_order) {
     expect_order(&parts_in_file_order,
                  "*time-ms *level *offset-ms *pause *growth *deferred *memory-limit *intake "
                  "*script-time-us *rolling-digest *setting- effects source touches users feeds "
-                 "waiters emitter shards cuts script eval-script (libraries) indexes edits");
+                 "waiters emitter shards cuts script eval-script (libraries) indexes edits kills");
 }
 
 Test(state_parts, keep_their_digest_order) {
     expect_order(&parts_in_digest_order,
                  "*setting- *level *offset-ms touches *pause users *growth source shards "
-                 "*script-time-us effects feeds script (libraries) *time-ms indexes cuts edits");
+                 "*script-time-us effects feeds script (libraries) *time-ms indexes cuts edits kills");
 }
 
 static size_t occurrences(const struct state_parts *parts, const struct state_part *part) {

@@ -624,6 +624,23 @@ static uint64_t digest_kills(const struct storages *storages, uint64_t digest) {
 static const struct state_part kills_part = {
     .name = RDB_AUX_KILLS, .save = save_kills, .load = load_kills, .digest = digest_kills};
 
+/* --- the names of commands in scripts: the settings have their hash --------------------------- */
+
+static void save_renamed(const struct storages *storages, struct part_writer *writer) {
+    buffer_append_bytes(&writer->value, buffer_bytes(&storages->renamed_commands.entries));
+}
+
+static bool load_renamed(struct storages *storages, struct aux_field field) {
+    return storages_load_renamed_commands(storages, field.value);
+}
+
+static void clear_renamed(struct storages *storages) {
+    renamed_commands_clear(&storages->renamed_commands);
+}
+
+static const struct state_part renamed_part = {
+    .name = RDB_AUX_RENAMED, .save = save_renamed, .load = load_renamed, .clear = clear_renamed};
+
 /* --- the two orders: both are released formats, so add new rows at the end -------------------- */
 
 /* clang-format off */
@@ -654,6 +671,7 @@ static const struct state_part *const file_order[] = {
     &indexes_part,
     &edits_part,
     &kills_part,
+    &renamed_part,
 };
 
 static const struct state_part *const digest_order[] = {

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "base/memory.h"
 #include "base/number.h"
 #include "src/lua/script_info.h"
 #include "storages/core/acl/users.h"
@@ -22,6 +23,7 @@
 #include "storages/core/keyspace/work.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/core/slots/key_slot.h"
+#include "storages/core/structures/renamed_commands.h"
 #include "storages/core/structures/settings.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/intake.h"
@@ -254,17 +256,50 @@ static const char *why_not_waiting(const struct command *command, const struct b
     return NULL;
 }
 
-static bool is_denied(struct storages *storages, const struct command *command) {
+/* NULL if the script does not follow rename-command, or no command is renamed. */
+static const struct renamed_commands *renamed_commands_of(const struct caller *caller) {
+    const struct storages_settings *settings = storages_settings(caller->outer->storages);
+    if (LIKELY(settings->renamed_commands_hash == 0) || settings->lua_rename_commands == 0)
+        return NULL;
+    return storages_renamed_commands(caller->outer->storages);
+}
+
+/* Whether the command's original name is hidden. Three commands have a setting for that. */
+static bool is_hidden(const struct caller *caller, const struct command *command,
+                      struct bytes name) {
+    const struct storages_settings *settings = storages_settings(caller->outer->storages);
     switch (command->id) {
     case COMMAND_ID_FLUSHALL:
-        return storages_settings(storages)->lua_deny_flushall != 0;
+        return settings->lua_deny_flushall != 0;
     case COMMAND_ID_FLUSHDB:
-        return storages_settings(storages)->lua_deny_flushdb != 0;
+        return settings->lua_deny_flushdb != 0;
     case COMMAND_ID_KEYS:
-        return storages_settings(storages)->lua_deny_keys != 0;
+        return settings->lua_deny_keys != 0;
     default:
-        return false;
+        break;
     }
+    const struct renamed_commands *renamed = renamed_commands_of(caller);
+    return UNLIKELY(renamed != NULL) && renamed_commands_find(renamed, name) != NULL;
+}
+
+/* NULL if there is no such command. If the script has used a new name, `*copy` is set to the
+ * arguments with the original name, which the caller releases. */
+static const struct command *find_command(const struct caller *caller, const struct bytes *args,
+                                          uint32_t count, struct bytes **copy) {
+    enum { COST_DIGEST = 100 };
+    const struct command_call *outer = caller->outer;
+    const struct command *command = command_lookup(outer->registry, args, count);
+    if (LIKELY(command != NULL && !is_hidden(caller, command, args[0])) || outer->is_imported)
+        return command;
+    const struct renamed_commands *renamed = renamed_commands_of(caller);
+    if (renamed == NULL) return NULL;
+    work_add(outer->storages, COST_DIGEST + renamed_commands_count(renamed) + (uint64_t)count);
+    const struct renamed_command *entry = renamed_commands_find_new(renamed, args[0]);
+    if (entry == NULL) return NULL;
+    *copy = memory_allocate(count * sizeof(*args));
+    memcpy(*copy, args, count * sizeof(*args));
+    (*copy)[0] = bytes_of_text(entry->name);
+    return command_lookup(outer->registry, *copy, count);
 }
 
 /* By what all nodes know. */
@@ -272,9 +307,7 @@ static bool is_known(const struct caller *caller, const struct command *command)
     const struct command_call *outer = caller->outer;
     uint32_t level = outer->is_imported ? LEVEL_NEWEST : storages_level(outer->storages);
     if (command == NULL || command->level > level || command->script_level > level) return false;
-    return (!command_is_disabled(outer->storages, command) &&
-            !is_denied(outer->storages, command)) ||
-           outer->is_imported;
+    return !command_is_disabled(outer->storages, command) || outer->is_imported;
 }
 
 /* A script that looks for Redis's words in the error finds them in both forms. */
@@ -569,10 +602,8 @@ static void tell_witness(const struct caller *caller, const struct command *comm
     outbox->message_bytes = message_bytes;
 }
 
-static void call_if_allowed(struct caller *caller, const struct bytes *args, uint32_t count,
-                            struct reply *reply) {
-    const struct command *command = command_lookup(caller->outer->registry, args, count);
-
+static void call_if_allowed(struct caller *caller, const struct command *command,
+                            const struct bytes *args, uint32_t count, struct reply *reply) {
     char room[ACL_VERDICT_TEXT_SIZE];
     const char *refusal = why_refused(caller, command, args, count, room);
     if (refusal != NULL && UNLIKELY(caller->outer->is_trial)) { /* The ACL log gets it once. */
@@ -613,7 +644,10 @@ static void caller_call(struct engine_host *host, const struct bytes *args, uint
                         struct reply *reply) {
     struct caller *caller = (struct caller *)(void *)host;
     uint64_t began = work_done(caller->outer->storages);
-    call_if_allowed(caller, args, count, reply);
+    struct bytes *copy = NULL;
+    const struct command *command = find_command(caller, args, count, &copy);
+    call_if_allowed(caller, command, copy == NULL ? args : copy, count, reply);
+    if (UNLIKELY(copy != NULL)) memory_release(copy);
     host->work = work_done(caller->outer->storages) - began;
 }
 
@@ -621,11 +655,13 @@ static const char *caller_check(struct engine_host *host, const struct bytes *ar
                                 bool *may) {
     struct caller *caller = (struct caller *)(void *)host;
     struct storages *storages = caller->outer->storages;
-    const struct command *command = command_lookup(caller->outer->registry, args, count);
+    uint64_t began = work_done(storages);
+    struct bytes *copy = NULL;
+    const struct command *command = find_command(caller, args, count, &copy);
+    memory_release(copy); /* A permission does not depend on the name that was used. */
     if (!is_known(caller, command)) return "ERR Invalid command passed to redis.acl_check_cmd()";
     if (storages_replies_as_redis_8(storages) && !command_arity_fits(command, count))
         return "ERR Wrong number of args for redis.acl_check_cmd()";
-    uint64_t began = work_done(storages);
     *may = judge(caller, command, args, count) == VERDICT_ALLOWED;
     host->work = work_done(storages) - began;
     return NULL;

@@ -405,6 +405,12 @@
         "Scripts and functions cannot call FLUSHDB. A rename-command line for it implies yes.")    \
     DIRECTIVE(LUA_DENY_KEYS,                                                                       \
         "Scripts and functions cannot call KEYS. A rename-command line for it implies yes.")       \
+    DIRECTIVE(RENAME_COMMAND,                                                                      \
+        "Takes a command and its new name, and may be repeated. An empty name disables the "       \
+        "command. Clients follow the lines of their node, and scripts those of all nodes.")        \
+    DIRECTIVE(LUA_RENAME_COMMANDS,                                                                 \
+        "Scripts and functions follow rename-command, as in Redis. In a cluster that was "         \
+        "bootstrapped before version 0.23, it is off until you set it.")                           \
     DIRECTIVE(LUA_ACCEPT_PROBE,                                                                    \
         "Allows a build whose Lua computes differently to replay the scripts in the Raft log, "    \
         "which may change the data. The start-up error gives the value, which is valid only for "  \

@@ -222,7 +222,7 @@ static struct buffer accepted_values(const struct config_row *row) {
     switch (row->kind) {
     case CONFIG_INTEGER:
     case CONFIG_MEMORY:
-        append_range(&text, row);
+        if (row != &config_rows[CONFIG_RENAME_COMMAND_ROW]) append_range(&text, row);
         break;
     case CONFIG_MEMORY_OR_PERCENT:
         buffer_append_format(&text, "a size or a percentage");
@@ -255,7 +255,7 @@ static struct buffer accepted_values(const struct config_row *row) {
 /* A C string. */
 static struct buffer default_value(enum config_id id) {
     struct buffer text = {0};
-    config_print_default(id, &text);
+    if (id != CONFIG_RENAME_COMMAND_ROW) config_print_default(id, &text);
     buffer_append_byte(&text, '\0');
     return text;
 }
@@ -348,8 +348,6 @@ static void write_conf_page(void) {
         "lines that begin with # are comments. Quote values that contain spaces. Sizes may have "
         "the suffix kb, mb or gb.\n");
     put_paragraph("include FILE reads another file, or all files that match a pattern.");
-    put_paragraph("rename-command COMMAND NAME renames a command for this node's clients. An empty "
-                  "name disables the command.");
     put_paragraph(
         "CONFIG GET shows the values in effect, and CONFIG REWRITE writes them to the file.");
     for (size_t i = 0; i < COUNT_OF(lines); i++) {

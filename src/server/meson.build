@@ -57,6 +57,7 @@ startup_sources = files(
   'startup/first_source.c',
   'startup/first_users.c',
   'startup/removal_votes.c',
+  'startup/script_names.c',
   'startup/setting_values.c',
   'startup/startup.c',
 )

@@ -65,14 +65,14 @@ static void note_passwords(struct noted_item item, const struct user *before,
             note_replaced(item, replaced_hash_of_password(user_password_at(before, i)));
 }
 
-static void note_user(struct noted_item item, const struct user *before, const struct user *after) {
+static void note_user(struct noted_item item, const struct user *before, const struct user *after, const struct rights *rights) {
     note_passwords(item, before, after);
     if (after == NULL) {
         note_replaced(item, REPLACED_USER);
         note_replaced(item, REPLACED_RIGHTS);
     } else if (user_hash_rules(before) != user_hash_rules(after)) {
         note_replaced(item, user_hash_rules(before));
-        if (!user_rules_are_within(before, after)) note_replaced(item, REPLACED_RIGHTS);
+        if (!user_rules_are_within(before, after, rights)) note_replaced(item, REPLACED_RIGHTS);
     }
 }
 
@@ -100,7 +100,7 @@ void replaced_note_user(const struct command_call *call, struct bytes name, stru
     struct user_rules by = {.rights = storages_rights(storages, call->registry)};
     struct user old = {0}, new = {0};
     if (!bytes_equal(before, after) && load_user(&old, &by, name, before))
-        note_user(item, &old, load_user(&new, &by, name, after) ? &new : NULL);
+        note_user(item, &old, load_user(&new, &by, name, after) ? &new : NULL, by.rights);
     user_clear(&old);
     user_clear(&new);
     cancel_removals(item);

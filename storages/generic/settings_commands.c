@@ -14,6 +14,7 @@
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/whole_databases.h"
 #include "storages/core/structures/event_classes.h"
+#include "storages/core/structures/renamed_commands.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/replaced_values.h"
 
@@ -32,6 +33,11 @@ static bool is_policy(const struct setting *setting) {
 static bool is_cluster_enabled(const struct setting *setting) {
     return setting != NULL &&
            setting->offset == offsetof(struct storages_settings, cluster_enabled);
+}
+
+static bool is_renamed_commands(const struct setting *setting) {
+    return setting != NULL &&
+           setting->offset == offsetof(struct storages_settings, renamed_commands_hash);
 }
 
 /* Whether the pair at `at` turns cluster mode on, and keeps the other databases in use. */
@@ -66,6 +72,10 @@ static bool read_pair(struct command_call *call, uint32_t at, const struct setti
     }
     if ((*setting)->protocol > storages_level(call->storages)) {
         reply_error_format(call->reply, "ERR %s is not known to all nodes yet", (*setting)->name);
+        return false;
+    }
+    if (is_renamed_commands(*setting)) {
+        reply_error(call->reply, "ERR rename-command must be set alone, and without NX");
         return false;
     }
     if (!command_integer(call, at + 1, value)) return false;
@@ -168,11 +178,35 @@ static bool check_pairs(struct command_call *call) {
     return false;
 }
 
+static bool changes_renamed_commands(const struct command_call *call) {
+    return call->count == 4 && is_renamed_commands(settings_find(call->args[2])) &&
+           storages_level(call->storages) >= LEVEL_OF_SCRIPT_NAMES;
+}
+
+/* False after an error reply. */
+static bool change_renamed_commands(struct command_call *call, bool only_checks) {
+    struct renamed_commands changed = {0};
+    bool is_valid =
+        renamed_commands_change(storages_renamed_commands(call->storages), call->args[3], &changed);
+    if (!is_valid) {
+        reply_error(call->reply, "ERR rename-command takes words such as -keys, which gives that "
+                                 "command back to scripts, or an empty text for all commands");
+    } else if (!only_checks) {
+        replaced_note_setting(call->storages, settings_find(call->args[2]),
+                              renamed_commands_hash(&changed));
+        (void)storages_load_renamed_commands(call->storages, buffer_bytes(&changed.entries));
+        storages_mix_digest(call->storages, (uint64_t)renamed_commands_hash(&changed));
+    }
+    renamed_commands_clear(&changed);
+    return is_valid;
+}
+
 bool settings_accept(const struct command_call *call, const struct bytes *args, uint32_t count) {
     struct command_call asked = *call;
     asked.args = args;
     asked.count = count;
-    return check_pairs(&asked);
+    return changes_renamed_commands(&asked) ? change_renamed_commands(&asked, true)
+                                            : check_pairs(&asked);
 }
 
 static void run_set(struct command_call *call) {
@@ -180,6 +214,10 @@ static void run_set(struct command_call *call) {
     int64_t value;
     if ((call->count - first_pair(call)) % 2 != 0) {
         reply_error(call->reply, "ERR wrong number of arguments for 'raft|set' command");
+        return;
+    }
+    if (changes_renamed_commands(call)) {
+        if (change_renamed_commands(call, false)) reply_ok(call->reply);
         return;
     }
     if (!check_pairs(call)) return;

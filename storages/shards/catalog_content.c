@@ -15,6 +15,7 @@
 
 static const struct bytes edits_prefix = BYTES("edits:"), kills_prefix = BYTES("kills:");
 static const struct bytes removals_prefix = BYTES("removals:");
+static const struct bytes renamed_prefix = BYTES("renamed:");
 
 static void write_extra(struct bytes prefix, struct bytes text, uint64_t value,
                         struct buffer *out) {
@@ -30,15 +31,17 @@ static void write_settings(const struct storages *storages, struct buffer *out) 
     struct buffer kills = {0};
     user_kills_save(&storages->users, &kills);
     struct bytes removals = buffer_bytes(&history->removals.rows);
-    uint32_t count = (uint32_t)(history->count > 0) + (kills.size > 0);
-    count += removals.size > 0;
+    struct bytes renamed = buffer_bytes(&storages->renamed_commands.entries);
+    uint32_t count = (uint32_t)(history->count > 0) + (kills.size > 0) + (removals.size > 0) + (renamed.size > 0);
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++)
         count += setting_is_in_catalog(bytes_of_text(settings_name(i)));
     buffer_append_u32(out, count);
-    if (history->count > 0) write_extra(edits_prefix, buffer_bytes(&history->edits), history->count, out);
+    if (history->count > 0)
+        write_extra(edits_prefix, buffer_bytes(&history->edits), history->count, out);
     if (kills.size > 0) write_extra(kills_prefix, buffer_bytes(&kills), 0, out);
     buffer_clear(&kills);
     if (removals.size > 0) write_extra(removals_prefix, removals, 0, out);
+    if (renamed.size > 0) write_extra(renamed_prefix, renamed, 0, out);
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++) {
         struct bytes name = bytes_of_text(settings_name(i));
         if (!setting_is_in_catalog(name)) continue;
@@ -137,7 +140,10 @@ static void adopt_kills(struct storages *storages, struct bytes kills) {
 static void adopt_settings(struct storages *storages, struct wire *wire, bool replaces_modules) {
     struct storages_settings *settings = storages_settings(storages);
     struct edit_history *history = &storages->edits[EDIT_SCOPE_CATALOG];
+    struct bytes renamed = find_extra(wire->rest, renamed_prefix);
+    struct bytes removals = find_extra(wire->rest, removals_prefix);
     edit_history_clear(history);
+    settings->lua_rename_commands = 0; /* An older home omits it. */
     for (uint32_t left = wire_u32(wire); left > 0; left--) {
         struct bytes name = wire_sized(wire);
         const struct setting *setting = settings_find(name);
@@ -146,12 +152,12 @@ static void adopt_settings(struct storages *storages, struct wire *wire, bool re
             bytes_equal(bytes_slice(name, 0, edits_prefix.size), edits_prefix))
             (void)edit_history_set(history, (uint64_t)value,
                                    bytes_slice(name, edits_prefix.size, SIZE_MAX));
-        if (storages_level(storages) >= LEVEL_OF_AGREED_REMOVALS &&
-            bytes_equal(bytes_slice(name, 0, removals_prefix.size), removals_prefix))
-            (void)removals_set(&history->removals,
-                               bytes_slice(name, removals_prefix.size, SIZE_MAX));
         if (!setting_is_in_catalog(name) || setting->protocol > storages_level(storages)) continue;
         int64_t *field = settings_field_of(settings, setting);
+        if (field == &settings->renamed_commands_hash) {
+            (void)storages_load_renamed_commands(storages, renamed);
+            continue;
+        }
         if (field == &settings->enabled_modules)
             value = (value & modules_of_level(storages_level(storages))) |
                     (replaces_modules ? 0 : *field);
@@ -160,6 +166,8 @@ static void adopt_settings(struct storages *storages, struct wire *wire, bool re
         if (field == &settings->databases && storages_has_keys_from(storages, value)) continue;
         *field = value;
     }
+    if (storages_level(storages) >= LEVEL_OF_AGREED_REMOVALS)
+        (void)removals_set(&history->removals, removals);
     storages_mix_digest(storages, settings_digest(settings, 0));
     storages_follow_settings(storages);
 }
@@ -250,6 +258,8 @@ uint64_t catalog_content_fingerprint(struct storages *storages) {
     /* Not in the content's hash: an older shard must be able to adopt it after its upgrade. */
     uint64_t hash = hash_chain(hash_libraries_and_settings(storages),
                                (uint64_t)storages->settings.strict_scripts);
+    hash = hash_chain(hash, (uint64_t)storages->settings.lua_rename_commands);
+    hash = hash_chain(hash, (uint64_t)storages->settings.renamed_commands_hash);
     for (uint32_t i = 0; i < users_count(users); i++) {
         const struct account *account = users_at(users, i);
         hash = hash_bytes(buffer_bytes(&account->text), hash_chain(hash, account->number));

@@ -7,8 +7,8 @@
  *
  * The edit history has the form of a setting, because older shards skip unknown ones. Its name is
  * "edits:" followed by the edits, and its value is their count. Likewise, "kills:" is followed by
- * user_kills_save().
- * "removals:" comes after the history, with its pending removals.
+ * user_kills_save(), "renamed:" by the entries of struct renamed_commands, and "removals:" by the
+ * history's pending removals.
  *
  * User numbers are not part of it: each shard keeps its own. */
 #pragma once

@@ -4,7 +4,6 @@
 #include "src/lua/script_commands.h"
 #include "src/replica/state/replica.h"
 #include "src/server/commands/commands.h"
-#include "src/server/config/config_lines.h"
 #include "src/server/config/config_text.h"
 #include "storages/core/acl/command_rights.h"
 #include "storages/core/keyspace/storages.h"
@@ -76,7 +75,7 @@ bool registry_is_renamed(const struct command_registry *registry, const char *na
            command_find(registry, bytes_of_text(name));
 }
 
-static void warn_of_raft(const struct command_registry *registry, const struct log *log) {
+void registry_warn_of_renamings(const struct command_registry *registry, const struct log *log) {
     static const char *const related[] = {"config",  "shutdown", "replicaof",
                                           "slaveof", "failover", "cluster"};
     bool is_restricted = false;
@@ -86,19 +85,4 @@ static void warn_of_raft(const struct command_registry *registry, const struct l
         log_line(log, LOG_LEVEL_WARNING,
                  "Clients can change the members and the leader despite rename-command: rename "
                  "RAFT too, or deny it with the ACL rule -raft");
-}
-
-void registry_warn_of_renamings(const struct command_registry *registry, const struct log *log) {
-    warn_of_raft(registry, log);
-    for (uint32_t i = 0; i < command_registry_count(registry); i++) {
-        const struct command *command = command_registry_at(registry, i);
-        struct bytes name = bytes_of_text(command->name);
-        bool uses_data = command->place == COMMAND_LOG || command->place == COMMAND_READ;
-        bool is_callable = (command->flags & COMMAND_NOSCRIPT) == 0 || command->blocks_on != 0;
-        if (uses_data && is_callable && registry_is_renamed(registry, command->name) &&
-            config_script_denial(name) == CONFIG_ROW_COUNT)
-            log_line(log, LOG_LEVEL_WARNING,
-                     "Scripts can call %s despite rename-command: deny it with the ACL rule -%s",
-                     command->name, command->name);
-    }
 }

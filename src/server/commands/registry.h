@@ -12,5 +12,5 @@ bool registry_rename(struct command_registry *registry, const struct config *con
                      struct buffer *error) MUST_USE;
 /* Whether `rename-command` has renamed or removed this command, which must exist. */
 bool registry_is_renamed(const struct command_registry *registry, const char *name);
-/* Logs the ways around `rename-command` that remain: scripts, and RAFT. */
+/* Logs a warning if RAFT is a way around `rename-command`. */
 void registry_warn_of_renamings(const struct command_registry *registry, const struct log *log);

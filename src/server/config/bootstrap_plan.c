@@ -16,6 +16,7 @@
 
 static bool is_valid(enum config_id id, int64_t value) {
     const struct config_row *row = &config_rows[id];
+    if (id == CONFIG_RENAME_COMMAND_ROW) return false; /* Each node proposes its own lines. */
     return (row->flags & CONFIG_CLUSTER) != 0 && value >= row->minimum && value <= row->maximum;
 }
 

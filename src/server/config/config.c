@@ -422,6 +422,7 @@ void config_clear(struct config *config) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
         memory_release(config->values[id].text);
     buffer_clear(&config->renamings);
+    renamed_commands_clear(&config->renamed_commands);
     buffer_clear(&config->module_warnings);
     offset_index_clear(&config->user_index);
     memset(config, 0, sizeof(*config));

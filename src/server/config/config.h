@@ -10,6 +10,7 @@
 
 #include "base/buffer.h"
 #include "base/offset_index.h"
+#include "storages/core/structures/renamed_commands.h"
 
 enum config_kind {
     CONFIG_INTEGER,
@@ -97,9 +98,10 @@ struct config {
     bool takes_appendfsync;  /* see config_settle(); not copied */
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor
                                 is this */
-    struct buffer module_warnings;  /* module_lines.h: one line each; not copied */
-    struct offset_index user_index; /* of the `user` lines, by name; not copied */
-    size_t users_of_earlier_files;  /* bytes of those lines */
+    struct renamed_commands renamed_commands; /* the result of those lines; not copied */
+    struct buffer module_warnings;            /* module_lines.h: one line each; not copied */
+    struct offset_index user_index;           /* of the `user` lines, by name; not copied */
+    size_t users_of_earlier_files;            /* bytes of those lines */
 };
 
 /* The value of directive PORT is CONFIG_NUMBER(config, PORT). */

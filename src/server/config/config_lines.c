@@ -61,6 +61,10 @@ static enum config_line note_renaming(struct config *config, const struct config
     }
     if (!bytes_equal_ignoring_case(words->at[1], words->at[2]))
         deny_in_scripts(config, words->at[1]);
+    renamed_commands_rename(&config->renamed_commands, words->at[1], words->at[2]);
+    struct config_value *value = &config->values[CONFIG_RENAME_COMMAND_ROW];
+    value->number = renamed_commands_hash(&config->renamed_commands);
+    value->given = value->number != 0;
     config_quote(&config->renamings, words->at[1]);
     buffer_append_byte(&config->renamings, ' ');
     config_quote(&config->renamings, words->at[2]);
@@ -220,6 +224,7 @@ void config_rewrite(const struct config *config, const struct config *environmen
         bool stays = id == CONFIG_ROW_COUNT || (config_rows[id].flags & CONFIG_FIXED) != 0;
         /* With "yes" in place of "no", a Redis would ignore the dump and start empty. */
         if (id == CONFIG_APPENDONLY_ROW) stays = true;
+        if (id == CONFIG_RENAME_COMMAND_ROW) stays = true;
         if (!stays && !written[id] && says_the_same(config, &scratch, id, &words))
             stays = written[id] = true;
         if (stays) {
@@ -240,6 +245,7 @@ void config_rewrite(const struct config *config, const struct config *environmen
             continue;
         /* An upgrade alone gives these values, and their lines would prevent a rollback. */
         if (id == CONFIG_CLUSTER_SHARD_WIDE_NUMSUB_ROW) continue;
+        if (id == CONFIG_LUA_RENAME_COMMANDS_ROW || id == CONFIG_RENAME_COMMAND_ROW) continue;
         if (id == CONFIG_REPORTED_VERSION_ROW && config->values[id].number == REDIS_VERSION_AUTO)
             continue;
         if (!has_banner) buffer_append_format(out, "%s\n", banner);

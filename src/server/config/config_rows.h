@@ -74,6 +74,9 @@
     SETTING(LUA_DENY_FLUSHALL, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                          \
     SETTING(LUA_DENY_FLUSHDB, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                           \
     SETTING(LUA_DENY_KEYS, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                              \
+    SETTING(LUA_RENAME_COMMANDS, NULL, "yes", CONFIG_MUTABLE, CONFIG_YES_NO)                       \
+    /* config_lines.c reads its lines. The number is the hash of config.renamed_commands. */       \
+    SETTING(RENAME_COMMAND, NULL, NULL, CONFIG_FILE_ONLY | CONFIG_SECRET, CONFIG_AS_INTEGER)       \
     X(UNAUTHENTICATED_TIMEOUT, "unauthenticated-timeout", NULL, "60",                              \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(UNAUTHENTICATED_MAXCLIENTS, "unauthenticated-maxclients", NULL, "1000",                      \

@@ -88,6 +88,6 @@ bool files_differ(const struct step *step, bool logs) {
     bool differs = users_differ(step, logs);
     differs |= password_differs(step, logs);
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
-        differs |= setting_differs(step, id, logs);
+        if (id != CONFIG_RENAME_COMMAND_ROW) differs |= setting_differs(step, id, logs);
     return differs;
 }

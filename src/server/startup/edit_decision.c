@@ -108,6 +108,8 @@ static int64_t value_in_force(const struct step *step, enum config_id id) {
 
 static bool has_effect(const struct step *step, const struct config_item *item, enum config_id id) {
     const struct configured *files = &step->startup->files;
+    /* Its lines are older than the setting, and reach the log when the feature level allows it. */
+    if (id == CONFIG_RENAME_COMMAND_ROW) return script_names_are_supported(step);
     /* A new line above the default asks for at least that many, which databases_propose() gives. */
     if (id == CONFIG_DATABASES_ROW && files->values[id] > STORAGES_DATABASES_DEFAULT)
         return config_item_base(item) != 0 &&
@@ -146,7 +148,9 @@ static struct edit_decision decide_setting(const struct step *step, const struct
         return decision;
     if (!has_effect(step, item, id)) return (struct edit_decision){0};
     bool is_removed = decision.is_omission = item->current == 0;
-    if (past.is_superseded || was_replaced(&past, replaced_hash_of_setting(wanted)) ||
+    if (id == CONFIG_RENAME_COMMAND_ROW && !is_removed)
+        decision.applied = PART_VALUE; /* It gives no original name back. */
+    else if (past.is_superseded || was_replaced(&past, replaced_hash_of_setting(wanted)) ||
         (is_removed && was_replaced(&past, REPLACED_REMOVAL)) ||
         (!past.is_complete && !past.has_own_edit && !is_setting_as_before(step, item, id)))
         decision.outdated = PART_VALUE;
@@ -218,6 +222,7 @@ struct user_edit {
     struct past past;
     bool is_default, has_line;
     struct user wanted, present;
+    const struct rights *rights;
     uint64_t previous_password; /* of requirepass, for the default user */
     bool had_only_password;     /* that user had no line */
 };
@@ -255,7 +260,7 @@ static unsigned omitted_parts(const struct user_edit *edit) {
     bool is_open = has_flag(wanted, USER_ON) &&
                    (has_empty_password(wanted) ||
                     (edit->is_default && has_flag(wanted, USER_NEEDS_NO_PASSWORD)));
-    bool widens = !user_rules_are_within(wanted, &edit->present);
+    bool widens = !user_rules_are_within(wanted, &edit->present, edit->rights);
     return (is_open ? PART_PASSWORDS : 0) |
            (widens && (is_open || !edit->has_line) ? PART_VALUE : 0);
 }
@@ -289,7 +294,7 @@ static bool are_rules_outdated(const struct user_edit *edit, bool is_omitted) {
     bool is_unknown = !past->is_complete && !past->has_own_edit && !is_omitted;
     return was_replaced(past, user_hash_rules(&edit->wanted)) ||
            ((is_unknown || was_replaced(past, REPLACED_RIGHTS)) &&
-            !user_rules_are_within(&edit->wanted, &edit->present));
+            !user_rules_are_within(&edit->wanted, &edit->present, edit->rights));
 }
 
 static struct edit_decision decide_change(const struct user_edit *edit, unsigned parts) {
@@ -333,7 +338,7 @@ static struct edit_decision decide_existence(const struct step *step,
 static struct edit_decision decide_user(const struct step *step, const struct config_item *item,
                                         struct bytes name) {
     const struct startup *startup = step->startup;
-    struct user_edit edit = {.past = find_past(step, item),
+    struct user_edit edit = {.past = find_past(step, item), .rights = step_user_rules(step).rights,
                              .is_default = bytes_equal(name, BYTES("default")),
                              .has_line = item->current != 0};
     bool exists = load_present(step, name, &edit.present);
@@ -441,6 +446,10 @@ void edit_add_command(const struct step *step, struct bytes name, unsigned parts
         return;
     }
     enum config_id id = item_setting(name);
+    if (id == CONFIG_RENAME_COMMAND_ROW) {
+        script_names_add_edit(step);
+        return;
+    }
     log_arguments_add_words(&step->actions->proposal, BYTES("raft set"));
     setting_add_pair(step->storages, step->startup->config, id,
                      configured_value(&step->startup->files, step->storages, id),

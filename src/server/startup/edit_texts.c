@@ -24,15 +24,17 @@ void edit_print(const struct step *step, struct bytes name, unsigned parts, stru
         return;
     }
     buffer_append_bytes(out, name);
-    if (is_removed || item_setting(name) == CONFIG_ROW_COUNT) return;
+    enum config_id id = item_setting(name);
+    if (is_removed || id == CONFIG_ROW_COUNT || id == CONFIG_RENAME_COMMAND_ROW) return;
     buffer_append_byte(out, ' ');
-    config_print_number(item_setting(name), startup->files.values[item_setting(name)], out);
+    config_print_number(id, startup->files.values[id], out);
 }
 
 static void print_setting_command(enum config_id id, int64_t number, struct buffer *out) {
     struct buffer value = {0};
-    config_print_number(id, number, &value);
-    buffer_append_format(out, "%s SET %s ", id == CONFIG_DATABASES_ROW ? "RAFT" : "CONFIG",
+    bool is_mutable = (config_rows[id].flags & CONFIG_MUTABLE) != 0;
+    if (id != CONFIG_RENAME_COMMAND_ROW) config_print_number(id, number, &value);
+    buffer_append_format(out, "%s SET %s ", is_mutable ? "CONFIG" : "RAFT",
                          config_rows[id].name);
     if (value.size == 0 || memchr(value.data, ' ', value.size) != NULL)
         config_print_quoted(out, buffer_bytes(&value));

@@ -24,6 +24,7 @@ enum proposal {
     PROPOSAL_USERS,
     PROPOSAL_SOURCE,
     PROPOSAL_DATABASES,
+    PROPOSAL_SCRIPT_NAMES,
     PROPOSAL_EDIT,
     PROPOSAL_REMOVAL,
     PROPOSAL_COUNT,
@@ -56,6 +57,11 @@ struct first_users {
     uint64_t since_us;
     struct log_arguments command; /* RAFT USERS first */
     uint32_t named;               /* of its arguments: those before an implied line */
+};
+
+struct script_names {
+    uint64_t proposed, accepted; /* the cluster's list at a proposal, and at one without an effect */
+    bool has_warned;
 };
 
 struct edit_queue {
@@ -93,6 +99,7 @@ struct startup {
 
     struct first_settings settings;
     struct first_users users;
+    struct script_names names;
     bool is_source_edited, is_source_dropped;
 
     struct configured files;
@@ -174,6 +181,15 @@ void first_source_propose(const struct step *step);
 void first_source_done(const struct step *step, struct bytes reply);
 /* Changes when the cluster begins or ceases to follow a source. */
 uint64_t first_source_hash(const struct step *step);
+
+/* --- script_names.c --------------------------------------------------------------------------- */
+
+bool script_names_are_supported(const struct step *step);
+bool script_names_are_due(const struct step *step);
+void script_names_propose(const struct step *step);
+void script_names_done(const struct step *step, struct bytes reply);
+void script_names_add_edit(const struct step *step);
+void script_names_warn(const struct step *step); /* only the first call */
 
 /* --- edit_decision.c -------------------------------------------------------------------------- */
 

@@ -119,6 +119,7 @@ static const struct {
     [PROPOSAL_USERS] = {first_users_propose, first_users_done, 1000, false},
     [PROPOSAL_SOURCE] = {first_source_propose, first_source_done, 200, false},
     [PROPOSAL_DATABASES] = {databases_propose, NULL, 1000, false},
+    [PROPOSAL_SCRIPT_NAMES] = {script_names_propose, script_names_done, 1000, false},
     [PROPOSAL_EDIT] = {edits_propose, edits_done, 1000, true},
     [PROPOSAL_REMOVAL] = {removal_propose, removal_done, 1000, true},
 };
@@ -179,7 +180,7 @@ static bool is_bootstrap_due(const struct step *step) {
            (claim_is_joining(startup, step->storages) &&
             CONFIG_STRING(startup->config, CLUSTER_MEET)[0] == '\0' &&
             storages_shards(step->storages)->claims.problem[0] == '\0') ||
-           first_settings_are_due(step);
+           first_settings_are_due(step) || script_names_are_due(step);
 }
 
 static bool has_settled(const struct step *step) {
@@ -229,6 +230,7 @@ static void compare_files(const struct step *step) {
     if (!logs && (!startup->status.differs || step->facts->now_us < startup->compare_us)) return;
     startup->compare_us = step->facts->now_us + compare_interval_us;
     startup->compares &= !logs;
+    if (logs) script_names_warn(step);
     startup->status.differs = files_differ(step, logs);
 }
 

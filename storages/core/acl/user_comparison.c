@@ -47,9 +47,15 @@ static bool patterns_are_within(const struct buffer *narrow, const struct buffer
 }
 
 static bool commands_are_within(const struct command_rules *narrow,
-                                const struct command_rules *wide) {
+                                const struct command_rules *wide, const struct rights *rights) {
     if (narrow->allows_all && !wide->allows_all) return false;
     if (wide->allows_all && wide->text.size == 0) return true;
+    for (uint16_t number = 1; number < (uint16_t)COMMAND_IDS; number++)
+        if (command_set_has(&rights->with_equivalents, number) &&
+            command_rules_have(narrow, number) &&
+            command_rules_allow_equivalents(narrow, rights, number) &&
+            !command_rules_allow_equivalents(wide, rights, number))
+            return false;
     if (narrow->has_arguments)
         return bytes_equal(buffer_bytes(&narrow->text), buffer_bytes(&wide->text));
     for (size_t i = 0; i < COUNT_OF(narrow->allowed); i++)
@@ -57,19 +63,19 @@ static bool commands_are_within(const struct command_rules *narrow,
     return true;
 }
 
-static bool selector_is_within(const struct selector *narrow, const struct selector *wide) {
+static bool selector_is_within(const struct selector *narrow, const struct selector *wide, const struct rights *rights) {
     for (unsigned db = 0; db < DATABASE_RULES_IDS; db++)
         if (database_rules_allow(&narrow->databases, (uint8_t)db) &&
             !database_rules_allow(&wide->databases, (uint8_t)db))
             return false;
-    return commands_are_within(&narrow->commands, &wide->commands) &&
+    return commands_are_within(&narrow->commands, &wide->commands, rights) &&
            (wide->all_keys ||
             (!narrow->all_keys && patterns_are_within(&narrow->keys, &wide->keys))) &&
            (wide->all_channels ||
             (!narrow->all_channels && patterns_are_within(&narrow->channels, &wide->channels)));
 }
 
-bool user_rules_are_within(const struct user *narrow, const struct user *wide) {
+bool user_rules_are_within(const struct user *narrow, const struct user *wide, const struct rights *rights) {
     if ((narrow->flags & USER_ON) == 0) return true;
     if ((wide->flags & USER_ON) == 0 || narrow->selector_count > COMPARED_SELECTORS_MAX ||
         wide->selector_count > COMPARED_SELECTORS_MAX)
@@ -77,7 +83,7 @@ bool user_rules_are_within(const struct user *narrow, const struct user *wide) {
     for (uint32_t i = 0; i < narrow->selector_count; i++) {
         bool is_within = false;
         for (uint32_t k = 0; !is_within && k < wide->selector_count; k++)
-            is_within = selector_is_within(&narrow->selectors[i], &wide->selectors[k]);
+            is_within = selector_is_within(&narrow->selectors[i], &wide->selectors[k], rights);
         if (!is_within) return false;
     }
     return true;

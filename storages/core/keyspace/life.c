@@ -245,6 +245,16 @@ bool storages_replies_as_redis_8(const struct storages *storages) {
     return storages->settings.redis_compatibility == COMPATIBILITY_REDIS_8;
 }
 
+const struct renamed_commands *storages_renamed_commands(const struct storages *storages) {
+    return &storages->renamed_commands;
+}
+
+bool storages_load_renamed_commands(struct storages *storages, struct bytes entries) {
+    bool is_valid = renamed_commands_load(&storages->renamed_commands, entries);
+    storages->settings.renamed_commands_hash = renamed_commands_hash(&storages->renamed_commands);
+    return is_valid;
+}
+
 struct storages_statistics *storages_statistics(struct storages *storages) {
     return &storages->statistics;
 }

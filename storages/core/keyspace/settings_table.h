@@ -37,7 +37,7 @@ int64_t settings_value(const struct storages_settings *all, uint32_t index);
 /* Continues `digest` with the settings. */
 uint64_t settings_digest(const struct storages_settings *all, uint64_t digest);
 /* The hash that shards compare when they meet. It omits the settings of Raft, which concern only
- * one group, and `enabled-modules` and `redis-version`, which the joining group adopts. A new
+ * one group, and those that the joining group adopts, such as `enabled-modules`. A new
  * setting changes it only when set, so shards of different versions agree. */
 uint64_t settings_shard_hash(const struct storages_settings *all);
 /* False if it may not have this value. */

@@ -17,6 +17,7 @@
 #include "storages/core/structures/meter.h"
 #include "storages/core/structures/module_names.h"
 #include "storages/core/structures/pause.h"
+#include "storages/core/structures/renamed_commands.h"
 #include "storages/core/structures/settings.h"
 #include "storages/core/structures/source_state.h"
 #include "storages/core/structures/watch_ring.h"
@@ -119,6 +120,7 @@ struct storages {
     uint64_t change_count;
     bool has_own_effect;
     struct storages_settings settings;
+    struct renamed_commands renamed_commands;
     struct key_usage access;
     bool runs_source; /* inside storages_run_from_source() */
     bool runs_valkey; /* the running command comes from a Valkey's stream or append-only file */

@@ -124,6 +124,7 @@ enum {
 #define RDB_AUX_KILLS "hamok-kills"
 /* The histories of configuration edits: structures/edit_history.h. */
 #define RDB_AUX_EDITS "hamok-edits"
+#define RDB_AUX_RENAMED "hamok-renamed"
 #define RDB_AUX_WAITERS "hamok-waiters"
 #define RDB_AUX_EMITTER "hamok-emitter"
 #define RDB_AUX_SCRIPT "hamok-script"

@@ -12,6 +12,7 @@ storages_sources += files(
   'pause.c',
   'power.c',
   'removals.c',
+  'renamed_commands.c',
   'source_state.c',
   'watch_ring.c',
 )

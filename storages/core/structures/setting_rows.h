@@ -197,7 +197,12 @@ enum eviction_policy {
     X(TS_IGNORE_MAX_TIME_DIFF, ts_ignored_time_difference, "ts-ignore-max-time-diff",              \
       0, 0, INT64_MAX, LEVEL_OF_TIME_SERIES)                                                       \
     X(TS_IGNORE_MAX_VAL_DIFF, ts_ignored_value_bits, "ts-ignore-max-val-diff",                     \
-      0, 0, SETTING_LARGEST_DOUBLE, LEVEL_OF_TIME_SERIES)
+      0, 0, SETTING_LARGEST_DOUBLE, LEVEL_OF_TIME_SERIES)                                          \
+    /* Whether scripts follow the list in renamed_commands.h, and the hash of that list. */        \
+    X(LUA_RENAME_COMMANDS, lua_rename_commands, "lua-rename-commands",                             \
+      0, 0, 1, LEVEL_OF_SCRIPT_NAMES)                                                              \
+    X(RENAME_COMMAND, renamed_commands_hash, "rename-command",                                     \
+      0, 0, INT64_MAX, LEVEL_OF_SCRIPT_NAMES)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

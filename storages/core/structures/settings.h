@@ -6,6 +6,7 @@
 #include "storages/core/structures/setting_rows.h"
 
 struct field_names_pool;
+struct renamed_commands;
 struct storages;
 
 /* The cluster settings: one field for each row of setting_rows.h. Only log entries change them. */
@@ -26,6 +27,11 @@ struct storages_statistics { /* node-local, outside digest: INFO */
 /* Lent; changed by log entries only. */
 struct storages_settings *storages_settings(struct storages *storages);
 struct storages_statistics *storages_statistics(struct storages *storages);
+
+/* The list of which the setting `rename-command` is the hash. Lent. */
+const struct renamed_commands *storages_renamed_commands(const struct storages *storages);
+/* Replaces the list and its hash; see renamed_commands_load(). */
+bool storages_load_renamed_commands(struct storages *storages, struct bytes entries);
 
 /* Whether `redis-compatibility` is 8. That implies LEVEL_OF_REDIS_8, except during an import. */
 bool storages_replies_as_redis_8(const struct storages *storages);

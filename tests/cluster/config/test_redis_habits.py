@@ -422,7 +422,6 @@ def test_renamed_commands_in_scripts():
         check(nodes.equal_states(members), "all nodes come to one state")
         expect(ask(members[0], "CONFIG SET lua-deny-keys no"), "+OK", "CONFIG SET")
         expect(ask(members[1], "EVAL return(redis.call('keys','*')) 0"), ["key"], "no flush has run")
-        expect(re.findall(r"Scripts can call (\S+)", members[1].log()), ["swapdb"], "the warnings")
     with single("--lua-deny-keys", "no", "--rename-command", "KEYS", "") as node:
         expect(ask(node, "EVAL return(redis.call('keys','*')) 0"), [], "the setting takes precedence")
 

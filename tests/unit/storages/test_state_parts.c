@@ -203,13 +203,15 @@ Test(state_parts, keep_their_file_order) {
     expect_order(&parts_in_file_order,
                  "*time-ms *level *offset-ms *pause *growth *deferred *memory-limit *intake "
                  "*script-time-us *rolling-digest *setting- effects source touches users feeds "
-                 "waiters emitter shards cuts script eval-script (libraries) indexes edits kills");
+                 "waiters emitter shards cuts script eval-script (libraries) indexes edits "
+                 "kills renamed");
 }
 
 Test(state_parts, keep_their_digest_order) {
     expect_order(&parts_in_digest_order,
                  "*setting- *level *offset-ms touches *pause users *growth source shards "
-                 "*script-time-us effects feeds script (libraries) *time-ms indexes cuts edits kills");
+                 "*script-time-us effects feeds script (libraries) *time-ms indexes cuts edits "
+                 "kills");
 }
 
 static size_t occurrences(const struct state_parts *parts, const struct state_part *part) {
@@ -247,7 +249,8 @@ Test(settings, keep_their_released_hashes) {
     cr_expect_eq(settings_shard_hash(&settings), 0x6ff610c851fa9067);
 }
 
-/* A group that joins adopts enabled-modules, redis-version and standalone-strict-scripts. */
+/* A group that joins adopts enabled-modules, redis-version, standalone-strict-scripts, and the
+ * names of commands in scripts. */
 Test(settings, differ_between_shards_unless_they_belong_to_raft_or_are_adopted) {
     const struct storages_settings defaults = settings_defaults();
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++) {
@@ -258,7 +261,8 @@ Test(settings, differ_between_shards_unless_they_belong_to_raft_or_are_adopted) 
                      strncmp(settings_name(i), "raft-", 5) == 0 ||
                          strcmp(settings_name(i), "enabled-modules") == 0 ||
                          strcmp(settings_name(i), "redis-version") == 0 ||
-                         strcmp(settings_name(i), "standalone-strict-scripts") == 0,
+                         strcmp(settings_name(i), "standalone-strict-scripts") == 0 ||
+                         strstr(settings_name(i), "rename-command") != NULL,
                      "%s", settings_name(i));
     }
 }

@@ -65,7 +65,8 @@ static void note_passwords(struct noted_item item, const struct user *before,
             note_replaced(item, replaced_hash_of_password(user_password_at(before, i)));
 }
 
-static void note_user(struct noted_item item, const struct user *before, const struct user *after, const struct rights *rights) {
+static void note_user(struct noted_item item, const struct user *before, const struct user *after,
+                      const struct rights *rights) {
     note_passwords(item, before, after);
     if (after == NULL) {
         note_replaced(item, REPLACED_USER);

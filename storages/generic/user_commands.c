@@ -1,8 +1,8 @@
 /* user_commands.c: see user_commands.h. */
 #include "storages/generic/user_commands.h"
 
-#include "storages/core/cluster/wire.h"
 #include "storages/core/acl/user_kills.h"
+#include "storages/core/cluster/wire.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"

@@ -32,7 +32,8 @@ static void write_settings(const struct storages *storages, struct buffer *out) 
     user_kills_save(&storages->users, &kills);
     struct bytes removals = buffer_bytes(&history->removals.rows);
     struct bytes renamed = buffer_bytes(&storages->renamed_commands.entries);
-    uint32_t count = (uint32_t)(history->count > 0) + (kills.size > 0) + (removals.size > 0) + (renamed.size > 0);
+    uint32_t count = (uint32_t)(history->count > 0) + (kills.size > 0) + (removals.size > 0) +
+                     (renamed.size > 0);
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++)
         count += setting_is_in_catalog(bytes_of_text(settings_name(i)));
     buffer_append_u32(out, count);

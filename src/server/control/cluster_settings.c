@@ -5,7 +5,8 @@
 
 /* A witness does not know the cluster's settings, and CONFIG does not know rename-command. */
 static bool is_cluster_setting(const struct server *server, enum config_id id) {
-    return (config_rows[id].flags & CONFIG_CLUSTER) != 0 && id != CONFIG_RENAME_COMMAND_ROW && !config_is_witness(&server->config);
+    return (config_rows[id].flags & CONFIG_CLUSTER) != 0 && id != CONFIG_RENAME_COMMAND_ROW &&
+           !config_is_witness(&server->config);
 }
 
 static int64_t value_of_cluster(const struct server *server, enum config_id id) {

@@ -151,8 +151,8 @@ static struct edit_decision decide_setting(const struct step *step, const struct
     if (id == CONFIG_RENAME_COMMAND_ROW && !is_removed)
         decision.applied = PART_VALUE; /* It gives no original name back. */
     else if (past.is_superseded || was_replaced(&past, replaced_hash_of_setting(wanted)) ||
-        (is_removed && was_replaced(&past, REPLACED_REMOVAL)) ||
-        (!past.is_complete && !past.has_own_edit && !is_setting_as_before(step, item, id)))
+             (is_removed && was_replaced(&past, REPLACED_REMOVAL)) ||
+             (!past.is_complete && !past.has_own_edit && !is_setting_as_before(step, item, id)))
         decision.outdated = PART_VALUE;
     else if (is_removed)
         decision.removed = PART_VALUE;
@@ -338,7 +338,8 @@ static struct edit_decision decide_existence(const struct step *step,
 static struct edit_decision decide_user(const struct step *step, const struct config_item *item,
                                         struct bytes name) {
     const struct startup *startup = step->startup;
-    struct user_edit edit = {.past = find_past(step, item), .rights = step_user_rules(step).rights,
+    struct user_edit edit = {.past = find_past(step, item),
+                             .rights = step_user_rules(step).rights,
                              .is_default = bytes_equal(name, BYTES("default")),
                              .has_line = item->current != 0};
     bool exists = load_present(step, name, &edit.present);

@@ -34,8 +34,7 @@ static void print_setting_command(enum config_id id, int64_t number, struct buff
     struct buffer value = {0};
     bool is_mutable = (config_rows[id].flags & CONFIG_MUTABLE) != 0;
     if (id != CONFIG_RENAME_COMMAND_ROW) config_print_number(id, number, &value);
-    buffer_append_format(out, "%s SET %s ", is_mutable ? "CONFIG" : "RAFT",
-                         config_rows[id].name);
+    buffer_append_format(out, "%s SET %s ", is_mutable ? "CONFIG" : "RAFT", config_rows[id].name);
     if (value.size == 0 || memchr(value.data, ' ', value.size) != NULL)
         config_print_quoted(out, buffer_bytes(&value));
     else

@@ -91,7 +91,8 @@ static int64_t first_value(const struct step *step, enum config_id id) {
         return bootstrap_plan_redis_version(plan != NULL ? plan : startup->directory.own_plan,
                                             is_new_cluster(step));
     /* Like the modules, it must not change scripts that have run without it. */
-    if (id == CONFIG_LUA_RENAME_COMMANDS_ROW && !is_new_cluster(step) && !startup->files.is_given[id])
+    if (id == CONFIG_LUA_RENAME_COMMANDS_ROW && !is_new_cluster(step) &&
+        !startup->files.is_given[id])
         return 0;
     if (id != CONFIG_ENABLED_MODULES_ROW) return startup->settings.values[id];
     int64_t known = modules_of_level(step_level(step));
@@ -116,7 +117,8 @@ static bool is_impossible(const struct step *step, enum config_id id, int64_t va
 }
 
 static bool is_wanted(const struct step *step, enum config_id id) {
-    if ((config_rows[id].flags & CONFIG_CLUSTER) == 0 || id == CONFIG_RENAME_COMMAND_ROW) return false;
+    if ((config_rows[id].flags & CONFIG_CLUSTER) == 0 || id == CONFIG_RENAME_COMMAND_ROW)
+        return false;
     struct storages_settings *settings = storages_settings(step->storages);
     struct bytes name = bytes_of_text(config_rows[id].name);
     int64_t value = first_value(step, id);

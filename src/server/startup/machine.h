@@ -60,7 +60,8 @@ struct first_users {
 };
 
 struct script_names {
-    uint64_t proposed, accepted; /* the cluster's list at a proposal, and at one without an effect */
+    uint64_t proposed,
+        accepted; /* the cluster's list at a proposal, and at one without an effect */
     bool has_warned;
 };
 

@@ -97,7 +97,8 @@ static void warn_of_ignored_lines(const struct step *step) {
 static void warn_of_missing_lines(const struct step *step) {
     struct buffer text = {0};
     print_difference(storages_renamed_commands(step->storages),
-                     &step->startup->config->renamed_commands, renamed_command_print_removal, &text);
+                     &step->startup->config->renamed_commands, renamed_command_print_removal,
+                     &text);
     if (text.size > 0)
         step_log(step, LOG_LEVEL_WARNING,
                  "Scripts follow rename-command lines that this node lacks. If no node has them "

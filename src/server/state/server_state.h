@@ -182,7 +182,7 @@ struct server {
     struct psync_links *psync_links; /* link.h */
     struct handover *handover;
     struct submission *submissions;        /* open ones: submission.h */
-    struct pending_kill *unsent_kills; /* commands/user_kill.h */
+    struct pending_kill *unsent_kills;     /* commands/user_kill.h */
     const struct startup_status *startup;  /* of its state machine */
     struct startup_driver *startup_driver; /* control/startup_driver.h */
     struct leader_outage leader_outage;    /* shards/shard_view.h */

@@ -63,7 +63,8 @@ static bool commands_are_within(const struct command_rules *narrow,
     return true;
 }
 
-static bool selector_is_within(const struct selector *narrow, const struct selector *wide, const struct rights *rights) {
+static bool selector_is_within(const struct selector *narrow, const struct selector *wide,
+                               const struct rights *rights) {
     for (unsigned db = 0; db < DATABASE_RULES_IDS; db++)
         if (database_rules_allow(&narrow->databases, (uint8_t)db) &&
             !database_rules_allow(&wide->databases, (uint8_t)db))
@@ -75,7 +76,8 @@ static bool selector_is_within(const struct selector *narrow, const struct selec
             (!narrow->all_channels && patterns_are_within(&narrow->channels, &wide->channels)));
 }
 
-bool user_rules_are_within(const struct user *narrow, const struct user *wide, const struct rights *rights) {
+bool user_rules_are_within(const struct user *narrow, const struct user *wide,
+                           const struct rights *rights) {
     if ((narrow->flags & USER_ON) == 0) return true;
     if ((wide->flags & USER_ON) == 0 || narrow->selector_count > COMPARED_SELECTORS_MAX ||
         wide->selector_count > COMPARED_SELECTORS_MAX)

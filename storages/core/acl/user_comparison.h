@@ -19,4 +19,5 @@ uint64_t user_hash_rules(const struct user *user);
 
 /* Whether the rules of `wide` allow all that those of `narrow` do. False if that is not obvious:
  * patterns are compared as text, and very long lists not at all. */
-bool user_rules_are_within(const struct user *narrow, const struct user *wide, const struct rights *rights);
+bool user_rules_are_within(const struct user *narrow, const struct user *wide,
+                           const struct rights *rights);

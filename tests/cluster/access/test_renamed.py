@@ -1,16 +1,18 @@
 """rename-command: on this node's clients a command has another name, or none, as in Debian's
-redis-server. Rights, scripts and the other nodes keep the old one."""
+redis-server. Permissions and the clients of other nodes keep the old one. Scripts follow the lines of all nodes."""
 import os
+import pathlib
 import re
 import subprocess
 
 import pytest
 
-from harness import build, nodes
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.waits import PATIENCE_SECONDS
+from harness.replicas import await_log
+from harness.waits import PATIENCE_SECONDS, await_fact
 
 LINES = ["rename-command CONFIG Secret-Config", "rename-command get fetch",
          'rename-command FLUSHALL ""', "rename-command SET x1", "rename-command x1 put",
@@ -108,11 +110,10 @@ def test_story(members):
 
 
 def test_others(members):
-    """The log and scripts have the old names."""
+    """The log has the old names."""
     here, there = Connection(members[1]), Connection(members[0])
     expect(here.ask("PUT k here"), "+OK", "written by its new name")
     expect(there.ask("GET k"), "here", "and read by the old one")
-    expect(here.do("EVAL", "return redis.call('get', 'k')", 0), "here", "a script knows that, too")
     expect(there.ask("FETCH k"), "-ERR unknown command 'FETCH', with args beginning with: 'k' ",
            "the new one is for one node")
     expect(there.ask("FLUSHALL"), "+OK", "what is gone here is there")
@@ -124,6 +125,78 @@ def test_others(members):
     check("PUT" in shown and "SET" not in shown, f"SLOWLOG: {shown}")
     check("cmdstat_set:" in here.ask("INFO commandstats"), "INFO has the old names")
     check(nodes.equal_states(members), "all nodes come to one state")
+
+
+CALL = "return redis.pcall(unpack(ARGV))"
+UNKNOWN = "-ERR Unknown Redis command called from script"
+
+
+def call(node, line, script=CALL):
+    with Connection(node) as client:
+        return client.do("EVAL", script, 0, *line.split())
+
+
+def restart(node, *lines):
+    """With these `rename-command` arguments in place of the earlier ones."""
+    node.kill()
+    if "--rename-command" in node.command:
+        del node.command[node.command.index("--rename-command"):]
+    for line in lines:
+        node.command += ["--rename-command", *line]
+    node.start()
+    nodes.wait_until_served([node])
+
+
+@pytest.mark.redis_7_0
+def test_scripts(members):
+    await_fact(lambda: call(members[0], "get k") == UNKNOWN, "the lines of one node apply to all scripts")
+    with RedisServer(*LINES) as redis_server:
+        for line in ("set k 1", "x1 k 1", "PUT k 1", "put k", "get k", "Fetch k", "flushall", "secret-config get port",
+                     "secret-config nosuch", "config get port"):
+            for node in members[:2]:
+                expect(call(node, line), call(redis_server, line), line)
+        for line in ("get k", "fetch k"):
+            script = "return (pcall(redis.acl_check_cmd, unpack(ARGV)))"
+            expect(call(members[0], line, script), call(redis_server, line, script), f"acl_check_cmd: {line}")
+    check(nodes.equal_states(members), "all nodes come to one state")
+    expect(members[0].do("SAVE"), "+OK", "SAVE")
+    restart(members[0])
+    expect(call(members[0], "fetch k"), "1", "the names are in the snapshot")
+    stored = b"".join(path.read_bytes() for path in pathlib.Path(members[0].directory).rglob("*") if path.is_file())
+    check(b"rather-long-name" not in stored, "a new name is not stored unless a script uses it")
+    expect(members[0].do("CONFIG", "SET", "lua-rename-commands", "no"), "+OK", "CONFIG SET")
+    expect([call(members[1], line) for line in ("get k", "fetch k")], ["1", UNKNOWN], "the original names again")
+
+
+def await_recorded_level(node):
+    """Edits are detected from the feature level on that the directory records."""
+    level = node.do("CONFIG", "GET", "raft-peer-protocol")[1]
+    await_fact(lambda: f"level {level}\n" in pathlib.Path(node.directory, "node").read_text(), "the feature level")
+
+
+def test_edits_of_single_node():
+    with nodes.Cluster(build.SERVER, 1, ["--rename-command", "GET", "a", "--rename-command", "TYPE", ""]) as (node,):
+        expect([call(node, line) for line in ("a k", "type k")], [None, UNKNOWN], "from the first command on")
+        await_recorded_level(node)
+        restart(node, ("GET", "b"))
+        expect([call(node, line) for line in ("a k", "b k", "type k")], [UNKNOWN, None, "+none"], "an edit")
+        restart(node)
+        expect([call(node, line) for line in ("b k", "get k")], [UNKNOWN, None], "a removal")
+
+
+def test_one_missing_line_gives_nothing_back():
+    arguments = ["--rename-command", "GET", "", "--rename-command", "TYPE", ""]
+    with shards.Shards(build.SERVER, [1, 1], arguments) as ((first,), (second,)):
+        await_recorded_level(second)
+        for node in second, first:
+            node.kill()
+            del node.command[-3:]
+            node.start()
+            await_log(node, 'run RAFT SET rename-command "-type"')
+        expect(second.do("RAFT", "SET", "rename-command", "-type"), "+OK", "the command that the warning names")
+        for node in first, second:
+            expect(call(node, "get k"), UNKNOWN, "the other line stays")
+            check(call(node, "type k") != UNKNOWN, "all shards have the change")
 
 
 def test_refusals(directory):

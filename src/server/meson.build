@@ -56,10 +56,10 @@ startup_sources = files(
   'startup/first_settings.c',
   'startup/first_source.c',
   'startup/first_users.c',
+  'startup/machine.c',
   'startup/removal_votes.c',
   'startup/script_names.c',
   'startup/setting_values.c',
-  'startup/startup.c',
 )
 if units
   startup_sources = run_command(write_units, startup_sources, check: true).stdout().strip().split('\n')

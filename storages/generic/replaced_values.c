@@ -5,7 +5,6 @@
 #include "storages/core/acl/user_comparison.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
-#include "storages/generic/settings_commands.h"
 
 enum { NOTED_PASSWORDS_MAX = 16 };
 
@@ -31,11 +30,10 @@ static void cancel_removals(struct noted_item item) {
 }
 
 /* A default that was never set is not a replaced value, so a new line may have it. */
-void replaced_note_setting(struct storages *storages, const struct setting *setting,
-                           int64_t value) {
+void replaced_note_setting(struct storages *storages, enum edit_scope scope,
+                           const struct setting *setting, int64_t value) {
     if (storages_level(storages) < LEVEL_OF_AGREED_REMOVALS) return;
     struct bytes name = bytes_of_text(setting->name);
-    enum edit_scope scope = setting_is_in_catalog(name) ? EDIT_SCOPE_CATALOG : EDIT_SCOPE_GROUP;
     struct noted_item item = {&storages->edits[scope], hash_bytes(name, 0)};
     int64_t before = *settings_field_of(&storages->settings, setting);
     if (before == setting->usual && edit_history_latest(item.history, item.hash, 0) == NULL)

@@ -6,6 +6,7 @@
 #include "storages/core/acl/user.h"
 #include "storages/core/command/command.h"
 #include "storages/core/keyspace/settings_table.h"
+#include "storages/core/structures/edit_history.h"
 
 #define EDIT_ITEM_USER "user:" /* and its name. A setting's item is its name. */
 
@@ -27,7 +28,8 @@ uint64_t replaced_hash_of_setting(int64_t value);
 uint64_t replaced_hash_of_password(struct bytes digest);
 
 /* Call before the setting gets the value. */
-void replaced_note_setting(struct storages *storages, const struct setting *setting, int64_t value);
+void replaced_note_setting(struct storages *storages, enum edit_scope scope,
+                           const struct setting *setting, int64_t value);
 
 /* Call after a change. `before` is the user's earlier user_save() text, and is empty if it had no
  * account. */

@@ -178,6 +178,12 @@ static bool check_pairs(struct command_call *call) {
     return false;
 }
 
+static void note_change(struct command_call *call, const struct setting *setting, int64_t value) {
+    bool is_shared = setting_is_in_catalog(bytes_of_text(setting->name));
+    replaced_note_setting(call->storages, is_shared ? EDIT_SCOPE_CATALOG : EDIT_SCOPE_GROUP,
+                          setting, value);
+}
+
 static bool changes_renamed_commands(const struct command_call *call) {
     return call->count == 4 && is_renamed_commands(settings_find(call->args[2])) &&
            storages_level(call->storages) >= LEVEL_OF_SCRIPT_NAMES;
@@ -192,8 +198,7 @@ static bool change_renamed_commands(struct command_call *call, bool only_checks)
         reply_error(call->reply, "ERR rename-command takes words such as -keys, which gives that "
                                  "command back to scripts, or an empty text for all commands");
     } else if (!only_checks) {
-        replaced_note_setting(call->storages, settings_find(call->args[2]),
-                              renamed_commands_hash(&changed));
+        note_change(call, settings_find(call->args[2]), renamed_commands_hash(&changed));
         (void)storages_load_renamed_commands(call->storages, buffer_bytes(&changed.entries));
         storages_mix_digest(call->storages, (uint64_t)renamed_commands_hash(&changed));
     }
@@ -227,7 +232,7 @@ static void run_set(struct command_call *call) {
         bool read = read_pair(call, at, &setting, &value);
         CHECK(read);
         if (is_passed_over(call, setting, value)) continue;
-        if (!only_if_untold(call)) replaced_note_setting(call->storages, setting, value);
+        if (!only_if_untold(call)) note_change(call, setting, value);
         *settings_field_of(storages_settings(call->storages), setting) = value;
         storages_mix_digest(call->storages, hash_bytes(bytes_of_text(setting->name), 0));
         storages_mix_digest(call->storages, (uint64_t)value);

@@ -1,7 +1,8 @@
-/* startup.c: see startup.h. The phases, the queue of proposals, and the commands that wait. */
+/* machine.c: see startup.h. The phases, the queue of proposals, and the commands that wait. */
+#include "src/server/startup/machine.h"
+
 #include "base/memory.h"
 #include "src/server/config/claim_directives.h"
-#include "src/server/startup/machine.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/settings_commands.h"

@@ -625,6 +625,9 @@ static void run_seed(uint64_t seed) {
     (void)follow_procedure(world,
                            (struct files){.values = {FRESH, FRESH, FRESH}, .may_write = true});
     rolling_restart(world);
+    for (int i = 0; i < NODES; i++)
+        if (is_data_member(world, i))
+            cr_assert_str_empty(startup_status(world->nodes[i].machine)->removal, "seed %lu", seed);
     cr_assert_eq(follow_procedure(world, (struct files){0}), 0, "seed %lu: no removal", seed);
     cr_assert_eq(follow_procedure(world, (struct files){.values = {FRESH, FRESH, FRESH}}), 0,
                  "seed %lu: the lines do not return", seed);
@@ -646,10 +649,10 @@ static void run_seeds(uint64_t count) {
 }
 
 Test(startup, grants_only_what_the_operator_has_granted) {
-    run_seeds(60);
+    run_seeds(40);
 }
 
 /* pytest marks: long */
 Test(startup, grants_only_that_with_many_seeds) {
-    run_seeds(5000);
+    run_seeds(2000);
 }

@@ -74,7 +74,7 @@ DENIED_USERS = (stored.SEARCHER, "no-reports")
 DENIED_COMMANDS = (("FT.AGGREGATE", "shop", "*"), ("FT.CURSOR", "READ", "shop", 1))
 DEADLINE = re.compile(r"(\w+ \w+ )(\d+)( .*)")  # type and encoding, deadline, value
 SEARCH_RULE = re.compile(r"[+-]ft\.\w+")
-# What users of level 18 could run through categories that these commands no longer have.
+# What users of levels 18 to 21 could run through categories that these commands no longer have.
 KEPT_RIGHTS = (("idle", "FT._LIST"), ("worker", "FT.CREATE", "new", "PREFIX", 1, "job:", "SCHEMA", "t", "TAG"))
 A_DAY_MS = 86400000
 
@@ -102,7 +102,7 @@ def go_on(name, node):
     for words, reply in (step for since, steps in STEPS.items() if since <= level for step in steps):
         got = node.do(*words)
         check(got == reply, f"{name}: {words} answers {got}, not {reply}")
-    for user, *words in KEPT_RIGHTS if level >= 18 else ():
+    for user, *words in KEPT_RIGHTS if 18 <= level < 22 else ():
         if user.encode() in node.do("ACL", "USERS"):
             check(node.do("ACL", "DRYRUN", user, *words) == b"OK", f"{name}: {user} may still run {words[0]}")
 
@@ -186,7 +186,7 @@ def open_and_use(name):
 
 
 def releases(*in_ci):
-    return [pytest.param(name, marks=[] if name in in_ci else [pytest.mark.long, pytest.mark.no_sanitizers])
+    return [pytest.param(name, marks=pytest.mark.full if name in in_ci else [pytest.mark.long, pytest.mark.no_sanitizers])
             for name in released.NAMES]
 
 

@@ -45,6 +45,8 @@ RELEASES = (
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)
+# Running clusters are upgraded only from these. The others have recorded the directories of the levels in between.
+PUBLISHED = ("28c461f", "a82b1c9", "6e87958", "966e146", "74968c4")
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SERVER = "src/server/hamok-server"
 FETCH_SECONDS = 120

@@ -1,5 +1,7 @@
 """What was written against the released version works: each fact of interface.facts holds for this
 build too, or stands in interface.changes with its reason."""
+import pytest
+
 from harness import build, checks, nodes
 from harness.checks import check
 from versions import interface
@@ -11,6 +13,7 @@ def holds(what, was, now):
     return set(was.split()) <= set(now.split()) if interface.grows(what) else was == now
 
 
+@pytest.mark.smoke
 def test_starts_with(directory):
     """A file that says every directive of then, at its default."""
     path = directory / "all.conf"

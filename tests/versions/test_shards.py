@@ -1,5 +1,6 @@
-"""Upgrades three shards of the last release before the standalone port, node by node, under a cluster client. A new
-shard's port refuses the keys of an old one with the reason. After the upgrade, every node serves every key.
+"""Upgrades three shards of the last published release before the standalone port, node by node, under a cluster
+client. A new shard's port refuses the keys of an old one with the reason. After the upgrade and CLUSTER UNIFY,
+every node serves every key.
 Then upgrades the newest release, whose gateways exchange commands with this build's."""
 import collections
 import signal
@@ -14,7 +15,7 @@ from versions import old_releases
 
 pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
 
-RELEASE = "c6d4864"
+RELEASE = "6e87958"
 # Two keys for each shard.
 KEYS = [f"{shards.tag_in(*slots)}:{name}" for slots in shards.even_ranges(3) for name in ("a", "b")]
 LIBRARY = "#!lua name=counting\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)"
@@ -93,11 +94,16 @@ def test_rolling_upgrade():
     with shards.Shards(old_releases.server(RELEASE), [3, 3, 1], spread=True) as groups:
         first, second, third = groups
         upgrade = Upgrade(build.SERVER, groups)
+        # In that release, each shard has its own users and functions.
+        for group in groups:
+            expect(group.do("ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@read"), "+OK", "ACL SETUSER")
+            expect(group.do("FUNCTION", "LOAD", "REPLACE", LIBRARY), "counting", "FUNCTION LOAD")
         upgrade.count_as_cluster_client("on the release")
         upgrade.upgrade(second)
         upgrade.mixed()
         upgrade.upgrade(first)
         upgrade.upgrade(third)
+        await_fact(lambda: first.do("CLUSTER", "UNIFY") == "+OK", "CLUSTER UNIFY")
         upgrade.use_all_ports()
         with Connection(first[0]) as operator:
             balancer.ask(operator, "DRAIN", third.node_id())

@@ -15,10 +15,9 @@ from harness import build, scope
 from harness.checks import check
 from versions import interface, old_releases, released, stored
 
-pytestmark = [pytest.mark.full, old_releases.MAY_COMPILE]
+pytestmark = old_releases.MAY_COMPILE
 
-# The newest release of each level.
-RELEASES = tuple({level: name for name, level in released.LEVELS.items()}.values())
+RELEASES = released.PUBLISHED
 CLIENTS = 6
 CALLS = 30  # of each client, before the next step
 PAUSE_SECONDS = 0.005  # between a client's calls
@@ -187,13 +186,7 @@ NEWER = {4: (
     (("TS.DELETERULE", "raw", "sums"), b"OK"),
 )}
 WORKER_RULES = ("~*", "+@read", "+@write", "-@dangerous")
-# Rules that have no effect at level 17, and must be stored there as 0.17 stores them.
-SEARCH_RULES = {"denied": "+@all -@search", "allowed": "+@search -ft.dropindex",
-                "partly": "+@read -ft._list +ft.config|get"}
-# Likewise at level 18.
-AGGREGATION_RULES = {"searcher": "+@search -ft.aggregate -ft.cursor", "reader": "+@read",
-                     "reporter": "+ft.aggregate +ft.cursor|read"}
-# Likewise from level 17 to 21.
+# Rules that have no effect from level 17 to 21, and must be stored there as those releases store them.
 SKETCH_RULES = {"counter": "+@topk", "no-top-k": "+@all -@topk", "no-adding": "+@write -topk.add"}
 # The names in MODULE LIST, and the level from which a new cluster has each.
 MODULES = {b"ReJSON": 17, b"bf": 17, b"search": 18, b"timeseries": 22}
@@ -396,15 +389,6 @@ class Upgrade:
             for user, rules in SKETCH_RULES.items():
                 first.do("ACL", "SETUSER", user, "~*", *rules.split())
             self.verify("after the new node has set rules for top-k")
-        if self.level == 17:
-            first.do("CONFIG", "SET", "enabled-modules", "all")
-            for user, rules in SEARCH_RULES.items():
-                first.do("ACL", "SETUSER", user, "~*", *rules.split())
-            self.verify("after the new node has set all modules, and rules for search")
-        if self.level == 18:
-            for user, rules in AGGREGATION_RULES.items():
-                first.do("ACL", "SETUSER", user, "~*", *rules.split())
-            self.verify("after the new node has set rules for aggregation")
         first.do("RAFT", "SNAPSHOT")
         self.restart(first, self.old)
         self.go_on("with a node that was set back")
@@ -433,14 +417,6 @@ class Upgrade:
         if 17 <= self.level < 22:
             verdicts = [self.nodes[0].do("ACL", "DRYRUN", user, "TOPK.ADD", "k", "a") == b"OK" for user in SKETCH_RULES]
             check(verdicts == [True, False, False], f"the rules for top-k apply: {verdicts}")
-        if self.level == 17:
-            verdicts = [self.nodes[0].do("ACL", "DRYRUN", user, "FT._LIST") == b"OK" for user in SEARCH_RULES]
-            check(verdicts == [False, True, False], f"the rules for search apply: {verdicts}")
-        if self.level == 18:
-            verdicts = [[self.nodes[0].do("ACL", "DRYRUN", user, *line.split()) == b"OK" for user in AGGREGATION_RULES]
-                        for line in ("FT.AGGREGATE i *", "FT.CURSOR READ i 1", "FT.CURSOR DEL i 1")]
-            check(verdicts == [[False, True, True], [False, True, True], [False, True, False]],
-                  f"the rules for aggregation apply: {verdicts}")
 
     def try_to_go_back(self):
         """Too late: the old server says so, and harms nothing."""
@@ -487,7 +463,7 @@ class Upgrade:
 def marks_of(release):
     """Under sanitizers, the shortest and the longest way are enough."""
     if release == RELEASES[-1]:
-        return []
+        return [pytest.mark.full, pytest.mark.heavy]
     return [pytest.mark.long] if release == RELEASES[0] else [pytest.mark.long, pytest.mark.no_sanitizers]
 
 

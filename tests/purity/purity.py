@@ -227,6 +227,19 @@ def plain(name):
     return match.group(1) if match else name
 
 
+def source_at(member, section, offset):
+    """The innermost C file at this place in an object. Inline functions of headers count for their callers."""
+    frames = run("addr2line", "--functions", "--inlines", "--exe", member, "--section", section, offset)
+    for function, path in re.findall(r"^(\w+).*\n(.+\.c):\d", frames, re.M):
+        if os.path.basename(os.path.dirname(path)) != "units":
+            return os.path.relpath(os.path.realpath(path), ROOT)
+        # binutils 2.40 names the unit in place of the first file that has code.
+        for _, source in INCLUDE.findall(read(ROOT, path)):
+            if re.search(rf"^\w[^;{{}}\n]*\b{function}\([^;]*?\) {{", read(ROOT, source), re.M):
+                return source
+    return None
+
+
 def users_in(member, name):
     """The sources whose code in this object refers to the symbol, or None if its line numbers do not tell. An object
     may be compiled from several sources (scripts/write-units)."""
@@ -237,12 +250,10 @@ def users_in(member, name):
         if heading := re.fullmatch(r"RELOCATION RECORDS FOR \[(.+)\]:", line):
             section = heading[1]
         elif row := re.fullmatch(rf"([0-9a-f]+) \w+ +{re.escape(name)}(?:[-+]0x\w+)?", line):
-            # The innermost function first. Inline functions of headers count for their callers.
-            places = run("addr2line", "--inlines", "--exe", member, "--section", section, row[1])
-            source = re.search(r"^(.+\.c):\d", places, re.M)
+            source = source_at(member, section, row[1])
             if source is None:
                 return None
-            users.add(os.path.relpath(os.path.realpath(source[1]), ROOT))
+            users.add(source)
     return users
 
 

@@ -9,7 +9,7 @@ import pytest
 from harness import scope
 from harness.build import ROOT
 from harness.checks import check, expect
-from purity import definitions, tools
+from purity import tools
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -52,39 +52,17 @@ OTHERS = {
     lint.RELEASED: "# a comment\nbase/old.c\nscripts/old\n",
 }
 
-SAFE = NULL.replace("*null : 1", "0 : *at")
-CLONE = "int g(int a) { if (a) { a++; } else { a++; } return a; }"
-CALLER = "static int size(void) {\n    return 1;\n}\n\nint g(int a) {\n    return a / size();\n}\n"
-CALLEE = "static int get(int *at) {\n    return *at;\n}\n\nint g(int a) {\n    return get(&a);\n}\n"
-DIVISION = "int g(int a) {\n    return a / SIZE;\n}\n"
-OTHER = "int other(void) {\n    return 1;\n}\n"
-
-# A file's old and new text, and a part of the complaint. The old texts of UNCHANGED have a finding, which is reported
-# only if they are analyzed again.
-CHANGED = {
-    "changed.c": (OTHER + SAFE, OTHER + NULL, "changed.c:4: warning: Dereference"),
-    "changed.h": (OTHER + SAFE, OTHER + NULL, "changed.h:4: warning: Dereference"),
-    "changed_callee.c": (CALLER, CALLER.replace("return 1", "return 0"), "callee.c:6: warning: Division by zero"),
-    "changed_caller.c": (CALLEE, CALLEE.replace("&a", "0"), "caller.c:2: warning: Dereference"),
-    "changed_macro.c": ("#define SIZE 1\n" + DIVISION, "#define SIZE 0\n" + DIVISION, "Division by zero"),
-    "changed_constant.c": ("enum { SIZE = 1 };\n" + DIVISION, "enum { SIZE };\n" + DIVISION, "Division by zero"),
-    "changed_condition.c": (f"#if 0\n{NULL}#endif\n", f"#if 1\n{NULL}#endif\n", "condition.c:2: warning: Dereference"),
-    "removed_nolint.c": (CLONE + " // NOLINT\n", CLONE + "\n", "branch-clone"),
-    "whole_file_syntax.c": (CLONE.replace("g(", "h(") + "\n",
-                            OTHER.replace("1", "3") + CLONE.replace("g(", "h(") + "\n",
-                            "syntax.c:4: warning: if with identical then and else branches"),
-    "changed.py": ("", "import os\n", "'os' imported but unused"),
-}
-UNCHANGED = {
-    "comments.c": (NULL.replace("f(", "a("), "/* A comment. */\n" + NULL.replace("f(", "a(")),
-    "includes.c": ('#include "a.h"\n' + NULL.replace("f(", "b("), '#include "b/a.h"\n' + NULL.replace("f(", "b(")),
-    "neighbor.c": (NULL.replace("f(", "c("), NULL.replace("f(", "c(") + OTHER.replace("1", "2")),
-}
-# Files that move from base/ to raft/: their text, what is appended, and a part of the complaint.
-MOVED = {
-    "same.c": (NULL.replace("f(", "d("), "", None),
-    "extended.c": (OTHER, NULL.replace("f(", "e("), "extended.c:4: warning: Dereference"),
-    "old.c": (NULL.replace("f(", "exempt("), "", "old.c:1: warning: Dereference"),
+CLONE = "int NAME(int a) { if (a) { a++; } else { a++; } return a; }\n"
+# Files that are read as units, and a part of the complaint.
+IN_UNITS = {
+    "base/a_first.c": (CLONE.replace("NAME", "a"), "base/a_first.c:1: warning: if with identical"),
+    "base/b_clean.c": ("int b(void) { return 1; }\n", None),
+    "raft/a_clean.c": ('#include "clone.h"\nint c(void) { return 1; }\n', None),
+    "raft/clone.h": ("static inline " + CLONE.replace("NAME", "d"), "raft/clone.h:1: warning: if with identical"),
+    "resp/a_clean.c": ('#include "base/exempt.h"\nint e(void) { return 1; }\n', None),
+    "resp/unused.h": ("static inline " + CLONE.replace("NAME", "f"), "resp/unused.h:1: warning: if with identical"),
+    "src/a_clean.c": ("int g(void) { return 1; }\n", None),
+    "src/b_last.c": (CLONE.replace("NAME", "h"), "src/b_last.c:1: warning: if with identical"),
 }
 COMMIT = "git -c user.name=test -c user.email=test@localhost commit -qam."
 
@@ -119,46 +97,19 @@ def expect_complaint(said, path, part):
 def test_what_is_planted_is_found_and_nothing_else(is_c):
     tools.need(*(tools.C_LINTERS if is_c else tools.SCRIPT_LINTERS))
     planted = [row for row in PLANTED if row[0].endswith((".c", ".h")) == is_c]
-    said = dict(lint.lint(*new_tree({**OTHERS, **{path: text for path, text, _ in planted}})))
+    said = dict(lint.lint(*new_tree({**OTHERS, **{path: text for path, text, _ in planted}}), with_analyzer=True))
     for path, _, part in planted:
         expect_complaint(said, path, part)
     expect(len(said), len(planted), "the number of linted files")
 
 
-@pytest.fixture(scope="module")
-def said_of_changes():
-    tools.need("git", "pyflakes3", *tools.C_LINTERS)
-    edited = {**CHANGED, **UNCHANGED}
-    root, build = new_tree({lint.RELEASED: "base/old.c\n",
-                            **{f"base/{name}": row[0] for name, row in {**edited, **MOVED}.items()}})
-    subprocess.run(["sh", "-ec", f"git init -q; git add .; {COMMIT}"], cwd=root, check=True)
-    for name in MOVED:
-        os.unlink(os.path.join(root, "base", name))
-    write(root, {**{f"base/{name}": row[1] for name, row in edited.items()},
-                 **{f"raft/{name}": text + appended for name, (text, appended, _) in MOVED.items()}})
-    return dict(lint.lint(root, build, since="HEAD"))
-
-
-@pytest.mark.parametrize("name", CHANGED)
-def test_a_finding_that_a_change_causes_is_reported(said_of_changes, name):
-    expect_complaint(said_of_changes, f"base/{name}", CHANGED[name][2])
-
-
-@pytest.mark.parametrize("name", UNCHANGED)
-def test_an_unchanged_function_is_not_analyzed(said_of_changes, name):
-    expect_complaint(said_of_changes, f"base/{name}", None)
-
-
-@pytest.mark.parametrize("name", MOVED)
-def test_moved_code_is_analyzed_only_if_it_is_new_or_was_exempt(said_of_changes, name):
-    expect_complaint(said_of_changes, f"raft/{name}", MOVED[name][2])
-
-
-def test_a_parameter_does_not_link_two_functions():
-    old = "int a(int *at) {\n    return 1;\n}\nint b(int *at) {\n    return *at;\n}\n"
-    known = definitions.known_from([old])
-    new = definitions.fingerprints(list(definitions.split(old.replace("1", "2"))))
-    expect([fingerprint in known for fingerprint in new][:2], [False, True], "which functions are unchanged")
+def test_findings_in_units_go_to_their_files():
+    tools.need(*tools.C_LINTERS)
+    files = {lint.RELEASED: "base/exempt.h\n", "base/exempt.h": "static inline " + CLONE,
+             **{path: text for path, (text, _) in IN_UNITS.items()}}
+    said = dict(lint.lint(*new_tree(files)))
+    for path, (_, part) in IN_UNITS.items():
+        expect_complaint(said, path, part)
 
 
 def test_only_changed_files_are_chosen_unless_git_cannot_tell(directory):
@@ -169,7 +120,6 @@ def test_only_changed_files_are_chosen_unless_git_cannot_tell(directory):
         echo >committed; {COMMIT}; echo >edited; touch untracked"""], cwd=directory, check=True)
     expect(lint.changed_since(directory, "release", paths), paths[1:], "the changed files")
     expect(lint.changed_since(directory, "missing", paths), paths, "the files without a commit")
-    expect(lint.known_at(directory, "missing"), set(), "the definitions without a commit")
 
 
 def test_the_list_of_released_files_is_closed():

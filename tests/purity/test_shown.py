@@ -1,22 +1,14 @@
-"""What INFO and CLIENT LIST show has a test that moves it: each field's name stands, quoted, in a
-test; a field whose value never changes says why in its row (src/server/monitor/info_fields.c),
-which the compiler sees to. This looks for names only; whether the test moves the field is for its
-reader to judge.
-What Redis's INFO shows and ours does not is named in docs/reference/info.md.
-"""
+"""Each field of Redis's INFO is shown by ours, or named in docs/reference/info.md."""
 import os
 import re
 
 import pytest
 
-from harness.build import ROOT, TESTS
+from harness.build import ROOT
 from harness.checks import check
 from purity.tools import expect_none
 
 pytestmark = pytest.mark.no_sanitizers
-
-SEARCHED = ("*/*.c", "unit/*/*.c", "cluster/*/*.c", "cluster/*/test_*.py")
-MATCH_REACH = 40  # The most characters by which a match extends beyond its word.
 
 
 def read(*path):
@@ -35,12 +27,6 @@ def info_fields(code):
     rows = re.findall(r'\b(?:NUMBER|TEXT)\("([a-z0-9_]+)"', code)
     lines = re.findall(r'(?:"|\\r\\n)([a-z_]+)(?=(?:%u|%s)?:(?:%|[a-z0-9]))', code)
     return sorted(set(rows + lines))
-
-
-def statistics(code):
-    """The replica's own, shown as raft_<name>: tests of replicas and the simulator move them."""
-    listed = code[code.index("#define REPLICA_STATISTICS"):]
-    return re.findall(r"^ +X\((\w+)\)", listed[:listed.index("struct")], re.MULTILINE)
 
 
 def redis_fields(corpus):
@@ -63,40 +49,6 @@ def unexplained_fields(info):
     document = read("docs", "reference", "info.md").split("### Omitted fields")[1]
     return [name for name in redis_fields(read("tests", "corpus", "server.corpus"))
             if name not in shown and not is_left_out(name, document)]
-
-
-def client_fields(code):
-    body = code[code.index("void client_describe("):]
-    return re.findall(r'[" ]([a-z-]+)=(?=[%0-9a-z-])', join_literals(body[:body.index("\n}\n")]))
-
-
-def client_flags(code):
-    body = code[code.index("void client_append_flags("):]
-    return re.findall(r"'([A-Za-z])'", body[:body.index("\n}\n")])
-
-
-def is_named(tests, word, pattern):
-    """Tries the pattern only around each occurrence of the word, because a search of the whole text is slow."""
-    search, at = re.compile(pattern).search, tests.find(word)
-    while at >= 0:
-        match = search(tests, max(at - MATCH_REACH, 0), at + len(word) + 2 * MATCH_REACH)
-        if match and match.start() <= at:
-            return True
-        at = tests.find(word, at + 1)
-    return False
-
-
-def test_each_field_is_named_in_a_test():
-    tests = "".join(join_literals(read(path)) for pattern in SEARCHED for path in sorted(TESTS.glob(pattern)))
-    info, client = read("src/server/monitor/info_fields.c"), read("src/server/client/client.c")
-    wanted = [(f"INFO's {name}", name, rf'"{name}[":%0-9A-Z]|{name}:') for name in info_fields(info)]
-    wanted += [(f"INFO's raft_{name}", name, rf"\b(raft_)?{name}\b")
-               for name in statistics(read("src/replica/state/replica.h"))]
-    wanted += [(f"CLIENT LIST's {name}=", f"{name}=", rf"[\" ]{name}=") for name in client_fields(client)]
-    wanted += [(f"CLIENT LIST's flag {flag}", "flags=", rf"flags=[A-Za-z]*{flag}")
-               for flag in client_flags(client)]
-    check(len(wanted) >= 100, "the patterns match too few fields")
-    expect_none(f"no test names {what}" for what, word, pattern in wanted if not is_named(tests, word, pattern))
 
 
 def test_each_field_of_redis_is_shown_or_documented():

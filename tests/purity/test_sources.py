@@ -7,7 +7,7 @@ import pytest
 from harness import build, seeds
 from harness.checks import check, expect
 from purity import (alignment, compatibility, directives, event_names, layers, links, owners, prefetches, purity,
-                    raft_commands, tools)
+                    raft_commands, tools, units)
 from purity.tools import expect_none
 
 pytestmark = pytest.mark.no_sanitizers
@@ -58,6 +58,12 @@ def test_layers():
     expect_none(layers.complaints(build.ROOT, build.DIRECTORY))
 
 
+@pytest.mark.full
+@pytest.mark.starts_first
+def test_files_compile_alone():
+    expect_none(units.complaints(build.ROOT, build.DIRECTORY))
+
+
 def test_owners():
     expect_none(owners.complaints(build.ROOT))
 
@@ -91,18 +97,19 @@ def test_manual():
 
 
 def test_format():
-    """Of the files that have changed since the newest release. Without that commit, of all."""
+    """Of the uncommitted files. Without the history, of all."""
     tools.need("clang-format-14")
     paths = [str(path.relative_to(build.ROOT))
              for folder in alignment.FOLDERS for path in (build.ROOT / folder).rglob("*.[ch]")]
     if tools.has_history():
-        changed = lint.changed_since(build.ROOT, lint.SINCE["--unreleased"], [FORMAT_SETTINGS, *paths])
+        changed = lint.changed_since(build.ROOT, "HEAD", [FORMAT_SETTINGS, *paths])
         paths = paths if FORMAT_SETTINGS in changed else changed
     if paths:
         expect_success(build.ROOT / "scripts/format", "--check", *paths)
 
 
-@pytest.mark.long
+@pytest.mark.full
+@pytest.mark.starts_first
 def test_format_all():
     tools.need("clang-format-14")
     expect_success(build.ROOT / "scripts/format", "--check")
@@ -114,10 +121,10 @@ def test_unreached_code_is_explained():
     expect_success(build.ROOT / "scripts/coverage")
 
 
-def expect_no_lint(since=None, paths=()):
+def expect_no_lint(since=None, paths=(), with_analyzer=False):
     __tracebackhide__ = True
     tools.need(*tools.C_LINTERS, *tools.SCRIPT_LINTERS)
-    found = lint.lint(str(build.ROOT), str(build.DIRECTORY), paths, since)
+    found = lint.lint(str(build.ROOT), str(build.DIRECTORY), paths, since, with_analyzer)
     expect_none(said.strip() for _, said in found if said)
 
 
@@ -128,14 +135,15 @@ def test_lint_uncommitted():
 
 @pytest.mark.full
 @pytest.mark.starts_first
-def test_lint_unreleased():
-    expect_no_lint(tools.need_release())
+def test_lint_all():
+    """Of the whole tree, so that the time does not depend on how much has changed."""
+    expect_no_lint()
 
 
 @pytest.mark.long
 @pytest.mark.starts_first
 def test_lint_sample():
-    """Whole files at the analyzer's full depth. scripts/lint checks all of them."""
+    """With the analyzer. scripts/lint --analyzer checks all files."""
     paths = list(lint.new_files(str(build.ROOT)))
     for part in seeds.sample([paths[first::LINT_PARTS] for first in range(LINT_PARTS)], LINT_CPU_SECONDS):
-        expect_no_lint(paths=part)
+        expect_no_lint(paths=part, with_analyzer=True)

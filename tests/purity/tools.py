@@ -41,15 +41,6 @@ def need_history():
         skip_outside_ci("needs git and a checkout with its history")
 
 
-def need_release():
-    """Returns the commit of the newest release."""
-    need_history()
-    try:
-        return released.find_commit(released.NAMES[-1])
-    except released.Unavailable as error:
-        return skip_outside_ci(f"needs the newest release in git: {error}")
-
-
 def expect_none(findings):
     __tracebackhide__ = True
     findings = list(findings)

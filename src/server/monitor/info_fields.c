@@ -45,7 +45,6 @@
 #include "storages/core/subscribers/emitter.h"
 #include "storages/generic/enabled_modules.h"
 
-/* tests/purity/test_shown.py looks for a test that names each NUMBER and TEXT. */
 #define CONSTANT(spelling, value, reason)                                                          \
     { .name = (spelling), .constant = (value), .why = (reason) }
 #define SLOW_NUMBER(spelling, function, reason)                                                    \

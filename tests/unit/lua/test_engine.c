@@ -10,6 +10,7 @@
 #include "base/random.h"
 #include "src/lua/probe.h"
 #include "storages/core/keyspace/storages.h"
+#include "tests/unit/fixtures/sized.h"
 #include "tests/unit/lua/engine_box.h"
 
 enum { MEMORY = 16 << 20 };
@@ -162,7 +163,8 @@ Test(engine, constants_that_share_a_list_are_not_compiled) {
         buffer_append_format(&text, "%.17g,", number);
     }
     buffer_append(&text, "}", 2);
-    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_NEWEST; level++) {
+    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_NEWEST;
+         level += level < LEVEL_OF_LISTS ? 1 : (uint32_t)sized(LEVEL_NEWEST, 1)) {
         struct engine_box box;
         engine_box_init_at(&box, MEMORY, level);
         struct engine_run run = engine_box_run(&box, text.data);
@@ -311,7 +313,7 @@ Test(engine, history_does_not_count) {
     engine_box_init(&used, MEMORY);
     fresh.budget = used.budget = 200000;
     struct buffer text = {0};
-    for (uint64_t i = 0, count = number_of("PROGRAMS", 2000); i < count; i++) {
+    for (uint64_t i = 0, count = number_of("PROGRAMS", sized(500, 2000)); i < count; i++) {
         text.size = 0;
         write_program(&text, &random);
         if (i % 8 == 0)

@@ -14,6 +14,7 @@
 #include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 #include "tests/simulator/disk.h"
+#include "tests/unit/fixtures/sized.h"
 
 enum {
     BASE_HASH = 77,
@@ -1846,7 +1847,7 @@ Test(journal, goes_on_behind_any_damage_when_it_is_told_to, .timeout = 120) {
         char name[DISK_NAME_SIZE];
         segment_name(name, sequence);
         uint64_t end = end_of_file(node, name);
-        for (uint64_t at = 0; at < end; at += 10) {
+        for (uint64_t at = 0; at < end; at += sized(70, 10)) {
             if (is_seal(node, at)) continue;
             struct node damaged = *node;
             damaged.history = NULL;
@@ -1868,8 +1869,8 @@ Test(journal, goes_on_behind_any_damage_when_it_is_told_to, .timeout = 120) {
             memory_release(damaged.history);
         }
     }
-    cr_expect_gt(damages, 300);
-    cr_expect_gt(set_aside, 100);
+    cr_expect_gt(damages, sized(300 / 7, 300));
+    cr_expect_gt(set_aside, sized(100 / 7, 100));
     node_destroy(node);
 }
 
@@ -2401,7 +2402,7 @@ Test(journal, a_background_sync_does_not_count_after_a_failed_write) {
 }
 
 Test(journal, a_requested_sync_survives_a_power_loss_while_the_mode_changes) {
-    for (uint64_t seed = 1; seed <= 100; seed++) {
+    for (uint64_t seed = 1; seed <= sized(20, 100); seed++) {
         struct random random;
         random_init(&random, seed);
         struct node *node = node_on_slow_disk(seed, cloud_disk);

@@ -470,7 +470,7 @@ Test(raft_chance, what_disks_lose_costs_no_safety) {
 /* Each planted mistake is found within so many seeds; the test above passes the same without it.
  * Those that are not here are found by their scenarios only: chance meets them in thousands of
  * seeds, or never. */
-/* pytest marks: heavy */
+/* pytest marks: heavy, full */
 Test(raft_chance, finds_planted_mistakes) {
     static const struct {
         enum raft_planted mistake;

@@ -4,6 +4,7 @@
 
 #include "src/replica/session/output.h"
 #include "tests/unit/fixtures/replica_box.h"
+#include "tests/unit/fixtures/sized.h"
 
 static struct replica_box box;
 static struct replica *replica;
@@ -242,8 +243,9 @@ static void begin_on_follower(void) {
 }
 
 Test(backpressure, reads_that_yield_do_not_time_out, .init = begin_on_follower, .fini = end) {
+    replica->config.unsealed_wait_us = sized(100000, replica->config.unsealed_wait_us);
     box_client_send(&box, client, "EXISTS a\r\nEXISTS a\r\nEXISTS a\r\n");
-    replica_box_run(&box, replica->config.unsealed_wait_us + 1000000);
+    replica_box_run(&box, replica->config.unsealed_wait_us + sized(100000, 1000000));
     cr_expect(box_client_expect(&box, client, ":0\r\n"));
     reads_max = UINT64_MAX;
     cr_expect(box_client_expect(&box, client, ":0\r\n:0\r\n"));

@@ -18,6 +18,7 @@
 #include "storages/core/effects/effects.h"
 #include "tests/simulator/source_model.h"
 #include "tests/unit/fixtures/replica_box.h"
+#include "tests/unit/fixtures/sized.h"
 
 enum {
     STEP_US = 2000,
@@ -401,7 +402,7 @@ static uint64_t number_from_environment(const char *name, uint64_t otherwise) {
 
 Test(source_simulation, follows_and_takes_over_under_faults) {
     uint64_t first = number_from_environment("SOURCE_FIRST_SEED", 1);
-    uint64_t count = number_from_environment("SOURCE_SEEDS", 40);
+    uint64_t count = number_from_environment("SOURCE_SEEDS", sized(8, 40));
     for (uint64_t seed = first; seed < first + count; seed++) {
         const char *failure = simulate(seed);
         cr_assert_null(failure, "seed %" PRIu64 ": %s", seed, failure);
@@ -415,7 +416,7 @@ Test(source_simulation, follows_and_takes_over_under_faults) {
         cr_expect(seen.kills[phases[i]] > 0, "no crash while %s", source_phase_name(phases[i]));
 }
 
-/* pytest marks: heavy */
+/* pytest marks: heavy, full */
 Test(source_simulation, finds_the_injected_bugs) {
     enum { SEEDS_MAX = 200 };
     static const struct {

@@ -37,7 +37,6 @@ Test(bitmaps, single_bits) {
 }
 
 /* A string that grows from each kind of form: an integer, inline, a block of its own. */
-/* pytest marks: heavy */
 Test(bitmaps, bits_far_behind_the_end) {
     static const struct fixture_case cases[] = {
         {"SET n 12", "+OK"},
@@ -50,6 +49,17 @@ Test(bitmaps, bits_far_behind_the_end) {
         {"STRLEN n", ":2500001"},
         {"SETBIT n 20000008 1", ":0"},
         {"BITCOUNT n", ":9"},
+    };
+    RUN_CASES(cases);
+}
+
+/* pytest marks: long */
+Test(bitmaps, the_last_possible_bit) {
+    static const struct fixture_case cases[] = {
+        {"SET n 12", "+OK"},
+        {"SETBIT n 40000 1", ":0"},
+        {"SETBIT n 20000000 1", ":0"},
+        {"SETBIT n 20000008 1", ":0"},
         {"SETBIT n 4294967295 1", ":0"},
         {"BITCOUNT n", ":10"},
         {"STRLEN n", ":536870912"},

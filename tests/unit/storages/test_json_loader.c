@@ -5,6 +5,7 @@
 #include "storages/json/json_loader.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
+#include "tests/unit/fixtures/sized.h"
 
 static struct random chance;
 
@@ -70,7 +71,7 @@ static bool compare(struct bytes text) {
 }
 
 Test(json_loader, builds_compact_text_and_agrees_on_any_other) {
-    for (uint64_t seed = 0; seed < 60; seed++) {
+    for (uint64_t seed = 0; seed < sized(15, 60); seed++) {
         struct buffer text = {0};
         random_init(&chance, seed);
         put_value(&text, (2 + below(5)) * JSON_LOADER_CHUNK, 0);

@@ -13,6 +13,7 @@
 #include "storages/generic/enabled_modules.h"
 #include "storages/json/json_document.h"
 #include "tests/unit/fixtures/shadow.h"
+#include "tests/unit/fixtures/sized.h"
 #include "tests/unit/fixtures/view_box.h"
 #include "tests/unit/storages/json_model.h"
 
@@ -565,7 +566,7 @@ static uint64_t option(const char *name, uint64_t fallback) {
 Test(json_model, commands_agree_with_the_model) {
     struct command_registry *registry = command_registry_create();
     storages_register(registry);
-    uint64_t first = option("JSON_FIRST_SEED", 0), count = option("JSON_SEEDS", SEEDS);
+    uint64_t first = option("JSON_FIRST_SEED", 0), count = option("JSON_SEEDS", sized(4, SEEDS));
     uint64_t tree_steps = 0;
     for (uint64_t seed = first; seed < first + count; seed++)
         tree_steps += run_seed(registry, seed);

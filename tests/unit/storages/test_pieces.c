@@ -2,6 +2,8 @@
  *
  * A command stays within its room.
  *
+ * A smaller shape would fit into the fixed memory, so the small size is each test's first shape.
+ *
  * The linker routes malloc through this file, which counts blocks as jemalloc rounds them. A block
  * that grows into another size class counts twice while it moves. */
 #include <criterion/criterion.h>
@@ -18,6 +20,7 @@
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "storages/snapshot/view.h"
+#include "tests/unit/fixtures/sized.h"
 
 enum {
     MB = 1 << 20,
@@ -288,7 +291,7 @@ Test(pieces, keys) {
         {"a long string", "SET k L0", NULL, 1, "DEL k"},
         {"long names", "SET L0 v PX 99999;SET L1 S0;SADD L2 m;SET k v", NULL, 1, "DEL k"},
     };
-    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
 }
 
@@ -299,7 +302,7 @@ Test(pieces, lists) {
         {"long items", "RPUSH k L0 a L1", NULL, 3, "LTRIM k 1 -1"},
         {"items of 300 KB", NULL, "RPUSH k M0", 20, "LSET k 0 x;LTRIM k 1 -1"},
     };
-    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
 }
 
@@ -312,7 +315,7 @@ Test(pieces, hashes) {
         {"long fields and values", "HSET k a L0 L1 b c L2;HPEXPIRE k 99999 FIELDS 1 a", NULL, 1,
          "HSET k a x;HDEL k L1 c"},
     };
-    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
 }
 
@@ -321,7 +324,7 @@ Test(pieces, sets) {
         {"many sets", NULL, "SADD k# " HUNDRED("m") " " HUNDRED("n"), 1000, "SREM k# m00"},
         {"long members", "SADD k L0 a L1", NULL, 1, "SREM k L0 L1"},
     };
-    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
 }
 
@@ -330,7 +333,7 @@ Test(pieces, sorted_sets) {
         {"a sorted set", "ZADD k 0 m", "ZADD k # m#;ZADD k #.5 n#;ZPOPMIN k", 100000, "ZPOPMIN k"},
         {"long sorted members", "ZADD k 1 L0 2 a 3 L1", NULL, 1, "ZINCRBY k 1 L0;ZREM k L0 L1"},
     };
-    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
 }
 
@@ -348,7 +351,7 @@ Test(pieces, streams) {
         {"producers", "XADD k * f v;XCFGSET k IDMP-MAXSIZE 1", "XADD k IDMP p# i * f v", 20000,
          "XADD k MAXLEN ~ 0 IDMP p# j * f v"},
     };
-    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
 }
 
@@ -363,7 +366,7 @@ Test(pieces, json) {
          "JSON.DEL k $.a.b.a-name-that-takes-some-dozens-of-bytes-#"},
         {"a JSON string", "JSON.SET k $ [1,2];JSON.SET k $[0] Q", NULL, 1, "JSON.SET k $[1] 3"},
     };
-    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
 }
 
@@ -376,7 +379,7 @@ Test(pieces, other_state) {
         {"a time series", NULL, "TS.ADD k # 0.#", 300000, "TS.ADD k # 1 ON_DUPLICATE SUM"},
         {"subscriptions", NULL, "SUBSCRIBE a-channel-with-a-name-that-is-not-short-#", 60000, NULL},
     };
-    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
 }
 
@@ -452,7 +455,7 @@ Test(pieces, commands_on_long_elements) {
          "JSON.GET k;JSON.GET k $.s $.a;JSON.RESP k;JSON.DEL k $.a;COPY k m;JSON.DEL k $.s"},
 #endif
     };
-    check_commands(shapes, COUNT_OF(shapes));
+    check_commands(shapes, sized(1, COUNT_OF(shapes)));
 }
 
 #define CIRCLE "FROMLONLAT 1 1 BYRADIUS 9 km"
@@ -487,7 +490,7 @@ Test(pieces, commands_on_many_elements) {
          "JSON.GET k $;JSON.ARRINSERT k $ 0 1;JSON.ARRPOP k $ 0;JSON.ARRTRIM k $ 1 -2;"
          "JSON.ARRINDEX k $ 0;JSON.CLEAR k $"},
     };
-    check_commands(shapes, COUNT_OF(shapes));
+    check_commands(shapes, sized(1, COUNT_OF(shapes)));
 }
 
 /* Every addition is tried, because only a few of them make the index of names grow. */

@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/rdb/rdb_output.h"
+#include "tests/unit/fixtures/sized.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 #include "tests/unit/fixtures/view_box.h"
 
@@ -204,7 +205,7 @@ static void chance_destroy(struct chance *chance) {
 
 Test(view, the_file_is_that_of_its_beginning_whatever_happens_meanwhile, .timeout = 280) {
     uint64_t early_bytes = 0, spilled_bytes = 0, given_up = 0;
-    for (uint64_t seed = 0; seed < 40; seed++) {
+    for (uint64_t seed = 0; seed < sized(10, 40); seed++) {
         struct chance *chance = chance_create(seed);
         struct storages *storages = fixture_storages(chance->fixture);
         run_some(chance, 100 + below(chance, 3000));
@@ -246,7 +247,7 @@ static void release_deleted(void *driver, uint64_t bytes) {
 }
 
 Test(view, releasing_deleted_data_inside_a_command_changes_no_result, .timeout = 280) {
-    for (uint64_t seed = 0; seed < 4; seed++) {
+    for (uint64_t seed = 0; seed < sized(1, 4); seed++) {
         struct chance *watched = chance_create(seed), *plain = chance_create(seed);
         struct storages *storages = fixture_storages(watched->fixture);
         struct shortage shortage = {storages, 0};

@@ -10,7 +10,7 @@ struct planted_bug {
     const char *rule;       /* that it breaks: of the papers, of SAFETY, or what others shipped */
     uint32_t raft, replica; /* bits of enum raft_planted, of enum replica_planted */
     /* How many seeds may pass until one fails, from any start: about four times the measured
-     * median. Those below PLANTED_CHEAP are looked for in every build. */
+     * median. --cheap looks for those below PLANTED_CHEAP. */
     uint32_t seeds_max;
     uint32_t shards;  /* bits of enum shard_planted; these bugs are sought with several shards */
     uint32_t journal; /* bits of enum journal_planted */

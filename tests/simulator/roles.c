@@ -5,7 +5,7 @@
 #include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/witnesses.h"
 
-/* One seed in eight. The salt leaves out the seeds that regressions.txt lists without --witness. */
+/* One seed in eight. */
 bool roles_seed_has_witnesses(const struct world_options *options) {
     if (options->witnesses != WITNESSES_BY_SEED) return options->witnesses == WITNESSES_ALWAYS;
     return random_mix(options->seed ^ 0x77519c) % 8 == 0;

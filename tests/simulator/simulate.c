@@ -26,7 +26,7 @@ enum {
     FEW_SEEDS = 500, /* not each ailment comes in so few */
     FEW_WITNESS_SEEDS = 15,
     FEW_STANDALONE_SEEDS = 1000, /* many of these leave out the other workloads and faults */
-    FEW_SHARD_SEEDS = 200,       /* these runs are short, so fewer miss many events */
+    SHORT_RUN_SEEDS = 200,       /* a run of fewer need not meet every kind of event */
 };
 
 struct options {
@@ -240,7 +240,7 @@ static uint64_t report(const struct options *options, const struct totals *total
         /* A run with a time limit may end after any number of seeds. */
         bool is_rare = options->seconds != 0 || lacks_witness_seeds(totals, rows[i].name) ||
                        (is_seldom && totals->seeds < FEW_SEEDS) ||
-                       (options->world.has_shards && totals->seeds < FEW_SHARD_SEEDS) ||
+                       totals->seeds < SHORT_RUN_SEEDS ||
                        (options->world.has_standalone && totals->seeds < FEW_STANDALONE_SEEDS) ||
                        (options->world.has_search && totals->seeds < FEW_SEEDS &&
                         strncmp(rows[i].name, "queries_", 8) != 0);

@@ -10,17 +10,20 @@ from harness.checks import check, expect
 
 PROGRAM = "simulator/simulate"
 SEEDS_MAX = 400
+DEFAULT_SEEDS = 5
 INJECTED_BUGS_CPU_SECONDS = 300
+# Three in Raft, and two in the replica. A few seeds find each.
+INJECTED_BUGS_IN_CI = ["acknowledge-before-sync", "count-self-early", "vote-for-anyone", "apply-twice", "read-early"]
 INJECTED_BUG = re.compile(r"^ {11}([\w-]+) \(", re.M)
 FAILURE = re.compile(r"^seed \d+: (.+)\n +again: (.+)$", re.M)
 
-# `seeds` and `sanitized_seeds` are counts. `long_seconds` is the time for fresh seeds, and half of it with sanitizers.
+# `seeds` and `sanitized_seeds` are CI's counts. `long_seconds` is the time for fresh seeds, and half of it with ASan.
 Mode = collections.namedtuple("Mode", "options regressions seeds sanitized_seeds long_seconds")
 MODES = {
     "plain": Mode([], "regressions.txt", 30, 8, 150),
     "shards": Mode(["--shards"], "shards/regressions.txt", 60, 10, 80),
     "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 80),
-    "witness": Mode(["--witness", "--first", 151], None, 60, 0, 40),
+    "witness": Mode(["--witness"], None, 60, 0, 40),
     "search": Mode(["--search"], None, 20, 2, 40),
 }
 
@@ -34,21 +37,29 @@ def simulate(*arguments):
                                   for name, mode in MODES.items()])
 def test_seeds(name):
     mode = MODES[name]
-    if build.is_sanitized():
-        # With tiny limits, a regression's seed is a different run. So few seeds do not meet every kind of event, which
-        # --seeds would require.
-        for seed in range(1, mode.sanitized_seeds + 1):
-            simulate(*mode.options, "--seed", seed)
-    else:
-        regressions = ["--regressions", build.TESTS / "simulator" / mode.regressions] if mode.regressions else []
-        simulate(*mode.options, *regressions, "--seeds", mode.seeds)
+    simulate(*mode.options, "--seeds", mode.sanitized_seeds if build.is_sanitized() else DEFAULT_SEEDS)
+
+
+@pytest.mark.no_sanitizers
+@pytest.mark.starts_first
+@pytest.mark.parametrize("name", [pytest.param(name, marks=pytest.mark.full) for name in MODES])
+def test_more_seeds(name):
+    mode = MODES[name]
+    simulate(*mode.options, "--first", DEFAULT_SEEDS + 1, "--seeds", mode.seeds - DEFAULT_SEEDS)
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("name", [name for name, mode in MODES.items() if mode.regressions])
+def test_regression_seeds(name):
+    mode = MODES[name]
+    simulate(*mode.options, "--regressions", build.TESTS / "simulator" / mode.regressions, "--seeds", DEFAULT_SEEDS)
 
 
 @pytest.mark.long
 def test_long_seed():
     """With tiny limits it has two million steps, which take more than one period of CPU time under a sanitizer."""
-    done = tools.run(PROGRAM, "--witness", "--first", 157, "--seeds", 1)
-    check(re.search(r"^1 passed, ", done.stdout, re.M), done.stdout)  # One seed does not meet every kind of event.
+    simulate("--witness", "--first", 157, "--seeds", 1)
 
 
 @pytest.mark.long
@@ -58,8 +69,14 @@ def test_fresh_seeds(name):
     simulate(*mode.options, "--first", seeds.fresh(), "--seconds", mode.long_seconds // (1 + build.is_sanitized()))
 
 
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("name", [pytest.param(name, marks=pytest.mark.full) for name in INJECTED_BUGS_IN_CI])
+def test_finds_injected_bug(name):
+    simulate("--find-planted", "--once", "--planted", name)
+
+
 # Those of the gateway take about 200 seeds together. Any change shifts them, so each may take far more.
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.no_sanitizers
 @pytest.mark.starts_first
 @pytest.mark.parametrize("options", [["--cheap"], ["--standalone", "--max-seeds", 1000]], ids=["cheap", "gateway"])

@@ -63,7 +63,7 @@ gcov_options = get_option('gcov') ? ['optimization=0', 'debug=false'] : []
 
 # With units, the compiler starts and reads the headers once for a folder, and not for each file. At -O2, the folders
 # that are not on the path of common commands get -O1, so the three large libraries have a cold part.
-units = get_option('units') and not get_option('gcov')
+units = get_option('units')
 write_units = units ? find_program('scripts/write-units') : []
 cold_options = units and get_option('optimization') == '2' ? ['optimization=1'] : []
 

@@ -29,7 +29,7 @@ raft_sources = files(
   'types/entry.c',
   'types/members.c',
 )
-if units
+if units and not get_option('gcov')
   raft_sources = run_command(write_units, raft_sources, check: true).stdout().strip().split('\n')
 endif
 raft_lib = static_library('raft', raft_sources, include_directories: root,

@@ -32,9 +32,13 @@ subdir('unit')
 subdir('cluster')
 subdir('simulator')
 subdir('generator')
-subdir('torture')
 subdir('versions')
+
+# The default tier needs neither torture nor the benchmarks: `scripts/build extras` builds them.
+extras = []
+subdir('torture')
 subdir('bench')
+alias_target('extras', extras)
 
 # For those who expect `meson test`: the test programs that need no real processes, on this build.
 test('pytest', find_program('/usr/bin/python3'), verbose: true, timeout: 0, workdir: meson.current_source_dir(),

@@ -191,7 +191,7 @@ replica_sources = files(
 )
 replica_settings = {'include_directories': root, 'c_args': gcov_arguments}
 replica_cold = []
-if units
+if units and not get_option('gcov')
   cold = run_command(write_units, '--cold', replica_sources, check: true).stdout().strip().split('\n')
   replica_cold = static_library('replica_cold', cold, kwargs: replica_settings, override_options: cold_options,
     build_by_default: false).extract_all_objects(recursive: false)

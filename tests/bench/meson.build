@@ -1,12 +1,12 @@
-executable('mix', 'mix.c', include_directories: root, dependencies: [base, hiredis])
-executable('load', 'load.c', 'load_etcd.c', 'load_resp.c', '../../storages/core/slots/key_slot.c',
-  include_directories: root, dependencies: [base, meson.get_compiler('c').find_library('m')])
-executable('delay', 'delay.c', include_directories: root, dependencies: base)
+extras += executable('mix', 'mix.c', include_directories: root, dependencies: [base, hiredis], build_by_default: false)
+extras += executable('load', 'load.c', 'load_etcd.c', 'load_resp.c', '../../storages/core/slots/key_slot.c',
+  include_directories: root, dependencies: [base, meson.get_compiler('c').find_library('m')], build_by_default: false)
+extras += executable('delay', 'delay.c', include_directories: root, dependencies: base, build_by_default: false)
 if get_option('b_sanitize') == 'none'
-  shared_library('slow_disk', 'slow_disk.c')
+  extras += shared_library('slow_disk', 'slow_disk.c', build_by_default: false)
 endif
 
-# The following are built on demand.
+# The following are built only by name.
 # The log's writes and syncs a second, and its replay.
 executable('bench_journal', 'bench_journal.c', dependencies: [raft, disk], build_by_default: false)
 # CPU time per charged unit, for everything that a script can do.

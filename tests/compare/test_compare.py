@@ -22,6 +22,7 @@ def compare(seed, numbers):
             check(difference is None, f"scripts/compare --seed {seed} --only {number}:\n{difference}")
 
 
+@pytest.mark.smoke
 def test_compare():
     compare(SEED, range(SEQUENCES))
 

@@ -82,6 +82,7 @@ def run(servers, commands, protocol):
     return asked, *(side.run(protocol, [one.words for one in asked]) for side in servers)
 
 
+@pytest.mark.smoke
 @pytest.mark.redis_7_0
 def test_accepted(judge, servers):
     for commands in ACCEPTED:

@@ -128,6 +128,7 @@ def directory(directory):
     return directory.resolve()
 
 
+@pytest.mark.smoke
 def test_commands(directory):
     for arguments, command in COMMANDS:
         expect(output_of(directory, arguments), (command, 0), f"arguments {arguments}")

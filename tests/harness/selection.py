@@ -31,8 +31,28 @@ def deselect_long(config, items):
         items[:] = others
 
 
+def later_parameters(items, marker):
+    """The cases of each function with this marker, except for its first that is not long. A parameter that has the
+    marker itself is never among them."""
+    seen = set()
+    for item in items:
+        if hasattr(item, "callspec") and item.get_closest_marker(marker) and not item.get_closest_marker("long"):
+            function = item.path, item.originalname
+            if function in seen and all(mark.name != marker for mark in item.callspec.marks):
+                yield item
+            seen.add(function)
+
+
+def limit_parameters(items):
+    for item in later_parameters(items, "full"):
+        item.add_marker("long")
+    for item in later_parameters(items, "smoke"):
+        item.own_markers = [mark for mark in item.own_markers if mark.name != "smoke"]
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_collection_modifyitems(config, items):
+    limit_parameters(items)
     for item in items:
         item.user_properties.append(("case", item.nodeid))  # xdist appends the group to the ID.
         if item.get_closest_marker("long") and not item.get_closest_marker("timeout") and not config.option.timeout:

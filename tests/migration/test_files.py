@@ -67,6 +67,7 @@ def restore_all(client, payloads, expected):
         client("RESTORE", key, max(expected[name][1], 0), bytes.fromhex(payload), "ABSTTL")
 
 
+@pytest.mark.smoke
 @with_each_recording
 def test_dump_and_payloads(recording, directory):
     expected = contents.load(recording / "dump.json")

@@ -13,6 +13,7 @@ from migration import servers
 DUMPS = pathlib.Path(references.MODULE_DUMPS.directory)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("name", sorted(path.stem for path in DUMPS.glob("*.rdb")))
 def test_load(name):
     files = {"dump.rdb": DUMPS / f"{name}.rdb"}

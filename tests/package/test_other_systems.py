@@ -34,6 +34,7 @@ def path_with(directory, programs, fakes):
     return str(directory)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("system, fakes", [("macOS", {"uname": "echo Darwin"}),
                                            ("musl", {"ldd": "echo 'musl libc (x86_64)' >&2; exit 1"})])
 def test_compose_command(directory, system, fakes):

@@ -222,3 +222,44 @@ def test_summary(tmp_path):
     check("  cluster/a/b.py::c (release): no npm\n" in output and "FAILED: the build of fuzz\n" in output, output)
     check(not has_passed and output.endswith("4 runs of cases (0 flaky) made 50 checks and compared 0 recorded "
                                              "replies\n1 passed, 2 failed\n"), output)
+
+
+def test_summary_names_what_exceeds_its_budget(tmp_path, monkeypatch):
+    monkeypatch.setattr(tally, "EXCEPTIONS", {"torture/": 100})
+    seconds = {"cluster/a.py::fast": 2, "cluster/a.py::slow": 50, "unit/b.c::one": 2, "unit/b.c::two": 2,
+               "torture/c.py::excused": 50}
+    (tmp_path / "release.1.xml").write_text("<testsuite>" + "".join(
+        f'<testcase><properties><property name="case" value="{name}"/><property name="cpu" value="{cpu}"/>'
+        "</properties></testcase>" for name, cpu in seconds.items()) + "</testsuite>")
+    (tmp_path / "tier").write_text("default\n")
+    (tmp_path / "times").write_text("release, build   1 s wall  9999 s CPU, ended at 1 s\n"
+                                    "release, idle    9999 s wall  1 s CPU, ended at 1 s\n")
+    has_passed, output = run_tally(tmp_path)
+    expect(re.findall(r"^ *[\d.]+ of +\d+  (.+)$", output, re.M),
+           ["release, build", "cluster/a.py::slow (release)", "unit/b.c (release)"], output)
+    check(has_passed, "an exceeded budget fails nothing")
+
+
+@pytest.mark.parametrize("markers, expected", [
+    ("smoke", ["smoke[1]", "own[1]", "own[2]"]), ("full and not long", ["full[2]"]), ("long", ["full[1]", "full[3]"])])
+def test_a_marked_function_runs_one_parameter(tmp_path, markers, expected):
+    (tmp_path / "test_tiers.py").write_text("""
+import pytest
+from pytest import mark, param
+
+@mark.smoke
+@mark.parametrize("n", [1, 2])
+def test_smoke(n): pass
+
+@mark.parametrize("n", [param(1, marks=mark.smoke), param(2, marks=mark.smoke), 3])
+def test_own(n): pass
+
+@mark.full
+@mark.parametrize("n", [param(1, marks=mark.long), 2, 3])
+def test_full(n): pass
+""")
+    shutil.copy(build.TESTS / "pytest.ini", tmp_path)
+    done = subprocess.run([sys.executable, "-m", "pytest", "-p", "harness.selection",
+                           "-q", "--collect-only", "-m", markers, tmp_path], cwd=tmp_path, capture_output=True,
+                          env={**os.environ, "PYTHONPATH": str(build.TESTS)}, text=True, check=False)
+    expect(re.findall(r"::test_(\S+)", done.stdout), expected, done.stdout + done.stderr)

@@ -1,8 +1,9 @@
 # Real servers on failing networks, disks and power. The shim wants to be the first library, and so
 # does a sanitizer's runtime.
 if get_option('b_sanitize') == 'none'
-  shim = shared_library('shim', 'shim.c', include_directories: root)
-  executable('torture',
+  shim = shared_library('shim', 'shim.c', include_directories: root, build_by_default: false)
+  extras += shim
+  extras += executable('torture',
     [
       'common.c',
       'faults.c',
@@ -27,5 +28,6 @@ if get_option('b_sanitize') == 'none'
       '-DHAMOK_INSTALLATIONS="@0@"'.format(meson.current_source_dir() / 'installations/run'),
       '-DHAMOK_RELEASED="@0@"'.format(meson.project_build_root() / 'released'),
       '-DHAMOK_SHIM="@0@"'.format(shim.full_path())],
-    dependencies: [base, raft, resp, generator, hiredis, threads, fast_link], override_options: ['optimization=1'])
+    dependencies: [base, raft, resp, generator, hiredis, threads, fast_link], override_options: ['optimization=1'],
+    build_by_default: false)
 endif

@@ -25,16 +25,16 @@ def torture(*arguments):
 @pytest.mark.full
 def test_mix_and_installation():
     """The seed chooses three nodes in cluster mode, with all ports, TLS, RESP3, eviction, modules, indexes, feeds,
-    history and a slow disk."""
+    history, a slow disk and an upgrade from 0.22."""
     torture("--mix", "--minutes", 1, "--installations", 1, "--seed", 1805)
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_scenarios():
     torture("--scenarios")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_round():
     torture("--rounds", "--minutes", 0.6, "--seed", 1)
 

@@ -57,6 +57,7 @@ def expect_listings(client, when):
                       for line in client.ask("ACL LIST")), f"ACL LIST of {row[0]} under {value}, {when}")
 
 
+@pytest.mark.smoke
 @pytest.mark.cluster(nodes=1)
 def test_listings(cluster):
     (node,) = cluster

@@ -5,6 +5,8 @@ import re
 import shutil
 import time
 
+import pytest
+
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -54,6 +56,7 @@ class Configured(nodes.Cluster):
                        and not os.path.exists(plan_path(node)), "the bootstrap is complete")
 
 
+@pytest.mark.smoke
 def test_different_files():
     """Each node wins one setting, so no leader's own files would give this result."""
     first = ("maxmemory-samples 7", "requirepass ignored")

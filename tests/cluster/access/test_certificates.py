@@ -9,6 +9,8 @@ import subprocess
 import tempfile
 import time
 
+import pytest
+
 from harness import build, nodes, scope
 from harness.checks import expect
 from harness.connection import Connection
@@ -214,6 +216,7 @@ def two_nodes(*arguments):
         cluster.__exit__()
 
 
+@pytest.mark.smoke
 def test_failed_handshakes():
     folder = scope.directory()
     other = os.path.join(folder, "other")

@@ -51,6 +51,7 @@ def output_of(client, *lines):
     return client.file.read()
 
 
+@pytest.mark.smoke
 def test_user(node):
     for read in ("GET secret", "MGET app:x secret", "XREAD STREAMS secret 0", "WATCH secret",
                  "EVAL_RO return(1) 1 secret"):

@@ -30,6 +30,7 @@ def admin_path(node):
 
 
 # No machine has that source for tests: then the system chooses one.
+@pytest.mark.smoke
 @pytest.mark.cluster(arguments=["--bind-source-addr", "203.0.113.9"])
 def test_locked_out(cluster):
     """The last user that could change others is locked out, on all nodes."""

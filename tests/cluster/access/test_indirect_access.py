@@ -92,6 +92,7 @@ def run_table(node, admin, table):
         check(is_right, f"{command} with {selectors}: {reply}")
 
 
+@pytest.mark.smoke
 def test_standalone(cluster):
     run_table(nodes.follower(cluster), Connection(nodes.leader(cluster)), STANDALONE)
     check(nodes.equal_states(cluster), "the nodes agree")

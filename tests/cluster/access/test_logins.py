@@ -90,6 +90,7 @@ def tell(server):
     return replies
 
 
+@pytest.mark.smoke
 @pytest.mark.redis_7_0
 @pytest.mark.cluster(nodes=1)
 def test_story(cluster):

@@ -98,6 +98,7 @@ def tell(server):
     return replies, seen
 
 
+@pytest.mark.smoke
 @pytest.mark.redis_7_0
 def test_story(members):
     with RedisServer(*LINES) as redis_server:

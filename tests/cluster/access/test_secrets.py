@@ -69,6 +69,7 @@ def ways(migrates_to):
     ]
 
 
+@pytest.mark.smoke
 def test_wrong_files(directory):
     """A line that ends the start is told, but not its password."""
     path = os.path.join(directory, "wrong.conf")

@@ -198,6 +198,7 @@ def test_one_node(folder, others):
         check(not is_served(client(port, folder)), "the port is closed")
 
 
+@pytest.mark.smoke
 def test_few_descriptors(folder):
     """Silent connections cannot use up the descriptors that the node needs for its files."""
     port = nodes.free_port([])
@@ -330,7 +331,7 @@ def join_files(target, *sources):
     os.rename(target + ".new", target)
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_a_new_authority(folder, others):
     """As docs/operate/acl-and-tls.md has it, node by node, under clients of whom no call fails."""
     old, new = folder, others

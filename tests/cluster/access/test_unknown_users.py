@@ -179,6 +179,7 @@ def test_joining():
             node.link.bytes_left = float("inf")
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("damage", [pathlib.Path.unlink, lambda path: path.write_text("corrupt")],
                          ids=["missing_file", "corrupt_file"])
 def test_loading(damage):

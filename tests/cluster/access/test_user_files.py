@@ -162,6 +162,7 @@ def try_needless(node, other, *lines):
     expect(lets_in(other, "new", "later"), ["later"], "nor does it count later")
 
 
+@pytest.mark.smoke
 def test_files():
     files = [("user all on >secret ~* +@all", f"user only{number}") for number in range(3)]
     with Files(build.SERVER, [("aclfile users.acl",)] * 3, files) as members:

@@ -25,6 +25,7 @@ def together(connection, *commands):
     return [connection.read() for _ in commands]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("places", [(0, 1), (1, 2)], ids=["leader_to_follower", "follower_to_follower"])
 def test_logins(members, places):
     """Made on one node, they are there on the other: also where it has not heard of them yet."""

@@ -107,6 +107,7 @@ def fetch_backup(address, directory, *options, may_fail=False, **environment):
     return wait_until(attempt, "a fetched backup")
 
 
+@pytest.mark.smoke
 def test_one_group():
     with shards.Shards(build.SERVER, [3], witnesses=1) as (group,):
         follower = nodes.follower(group)

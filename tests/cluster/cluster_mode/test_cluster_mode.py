@@ -88,6 +88,7 @@ def await_all_listed(members):
                    "all members are listed")
 
 
+@pytest.mark.smoke
 def test_bootstrap():
     """No node ever looks like a standalone server."""
     cluster = nodes.Cluster(build.SERVER, 3, ARGUMENTS)

@@ -45,6 +45,7 @@ def await_setting(node, value):
     await_fact(lambda: do(node, "CONFIG", "GET", SETTING) == [SETTING, value], f"{SETTING} is {value}")
 
 
+@pytest.mark.smoke
 def test_subscribers(members):
     for node in members:
         await_setting(node, "no")

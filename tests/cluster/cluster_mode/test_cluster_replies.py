@@ -246,6 +246,7 @@ def servers(reference):
         yield ours, theirs
 
 
+@pytest.mark.smoke
 def test_replies(servers):
     for protocol in (2, 3):
         compare(*servers, protocol)

@@ -53,6 +53,7 @@ def await_exit(node):
     node.process = None
 
 
+@pytest.mark.smoke
 def test_commands():
     with nodes.Cluster(build.SERVER, 3, [*ON, "--io-threads", "2"]) as cluster:
         former, leader = transfer(cluster)

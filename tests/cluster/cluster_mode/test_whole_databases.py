@@ -68,6 +68,7 @@ def report(client, prefix):
     return [line.split(":", 1)[1] for line in client.ask("RAFT PRECHECK").splitlines() if line.startswith(prefix)]
 
 
+@pytest.mark.smoke
 @pytest.mark.cluster(nodes=1)
 def test_counting(cluster):
     (node,) = cluster

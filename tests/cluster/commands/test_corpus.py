@@ -19,9 +19,9 @@ VARIANTS = {
 NEVER_PIPELINED = {"scripts"}
 LONG = [pytest.mark.long, pytest.mark.no_sanitizers]
 MARKS = {
-    ("one", "redis_7"): [pytest.mark.heavy],
-    ("one", "redis_8"): [pytest.mark.no_sanitizers],
-    ("one", "modules"): [],
+    ("one", "redis_7"): [pytest.mark.smoke],
+    ("one", "redis_8"): [pytest.mark.smoke, pytest.mark.no_sanitizers],
+    ("one", "modules"): [pytest.mark.smoke],
     ("follower", "redis_7"): [pytest.mark.full, pytest.mark.heavy],
     ("follower", "redis_8"): LONG,
     ("follower", "modules"): [pytest.mark.full, pytest.mark.no_sanitizers],

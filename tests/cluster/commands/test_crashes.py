@@ -34,6 +34,7 @@ def transaction(client, *lines):
     return client.ask("EXEC")
 
 
+@pytest.mark.smoke
 def test_dump_after_deletion(members):
     client = Connection(members[-1])
     for fill, remove, count in COLLECTIONS:

@@ -3,6 +3,8 @@ eviction, and raising the number in an existing cluster."""
 import os
 import shutil
 
+import pytest
+
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -82,6 +84,7 @@ def try_import(source, wanted, *arguments):
         expect(contents(node), wanted, f"imported {source} with {arguments}, after a restart")
 
 
+@pytest.mark.smoke
 def test_commands_and_files():
     with RedisServer("databases 256", "appendonly yes", "appendfsync always") as redis, \
             nodes.Cluster(build.SERVER, 1, ["--databases", "256"]) as (node,):

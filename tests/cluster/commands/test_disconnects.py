@@ -203,6 +203,7 @@ def test_single_node(directory, threads):
                 unread_wait(port)
 
 
+@pytest.mark.smoke
 def test_leader_and_follower():
     with nodes.Cluster(build.SERVER, 3) as cluster:
         for node in (nodes.leader(cluster), nodes.follower(cluster)):

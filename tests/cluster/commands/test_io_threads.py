@@ -93,6 +93,7 @@ def io_thread_count(node):
     return sum(name.startswith("io-") for name in names)
 
 
+@pytest.mark.smoke
 def test_shown(node, admin):
     expect(io_thread_count(node), 2, "threads")
     expect(admin.info("io_threads_active"), "1", "io_threads_active")

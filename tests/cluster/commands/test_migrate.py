@@ -79,6 +79,7 @@ def read_all(client):
             for words, answer in zip(READS, answers)]
 
 
+@pytest.mark.smoke
 def test_to_redis_and_back(ours, theirs):
     """All types, in both directions, with what both may be asked."""
     for words in WRITES:

@@ -21,6 +21,7 @@ def calls(client, command):
     return int(client.info(f"cmdstat_{command}").split(",")[0].removeprefix("calls="))
 
 
+@pytest.mark.smoke
 def test_statistics(client):
     for _ in range(20):
         client.do("EVAL", CACHING, 1, "lock")

@@ -49,6 +49,7 @@ static void expect_bytes(int fd, struct bytes expected) {
     }
 }
 
+/* pytest marks: smoke */
 Test(output, a_read_is_answered_while_the_write_after_it_waits) {
     begin();
     int blocked = connect_and_send("GET a\r\nBLPOP list 0\r\n");

@@ -209,12 +209,14 @@ Test(pipelines, one_node_answers_in_whatever_order_a_client_writes_and_reads, .f
     answer_all(0);
 }
 
+/* pytest marks: long */
 Test(pipelines, a_follower_answers_in_whatever_order_a_client_writes_and_reads, .fini = end) {
     begin(3, SMALL_PAUSE);
     answer_all(cluster_follower(cluster));
     cluster_expect_equal(cluster);
 }
 
+/* pytest marks: smoke */
 Test(pipelines, a_hundred_thousand_requests_are_written_before_the_first_reply_is_read,
      .fini = end) {
     begin(1, OPTIONS("--unixsocket", "socket"));
@@ -344,6 +346,7 @@ Test(pipelines, what_was_just_freed_is_there_for_what_follows, .fini = end) {
 }
 
 /* Not what was written counts, which the log holds in memory for others, but what is left. */
+/* pytest marks: long */
 Test(pipelines, a_small_maxmemory_is_not_used_up_by_the_log, .fini = end) {
     begin(3, OPTIONS("--maxmemory", "24mb"));
     redisContext *client = node_connect(cluster, cluster_follower(cluster));

@@ -475,11 +475,13 @@ def three_shards(kind, directives=()):
         check(shuffler.moved_slots > 0, "slots have moved")
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("count", [50, pytest.param(100, marks=pytest.mark.long)])
 def test_one_group(count):
     compare(one_group(), range(1, count + 1))
 
 
+@pytest.mark.long
 @pytest.mark.no_sanitizers
 def test_three_shards():
     compare(three_shards(Slots()), range(1, 21))

@@ -164,6 +164,7 @@ static void read_file(const char *path, char *text, size_t size) {
 /* --- life ----------------------------------------------------------------------------------------
  */
 
+/* pytest marks: smoke */
 Test(server, keeps_what_it_acknowledged_through_a_kill, .fini = end) {
     begin(NULL);
     expect_once("SET fruit pear", "OK");

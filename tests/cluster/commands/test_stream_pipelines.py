@@ -15,6 +15,7 @@ def pipeline(client, lines):
     return [client.read() for _ in lines]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("read", ["XREADGROUP GROUP g c COUNT 1 STREAMS s >", "XREAD COUNT 1 STREAMS s {}"],
                          ids=["xreadgroup", "xread"])
 @pytest.mark.parametrize("role", [nodes.leader, nodes.follower])

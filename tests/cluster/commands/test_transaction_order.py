@@ -37,6 +37,7 @@ def output_of(server, *lines):
         return client.file.read()
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
 def test_replies(count):
     arguments = ["--redis-compatibility", "8"] if programs.redis_version() >= (8, 0) else []

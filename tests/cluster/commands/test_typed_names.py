@@ -53,6 +53,7 @@ def shown(server):
     return sorted(lines), sorted(slow - {"SLOWLOG", "CONFIG", "MONITOR", "InCr"})
 
 
+@pytest.mark.smoke
 @pytest.mark.cluster(arguments=["--rename-command", "DECR", RENAMED.lower()])
 @pytest.mark.parametrize("role", [nodes.leader, nodes.follower])
 def test_shown(cluster, role):

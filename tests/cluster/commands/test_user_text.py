@@ -12,6 +12,7 @@ pytestmark = pytest.mark.cluster(nodes=1, arguments=["--enable-debug-command", "
 ERRORS = ["x\r\nrole:slave\r\n", "x\nrole:slave", "role:slave", "#y", "é" * 20, "MINE is kept"]
 
 
+@pytest.mark.smoke
 def test_errors_stay_in_their_field(cluster):
     client = Connection(cluster[0])
     client.ask("CONFIG RESETSTAT")

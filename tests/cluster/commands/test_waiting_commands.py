@@ -80,6 +80,7 @@ def expect_clean_exit(node, client):
     expect(node.process.wait(PATIENCE_SECONDS), 0, f"the exit status\n{node.log()[-2000:]}\n")
 
 
+@pytest.mark.smoke
 def test_transfer_target_is_removed():
     with nodes.Cluster(build.SERVER, 4) as cluster:
         leader = nodes.leader(cluster)

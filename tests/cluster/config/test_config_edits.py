@@ -107,6 +107,7 @@ def is_open(node):
 # --- settings ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.smoke
 def test_nothing_is_evicted_under_the_old_policy():
     with cluster(1, "maxmemory-policy allkeys-lru") as (node,):
         for number in range(300):

@@ -2,6 +2,8 @@
 import pathlib
 import subprocess
 
+import pytest
+
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -19,6 +21,7 @@ HOSTS = ("cluster-announce-hostname", "cluster-announce-ip", "cluster-announce-c
 INVALID_HOSTS = ("a b", "a,b", "a/b", "[::1]", "node.example:6379", "é", "x" * 256)
 
 
+@pytest.mark.smoke
 def test_comments(directory):
     path = directory / "redis.conf"
     for line in COMMENTED + WRONG + VALID:

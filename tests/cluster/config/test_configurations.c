@@ -82,6 +82,7 @@ static redisContext *start_with_password(const char *password) {
 }
 
 /* It ends with a line about the user "default", its password's SHA-256 in it. */
+/* pytest marks: smoke */
 Test(configurations, takes_the_file_that_redis_has_rewritten, .init = begin, .fini = end) {
     struct redis redis;
     start_redis_on_file(&redis);

@@ -57,6 +57,7 @@ def write(root, name, text):
     return str(path)
 
 
+@pytest.mark.smoke
 def test_readiness():
     def is_not_ready(node):
         return node.ask("PING").startswith(b"-MASTERDOWN ")

@@ -146,6 +146,7 @@ static void end_mounting(void) {
 }
 
 /* Live systems. Files can be opened for direct I/O there, and can't be read or written then. */
+/* pytest marks: smoke */
 Test(machine, an_overlay_above_memory_will_do, .fini = end_mounting) {
     static const char *const parts[] = {"memory/lower", "memory/upper", "memory/work"};
     char options[4 * CLUSTER_PATH_MAX];

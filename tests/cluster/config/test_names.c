@@ -216,6 +216,7 @@ static void expect_added(struct cluster *cluster, const char *name, int node, lo
 
 /* One that came by itself is called by its name as soon as somebody says it, and by no other one
  * after that. Whoever comes to a node alone tells it how it is called. */
+/* pytest marks: smoke */
 Test(names, a_node_that_joins_is_called_as_it_is_added) {
     begin_machine();
     struct cluster *cluster = cluster_create(3, secret);

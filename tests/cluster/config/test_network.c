@@ -125,6 +125,7 @@ static void expect_binds(enum machine machine) {
     }
 }
 
+/* pytest marks: smoke */
 Test(network, listens_where_bind_says) {
     machine_own_network();
     expect_binds(USUAL);

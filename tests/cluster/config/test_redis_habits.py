@@ -77,6 +77,7 @@ def empty_directory(node):
     os.mkdir(node.directory)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("name, end", [("dump.rdb", stop), ("dump.rdb", nodes.Node.kill), ("appendonlydir", stop)],
                          ids=["dump", "dump_after_a_crash", "aof"])
 def test_copied_in(name, end):

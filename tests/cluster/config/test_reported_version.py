@@ -2,6 +2,8 @@
 import os
 import pathlib
 
+import pytest
+
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -33,6 +35,7 @@ def restart(node, *arguments):
     node.start()
 
 
+@pytest.mark.smoke
 def test_new_cluster():
     cluster = nodes.Cluster(build.SERVER, 3, witnesses=1)
     sentinel = ("127.0.0.1", nodes.free_port([]))

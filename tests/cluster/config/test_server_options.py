@@ -26,6 +26,7 @@ def node(directory):
         yield single
 
 
+@pytest.mark.smoke
 def test_filters(node):
     me, one, two = Connection(node), Connection(node), Connection(node)
     for client, lines in ((me, ["CLIENT SETNAME me"]),

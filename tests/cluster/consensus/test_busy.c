@@ -118,6 +118,7 @@ static void await_ok(redisContext *client) {
     redisFree(client);
 }
 
+/* pytest marks: smoke */
 Test(busy, a_leader_is_no_dead_one, .init = begin, .fini = end) {
     int leader = cluster_leader(cluster), other = (leader + 1) % NODES;
     long long heard = node_info(cluster, other, "raft_busy_heard");

@@ -92,6 +92,7 @@ static void expect_right_times(int nodes) {
     cluster_expect_equal(cluster);
 }
 
+/* pytest marks: smoke */
 Test(clocks, one_nodes_are_put_right, .fini = end) {
     expect_right_times(1);
 }

@@ -61,6 +61,7 @@ static void expect_info_while_founding(struct cluster *cluster, int node) {
     cr_expect_str_eq(role, "slave");
 }
 
+/* pytest marks: smoke */
 Test(founding, waits_for_all_and_says_so) {
     struct cluster *cluster = cluster_create(3, NULL);
     node_start(cluster, 0);

@@ -253,6 +253,7 @@ static void run_round(struct cluster *cluster, int round, bool kill_leader) {
     }
 }
 
+/* pytest marks: smoke */
 Test(kill, of_the_leader_under_load) {
     struct cluster *cluster = cluster_create_running(NODES, NULL);
     for (int round = 0; round < 4; round++)
@@ -269,6 +270,7 @@ Test(kill, of_followers_under_load) {
 
 /* A stopped process is the worse death: its connections stay. The same promises hold, and its own
  * clients are told the truth when it goes on. */
+/* pytest marks: smoke */
 Test(kill, or_a_stop_of_the_leader_under_load) {
     struct cluster *cluster = cluster_create_running(NODES, NULL);
     for (int round = 0; round < 3; round++) {

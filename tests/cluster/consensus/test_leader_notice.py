@@ -34,6 +34,7 @@ class Multiplexer:
         expect(self.interactive[leader].do("SET", "key", text), "+OK", "the connections stay open")
 
 
+@pytest.mark.smoke
 def test_leader_notice():
     with nodes.Cluster(build.SERVER, 5) as cluster:
         client = Multiplexer(cluster)

@@ -87,6 +87,7 @@ static struct cluster *create_three_of(int count) {
     return cluster;
 }
 
+/* pytest marks: smoke */
 Test(lifecycle, a_lost_volume_is_replaced_without_a_restart) {
     struct cluster *cluster = create_three_of(3);
     long long id = node_info(cluster, 1, "raft_node_id");

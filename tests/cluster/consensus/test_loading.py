@@ -64,6 +64,7 @@ def send_alone(node, address, words):
     return client
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count, arguments, is_standalone", [
     pytest.param(1, [], False, id="single_node"),
     pytest.param(3, [], False, id="member", marks=pytest.mark.full),
@@ -88,6 +89,7 @@ def test_every_command(count, arguments, is_standalone):
         await_fact(lambda: node.ask("GET kept") == b"$1\r\n1\r\n", "it serves its data")
 
 
+@pytest.mark.smoke
 def test_shard_of_one_node():
     """It must not accept a message that the subscribers on other shards would miss."""
     with shards.Shards(build.SERVER, [1, 1]) as ((node,), (other,)):

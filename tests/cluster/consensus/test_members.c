@@ -171,6 +171,7 @@ Test(members, one_grows_to_three_under_load) {
     cluster_destroy(cluster);
 }
 
+/* pytest marks: smoke */
 Test(members, three_grow_to_five_and_shrink_under_load) {
     struct cluster *cluster = cluster_create(5, NULL);
     cluster_start_founders(cluster, 3);

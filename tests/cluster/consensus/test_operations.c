@@ -46,6 +46,7 @@ static bool shows(int node, const char *section, const char *field, const char *
 /* --- RAFT
  * ----------------------------------------------------------------------------------------- */
 
+/* pytest marks: smoke */
 Test(operations, transfers_leadership_from_any_node, .fini = end) {
     /* A transfer is given up after an election time-out: none that a pause of the machine reaches.
      */

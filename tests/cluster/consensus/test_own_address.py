@@ -1,6 +1,8 @@
 """A node that reaches itself at a former member's address does not take itself for a second process."""
 import shutil
 
+import pytest
+
 from harness import nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -10,6 +12,7 @@ from harness.waits import await_fact
 WARNING = "two processes use the same data directory"
 
 
+@pytest.mark.smoke
 def test_replaced_volume(cluster):
     node = cluster[2]
     old_id = Connection(node).info("raft_node_id")

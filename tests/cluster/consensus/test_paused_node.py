@@ -1,9 +1,12 @@
 """A node that cannot learn that a CLIENT PAUSE has ended."""
+import pytest
+
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 
 
+@pytest.mark.smoke
 def test_info_without_a_majority():
     cluster = nodes.Cluster(build.SERVER, 3)
     with cluster as (node, *others):

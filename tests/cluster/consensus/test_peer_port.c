@@ -147,6 +147,7 @@ static const struct {
     {"a head larger than its frame", "\x10\x01\x01\x01\x20\x01\x01\x02 and the sixteen bytes"},
 };
 
+/* pytest marks: smoke */
 Test(peer_port, throws_strangers_out) {
     struct cluster *cluster = cluster_create_running(3, NULL);
     for (int node = 0; node < 3; node++) {

@@ -19,6 +19,7 @@ def ask(node, line):
         return client.ask(line)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("leader_returns", [
     pytest.param(False, id="leader_fails"),
     pytest.param(True, id="leader_returns_with_priority_0", marks=pytest.mark.full)])

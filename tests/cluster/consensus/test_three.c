@@ -13,6 +13,7 @@
 
 /* pytest marks of this file: heavy */
 
+/* pytest marks: smoke */
 Test(three, writes_on_any_node_are_read_on_any_node) {
     struct cluster *cluster = cluster_create_running(3, NULL);
     redisContext *clients[3];
@@ -145,6 +146,7 @@ static void expect_filled(struct cluster *cluster, int times) {
     }
 }
 
+/* pytest marks: smoke */
 Test(three, come_back_when_all_are_killed_or_stopped_at_once) {
     struct cluster *cluster = cluster_create_running(3, NULL);
     fill(cluster);
@@ -407,6 +409,7 @@ static void look_at_it(struct cluster *cluster, int node) {
 
 /* No majority answers, and a leader is known: at the bound a node takes no more and refuses
  * nothing: in the end every write is answered. */
+/* pytest marks: long */
 Test(three, a_node_at_its_bound_stops_reading_and_refuses_nothing) {
     struct buffer text = many_writes();
     for (size_t i = 0; i < COUNT_OF(inflight_bounds); i++) {

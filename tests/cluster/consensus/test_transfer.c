@@ -84,6 +84,7 @@ static bool has_first_segment(int node) {
     return access(path, F_OK) == 0;
 }
 
+/* pytest marks: smoke */
 Test(transfer, a_node_far_behind_is_given_a_snapshot_and_nobody_notices, .init = begin,
      .fini = end) {
     int away = leave_one_behind();
@@ -143,6 +144,7 @@ Test(transfer, a_node_far_behind_is_given_a_snapshot_and_nobody_notices, .init =
         redisFree(clients[i]);
 }
 
+/* pytest marks: long */
 Test(transfer, the_log_is_cut_and_stays_small, .init = begin, .fini = end) {
     redisContext *client = node_connect(cluster, 0);
     const long long written = 8ll * KEYS / 2 * 500;
@@ -200,6 +202,7 @@ static bool log_is_cut(int node) {
 }
 
 /* No log goes back to where it would have to begin. */
+/* pytest marks: smoke */
 Test(transfer, a_new_node_joins_under_load_when_the_log_is_cut, .init = begin_with_a_spare,
      .fini = end) {
     enum { NEWCOMER = 3 };
@@ -240,6 +243,7 @@ static long long log_start(int node) {
     return raft_field(node, "raft_current_index") - raft_field(node, "raft_log_entries");
 }
 
+/* pytest marks: long */
 Test(transfer, a_follower_never_holds_two_data_sets, .fini = end) {
     enum { BUFFERS = 24 << 20 }; /* the program, the log in memory and the disk's buffers */
     static const char *const options[] = {"--raft-log-retain", "0", "--raft-log-memory", "1mb",

@@ -35,6 +35,7 @@ static int spoken(struct cluster *cluster, int node, int other) {
     return at == NULL ? -1 : atoi(at + strlen("protocol="));
 }
 
+/* pytest marks: smoke */
 Test(versions, info_and_the_command_line_show_version_and_commit) {
     struct cluster *cluster = cluster_create_running(1, NULL);
     char version[64], commit[64], expected[128], line[256] = "";

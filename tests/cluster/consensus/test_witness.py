@@ -157,6 +157,7 @@ def test_last_data_node_lost():
             check(text not in witness.log(), f"the witness does not log {text!r}")
 
 
+@pytest.mark.smoke
 def test_witness_catches_up():
     with trio(*SHORT_LOG, "--user", "operator", "on", ">own", "+info") as (first, second, witness):
         missed = number(witness, "last-index")
@@ -576,7 +577,7 @@ def test_corrupt_snapshot():
         expect(exported_keys(witness), 10, "its files are complete again")
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.heavy
 def test_corrupt_snapshot_of_former_single_node():
     """Only the snapshot says that it has got company, once its log is compacted."""

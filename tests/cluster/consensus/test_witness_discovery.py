@@ -93,6 +93,7 @@ def check_roles_of_members(node, witness_id):
     expect(node.ask("HELLO 3").count(b"witness"), int(node.is_witness), "HELLO")
 
 
+@pytest.mark.smoke
 def test_roles():
     cluster = web.cluster(build.SERVER, 3, ["--maxmemory", "100mb"], witnesses=1)
     cluster.nodes[2].command += ["--announce-as-master", "yes"]

@@ -74,6 +74,7 @@ def is_within_large_slot(cursor):
     return cursor >> 39 == shards.key_slot(TAGS[1]) and cursor % (1 << 22) != 0
 
 
+@pytest.mark.smoke
 def test_walks(groups, clients):
     fill(clients[0])
     with moving(groups[1], groups[2]) as is_moving:

@@ -89,6 +89,7 @@ def test_commands():
             check(client.ask(f"MGET {a} {b}").startswith("-CROSSSLOT"), "standalone-split no")
 
 
+@pytest.mark.smoke
 def test_watching():
     a, b = tags(2)
 

@@ -32,6 +32,7 @@ def await_blocked(client, count):
     await_fact(lambda: client.info("blocked_clients") == str(count), f"{count} blocked clients")
 
 
+@pytest.mark.smoke
 def test_many_replies():
     with sharded(build.SERVER, ["--maxmemory-clients", "32mb"]) as (first, _):
         with Connection(first[0].standalone) as client, Connection(first[0].standalone) as bystander:
@@ -77,7 +78,7 @@ def test_small_process(directory):
         expect(client.ask(f"TYPE {OWN}"), "+set", "it has not run")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_small_owner():
     """The client's node has room for the request, and the key's shard has not."""
     with sharded(build.SERVER) as (first, second), Connection(first[0].standalone) as client:

@@ -59,6 +59,7 @@ def library(node):
     return redis.Redis(*node.standalone, decode_responses=True)
 
 
+@pytest.mark.smoke
 def test_sharded_channels():
     a, b = tags(2)
     with sharded([1, 3]) as (first, second), Connection(first[0].standalone) as writer:

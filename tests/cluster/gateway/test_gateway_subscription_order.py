@@ -81,6 +81,7 @@ def test_subscriptions_precede_later_commands():
                         check(client, f"{tags[number % 2]}{node.address[1]}.{number}")
 
 
+@pytest.mark.smoke
 def test_a_group_in_cluster_mode_without_other_shards():
     with shards.Shards(build.SERVER, [1], PATIENT, standalone=True) as (group,):
         with redis.Redis(*group[0].standalone, decode_responses=True) as client:

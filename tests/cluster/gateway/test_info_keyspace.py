@@ -54,6 +54,7 @@ def await_keyspace(client, wanted, title):
     await_fact(lambda: keyspace(client) == wanted, title)
 
 
+@pytest.mark.smoke
 def test_agrees_with_dbsize():
     cluster = shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True)
     (first,), (second,) = cluster.groups

@@ -1,6 +1,8 @@
 """A node whose own shard has no majority still serves the keys of the other shards."""
 import signal
 
+import pytest
+
 from harness import build, process, shards
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -9,6 +11,7 @@ from harness.waits import await_fact
 OWN, OTHER, THIRD = shards.tag_in(0, 99), shards.tag_in(8000, 8100), shards.tag_in(16000, 16383)
 
 
+@pytest.mark.smoke
 def test_new_connections_use_the_other_shards():
     with shards.Shards(build.SERVER, [3, 1, 1], spread=True, standalone=True) as groups:
         node = groups[0].follower()

@@ -96,6 +96,7 @@ def scopes(groups):
     return names
 
 
+@pytest.mark.smoke
 def test_each_command_for_all_shards_has_a_test(scopes):
     expect(sorted([*" ".join(ALL_SHARDS).split(), *TESTED_ELSEWHERE]), scopes["all"], "the tested commands")
     for name, path in TESTED_ELSEWHERE.items():

@@ -145,6 +145,7 @@ def pursue(operator, goal, victims, applications):
 LONG = [pytest.mark.long, pytest.mark.starts_first]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("programs, order, is_long", [
     pytest.param(["redis-py"], "connection", False, id="redis_py"),
     pytest.param(LIBRARIES, "connection", True, id="libraries", marks=LONG),

@@ -7,6 +7,8 @@ import socket
 import ssl
 import subprocess
 
+import pytest
+
 from harness import build, nodes, sentinels, shards
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -55,6 +57,7 @@ def succeeds(*command):
     return output
 
 
+@pytest.mark.smoke
 def test_single_redis():
     """Every data node looks like Redis on its standalone port, and is unchanged on `port`."""
     cluster = nodes.Cluster(build.SERVER, 3, [*ON, "--io-threads", "2"], witnesses=1, standalone=True)

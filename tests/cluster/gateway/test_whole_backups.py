@@ -137,6 +137,7 @@ def test_one_file():
     check(result.returncode == 1 and "HAMOK_SERVER" in result.stderr, f"without the server: {result}")
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("sizes", [[1], [1, 1]])
 def test_modules_and_field_expiry(sizes):
     """Only a single group can have search indexes."""

@@ -125,6 +125,7 @@ def try_sessions(cluster, program):
         check(line.startswith("ok "), line)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("library", ["python", *NODE_LIBRARIES])
 def test_sessions(cluster, library):
     try_sessions(cluster, program_of("sessions", library))

@@ -87,6 +87,7 @@ def cluster(request):
         yield cluster
 
 
+@pytest.mark.smoke
 @pytest.mark.cluster(arguments=["--enable-debug-command", "yes"])
 def test_silent_members(cluster):
     leader, first, second = cluster.nodes

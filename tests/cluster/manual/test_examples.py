@@ -120,6 +120,7 @@ def local_cluster(shell, start):
     check(script.returncode == 0, "scripts/run stops the nodes")
 
 
+@pytest.mark.smoke
 @pytest.mark.heavy
 def test_readme(shell):
     (start, _), other_terminal, _ = Section("README.md", "Hamok").sessions()

@@ -10,6 +10,7 @@ from harness.checks import check
 from harness.examples import check_step, parse_session, run_in_terminal
 
 
+@pytest.mark.smoke
 @pytest.mark.no_sanitizers
 @pytest.mark.cluster(nodes=1)
 @pytest.mark.parametrize("page", ["modules.md", "newer-commands.md"])

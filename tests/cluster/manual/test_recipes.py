@@ -68,6 +68,7 @@ def client(cluster, directory):
     return Client(cluster, directory)
 
 
+@pytest.mark.smoke
 def test_lock(client):
     acquire, renew, take_over, after_recovery = LOCK.sessions()
     client.run(acquire)

@@ -58,6 +58,7 @@ def evicted_keys(client):
     return int(info(client, "stats")["evicted_keys"])
 
 
+@pytest.mark.smoke
 def test_deferred_batches(client, members):
     replies = pipeline(client, [["SETBIT", f"k{n}", 8000000, 1] for n in range(180)])
     expect(set(replies), {0}, "every SETBIT succeeds")
@@ -67,7 +68,7 @@ def test_deferred_batches(client, members):
     await_fact(lambda: max(map(used_memory, members)) < 16 * MB, "FLUSHALL frees the memory")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_benchmark(client, members):
     result = subprocess.run(["redis-benchmark", "-p", str(members[0].address[1]),
                              *"-c 50 -P 16 -d 1000 -t set -r 100000000 -n 60000 -q".split()],
@@ -76,7 +77,7 @@ def test_benchmark(client, members):
     check("errorstat_OOM" not in info(client, "errorstats"), "nothing was refused")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_former_leader(client, members):
     """It must not wait for the answers to its last poll about the use of keys."""
     fill(client, 40)
@@ -98,7 +99,7 @@ def test_change_of_policy(client, rounds):
         fill(client, 20)
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_full_sync_of_valkey(client, members):
     """The replica stops reading in the middle of the list, so the conversion is under way."""
     fill(client, 2)
@@ -120,6 +121,7 @@ def test_full_sync_of_valkey(client, members):
     replica.close()
 
 
+@pytest.mark.long
 def test_snapshot(client):
     """The list is removed when the snapshot has hardly begun, so that the snapshot keeps it."""
     for policy, removal in (("allkeys-lru", "FLUSHALL"), ("allkeys-lru", "DEL list"),
@@ -139,6 +141,7 @@ def test_snapshot(client):
     client.ask("CONFIG SET maxmemory-policy allkeys-lru")
 
 
+@pytest.mark.long
 def test_catch_up(client, members):
     fill(client, 22)
     before = evicted_keys(client)

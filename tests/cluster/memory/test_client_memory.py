@@ -57,6 +57,7 @@ def try_tracked_keys(node, limit_mb):
     client.close()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count, limit_mb, maxmemory_mb, loads, scale, options, on_leader", [
     pytest.param(1, 200, 40, ALL_LOADS, 1, THREADS, False, id="one_node", marks=pytest.mark.full),
     pytest.param(3, 200, 40, LOCAL_LOADS[3:5], 1, (), False, id="follower", marks=pytest.mark.full),
@@ -98,6 +99,7 @@ def stays(client):
     return False
 
 
+@pytest.mark.smoke
 @pytest.mark.cluster(nodes=1)
 def test_directive(cluster):
     (node,) = cluster

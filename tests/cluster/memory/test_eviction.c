@@ -43,6 +43,7 @@ static bool set(int key) {
     return is_set;
 }
 
+/* pytest marks: long */
 Test(eviction, makes_room_for_whatever_comes, .fini = end) {
     begin("allkeys-lru");
     if (!memory_is_exact(client)) return;
@@ -56,6 +57,7 @@ Test(eviction, makes_room_for_whatever_comes, .fini = end) {
 }
 
 /* As in Redis's own example of a cache. */
+/* pytest marks: smoke */
 Test(eviction, a_cache_may_have_two_megabytes, .fini = end) {
     cluster = cluster_create_running(1, (const char *const[]){"--maxmemory", "2mb", NULL});
     client = node_connect(cluster, 0);

@@ -46,6 +46,7 @@ def await_defragmented(client):
     await_fact(is_done, "the free blocks are released")
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("load", LOADS)
 def test_sparse_slabs_are_freed(cluster, load):
     with Connection(cluster[0]) as client:

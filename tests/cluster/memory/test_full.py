@@ -31,6 +31,7 @@ def fill_queue(client, size=1000):
     return len(fill(client, lambda _: ["RPUSH", "queue", *[value] * 10], 50)) * 10
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_queue_without_consumer(kind):
     with limited(kind, [SMALL]) as members:
@@ -72,6 +73,7 @@ def test_pipelined_copies(kind, size):
         restart(members)
 
 
+@pytest.mark.long
 @sizes(256)
 @pytest.mark.parametrize("maxmemory", ["0", "70%"])
 def test_values_of_another_size(kind, size, maxmemory):
@@ -111,6 +113,7 @@ def test_replacement_in_one_script(kind, size):
         restart(members)
 
 
+@pytest.mark.long
 @sizes(256)
 @pytest.mark.parametrize("limits", [[1], [2, 1, 1]], ids=["one_node", "unequal_nodes"])
 def test_cache(kind, size, limits):
@@ -139,7 +142,7 @@ def test_unequal_nodes(kind, size):
         check(members[1].do("LLEN", "queue") >= length, "it has every acknowledged job")
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("is_killed", [True, False], ids=["killed", "frozen"])
 def test_absent_member(is_killed):
     """It will apply the log later, so it still counts. But writes do not wait for its reports."""
@@ -161,6 +164,7 @@ def test_absent_member(is_killed):
         await_fact(lambda: small.ask("LLEN queue") == b":%d\r\n" % length, "the small node catches up")
 
 
+@pytest.mark.long
 @sizes(256)
 def test_pending_entries(kind, size):
     """XREADGROUP runs on a full node, so that a stream can be drained. Without XACK it exhausts the node."""
@@ -181,7 +185,7 @@ def test_pending_entries(kind, size):
         expect(client.ask("XTRIM stream MAXLEN 0") > 0 and client.ask("SET k 1"), "+OK", "XTRIM makes room")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_copies_of_large_values():
     """Their arguments are small. tests/unit/storages/test_pieces.c has the other such commands."""
     with limited("rlimit", [192]) as members:
@@ -198,7 +202,7 @@ def test_copies_of_large_values():
         restart(members)
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_witness():
     with limited("rlimit", [1024, 1024, 64], witnesses=1) as members:
         witness = Connection(members[2]).info("raft_node_id")
@@ -219,7 +223,7 @@ def test_free_memory_does_not_depend_on_addresses():
     check(max(free) - min(free) < 4 * MB, f"the free memory of each start: {free}")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_import_names_the_remedy(tmp_path):
     with limited("rlimit", [128]) as (node,):
         client = Connection(node)
@@ -231,6 +235,7 @@ def test_import_names_the_remedy(tmp_path):
     check("start it with more memory" in done.stdout, f"the log of a smaller node: {done.stdout[-1000:]}")
 
 
+@pytest.mark.smoke
 @pytest.mark.http
 def test_what_operators_see():
     with web.cluster(build.SERVER, 1, ["--memory-limit", "48mb"]) as (node,):

@@ -17,6 +17,7 @@ def fill_strings(client):
     fill(client, lambda _: ["SET", os.urandom(8), "v" * 10000], 50)
 
 
+@pytest.mark.long
 def test_blocked_clients_of_a_larger_node():
     """Every node holds them, but only their own node counts them among its clients."""
     with limited("rlimit", [512, 64, 64]) as members, contextlib.ExitStack() as stack:

@@ -142,6 +142,7 @@ def repeat(node, command_of, count):
         return replies
 
 
+@pytest.mark.smoke
 @pytest.mark.cluster(nodes=1, arguments=OPTIONS)
 def test_every_write_has_a_form(cluster):
     """So that a new command gets one."""
@@ -157,6 +158,7 @@ def part_of_forms(kind, part, parts):
     return pytest.param(kind, forms_of(WRITES)[part::parts], id=f"{kind}-{part}", marks=marks)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind, forms", [part_of_forms(kind, part, 8) for kind in KINDS for part in range(8)])
 def test_repeated_writes(kind, forms):
     with limited(kind, [96], *OPTIONS) as members:
@@ -181,7 +183,7 @@ def test_repeated_writes(kind, forms):
         restart(members)
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_removals():
     """They run on an exhausted node, and do not raise its memory."""
     with limited("rlimit", [96], *OPTIONS) as members:
@@ -262,6 +264,7 @@ def shape_cases():
         yield pytest.param("cgroup", 128, shape, marks=pytest.mark.long)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind, size, shape", shape_cases())
 def test_life_of_a_full_node(kind, size, shape):
     with limited(kind, [size] * 3, *OPTIONS, "--raft-log-retain", "0") as members:

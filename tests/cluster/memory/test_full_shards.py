@@ -67,6 +67,7 @@ def outcome(source, target, *ranges):
 
 # --- the standalone port ---------------------------------------------------------------------------------------------
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("entry", [0, 1], ids=["own_shard", "other_shard"])
 def test_writes_through_the_gateway(entry):
     with limited_shards([SMALL], [LARGE]) as groups:
@@ -200,7 +201,7 @@ def test_slots_fill_the_target():
         expect(target.do("LLEN", "{a}"), length, "nor is any job")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_target_fills_up_while_a_slot_is_staged():
     """The source stops in the middle of a large step. The target saves and loads the staged keys with its own."""
     with limited_shards([LARGE], [2 * SMALL]) as (source, target):

@@ -47,6 +47,7 @@ def await_while_running(node, fact, text):
     check(node.process.poll() is None, "the node still runs")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind, size, entry_mb, has_snapshot", [
     pytest.param("rlimit", 128, 23, True, marks=pytest.mark.full),
     *(pytest.param(kind, DATA, 70, has_snapshot, marks=pytest.mark.long)
@@ -106,6 +107,7 @@ def test_slow_follower(kind, is_killed):
         await_while_running(follower, lambda: follower.ask("DBSIZE") == b":0\r\n", "the follower catches up")
 
 
+@pytest.mark.long
 def test_follower_discards_an_entry_until_it_fits():
     with nodes.Cluster(build.SERVER, 3, nodes.CALM) as members:
         leader, follower = members.leader(), members.follower()

@@ -147,6 +147,7 @@ def test_eviction(client, members, rounds):
     check_replay(members)
 
 
+@pytest.mark.long
 @LONG_ON_THREE
 def test_endless_scripts(client, members):
     for call in ("'RPUSH', 'list', v", "'SET', i, v", "'HSET', 'hash', i, v",
@@ -213,6 +214,7 @@ def test_huge_results(client, members):
     check_replay(members)
 
 
+@pytest.mark.long
 @LONG_ON_THREE
 def test_transactions(client, members):
     for fill, command in ((["SETRANGE", "source", 10 * MB, "x"], "BITOP NOT {} source"),
@@ -233,6 +235,7 @@ def test_transactions(client, members):
     check_replay(members)
 
 
+@pytest.mark.long
 @LONG_ON_THREE
 def test_blocked_clients(client, members):
     """Each of 150 groups would get 100,000 pending entries."""

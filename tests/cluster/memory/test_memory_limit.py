@@ -484,6 +484,7 @@ def delay_io_threads(node):
             os.sched_setscheduler(thread, os.SCHED_BATCH, os.sched_param(0))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("io_threads", [False, True], ids=["event_loop", "io_threads"])
 def test_replies_and_entries(io_threads):
     """Replies take the free memory after the log has promised it to an entry."""
@@ -572,6 +573,7 @@ def test_replacement_while_the_allocator_returns_pages(tmp_path, monkeypatch):
         await_fact(lambda: replaces(client, *REPLACEMENTS[2][1:]), "the command runs")
 
 
+@pytest.mark.long
 def test_restore_after_deletion():
     """The payload is compressed, so its size says nothing about the memory that it needs."""
     with limited([400], "70%") as (node,):
@@ -598,6 +600,7 @@ def test_repeated_replacement():
         await_fact(has_saved, "a snapshot succeeds")
 
 
+@pytest.mark.long
 def test_export_after_deletion():
     """An export replays the log without measuring its memory, as does a node that reloads its data."""
     with limited([400], "70%") as (node,):
@@ -621,6 +624,7 @@ def test_reply_after_deletion():
         expect(len(replies[-1]), 90 * MB, "a deleted value evicts no client")
 
 
+@pytest.mark.long
 def test_loading_a_large_string():
     """limited() restarts the node, which has no memory for a second copy."""
     with limited([400], "70%") as (node,):
@@ -629,6 +633,7 @@ def test_loading_a_large_string():
         expect(client.ask("SAVE"), "+OK", "it is in a snapshot")
 
 
+@pytest.mark.long
 def test_loading_a_large_document():
     """The node has memory for two copies, but not for three."""
     with limited([400], "70%", "--enabled-modules", "all") as (node,):
@@ -639,6 +644,7 @@ def test_loading_a_large_document():
         expect(client.ask("SAVE"), "+OK", "it is in a snapshot")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options", [
     pytest.param(["--save", "", "--raft-snapshot-log-min", "1gb", "--raft-snapshot-replay-time", "0"], id="once"),
     pytest.param([], id="also_while_filling", marks=pytest.mark.long)])
@@ -668,6 +674,7 @@ def test_writes_while_saving_large_elements():
         await_fact(overtakes_snapshot, "writes do not wait until the snapshot has read all keys")
 
 
+@pytest.mark.long
 def test_stalled_followers():
     """What the leader cannot send stays in its memory."""
     with limited([200] * 3, "100mb") as members:

@@ -92,6 +92,7 @@ def try_unread_pipeline(node, control, before, after):
     client.close()
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("count", [pytest.param(1, id="one_node"),
                                    pytest.param(3, id="follower", marks=pytest.mark.full)])
 def test_replies(count):

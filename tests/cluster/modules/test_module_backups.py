@@ -72,6 +72,7 @@ def recorded_payloads(name):
     return {words[1].decode(): words[3] for words in commands}
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("name", ["bloom", "cuckoo", "cms", "topk", "tdigest"])
 def test_filters_as_recorded(name):
     """The commands that made the recorded values make the same fields here."""

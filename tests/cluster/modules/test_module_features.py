@@ -38,6 +38,7 @@ def expect_error(reply, prefix, text):
 
 # --- replication and persistence -----------------------------------------------------------------
 
+@pytest.mark.smoke
 def test_leader_kill():
     with nodes.Cluster(build.SERVER, 3) as cluster:
         leader, client = nodes.leader(cluster), filled(nodes.follower(cluster))
@@ -142,6 +143,7 @@ def test_memory_usage():
             check(0 < small < 8192 and 32768 < large < 1 << 20, f"MEMORY USAGE of {kind}: {small}, {large}")
 
 
+@pytest.mark.long
 def test_eviction():
     with nodes.Cluster(build.SERVER, 1, ["--maxmemory", "4mb", "--maxmemory-policy", "volatile-ttl"]) as (node,):
         client = Connection(node)

@@ -29,6 +29,7 @@ def await_sync(replica, client):
     await_fact(lambda: replica.has_caught_up(client), "the replica catches up")
 
 
+@pytest.mark.smoke
 def test_redis_without_modules():
     with nodes.Cluster(build.SERVER, 1, ["--repl-check-features", "no"]) as (node,), Replica(node) as replica:
         client = Connection(node)

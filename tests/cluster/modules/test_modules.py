@@ -136,6 +136,7 @@ def await_reply(node, command, reply):
     await_fact(lambda: node.ask(command) == reply, f"{command} gives {reply}")
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("count, witnesses", [(1, 0), (3, 0), (3, 1)],
                          ids=["single_node", "three_nodes", "with_witness"])
 def test_new_cluster(count, witnesses):

@@ -25,6 +25,7 @@ def expect_error(reply, part):
     check(str(reply).startswith("-") and part in reply, f"{reply} has {part}")
 
 
+@pytest.mark.smoke
 @ONE_NODE
 def test_watch_caches_and_feeds_see_the_destination(cluster):
     writer, watcher, cache = link(Connection(cluster[0])), Connection(cluster[0]), Connection(cluster[0])

@@ -101,6 +101,7 @@ def probes_after_failures(members):
     expect([figures[name] for name in ("hamok_has_leader", "hamok_voters_up", "hamok_ready")], [0, 1, 0], "metrics")
 
 
+@pytest.mark.smoke
 @pytest.mark.http
 @pytest.mark.threaded
 def test_three_nodes():

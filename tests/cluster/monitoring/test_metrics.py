@@ -107,6 +107,7 @@ def every_metric_has_a_sample(node):
     expect(without_sample(), CONDITIONAL, "metrics without a sample")
 
 
+@pytest.mark.smoke
 def test_samples(members):
     values_follow_commands(members)
     leader = nodes.leader(members)

@@ -1,5 +1,4 @@
-/* What INFO, CLIENT LIST, SLOWLOG, LATENCY and MONITOR show: each field beside what moves it.
- * tests/purity/test_shown.py sees to it that none is left out. */
+/* What INFO, CLIENT LIST, SLOWLOG, LATENCY and MONITOR show: each field beside what moves it. */
 #include <criterion/criterion.h>
 #include <ctype.h>
 #include <signal.h>
@@ -73,6 +72,7 @@ static void fill(int keys, size_t value_size) {
 
 /* --- INFO: the process ----------------------------------------------------------------------- */
 
+/* pytest marks: smoke */
 Test(shown, tells_of_the_process, .fini = end) {
     char expected[512], path[CLUSTER_PATH_MAX + 16], run_id[64];
     struct utsname system;

@@ -248,7 +248,7 @@ def test_resharding(reference):
         expect([group.do("GET", key_of(source, index)) for index, group in enumerate(groups)], ["late"] * 2, "the keys")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_interruptions(reference):
     with RedisCluster(2, 0, reference) as source, new_groups([1, 1]) as groups, Operator() as operator:
         second, (one, other) = address(source.masters[1]), (address(group[0]) for group in groups)

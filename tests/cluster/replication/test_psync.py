@@ -80,6 +80,7 @@ def await_online(node, replica):
 
 # --- redis-cli --------------------------------------------------------------------------------
 
+@pytest.mark.smoke
 @pytest.mark.threaded
 def test_backups():
     with nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster:

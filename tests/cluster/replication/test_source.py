@@ -78,6 +78,7 @@ class Pusher(threading.Thread):
         await_fact(lambda: self.count >= wanted, "the source takes writes")
 
 
+@pytest.mark.smoke
 @with_each_reference
 def test_failover_after_a_leader_change(reference):
     with (start_source(reference, "repl-diskless-sync yes") as redis,

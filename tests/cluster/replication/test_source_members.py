@@ -1,6 +1,8 @@
 """REPLICAOF with the address of a member must not make the cluster follow itself, also while that member is down."""
 import contextlib
 
+import pytest
+
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -30,6 +32,7 @@ def restart(node):
     nodes.wait_until_served([node])
 
 
+@pytest.mark.smoke
 def test_command():
     with group() as ((asked, _, down), ports), nodes.RedisServer() as redis:
         await_fact(lambda: asked.do("REPLICAOF", *down.standalone) == "+OK", "the node knows the member's ports")

@@ -43,6 +43,7 @@ def await_exit(node):
     expect(node.process.returncode, 0, "its exit status")
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("script", [LOOP, "while true do pcall(function() while true do end end) end",
                                     "while true do redis.call('GET', 'k') end",
                                     "while true do string.rep('x', 5000000) end"],

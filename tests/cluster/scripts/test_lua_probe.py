@@ -82,6 +82,7 @@ def stop_with_snapshots(members):
     load.join()
 
 
+@pytest.mark.smoke
 def test_without_scripts(builds):
     with nodes.Cluster(builds.program, 1) as (node,):
         node.ask("SET plain 1")

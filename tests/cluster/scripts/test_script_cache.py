@@ -40,6 +40,7 @@ def restart(node):
     return Connection(node)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("texts", [5000, pytest.param(30000, marks=pytest.mark.long)])
 def test_keys_stay(texts):
     with nodes.Cluster(build.SERVER, 1, ["--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"]) as (node,):

@@ -98,6 +98,7 @@ def try_restart(members, client):
                    "the node replays its log")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [pytest.param(1, id="one_node", marks=pytest.mark.long),
                                    pytest.param(3, id="three_nodes", marks=pytest.mark.starts_first)])
 def test_limits(count):

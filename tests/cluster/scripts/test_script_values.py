@@ -1,5 +1,7 @@
 """TIME, MEMORY USAGE, OBJECT and INFO in scripts, on three nodes: what a script stores of them is
 equal on all nodes, also on one that loaded a snapshot or replayed its log."""
+import pytest
+
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -93,6 +95,7 @@ def restart(node):
     await_fact(lambda: node.ask("EXISTS list") == b":1\r\n", "the node serves again")
 
 
+@pytest.mark.smoke
 def test_values_are_equal():
     with nodes.Cluster(build.SERVER, 3) as members:
         try_time(members)

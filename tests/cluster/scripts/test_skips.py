@@ -159,6 +159,7 @@ class Writer(threading.Thread):
         self.join()
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
 def test_skipped_automatically(count):
     with nodes.Cluster(build.SERVER, count, DEBUG) as cluster, Supervisor(cluster) as supervisor:

@@ -75,6 +75,7 @@ def test_node_redis():
     run_rounds(build.NPM, "search.mjs")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name, with_dev", [
     pytest.param("langgraph.mjs", False, id="langgraph"),
     pytest.param("langchain.mjs", True, id="langchain", marks=pytest.mark.long),

@@ -1,5 +1,7 @@
 """The cursors of FT.AGGREGATE on real nodes (docs/reference/search.md#aggregation)."""
 
+import pytest
+
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -38,6 +40,7 @@ def number(client, field):
     return int(client.info(field))
 
 
+@pytest.mark.smoke
 def test_pool_and_permissions():
     with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as admin, Connection(node) as other:
         fill(admin)

@@ -131,6 +131,7 @@ def make_fifo(path):
     return path.is_fifo()
 
 
+@pytest.mark.smoke
 def test_blocked_file():
     """Opening a FIFO blocks until it has a reader, and it cannot be synced."""
     with nodes.Cluster(build.SERVER, 1, ["--loglevel", "verbose"]) as (node,), Connection(node) as client:

@@ -38,6 +38,7 @@ def await_served(node):
     wait_until(lambda: node.ask("EXISTS k:0").startswith(b":"), "the node serves", [node])
 
 
+@pytest.mark.smoke
 def test_on_a_follower():
     arguments = ["--raft-log-retain", "0"]
     with nodes.Cluster(build.SERVER, 3, arguments) as cluster:
@@ -203,7 +204,7 @@ def test_restart_at_maxmemory():
 
 
 @pytest.mark.no_sanitizers
-@pytest.mark.full
+@pytest.mark.long
 def test_outgrows_the_process():
     cluster = nodes.Cluster(build.SERVER, 1)
     cluster.nodes[0].command[:0] = ["prlimit", f"--data={160 << 20}"]

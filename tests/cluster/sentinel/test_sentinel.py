@@ -49,6 +49,7 @@ def cluster():
         yield started
 
 
+@pytest.mark.smoke
 def test_discovery(cluster):
     leader = cluster.settled_leader()
     context = ssl.create_default_context(cafile=f"{cluster.tls}/ca.crt")

@@ -21,6 +21,7 @@ def own_ranges(group):
     return re.search(r"^own_shard:.*,slot_ranges=([-\d ]*)", group.do("INFO", "cluster"), re.M)[1]
 
 
+@pytest.mark.smoke
 def test_tool_and_ids():
     with shards.Shards(build.SERVER, [1, 1], ["--port-mode", "standalone"], meet=False) as groups:
         first, second = groups

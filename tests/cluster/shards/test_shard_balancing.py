@@ -148,6 +148,7 @@ def test_failovers_under_load():
         expect(reach(second, "DRAIN", first.node_id())["state"], "done", "a repeated drain")
 
 
+@pytest.mark.smoke
 def test_bad_input(groups):
     first, second, third = groups
     for words in (("REBALANCE", "NOW"), ("REBALANCE", "STATUS", "x"), ("REBALANCE", "CANCEL", "x")):

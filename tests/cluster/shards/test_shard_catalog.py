@@ -37,6 +37,7 @@ def cluster_info(node, field):
     return dict(line.split(":", 1) for line in shards.do(node, "CLUSTER", "INFO").split())[field]
 
 
+@pytest.mark.smoke
 def test_changes_hold_everywhere():
     with shards.Shards(build.SERVER, [1, 3, 1], spread=True) as groups:
         home, other, third = groups

@@ -190,7 +190,7 @@ def try_outdated_backup(groups, backup):
     expect(sum(group.do("DBSIZE") for group in groups), len(KEYS), "the number of keys")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_restores():
     with Setup(build.SERVER, [1, 3, 1]) as groups:
         ranges = set_up(groups)
@@ -214,6 +214,7 @@ def try_plain_restore(backup):
         expect(group.do("SET", tag_in(0), 1), "+OK", "a write after cluster-meet was added")
 
 
+@pytest.mark.smoke
 def test_commands():
     with shards.Shards(build.SERVER, [1, 1], meet=False) as (first, second):
         low, high = tag_in(0, 99), tag_in(9000, 9999)

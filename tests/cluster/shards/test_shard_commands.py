@@ -78,6 +78,7 @@ def ask_lagging_follower(group, change, *commands):
     return [connection.read() for connection in connections]
 
 
+@pytest.mark.smoke
 @pytest.mark.cluster(arguments=ARGUMENTS)
 def test_single_shard(cluster):
     node = nodes.follower(cluster)

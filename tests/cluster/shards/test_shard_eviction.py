@@ -81,6 +81,7 @@ def test_drain(policy):
         expect(await_goal(small)["evicted_keys"], status["evicted_keys"], "the number after a restart")
 
 
+@pytest.mark.smoke
 def test_drain_that_just_fits():
     with cache("allkeys-lru", 1.2) as (small, large):
         expect(small.do("CLUSTER", "DRAIN", shard_id(large)), "+OK", "CLUSTER DRAIN")

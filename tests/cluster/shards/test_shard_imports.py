@@ -39,7 +39,7 @@ def limit_memory(node, size):
     resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (size, resource.RLIM_INFINITY))
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_process_limit():
     """Only a follower is short of memory, and no node has a maxmemory."""
     with shards.Shards(build.SERVER, [1, 3], ["--raft-log-memory", "4mb"]) as (source, target):
@@ -72,6 +72,7 @@ def test_maxmemory():
         expect(replies, {"+OK"}, "the target accepts writes to its own slots")
 
 
+@pytest.mark.smoke
 def test_flushes(groups):
     source, target = groups
     for first, second in ((target, source), (source, target)):

@@ -22,6 +22,7 @@ def expect_no_index(group, title):
     expect(group.do("FT._LIST"), [], title)
 
 
+@pytest.mark.smoke
 def test_index_first():
     with Shards(build.SERVER, [1, 1], meet=False) as (first, second):
         for group, subject in ((first, "that node's"), (second, "this")):

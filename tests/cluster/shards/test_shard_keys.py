@@ -38,6 +38,7 @@ def execute(client, *command):
     return client.do("EXEC")
 
 
+@pytest.mark.smoke
 def test_watch(groups):
     source, target = groups
     node = follower_of(source)

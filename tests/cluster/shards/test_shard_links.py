@@ -92,6 +92,7 @@ def test_arguments():
             expect(client.do("EXEC"), ["-ERR CLUSTER MEET is not allowed in a transaction"], "inside MULTI")
 
 
+@pytest.mark.smoke
 def test_refusals():
     with single_nodes(build.SERVER, ON + WITH_SECRET, [*ON, "--raft-secret", "another"], WITH_SECRET,
                       ON + WITH_SECRET + LEVEL_11) as (node, stranger, standalone, old):

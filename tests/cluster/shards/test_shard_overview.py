@@ -78,6 +78,7 @@ def test_figures_and_failures():
         await_shard(leader, first, condition="unknown", figures="stale")
 
 
+@pytest.mark.smoke
 def test_vacant_slots_and_goal():
     with group(1, "--cluster-slots", "0-9999") as a:
         await_summary(a[0], "6384 slots are vacant")

@@ -61,6 +61,7 @@ def run_cases(cluster_server, new_server, cases):
                 await_fact(lambda: f"takes over the cluster's {replaced}\n" in node.log(), f"{title}: the notice")
 
 
+@pytest.mark.smoke
 def test_joined_shards():
     """The guard applies only to joining, which includes the return of a forgotten shard."""
     with prepared(build.SERVER, []) as (known, first), prepared(build.SERVER, []) as (_, second):

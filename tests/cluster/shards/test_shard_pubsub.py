@@ -75,11 +75,13 @@ def try_sharded_channels(a, b):
     expect(reader.read(), ["smessage", moving, "x"], "its message")
 
 
+@pytest.mark.long
 def test_relay():
     with shards.Shards(build.SERVER, [3, 3, 1]) as groups:
         try_relay(*groups)
 
 
+@pytest.mark.smoke
 def test_sharded_channels():
     with shards.Shards(build.SERVER, [3, 3]) as groups:
         try_sharded_channels(*groups)

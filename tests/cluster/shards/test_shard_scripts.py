@@ -32,6 +32,7 @@ def client(groups):
         yield connection
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("call", ["'KEYS', '*'", "'SCAN', 0", "'SCAN', 0, 'MATCH', 'a*'", "'DBSIZE'", "'RANDOMKEY'",
                                   "'FLUSHDB'", "'FLUSHALL'"])
 def test_all_keys_are_refused(client, call):

@@ -198,6 +198,7 @@ def run_section(source, name, section):
         client.close()
 
 
+@pytest.mark.long
 @pytest.mark.redis_7_0
 def test_corpus():
     sections = [(os.path.basename(path).removesuffix(".corpus"), section)

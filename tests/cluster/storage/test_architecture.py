@@ -50,6 +50,7 @@ def last_index(node):
     return nodes.state(node)[0].decode()
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("command", ["INCRBYFLOAT k 0.1", "HINCRBYFLOAT k f 0.1", "INCREX k BYFLOAT 0.1",
                                      "BLPOP k 0.001", "EVAL \"return redis.call('SET', 'k', 458.07 % 0.7)\" 0"],
                          ids=lambda command: command.split()[0])

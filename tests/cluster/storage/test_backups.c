@@ -118,6 +118,7 @@ static void expect_in_backup(const struct backup *backup, const char *key, const
     redis_end(&redis);
 }
 
+/* pytest marks: smoke */
 Test(backups, the_usual_script_copies_what_is_new, .fini = end) {
     static struct backup backup;
     begin(1, NULL);

@@ -207,6 +207,7 @@ static void expect_refusal(struct cluster *cluster, int node) {
 }
 
 /* Neither its vote nor its log tells what it has promised. */
+/* pytest marks: smoke */
 Test(damage, with_vote_and_log_both_lost_a_node_stays_out) {
     struct cluster *cluster = cluster_create_running(3, NULL);
     int damaged = cluster_follower(cluster), leader = cluster_leader(cluster);

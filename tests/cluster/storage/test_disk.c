@@ -128,6 +128,7 @@ Test(disk, a_full_one_refuses_writes_and_recovers_without_a_restart) {
 }
 
 /* What the leader itself needs of the log is kept in reserve. */
+/* pytest marks: smoke */
 Test(disk, keys_expire_while_it_is_full) {
     struct cluster *cluster = create_running(1);
     redisContext *client = node_connect(cluster, 0);

@@ -55,6 +55,7 @@ def expect_synced(node, *names):
     expect(set(names) - {name for name, _, _ in found}, set(), "renames that the trace lacks")
 
 
+@pytest.mark.smoke
 def test_replies():
     with traced_node() as (_, node):
         for command, name in ("CONFIG REWRITE", "hamok.conf"), ("ACL SAVE", "users.acl"), ("SAVE", "dump.rdb"):

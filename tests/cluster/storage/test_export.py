@@ -95,6 +95,7 @@ def test_lost_majority():
         expect_refusal("snapshot.rdb is missing", "--dir", node.directory, "--export", FILE)
 
 
+@pytest.mark.smoke
 def test_uncommitted_entries():
     with nodes.Cluster(build.SERVER, 3, ["--raft-election-timeout", "1000"]) as cluster:
         leader = nodes.leader(cluster)

@@ -71,6 +71,7 @@ def expect_refusal(files, texts, *arguments):
         check(status == 1 and all(text in node.log() for text in [*texts, PAGE]), f"{texts}: {node.log()}")
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("form", [as_dump, as_aof])
 def test_imports(form):
     with started(form(STACK)) as node:

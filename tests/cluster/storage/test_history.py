@@ -200,6 +200,7 @@ def test_manual(directory):
         expect(client.ask("CONFIG GET maxmemory-samples")[1], "9", "the cluster's settings")
 
 
+@pytest.mark.smoke
 def test_list():
     with nodes.Cluster(build.SERVER, 1, WITH_HISTORY) as (node,):
         client = Connection(node)

@@ -125,6 +125,7 @@ def test_cluster_nodes(reference):
             expect(first_reply(node, "SET a 2"), b"+OK\r\n", "an existing data directory starts")
 
 
+@pytest.mark.smoke
 @with_each_reference
 def test_only_master(reference):
     with RedisServer("cluster-enabled yes", program=reference) as redis:

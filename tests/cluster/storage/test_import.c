@@ -108,6 +108,7 @@ static bool has_file(int node, const char *name) {
 /* --- one node ------------------------------------------------------------------------------------
  */
 
+/* pytest marks: smoke */
 Test(import, a_node_alone_begins_with_a_dump, .fini = end) {
     SKIP_WITHOUT_REDIS();
     cluster = cluster_create(1, NULL);

@@ -136,6 +136,7 @@ def test_three_nodes():
 
 # --- commands whose file does not answer ---
 
+@pytest.mark.smoke
 @pytest.mark.threaded
 def test_blocked_file():
     """Opening a FIFO blocks until it has a writer."""

@@ -267,6 +267,7 @@ def commands(request):
     return list(random_commands(random.Random(seeds.fresh()), 150))
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("compress", [True, False], ids=["compressed", "plain"])
 def test_saved_by_us(directory, commands, compress):
     """Redis loads what we save, as if it had run the commands itself."""

@@ -149,6 +149,7 @@ def cluster_id(node):
     return re.search(r"^cluster (\w+)$", pathlib.Path(node.directory, "node").read_text("ascii"), re.M)[1]
 
 
+@pytest.mark.smoke
 def test_joined_node_with_source():
     """The survivor has --join in its command line, and an id other than 1."""
     with nodes.Cluster(build.SERVER, 1, ["--raft-secret", shards.SECRET]) as (first,), RedisServer() as redis:
@@ -209,6 +210,7 @@ def test_bad_input(node):
 
 # --- interruptions -------------------------------------------------------------------------------
 
+@pytest.mark.long
 @pytest.mark.no_sanitizers
 @pytest.mark.parametrize("tries_both", [pytest.param(False, id="in_turn", marks=pytest.mark.full),
                                         pytest.param(True, id="both", marks=pytest.mark.long)])

@@ -59,6 +59,7 @@ static void begin(int nodes) {
     tell(0, "SET k new");
 }
 
+/* pytest marks: smoke */
 Test(restore, a_dump_that_is_not_loaded_is_told_of_with_the_way, .fini = end) {
     static const char said[] = "dump.rdb (of 2";
     begin(1);

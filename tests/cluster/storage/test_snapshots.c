@@ -121,6 +121,7 @@ static int count_files(const char *tail) {
 }
 
 /* What `save` counts, and INFO shows: not all that went through the log. */
+/* pytest marks: smoke */
 Test(snapshots, only_changes_count_for_the_next_save, .fini = end) {
     begin(NULL);
     cr_expect_eq(ask_integer(client, "SETBIT bits 7 1"), 0);

@@ -77,6 +77,7 @@ def follower_is_reported(leader, hung, other):
     check("disk is stalled" in Connection(hung).ask("CLUSTER SLOTS"), "its error")
 
 
+@pytest.mark.smoke
 def test_three_nodes():
     cluster = hanging.cluster(build.SERVER, LIBRARY, 3, [*SOON, "--cluster-enabled", "yes"])
     for node in cluster.nodes:

@@ -156,6 +156,7 @@ static int run_traced(const char *const *options) {
     return early;
 }
 
+/* pytest marks: smoke */
 Test(trace, no_reply_precedes_a_majoritys_sync) {
     cr_expect_eq(run_traced(NULL), 0);
 }

@@ -18,6 +18,7 @@ def syncs_for_writes(client):
     return int(client.info("raft_log_syncs")) - before
 
 
+@pytest.mark.smoke
 def test_appendfsync_changes_at_run_time():
     with nodes.Cluster(build.SERVER, 1, ["--appendonly", "yes"]) as (node,):
         client = Connection(node)

@@ -96,6 +96,7 @@ static void save_while_writing(int node, uint64_t data_mb) {
     cr_expect(node_logged(cluster, node, "Saved the snapshot as dump.rdb"));
 }
 
+/* pytest marks: long */
 Test(volume, four_times_the_data_plus_100_mb_takes_all_writes_and_saves) {
     enum { DATA_MB = 30 };
     begin(1, 4 * DATA_MB + 100);
@@ -105,6 +106,7 @@ Test(volume, four_times_the_data_plus_100_mb_takes_all_writes_and_saves) {
     cr_expect_not(node_logged(cluster, 0, "No space left"));
 }
 
+/* pytest marks: long */
 Test(volume, three_nodes_take_all_writes_while_a_follower_receives_a_snapshot) {
     enum { DATA_MB = 10 };
     begin(3, 4 * DATA_MB + 100);
@@ -152,6 +154,7 @@ Test(volume, a_full_node_compacts_by_itself) {
     expect_to_compact_a_full_volume(1);
 }
 
+/* pytest marks: long */
 Test(volume, three_full_nodes_compact_by_themselves) {
     expect_to_compact_a_full_volume(3);
 }

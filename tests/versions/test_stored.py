@@ -186,8 +186,8 @@ def open_and_use(name):
 
 
 def releases(*in_ci):
-    return [pytest.param(name, marks=pytest.mark.full if name in in_ci else [pytest.mark.long, pytest.mark.no_sanitizers])
-            for name in released.NAMES]
+    long = [pytest.mark.long, pytest.mark.no_sanitizers]
+    return [pytest.param(name, marks=pytest.mark.full if name in in_ci else long) for name in released.NAMES]
 
 
 @pytest.mark.xdist_group("stored")  # The recorded clusters share their addresses.

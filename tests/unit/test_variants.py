@@ -17,6 +17,7 @@ SIZED = sorted(str(path.relative_to(build.TESTS)) for path in build.TESTS.glob("
 
 
 @pytest.mark.full
+@pytest.mark.heavy
 def test_journal_of_cells():
     criterion.run_file("unit/raft/test_journal.c", HAMOK_TEST_CELLS="yes")
 

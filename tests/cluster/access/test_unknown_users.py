@@ -159,7 +159,7 @@ def test_empty_volume():
                        "RAFT ADD", others)
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_joining():
     """It waits to be admitted, and then for its first snapshot. Its reads need no leader."""
     with create(2) as members:
@@ -244,7 +244,7 @@ def test_removed():
         expect_closed(node, may_stop=True)
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_witness():
     """It is alone. Then it reaches only a data node that lacks the users. Then it becomes a data node."""
     with create(5, witnesses=1) as (behind, *others, node):

@@ -79,6 +79,7 @@ def test_rights(members, places):
     check(nodes.equal_states(members), "all nodes come to one state")
 
 
+@pytest.mark.long
 def test_substitutes(members):
     """Who may change settings and load files gets no more rights by what becomes of that in the
     log."""

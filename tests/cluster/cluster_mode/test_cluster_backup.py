@@ -233,6 +233,7 @@ def test_the_script(directory):
         expect(set(glob.glob(f"{directory}/*")), set(kept), "it deletes no backup, and leaves nothing")
 
 
+@pytest.mark.long
 def test_scripts_with_tls_and_resp3(directory):
     """The nodes have a plain port too, so the replies must name the TLS ports. The last shard gets no slots."""
     cluster = shards.Shards(build.SERVER, [1, 1, 1], meet=False)

@@ -187,6 +187,7 @@ def common(port):
     half_closed_clients(port)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("threads", [1, 4], ids=["main_thread", "io_threads"])
 def test_single_node(directory, threads):
     subprocess.run([CERTIFICATES, directory, "server"], check=True)

@@ -155,6 +155,7 @@ Test(busy, slow_commands_in_a_pipeline_are_no_long_one, .init = begin, .fini = e
 }
 
 /* Writes go on: the others are a majority. */
+/* pytest marks: long */
 Test(busy, a_follower_holds_nobody_up, .init = begin, .fini = end) {
     int leader = cluster_leader(cluster), follower = cluster_follower(cluster);
     struct writer writers[NODES];

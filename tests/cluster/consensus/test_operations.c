@@ -586,6 +586,7 @@ static void check_counters(struct counter counters[COUNTERS]) {
     redisFree(client);
 }
 
+/* pytest marks: long */
 Test(operations, a_rolling_restart_fails_no_call, .init = begin, .fini = end) {
     struct counter counters[COUNTERS];
     atomic_bool stop = false;

@@ -416,6 +416,7 @@ Test(peer_port, bounds_who_only_asks_for_founding) {
 }
 
 /* Its machine acknowledges what it has room for, and would for ever. */
+/* pytest marks: long */
 Test(peer_port, gives_up_a_connection_that_takes_nothing_any_more) {
     struct cluster *cluster = cluster_create_running(3, NULL);
     int leader = cluster_leader(cluster), asleep = (leader + 1) % 3;

@@ -127,6 +127,7 @@ def exported_keys(node, *arguments):
 
 # --- no write is lost ----------------------------------------------------------------------------
 
+@pytest.mark.long
 def test_last_data_node_lost():
     """The only data node that is left has missed writes that the other logs no longer have."""
     with trio(*SHORT_LOG) as (first, second, witness):

@@ -31,6 +31,7 @@ def test_new_connections_use_the_other_shards():
                 check(reply.startswith("-CLUSTERDOWN"), f"{line} needs the node's own shard: {reply}")
 
 
+@pytest.mark.long
 def test_a_missed_password_protects_the_other_shards():
     with shards.Shards(build.SERVER, [3, 1], spread=True, standalone=True) as groups:
         leader = groups[0].leader()

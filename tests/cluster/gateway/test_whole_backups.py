@@ -98,6 +98,7 @@ def test_save():
         await_log(first[0], "The save points write only this shard's keys")
 
 
+@pytest.mark.long
 def test_one_file():
     lines = [f"{command} {tag}{command} {arguments}" for tag in (shards.tag_in(0, 100), shards.tag_in(16000, 16383))
              for command, arguments in (("RPUSH", "a 1 b"), ("HSET", "a 1 b 2"), ("SADD", "1 2 3"), ("ZADD", "1.5 a"),

@@ -86,6 +86,7 @@ def test_former_leader(client, members):
     check(nodes.equal_states(members), "the nodes agree")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rounds", [2, pytest.param(5, marks=pytest.mark.long)])
 def test_change_of_policy(client, rounds):
     fill(client, 20)

@@ -71,6 +71,7 @@ Test(eviction, a_cache_may_have_two_megabytes, .fini = end) {
 }
 
 /* The few keys that may go make no room for all those that may not. */
+/* pytest marks: long */
 Test(eviction, refuses_what_it_can_not_make_room_for, .fini = end) {
     begin("volatile-lru");
     if (!memory_is_exact(client)) return;

@@ -33,6 +33,7 @@ def test_blocked_clients_of_a_larger_node():
         restart(members)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("add, pop, count", [
     ("RPUSH key", "LPOP key", "LLEN key"), ("RPUSH key", "BLPOP key 0", "LLEN key"),
     ("ZADD key 1", "BZPOPMIN key 0", "ZCARD key"), ("SADD key", "SPOP key", "SCARD key"),

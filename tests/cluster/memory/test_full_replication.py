@@ -60,7 +60,7 @@ def check_stop(members):
     restart(members)
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("load", [name for name in LOADS if name != "one_transaction"])
 def test_full_sync_exceeds_the_memory(load):
     with following([SMALL]) as (redis, source, members):
@@ -117,7 +117,7 @@ def test_replica_of_an_exhausted_node():
             await_fact(lambda: replica.connection.ask("LLEN queue") == 10, "it is replicated")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_change_feed_of_an_exhausted_node():
     """Each pop would copy its element into the feed."""
     with limited("rlimit", [SMALL]) as members:

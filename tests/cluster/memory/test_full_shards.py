@@ -157,7 +157,7 @@ def test_slot_leaves_an_exhausted_shard(shape):
         expect(client.do("SET", "key", "v" * MB), "+OK", "the source accepts writes again")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_target_stops_reading():
     """The source repeats the pieces of a step until it times out. It rests after the first step, for up to 2 s."""
     with limited_shards([SMALL], [LARGE]) as (source, target):

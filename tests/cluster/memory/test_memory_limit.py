@@ -369,6 +369,7 @@ def test_together(count):
         check(max(peaks) < 512, "a control group would not kill a node")
 
 
+@pytest.mark.long
 def test_ample_memory():
     """The limit comes from the process, not from maxmemory."""
     with nodes.Cluster(build.SERVER, 1, ["--maxmemory", "40mb"]) as members:
@@ -546,6 +547,7 @@ def replaces(client, old, during_snapshot, deletion, new):
     return not names_limit(reply)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("replacement", REPLACEMENTS, ids=[
     "string_by_heap", "hash_by_heap", "saved_list_by_string", "saved_string_by_hash", "saved_keys_by_list"])
 def test_replacement(replacement):

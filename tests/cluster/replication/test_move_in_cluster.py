@@ -187,7 +187,7 @@ def changed(source, server, change, undo):
     assert not shards.is_error(reply := source.do(server, *undo)), reply
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_bad_setups(reference):
     with RedisCluster(2, 0, reference) as source, new_groups([1, 1]) as groups, Operator() as operator:
         (first, second), (one, other) = source.masters, (group[0] for group in groups)
@@ -285,7 +285,7 @@ def test_interruptions(reference):
         expect(source.do(source.masters[1], "SET", key_of(source, 1), "back"), "+OK", "the source after abort --force")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_guide(reference):
     with RedisCluster(3, 0, reference) as source, new_groups([1, 1, 1]) as groups, Operator() as operator:
         (operator.directory / "hamok-move-in").symlink_to(SCRIPT)

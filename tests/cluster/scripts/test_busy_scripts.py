@@ -200,6 +200,7 @@ def test_shutdown_waits_for_a_script_that_ends():
         check("ready to exit" in node.log(), "the shutdown is the usual one")
 
 
+@pytest.mark.long
 def test_replay_resumes_after_two_kills():
     with nodes.Cluster(build.SERVER, 1, ["--busy-reply-threshold", "1", "--save", ""]) as (node,):
         script = "redis.call('SET', 'k', 1) for i = 1, 1.5e8 do end return 1"
@@ -215,6 +216,7 @@ def test_replay_resumes_after_two_kills():
         await_fact(lambda: node.do("GET", "k") == "1", "it resumes")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("place", ["single", "leader", "follower"])
 def test_pipeline_of_slow_reads_lets_others_in(place):
     """The order of the replies shows it, whatever the speed of the machine."""

@@ -91,6 +91,7 @@ def test_deleting_by_pattern(client):
     expect(run(client, text), 100000, "similar keys are deleted")
 
 
+@pytest.mark.long
 def test_large_set(client):
     run(client, "local t = {} for i = 0, 799 do for j = 1, 1000 do "
         "t[j] = string.format('application:cache:tag:entries:user-profile:%012d', i * 1000 + j) end "

@@ -98,7 +98,7 @@ def test_through_failover():
         check(nodes.equal_states(cluster), "the states are equal")
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.heavy
 def test_after_a_snapshot():
     with web.cluster(build.SERVER, 3, ["--loglevel", "verbose", "--raft-log-retain", "0"]) as cluster:

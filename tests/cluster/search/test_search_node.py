@@ -89,6 +89,7 @@ def start_scan(node, admin, command):
     return client
 
 
+@pytest.mark.long
 @pytest.mark.heavy
 def test_long_scan():
     with web.cluster(build.SERVER, 1) as (node,), Connection(node) as admin:
@@ -285,6 +286,7 @@ def test_outage_is_not_idle_time():
         expect(leader.do("EXISTS", "k:1"), 1, "the key")
 
 
+@pytest.mark.long
 @pytest.mark.heavy
 def test_long_query_causes_no_election():
     endless = ["FT.SEARCH", "i", "|".join(f"%%%w{n}x0%%%" for n in range(3000)), "NOCONTENT", "TIMEOUT", 8000]

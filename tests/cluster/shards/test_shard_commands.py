@@ -89,7 +89,7 @@ def test_single_shard(cluster):
         expect_error(do(node, "CLUSTER", "MIGRATESLOTS", keyword, 0, 1, "NODE", "a" * 40), "Unknown node name")
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_topology(groups):
     a, b, c = groups
     expect(shards.await_agreement([a, b, c]), [[(0, 16383)], [], []], "the first shard has all slots")
@@ -289,6 +289,7 @@ def test_older_level():
             expect_error(do(node, "CLUSTER", *line.split()), "needs feature level 12")
 
 
+@pytest.mark.long
 @pytest.mark.http
 def test_migrations_and_removal(groups):
     a, b, c = groups

@@ -91,6 +91,7 @@ def test_own_password():
         await_fact(lambda: OPEN in new.do("CLUSTER", "MEET", *known.address), "MEET is refused")
 
 
+@pytest.mark.long
 def test_meet():
     run_cases(build.SERVER, build.SERVER, CASES)
 

@@ -230,6 +230,7 @@ def compare_random_commands(seed, count):
         compare_import(source.aof(), f"seed {seed}, rewritten")
 
 
+@pytest.mark.long
 def test_random_commands():
     compare_random_commands(1, 150)
 
@@ -303,6 +304,7 @@ def test_unreadable_files():
             expect(serve(node).ask("DBSIZE"), 0, f"the start after chmod of {locked}")
 
 
+@pytest.mark.long
 def test_many_arguments():
     thousand = b"".join(b"$8\r\nm????%03d\r\n" % number for number in range(1000))
     members = b"".join(thousand.replace(b"????", b"%04d" % number) for number in range(MANY // 1000))

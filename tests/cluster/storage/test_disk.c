@@ -98,6 +98,7 @@ static void fill_until_refused(redisContext *client, struct tally *tally) {
     cr_expect(strstr(tally->error, "not executed") != NULL, "%s", tally->error);
 }
 
+/* pytest marks: long */
 Test(disk, a_full_one_refuses_writes_and_recovers_without_a_restart) {
     struct cluster *cluster = create_running(1);
     redisContext *client = node_connect(cluster, 0);
@@ -203,6 +204,7 @@ Test(disk, where_all_are_full_clients_of_all_nodes_are_told) {
 }
 
 /* A full follower falls behind when its reserve is used up; the others go on, and it catches up. */
+/* pytest marks: long */
 Test(disk, a_full_follower_holds_nobody_up) {
     struct cluster *cluster = create_running(3);
     int leader = cluster_leader(cluster), follower = cluster_follower(cluster);
@@ -552,6 +554,7 @@ static void expect_progress_shown(struct cluster *cluster, int node) {
 
 /* The slow disk keeps a node busy with what came until its process ends: the next one goes on with
  * what is there, and asks for nothing twice. */
+/* pytest marks: long */
 Test(disk, a_snapshot_that_has_come_in_part_is_gone_on_with_after_a_restart) {
     struct cluster *cluster = create_running_with(3, small_log_options);
     int leader = cluster_leader(cluster), away = (leader + 1) % 3;

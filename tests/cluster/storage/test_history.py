@@ -155,6 +155,7 @@ def send_together(node, *commands):
     return [client.read() for _ in commands]
 
 
+@pytest.mark.long
 def test_manual(directory):
     """A FLUSHALL under load, followed by BGSAVE, is undone to the last write before it."""
     cluster = nodes.Cluster(build.SERVER, 3, ["--raft-log-retain", "0", "--raft-election-timeout", "1000"])

@@ -318,7 +318,7 @@ Test(snapshots, one_that_cant_be_written_is_told_of_and_leaves_nothing, .fini = 
 
 /* Whatever the node was doing when it was killed: the next start has all that was acknowledged, and
  * removes what was half made. */
-/* pytest marks: heavy */
+/* pytest marks: heavy, long */
 Test(snapshots, a_node_may_be_killed_at_any_moment_of_one, .fini = end) {
     begin(OPTIONS("--rdbcompression", "no"));
     fill(500);
@@ -377,6 +377,7 @@ static void run_expensive_scripts(int count) {
                      0);
 }
 
+/* pytest marks: long */
 Test(snapshots, one_is_due_when_scripts_would_make_a_restart_slow, .fini = end) {
     begin(OPTIONS("--raft-snapshot-log-min", "1gb", "--raft-snapshot-replay-time", "0"));
     run_expensive_scripts(40);

@@ -150,6 +150,7 @@ static void expect_to_compact_a_full_volume(int nodes) {
     cluster_expect_equal(cluster);
 }
 
+/* pytest marks: long */
 Test(volume, a_full_node_compacts_by_itself) {
     expect_to_compact_a_full_volume(1);
 }
@@ -198,6 +199,7 @@ Test(volume, a_failed_snapshot_is_retried_although_the_log_is_short) {
     redisFree(client);
 }
 
+/* pytest marks: long */
 Test(volume, one_that_is_too_small_refuses_writes_until_it_is_enlarged) {
     enum { DATA_MB = 60 };
     begin(1, 40);

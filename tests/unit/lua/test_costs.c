@@ -1,5 +1,6 @@
 /* test_costs.c: what commands and scripts are charged, and what limits them
  * (storages/core/keyspace/work.h). */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

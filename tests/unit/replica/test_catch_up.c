@@ -1,5 +1,6 @@
 /* test_catch_up.c: a new node catches up over a slow link, while clients write and the other nodes
  * save and compact. Time is virtual, and no log is retained for followers that merely lag. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 
 #include "src/replica/node_internal.h"
@@ -410,7 +411,6 @@ static uint64_t begin_heavy_load(void) {
     return run_seconds(2);
 }
 
-/* pytest marks: heavy */
 Test(catch_up, writers_are_slowed_by_at_most_half, .init = begin) {
     uint64_t usual = begin_heavy_load();
     add_node(NEW, LINK_RATE);
@@ -428,7 +428,6 @@ Test(catch_up, writers_are_slowed_by_at_most_half, .init = begin) {
     cr_expect_geq(run_seconds(2), usual - 1);
 }
 
-/* pytest marks: heavy */
 Test(catch_up, a_hopeless_receiver_costs_half_and_a_stalled_one_nothing, .init = begin) {
     uint64_t usual = begin_heavy_load();
     add_node(NEW, LINK_RATE);
@@ -462,7 +461,6 @@ Test(catch_up, a_very_large_write_ends_the_slowdown, .init = begin) {
 
 /* --- a small volume --------------------------------------------------------------------------- */
 
-/* pytest marks: heavy */
 Test(catch_up, writers_are_slowed_before_the_retained_log_outgrows_the_disk) {
     begin_with(LEVEL_NEWEST, 5200 * 1000);
     write_on(leader, 1);
@@ -474,7 +472,6 @@ Test(catch_up, writers_are_slowed_before_the_retained_log_outgrows_the_disk) {
     expect_one_transfer(NEW);
 }
 
-/* pytest marks: heavy */
 Test(catch_up, the_disk_budget_wins) {
     begin_with(LEVEL_NEWEST, 2400 * 1000);
     write_on(leader, 1);

@@ -1,4 +1,5 @@
 /* Snapshots: what their head says, made and loaded by whole replicas, and what is refused. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

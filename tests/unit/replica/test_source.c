@@ -1,4 +1,5 @@
 /* test_source.c: a node follows a scripted source. Streams are written as inline commands. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,6 +2,7 @@
  * comparison of queries with a model (search_model.h).
  *
  * SEARCH_SEEDS sets the number of the model's seeds, and SEARCH_FIRST_SEED the first one. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <inttypes.h>
 #include <math.h>

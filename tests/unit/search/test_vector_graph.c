@@ -1,4 +1,5 @@
 /* test_vector_graph.c: the graph over a store's vectors, and its file. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <math.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* test_shard_imports.c: moving slots together with flushes, expiry, many keys and little memory.
  * The keys {b}… are in slot 3300, and {a}… in 15495. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

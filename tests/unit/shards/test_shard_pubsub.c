@@ -1,4 +1,5 @@
 /* test_shard_pubsub.c: PUBLISH across shards, and sharded channels whose slot moves. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

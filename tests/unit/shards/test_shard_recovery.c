@@ -2,6 +2,7 @@
  *
  * Groups 0 to 2 have three nodes, and node 3 is the survivor. Time passes through run(), which
  * checks after each millisecond that no slot is served by two accepted groups. */
+/* pytest marks of this file: heavy */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,6 +1,7 @@
 /* Hash-field expiry, beyond what the corpus compares with Redis: exact times, fields that are due
  * but not yet removed, FIFEQ, and a random test against a model. The fixture checks the digests,
  * all invariants and an open snapshot after every line. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

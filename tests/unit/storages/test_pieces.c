@@ -6,6 +6,7 @@
  *
  * The linker routes malloc through this file, which counts blocks as jemalloc rounds them. A block
  * that grows into another size class counts twice while it moves. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -460,7 +461,6 @@ Test(pieces, commands_on_long_elements) {
 
 #define CIRCLE "FROMLONLAT 1 1 BYRADIUS 9 km"
 
-/* pytest marks: heavy */
 Test(pieces, commands_on_many_elements) {
     static const struct shape shapes[] = {
         {"keys", NULL, "MSET " HUNDRED("#-"), 2000, "KEYS *;SCAN 0 COUNT 999999;FLUSHALL"},

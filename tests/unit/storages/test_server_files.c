@@ -1,6 +1,7 @@
 /* The files recorded from Redis 8 and Valkey 9 (tests/migration): read in pieces of any size, cut
  * and corrupted at every offset, restored below their feature level, and converted. Their contents
  * are compared in tests/migration/test_files.py. */
+/* pytest marks of this file: heavy */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

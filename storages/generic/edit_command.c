@@ -35,7 +35,7 @@ static void run_ballot(struct command_call *call, struct edit_history *history, 
                                     call->args[EDIT_COMMAND_AT + 3]};
     if (!removal_ballot_is_valid(ballot)) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
-    } else if (position.seen != history->count) {
+    } else if (history->count > position.seen) {
         reply_simple(call->reply, "SKIPPED");
     } else if (!removals_vote(&history->removals, ballot)) {
         reply_error(call->reply, "ERR too many removals are pending");

@@ -40,6 +40,13 @@ def test_purity_of_objects():
     expect_none(purity.check_objects({folder: archives[name] for folder, name in PURE_LIBRARIES.items()}))
 
 
+def test_purity_of_startup():
+    """The start-up state machine is part of the I/O layer's folder, and takes only the log levels from it."""
+    text = "".join(path.read_text() for path in (build.ROOT / "src/server/startup").glob("*.[ch]"))
+    included = set(re.findall(r'#include "src/server/((?!startup/|config/).*)"', text))
+    check(included == {"os/log.h"} and "log_line(" not in text, f"it includes {included}")
+
+
 def test_users_of_long_double():
     """A command that computes with it must be named in depends_on_architecture() (src/replica/state/batch.c)."""
     folders = [build.ROOT / name for name in ("storages", "src/lua", "src/replica")]

@@ -423,6 +423,7 @@ void config_clear(struct config *config) {
         memory_release(config->values[id].text);
     buffer_clear(&config->renamings);
     renamed_commands_clear(&config->renamed_commands);
+    buffer_clear(&config->overridden_password);
     buffer_clear(&config->module_warnings);
     offset_index_clear(&config->user_index);
     memset(config, 0, sizeof(*config));
@@ -862,8 +863,18 @@ static void settle_value(struct config *config, enum config_id id) {
         value->number = value->number < 1 ? 1 : value->number > 500 ? 500 : value->number;
 }
 
+static void note_overridden(struct config *config, enum config_id id) {
+    struct config_value *value = &config->values[id];
+    value->overrides = value->given;
+    value->overridden = value->number;
+    if (id != CONFIG_REQUIREPASS_ROW) return;
+    config->overridden_password.size = 0;
+    buffer_append_bytes(&config->overridden_password, text_of(config, id));
+}
+
 bool config_assign(struct config *config, enum config_id id, enum config_source source,
                    const struct bytes *arguments, uint32_t count, struct buffer *error) {
+    note_overridden(config, id);
     const struct config_row *row = &config_rows[id];
     CHECK(error->size == 0);
     static const struct bytes nothing = {.data = "", .size = 0};

@@ -85,8 +85,10 @@ struct config_value {
     int64_t number;
     char *text; /* TEXT and LIST; owned */
     size_t size;
-    bool given;      /* by a file or an argument, not only by default */
-    bool cut;        /* more was asked for (CONFIG_CUT) */
+    bool given;     /* by a file or an argument, not only by default */
+    bool cut;       /* more was asked for (CONFIG_CUT) */
+    bool overrides; /* an earlier line had `overridden`; these two are not copied */
+    int64_t overridden;
     uint8_t percent; /* maxmemory: `number` is this share of config.system_memory; 0: it is not */
 };
 
@@ -99,6 +101,7 @@ struct config {
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor
                                 is this */
     struct renamed_commands renamed_commands; /* the result of those lines; not copied */
+    struct buffer overridden_password;        /* of an earlier requirepass; not copied */
     struct buffer module_warnings;            /* module_lines.h: one line each; not copied */
     struct offset_index user_index;           /* of the `user` lines, by name; not copied */
     size_t users_of_earlier_files;            /* bytes of those lines */

@@ -8,7 +8,8 @@
  * Release 0.22 reads and writes only those. Later ones add:
  *
  *   tracked IS_TRACKED 0
- *   NAME KEPT_VALUE 0, since SINCE IS_TRACKED and drop VALUE BASIS     for each kept line
+ *   NAME OVERRODE IS_KEPT       for each item that has either; if it is kept, three lines follow:
+ *   kept VALUE 0, since SINCE IS_TRACKED, and drop VALUE BASIS
  *   end 0 0 */
 #include "src/server/config/config_record.h"
 
@@ -91,8 +92,11 @@ void config_record_encode(const struct config_record *record, struct buffer *out
     put_line(out, (struct line){BYTES("tracked"), record->is_tracked, 0});
     for (uint32_t i = 0; i < config_record_count(record); i++) {
         const struct config_item *item = config_record_at(record, i);
+        if (item->kept.is_set || item->overrode != 0)
+            put_line(out,
+                     (struct line){buffer_bytes(&item->name), item->overrode, item->kept.is_set});
         if (!item->kept.is_set) continue;
-        put_line(out, (struct line){buffer_bytes(&item->name), item->kept.value, 0});
+        put_line(out, (struct line){BYTES("kept"), item->kept.value, 0});
         put_line(out, (struct line){BYTES("since"), item->kept.since, item->kept.is_tracked});
         put_line(out, (struct line){BYTES("drop"), item->drop.value, item->drop.basis});
     }
@@ -110,14 +114,18 @@ static bool take_line(struct bytes *rest, struct config_words *words, struct lin
 
 static bool take_kept_lines(struct bytes text, struct config_words *words,
                             struct config_record *record) {
-    struct line line, since, drop;
+    struct line line, kept, since, drop;
     if (!take_line(&text, words, &line)) return false;
     record->is_tracked = line.first != 0;
     while (take_line(&text, words, &line)) {
         if (bytes_equal(line.word, BYTES("end"))) return true;
         struct config_item *item = config_record_item(record, line.word);
-        if (!take_line(&text, words, &since) || !take_line(&text, words, &drop)) return false;
-        item->kept = (struct kept_line){true, since.second != 0, line.first, since.first};
+        item->overrode = line.first;
+        if (line.second == 0) continue;
+        if (!take_line(&text, words, &kept) || !take_line(&text, words, &since) ||
+            !take_line(&text, words, &drop))
+            return false;
+        item->kept = (struct kept_line){true, since.second != 0, kept.first, since.first};
         item->drop = (struct dropped_line){drop.first, drop.second};
     }
     return false;

@@ -24,7 +24,11 @@ struct config_item {
     uint64_t hash;      /* of the name */
     uint64_t value;     /* a hash of the line at the previous start; 0: there was none */
     uint64_t current;   /* likewise, now. It is not stored. */
-    bool is_unsettled;  /* the node may have applied another value since */
+    /* The line that a later one or a flag overrode when `value` or the kept line was recorded, and
+     * the one that is overridden now. 0: none. */
+    uint64_t overrode, overrides;
+    uint64_t noted; /* not stored: the item's last entry in the history that is not this node's */
+    bool is_unsettled; /* the node may have applied another value since */
     struct kept_line kept;
     struct dropped_line drop;
 };
@@ -32,6 +36,12 @@ struct config_item {
 /* What an edit is compared with. */
 static inline uint64_t config_item_base(const struct config_item *item) {
     return item->kept.is_set ? item->kept.value : item->value;
+}
+
+/* Whether the line has changed only because what overrode it is gone. */
+static inline bool config_item_is_uncovered(const struct config_item *item) {
+    return item->current != 0 && item->current == item->overrode &&
+           item->current != item->overrides && item->current != config_item_base(item);
 }
 
 struct config_record {

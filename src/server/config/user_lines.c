@@ -14,20 +14,28 @@ void user_lines_print(const struct bytes *words, uint32_t count, struct buffer *
     }
 }
 
-void user_lines_add(const struct config *config, struct log_arguments *arguments) {
-    struct bytes rest = bytes_of_text(CONFIG_STRING(config, USER)), text;
+static void add_user_line(struct bytes text, struct log_arguments *arguments) {
     struct config_words words = {0};
     struct buffer line = {0};
-    struct offset_index index = {0};
-    while (config_next_user(config, &index, &rest, &text)) {
-        CHECK(config_split(text, &words) && words.count > 0);
-        line.size = 0;
-        user_lines_print(words.at, words.count, &line);
-        log_arguments_add(arguments, buffer_bytes(&line));
-    }
-    offset_index_clear(&index);
+    CHECK(config_split(text, &words) && words.count > 0);
+    user_lines_print(words.at, words.count, &line);
+    log_arguments_add(arguments, buffer_bytes(&line));
     config_words_clear(&words);
     buffer_clear(&line);
+}
+
+void user_lines_add(const struct config *config, struct log_arguments *arguments) {
+    struct bytes rest = bytes_of_text(CONFIG_STRING(config, USER)), text;
+    struct offset_index index = {0};
+    while (config_next_user(config, &index, &rest, &text))
+        add_user_line(text, arguments);
+    offset_index_clear(&index);
+}
+
+void user_lines_add_all(const struct config *config, struct log_arguments *arguments) {
+    struct bytes rest = bytes_of_text(CONFIG_STRING(config, USER));
+    for (struct bytes text; config_next_line(&rest, &text);)
+        if (config_trimmed(text).size > 0) add_user_line(config_trimmed(text), arguments);
 }
 
 void user_lines_add_remedy(struct buffer *error) {

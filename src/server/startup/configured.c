@@ -10,6 +10,24 @@
 
 void configured_clear(struct configured *files) {
     log_arguments_clear(&files->users);
+    log_arguments_clear(&files->user_lines);
+}
+
+static void note_overridden_lines(struct configured *files, const struct config *config) {
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        const struct config_value *value = &config->values[id];
+        files->overridden[id] =
+            value->overrides ? replaced_hash_of_setting(value->overridden) | 1 : 0;
+    }
+    char digest[PASSWORD_SIZE];
+    password_digest(buffer_bytes(&config->overridden_password), digest);
+    files->overridden[CONFIG_REQUIREPASS_ROW] =
+        config->overridden_password.size > 0
+            ? configured_hash_of_password(bytes_of(digest, sizeof(digest)))
+            : 0;
+    log_arguments_clear(&files->user_lines);
+    user_lines_add_all(config, &files->user_lines);
+    log_arguments_end(&files->user_lines);
 }
 
 void configured_set_directives(struct configured *files, const struct config *config) {
@@ -18,6 +36,7 @@ void configured_set_directives(struct configured *files, const struct config *co
         files->values[id] = config->values[id].number;
         files->is_given[id] = config->values[id].given;
     }
+    note_overridden_lines(files, config);
     files->only_adds_modules = config->loads_module && !CONFIG_IS_GIVEN(config, ENABLED_MODULES);
     files->is_given[CONFIG_ENABLED_MODULES_ROW] = config_chooses_modules(config);
     files->has_acl_file = CONFIG_STRING(config, ACLFILE)[0] != '\0';
@@ -130,29 +149,39 @@ uint64_t configured_hash_of_password(struct bytes digest) {
     return hash_bytes(bytes_of(rule, sizeof(rule)), 0) | 1;
 }
 
+static struct config_item *item_of_line(struct config_record *record, struct bytes line) {
+    struct buffer name = {0};
+    buffer_append_bytes(&name, BYTES(EDIT_ITEM_USER));
+    buffer_append_bytes(&name, user_line_name(line));
+    struct config_item *item = config_record_item(record, buffer_bytes(&name));
+    buffer_clear(&name);
+    return item;
+}
+
 void configured_describe(const struct configured *files, struct config_record *record) {
     for (uint32_t i = 0; i < config_record_count(record); i++)
-        config_record_at(record, i)->current = 0;
-    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
-        if (files->is_given[id])
-            config_record_item(record, bytes_of_text(config_rows[id].name))->current =
-                replaced_hash_of_setting(files->values[id]) | 1;
-    struct bytes password = configured_password(files);
+        config_record_at(record, i)->current = config_record_at(record, i)->overrides = 0;
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        if (!files->is_given[id]) continue;
+        struct config_item *item = config_record_item(record, bytes_of_text(config_rows[id].name));
+        item->current = replaced_hash_of_setting(files->values[id]) | 1;
+        item->overrides = files->overridden[id];
+    }
+    struct bytes digest = configured_password(files);
+    struct config_item *password = config_record_item(record, ITEM_PASSWORD);
+    password->current = digest.size > 0 ? configured_hash_of_password(digest) : 0;
+    password->overrides = files->overridden[CONFIG_REQUIREPASS_ROW];
     config_record_item(record, ITEM_CONFIG_FILE)->current = files->has_config_file;
     config_record_item(record, ITEM_ACL_FILE)->current = files->has_acl_file;
-    config_record_item(record, ITEM_PASSWORD)->current =
-        password.size > 0 ? configured_hash_of_password(password) : 0;
     config_record_item(record, ITEM_SOURCE)->current = files->has_source;
     (void)config_record_item(record, ITEM_DEFAULT_USER);
-    struct buffer name = {0};
-    for (uint32_t i = 0; i < files->users.count; i++) {
-        name.size = 0;
-        buffer_append_bytes(&name, BYTES(EDIT_ITEM_USER));
-        buffer_append_bytes(&name, user_line_name(files->users.args[i]));
-        config_record_item(record, buffer_bytes(&name))->current =
-            hash_line(files->users.args[i]) | 1;
+    for (uint32_t i = 0; i < files->users.count; i++)
+        item_of_line(record, files->users.args[i])->current = hash_line(files->users.args[i]) | 1;
+    for (uint32_t i = 0; i < files->user_lines.count; i++) {
+        struct config_item *item = item_of_line(record, files->user_lines.args[i]);
+        uint64_t hash = hash_line(files->user_lines.args[i]) | 1;
+        if (hash != item->current) item->overrides = hash;
     }
-    buffer_clear(&name);
 }
 
 bool item_is_user(struct bytes item, struct bytes *user) {

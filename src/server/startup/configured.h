@@ -26,6 +26,9 @@ struct configured { /* A zeroed one is empty. */
     char password[PASSWORD_SIZE]; /* the digest of requirepass; zeros if there is none */
     bool has_config_file, has_acl_file, has_source, all_channels;
     struct log_arguments users; /* "name rule …" for each user that the files name */
+    /* The hashes of what a later line or a flag overrides, or 0; and all `user` lines. */
+    uint64_t overridden[CONFIG_ROW_COUNT];
+    struct log_arguments user_lines;
 };
 
 void configured_clear(struct configured *files);
@@ -47,7 +50,8 @@ int64_t configured_default(const struct storages *storages, enum config_id id);
 int64_t configured_value(const struct configured *files, struct storages *storages,
                          enum config_id id);
 
-/* Sets `current` in all items of the record, which then has those that are defined above. */
+/* Sets `current` and `overrides` in all items of the record, which then has those that are defined
+ * above. */
 void configured_describe(const struct configured *files, struct config_record *record);
 uint64_t configured_hash_of_password(struct bytes digest);
 /* Whether the item is a user, and which. */

@@ -48,9 +48,11 @@ static struct past find_past(const struct step *step, const struct config_item *
                         .item = item->hash,
                         .author = startup->author,
                         .since = item->kept.is_set ? item->kept.since : position.started};
-    past.is_complete = (item->kept.is_set ? item->kept.is_tracked : startup->record.is_tracked) &&
-                       past.since <= past.history->count &&
-                       past.history->count - past.since <= EDIT_HISTORY_MAX;
+    /* This start's own edits may have pushed older entries out of the history. */
+    past.is_complete =
+        (item->kept.is_set ? item->kept.is_tracked : startup->record.is_tracked) &&
+        past.since <= past.history->count && past.since >= startup->missed[scope] &&
+        (past.history->count - past.since <= EDIT_HISTORY_MAX || item->noted <= past.since);
     uint64_t value = edit_value(startup, name);
     bool is_default = bytes_equal(name, ITEM_DEFAULT_USER), is_latest = true;
     const struct edit *edit;
@@ -66,13 +68,15 @@ static struct past find_past(const struct step *step, const struct config_item *
     return past;
 }
 
-/* Whether a command or another node has replaced it. */
+/* Whether a command or another node has replaced it. Only a command rules out a later removal. */
 static bool was_replaced(const struct past *past, uint64_t hash) {
     const struct edit *edit;
     for (uint64_t number = past->history->count;
          number > past->since && (edit = edit_history_at(past->history, number)) != NULL; number--)
         if (edit->item == past->item && edit->value == replaced_value(hash) &&
-            edit->author != past->author && edit->author != EDIT_BY_ALL)
+            (edit->author == EDIT_BY_COMMAND ||
+             (hash != REPLACED_REMOVAL && edit->author != past->author &&
+              edit->author != EDIT_BY_ALL)))
             return true;
     return false;
 }
@@ -147,7 +151,7 @@ static struct edit_decision decide_setting(const struct step *step, const struct
     if (!decision.is_edit || wanted == setting_in_force(step->storages, id, ~wanted))
         return decision;
     if (!has_effect(step, item, id)) return (struct edit_decision){0};
-    bool is_removed = decision.is_omission = item->current == 0;
+    bool is_removed = decision.is_omission = item->current == 0 || config_item_is_uncovered(item);
     if (id == CONFIG_RENAME_COMMAND_ROW && !is_removed)
         decision.applied = PART_VALUE; /* It gives no original name back. */
     else if (past.is_superseded || was_replaced(&past, replaced_hash_of_setting(wanted)) ||
@@ -224,6 +228,7 @@ struct user_edit {
     struct user wanted, present;
     const struct rights *rights;
     uint64_t previous_password; /* of requirepass, for the default user */
+    unsigned uncovered;         /* the parts that differ only because what overrode them is gone */
     bool had_only_password;     /* that user had no line */
 };
 
@@ -253,15 +258,17 @@ static unsigned differing_parts(const struct user_edit *edit) {
     return (same_passwords && !has_own ? 0 : PART_PASSWORDS) | (same_rules ? 0 : PART_VALUE);
 }
 
-/* The parts that an omission would loosen: an empty password, a default user that needs none, and
- * the rules of a default user without a line. */
+/* The parts that may be due to an omission: a missing or empty password, a default user that needs
+ * none, and wider rules of a default user without a line. */
 static unsigned omitted_parts(const struct user_edit *edit) {
     const struct user *wanted = &edit->wanted;
     bool is_open = has_flag(wanted, USER_ON) &&
                    (has_empty_password(wanted) ||
                     (edit->is_default && has_flag(wanted, USER_NEEDS_NO_PASSWORD)));
+    bool is_locked = has_flag(wanted, USER_ON) && !has_flag(wanted, USER_NEEDS_NO_PASSWORD) &&
+                     user_password_count(wanted) == 0;
     bool widens = !user_rules_are_within(wanted, &edit->present, edit->rights);
-    return (is_open ? PART_PASSWORDS : 0) |
+    return edit->uncovered | (is_open || is_locked ? PART_PASSWORDS : 0) |
            (widens && (is_open || !edit->has_line) ? PART_VALUE : 0);
 }
 
@@ -285,7 +292,9 @@ static bool are_passwords_outdated(const struct user_edit *edit, bool is_omitted
     if (was_replaced(past, user_hash_passwords(&edit->wanted)) ||
         (adds && was_replaced(past, REPLACED_ANY_PASSWORD)))
         return true;
-    if (past->is_complete || past->has_own_edit) return false;
+    bool is_open = edit->is_default && has_flag(&edit->present, USER_ON) &&
+                   has_flag(&edit->present, USER_NEEDS_NO_PASSWORD);
+    if (past->is_complete || past->has_own_edit || is_open) return false;
     return edit->had_only_password ? !has_previous_password(edit) : adds && !is_omitted;
 }
 
@@ -341,13 +350,19 @@ static struct edit_decision decide_user(const struct step *step, const struct co
     struct user_edit edit = {.past = find_past(step, item),
                              .rights = step_user_rules(step).rights,
                              .is_default = bytes_equal(name, BYTES("default")),
-                             .has_line = item->current != 0};
+                             .has_line = item->current != 0,
+                             .uncovered = config_item_is_uncovered(item) ? PART_ALL : 0};
     bool exists = load_present(step, name, &edit.present);
     unsigned parts = is_changed(item, &edit.past) ? PART_ALL : 0;
     if (edit.is_default) {
         parts = changed_parts_of_default(step, &edit);
         edit.previous_password = config_item_base(item_named(startup, ITEM_PASSWORD));
         edit.had_only_password = config_item_base(item) == 0;
+        const struct config_item *password = item_named(startup, ITEM_PASSWORD);
+        bool is_fallback = !edit.has_line && !is_changed(password, &edit.past);
+        if (is_fallback ||
+            (config_item_is_uncovered(password) && (!edit.has_line || parts != PART_ALL)))
+            edit.uncovered |= PART_PASSWORDS;
     }
     bool is_read = parts != 0 && read_wanted(step, name, parts, &edit.wanted);
     struct edit_decision decision = {.is_edit = parts != 0};
@@ -357,6 +372,12 @@ static struct edit_decision decide_user(const struct step *step, const struct co
         decision.applied = PART_ALL; /* The cluster refuses it, and names the rule. */
     else if (parts != 0 && edit.has_line != exists)
         decision = decide_existence(step, &edit);
+    /* A new line with an empty password drops nothing, so it cannot loosen the default user. */
+    if (edit.had_only_password && edit.previous_password == 0 && has_empty_password(&edit.wanted) &&
+        !removal_is_immediate(step, EDIT_SCOPE_CATALOG)) {
+        decision.outdated |= decision.removed;
+        decision.removed = 0;
+    }
     user_clear(&edit.wanted);
     user_clear(&edit.present);
     return decision;
@@ -387,7 +408,9 @@ uint64_t edit_removal_value(const struct step *step, const struct config_item *i
     /* Its command does not end the removal, so the votes lapse when the source changes. */
     if (item != NULL && bytes_equal(buffer_bytes(&item->name), ITEM_SOURCE))
         hash = hash_chain(hash | step->startup->removals.keeps_source, first_source_hash(step));
-    return hash << 3 | parts << 1 | 1;
+    bool is_missing = item == NULL || (item->current == 0 &&
+                                       edit_value(step->startup, buffer_bytes(&item->name)) == 0);
+    return hash << 4 | (is_missing ? REMOVAL_OF_WHOLE_LINE : 0) | parts << 1 | 1;
 }
 
 uint64_t edit_hash_of_cluster(const struct step *step, struct bytes name) {
@@ -402,8 +425,7 @@ uint64_t edit_hash_of_cluster(const struct step *step, struct bytes name) {
 
 /* --- commands --------------------------------------------------------------------------------- */
 
-void edit_add_head(const struct step *step, enum edit_scope scope, struct edit edit) {
-    uint64_t count = storages_edits(step->storages, scope)->count;
+void edit_add_head(const struct step *step, struct edit edit, uint64_t count) {
     const uint64_t numbers[] = {edit.item, edit.value, edit.author, count, count};
     log_arguments_add_words(&step->actions->proposal, BYTES("raft edit"));
     for (size_t i = 0; i < COUNT_OF(numbers); i++)

@@ -30,11 +30,14 @@ void edit_print(const struct step *step, struct bytes name, unsigned parts, stru
     config_print_number(id, startup->files.values[id], out);
 }
 
+static const char *setter_of(enum config_id id) {
+    return (config_rows[id].flags & CONFIG_MUTABLE) != 0 ? "CONFIG" : "RAFT";
+}
+
 static void print_setting_command(enum config_id id, int64_t number, struct buffer *out) {
     struct buffer value = {0};
-    bool is_mutable = (config_rows[id].flags & CONFIG_MUTABLE) != 0;
     if (id != CONFIG_RENAME_COMMAND_ROW) config_print_number(id, number, &value);
-    buffer_append_format(out, "%s SET %s ", is_mutable ? "CONFIG" : "RAFT", config_rows[id].name);
+    buffer_append_format(out, "%s SET %s ", setter_of(id), config_rows[id].name);
     if (value.size == 0 || memchr(value.data, ' ', value.size) != NULL)
         config_print_quoted(out, buffer_bytes(&value));
     else
@@ -73,28 +76,37 @@ void edit_print_remedy(const struct step *step, struct bytes name, unsigned part
     }
 }
 
-struct removal_texts removal_print(const struct step *step, struct bytes name, unsigned parts,
-                                   bool hides_user) {
+/* Where the removal uncovers another value, only the nodes that have dropped the line know it. */
+struct removal_texts removal_print(const struct step *step, const struct config_item *item,
+                                   uint64_t value, bool hides_user) {
     struct removal_texts texts = {0};
-    struct bytes user;
+    struct bytes name = buffer_bytes(&item->name), user;
+    unsigned parts = edit_removal_parts(value);
+    bool is_whole = (value & REMOVAL_OF_WHOLE_LINE) != 0;
+    bool is_default = bytes_equal(name, ITEM_DEFAULT_USER);
     if (bytes_equal(name, ITEM_SOURCE)) {
         buffer_append_bytes(&texts.line, name);
         edit_print_remedy(step, name, parts, &texts.remedy);
     } else if (!item_is_user(name, &user)) {
         enum config_id id = item_setting(name);
         buffer_append_bytes(&texts.line, name);
-        print_setting_command(id, configured_default(step->storages, id), &texts.remedy);
-    } else if (bytes_equal(name, ITEM_DEFAULT_USER)) {
+        if (is_whole)
+            print_setting_command(id, configured_default(step->storages, id), &texts.remedy);
+        else
+            buffer_append_format(&texts.remedy, "%s SET %s with the new value", setter_of(id),
+                                 config_rows[id].name);
+    } else if (is_default && is_whole) {
         buffer_append_format(&texts.line, parts == PART_PASSWORDS ? "requirepass" : "user default");
         print_default_command(parts, &texts.remedy);
-    } else if (hides_user) {
-        buffer_append_format(&texts.line, "a user");
-        buffer_append_format(&texts.remedy, "ACL DELUSER");
     } else {
-        buffer_append_format(&texts.line, "user ");
-        config_print_escaped(&texts.line, user);
-        buffer_append_format(&texts.remedy, "ACL DELUSER ");
-        config_print_escaped(&texts.remedy, user);
+        buffer_append_format(&texts.line, hides_user && !is_default ? "a user" : "user ");
+        buffer_append_format(&texts.remedy, is_whole ? "ACL DELUSER" : "ACL SETUSER");
+        if (!hides_user || is_default) {
+            config_print_escaped(&texts.line, user);
+            buffer_append_byte(&texts.remedy, ' ');
+            config_print_escaped(&texts.remedy, user);
+        }
+        if (!is_whole) buffer_append_format(&texts.remedy, " with the new passwords and rules");
     }
     return texts;
 }

@@ -47,6 +47,7 @@ static void record_files(struct startup *startup, struct startup_actions *action
     for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
         struct config_item *item = config_record_at(&startup->record, i);
         item->value = item->current;
+        if (!item->kept.is_set) item->overrode = item->overrides;
         item->is_unsettled = false;
     }
     actions->writes_record = true;
@@ -178,6 +179,39 @@ static void follow_completed_removals(const struct step *step) {
     }
 }
 
+static void scan_history(const struct step *step) {
+    struct startup *startup = step->startup;
+    follow_completed_removals(step);
+    for (enum edit_scope scope = 0; scope < EDIT_SCOPES; scope++) {
+        const struct edit_history *history = storages_edits(step->storages, scope);
+        for (uint64_t number = history->count; number > startup->scanned[scope]; number--) {
+            const struct edit *edit = edit_history_at(history, number);
+            if (edit == NULL) {
+                startup->missed[scope] = number;
+                break;
+            }
+            struct config_item *item = config_record_find(&startup->record, edit->item);
+            if (item != NULL && edit->author != startup->author && edit->author != EDIT_BY_ALL &&
+                number > item->noted)
+                item->noted = number;
+        }
+        startup->scanned[scope] = history->count;
+    }
+}
+
+/* A file that returns may have been edited before the start that lacked it. */
+static void rewind_to_kept_lines(struct config_record *record) {
+    for (uint32_t i = 0; i < config_record_count(record); i++) {
+        const struct config_item *item = config_record_at(record, i);
+        uint64_t *started = &record->positions[item_scope(buffer_bytes(&item->name))].started;
+        if (!item->kept.is_set || !item->is_unsettled || item->current != item->kept.value ||
+            item->kept.since >= *started || bytes_equal(buffer_bytes(&item->name), ITEM_SOURCE))
+            continue;
+        *started = item->kept.since;
+        record->is_tracked &= item->kept.is_tracked;
+    }
+}
+
 static bool differs_from_cluster(struct edit_decision decision) {
     return (decision.applied | decision.removed | decision.outdated) != 0;
 }
@@ -191,7 +225,8 @@ static bool is_missing_user(const struct config_item *item) {
  * back after a crash. */
 void edits_prepare(const struct step *step) {
     struct startup *startup = step->startup;
-    follow_completed_removals(step);
+    scan_history(step);
+    rewind_to_kept_lines(&startup->record);
     for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
         struct config_item *item = config_record_at(&startup->record, i);
         if (item->kept.is_set && rank_of(item) != RANK_NONE && !is_missing_user(item) &&
@@ -317,13 +352,15 @@ static void submit_item(const struct step *step, const struct config_item *item,
     /* Nodes of release 0.22 look for the edit of requirepass under its own name. */
     if (edit.value != item->current && step_level(step) < LEVEL_OF_AGREED_REMOVALS)
         edit.item = hash_bytes(ITEM_PASSWORD, 0);
-    if (has_history(step->storages)) edit_add_head(step, item_scope(name), edit);
+    if (has_history(step->storages))
+        edit_add_head(step, edit, storages_edits(step->storages, item_scope(name))->count);
     edit_add_command(step, name, parts);
 }
 
 void edits_propose(const struct step *step) {
     struct edit_queue *queue = &step->startup->edits;
     if (step->startup->phase != PHASE_APPLYING || step->facts->is_writing_record) return;
+    scan_history(step);
     while (queue->next < queue->count) {
         struct config_item *item = next_item(step);
         struct edit_decision *decision = &queue->decision;
@@ -365,6 +402,17 @@ void edits_finish(const struct step *step) {
     startup->record.is_tracked = edits_are_tracked(step->storages, EDIT_SCOPE_CATALOG);
     startup->state_at_start = hash_of_state(step);
     follow_completed_removals(step);
+    /* Once a user is gone from both the files and the cluster, a different line may create it. */
+    struct config_item *file = config_record_item(&startup->record, ITEM_ACL_FILE);
+    bool lacks_acl_file = file->current == 0 && config_item_base(file) != 0;
+    for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
+        struct config_item *item = config_record_at(&startup->record, i);
+        if (!item->kept.is_set || !is_missing_user(item) || lacks_acl_file ||
+            edit_hash_of_cluster(step, buffer_bytes(&item->name)) != 0)
+            continue;
+        item->kept.since = startup->record.positions[EDIT_SCOPE_CATALOG].started;
+        item->kept.is_tracked = startup->record.is_tracked;
+    }
     record_files(startup, step->actions);
 }
 

@@ -121,6 +121,7 @@ static const struct {
     [PROPOSAL_SOURCE] = {first_source_propose, first_source_done, 200, false},
     [PROPOSAL_DATABASES] = {databases_propose, NULL, 1000, false},
     [PROPOSAL_SCRIPT_NAMES] = {script_names_propose, script_names_done, 1000, false},
+    [PROPOSAL_WITHDRAWAL] = {withdrawal_propose, NULL, 1000, true},
     [PROPOSAL_EDIT] = {edits_propose, edits_done, 1000, true},
     [PROPOSAL_REMOVAL] = {removal_propose, removal_done, 1000, true},
 };

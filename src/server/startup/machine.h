@@ -25,6 +25,7 @@ enum proposal {
     PROPOSAL_SOURCE,
     PROPOSAL_DATABASES,
     PROPOSAL_SCRIPT_NAMES,
+    PROPOSAL_WITHDRAWAL,
     PROPOSAL_EDIT,
     PROPOSAL_REMOVAL,
     PROPOSAL_COUNT,
@@ -78,6 +79,7 @@ struct removal_state {
     enum edit_scope scope;         /* of that ballot */
     bool is_settled;               /* the log has this node's votes, or has failed to take them */
     bool has_settled;              /* once since the start */
+    bool has_withdrawn;            /* the votes for lines that are back, before the edits */
     bool has_drops;                /* the record has some that the log lacks */
     bool keeps_source;             /* the cluster has refused the removal of replicaof */
     uint64_t pending, logged;      /* hashes of what is pending */
@@ -108,6 +110,8 @@ struct startup {
     struct edit_queue edits;
     struct removal_state removals;
     uint64_t followed[EDIT_SCOPES]; /* the history is searched for completed removals up to here */
+    uint64_t scanned[EDIT_SCOPES];  /* likewise, for config_item.noted */
+    uint64_t missed[EDIT_SCOPES];   /* the last entry that was forgotten before that */
     uint64_t state_at_start;        /* a hash of the users and settings */
     bool compares;                  /* the differences are to be logged */
     struct log_arguments loaded;    /* the users of an ACL LOAD that may not be applied yet */
@@ -205,13 +209,14 @@ bool edit_is_cancelled(const struct step *step, const struct config_item *item);
  * files have never had it. */
 uint64_t edit_removal_value(const struct step *step, const struct config_item *item,
                             unsigned parts);
+enum { REMOVAL_OF_WHOLE_LINE = 1 << 3 }; /* a bit of that value: the files have no other value */
 static inline unsigned edit_removal_parts(uint64_t value) {
     return value >> 1 & PART_ALL;
 }
 /* A hash of what the cluster has. */
 uint64_t edit_hash_of_cluster(const struct step *step, struct bytes name);
-/* Adds "RAFT EDIT" and its numbers, on the condition that the history stays as it is. */
-void edit_add_head(const struct step *step, enum edit_scope scope, struct edit edit);
+/* Adds "RAFT EDIT" and its numbers, on the condition that the history still has this count. */
+void edit_add_head(const struct step *step, struct edit edit, uint64_t count);
 /* Adds the command that gives these parts what the files have. */
 void edit_add_command(const struct step *step, struct bytes name, unsigned parts);
 
@@ -226,8 +231,8 @@ void edit_print_remedy(const struct step *step, struct bytes name, unsigned part
 struct removal_texts {
     struct buffer line, remedy;
 };
-struct removal_texts removal_print(const struct step *step, struct bytes name, unsigned parts,
-                                   bool hides_user);
+struct removal_texts removal_print(const struct step *step, const struct config_item *item,
+                                   uint64_t value, bool hides_user);
 
 /* --- edits.c ---------------------------------------------------------------------------------- */
 
@@ -247,6 +252,7 @@ bool edit_must_follow(const struct step *step, struct bytes name, struct bytes o
 bool removal_is_immediate(const struct step *step, enum edit_scope scope);
 /* Notes in the record that this start has dropped these parts. */
 void removal_drop(const struct step *step, struct config_item *item, unsigned parts);
+void withdrawal_propose(const struct step *step);
 void removal_propose(const struct step *step);
 void removal_done(const struct step *step, struct bytes reply);
 void removals_report(const struct step *step);

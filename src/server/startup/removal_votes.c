@@ -220,14 +220,22 @@ static void list_votes(const struct step *step, enum edit_scope scope,
 }
 
 static bool propose_ballot(const struct step *step, enum edit_scope scope,
-                           const struct data_members *members) {
+                           const struct data_members *members, bool only_withdraws) {
     struct log_arguments *proposal = &step->actions->proposal;
-    struct buffer votes = {0}, hashes = {0};
-    list_votes(step, scope, members, &votes);
+    struct buffer all = {0}, votes = {0}, hashes = {0};
+    uint64_t count = INT64_MAX; /* Only a drop depends on the history. */
+    list_votes(step, scope, members, &all);
+    const struct removal_vote *vote = (const void *)all.data;
+    for (size_t i = 0; i < all.size / sizeof(*vote); i++) {
+        if (only_withdraws && vote[i].stance != STANCE_KEEPS) continue;
+        if (vote[i].stance == STANCE_DROPS) count = storages_edits(step->storages, scope)->count;
+        buffer_append(&votes, &vote[i], sizeof(*vote));
+    }
+    buffer_clear(&all);
     if (votes.size == 0) return false;
     for (size_t i = 0; i < members->count; i++)
         buffer_append_u64(&hashes, members->at[i].hash);
-    edit_add_head(step, scope, (struct edit){.author = step->startup->author});
+    edit_add_head(step, (struct edit){.author = step->startup->author}, count);
     log_arguments_add(proposal, BYTES(EDIT_VOTE));
     log_arguments_add(proposal, scope == EDIT_SCOPE_GROUP ? BYTES(EDIT_VOTE_IN_GROUP)
                                                           : BYTES(EDIT_VOTE_IN_CATALOG));
@@ -238,6 +246,18 @@ static bool propose_ballot(const struct step *step, enum edit_scope scope,
     return true;
 }
 
+/* While the removal of a restricted default user's line has not taken effect, the other users may
+ * be the only way in. */
+static bool awaits_default_user(const struct step *step, const struct config_item *item) {
+    const struct startup *startup = step->startup;
+    struct bytes name;
+    if (!item_is_user(buffer_bytes(&item->name), &name) || bytes_equal(name, BYTES("default")) ||
+        !config_record_find(&startup->record, hash_bytes(ITEM_DEFAULT_USER, 0))->kept.is_set)
+        return false;
+    const struct user *user = storages_user(step->storages, startup->registry, USER_DEFAULT);
+    return user != NULL && ((user->flags & USER_ON) == 0 || !user_is_free(user));
+}
+
 /* Requires that the log has this node's votes, and so all members. */
 static bool propose_completion(const struct step *step, enum edit_scope scope) {
     struct removal_state *state = &step->startup->removals;
@@ -246,9 +266,10 @@ static bool propose_completion(const struct step *step, enum edit_scope scope) {
          removals_next(&storages_edits(step->storages, scope)->removals, &at, &removal);) {
         if (!removal_is_agreed(removal) || !has_dropped(step->startup, removal)) continue;
         struct config_item *item = item_of(step, removal);
-        if (item == NULL || (state->completed != NULL &&
-                             !edit_must_follow(step, buffer_bytes(&state->completed->name),
-                                               buffer_bytes(&item->name))))
+        if (item == NULL || awaits_default_user(step, item) ||
+            (state->completed != NULL &&
+             !edit_must_follow(step, buffer_bytes(&state->completed->name),
+                               buffer_bytes(&item->name))))
             continue;
         state->completed = item;
         state->value = removal.rows->value;
@@ -259,7 +280,8 @@ static bool propose_completion(const struct step *step, enum edit_scope scope) {
         log_arguments_add_words(&step->actions->proposal, BYTES("raft replicaof no one"));
         return true;
     }
-    edit_add_head(step, scope, (struct edit){state->completed->hash, state->value, EDIT_BY_ALL});
+    edit_add_head(step, (struct edit){state->completed->hash, state->value, EDIT_BY_ALL},
+                  storages_edits(step->storages, scope)->count);
     edit_add_command(step, buffer_bytes(&state->completed->name), edit_removal_parts(state->value));
     return true;
 }
@@ -267,6 +289,20 @@ static bool propose_completion(const struct step *step, enum edit_scope scope) {
 static bool has_removals(const struct step *step, enum edit_scope scope) {
     return step->startup->removals.has_drops ||
            storages_edits(step->storages, scope)->removals.rows.size > 0;
+}
+
+/* The other members must not complete a removal while this node is deciding on its edits. */
+void withdrawal_propose(const struct step *step) {
+    struct removal_state *state = &step->startup->removals;
+    if (step->startup->phase != PHASE_APPLYING || state->has_withdrawn) return;
+    bool has_proposed = false;
+    for (enum edit_scope scope = 0; !has_proposed && scope < EDIT_SCOPES; scope++) {
+        struct data_members members = list_members(step, scope);
+        has_proposed =
+            edits_are_tracked(step->storages, scope) && propose_ballot(step, scope, &members, true);
+        buffer_clear(&members.list);
+    }
+    state->has_withdrawn = !has_proposed;
 }
 
 void removal_propose(const struct step *step) {
@@ -282,8 +318,9 @@ void removal_propose(const struct step *step) {
         struct data_members members = list_members(step, scope);
         has_drops |= review_drops(step, scope, &members);
         state->scope = scope;
-        has_proposed = edits_are_tracked(step->storages, scope) &&
-                       (propose_ballot(step, scope, &members) || propose_completion(step, scope));
+        has_proposed =
+            edits_are_tracked(step->storages, scope) &&
+            (propose_ballot(step, scope, &members, false) || propose_completion(step, scope));
         buffer_clear(&members.list);
     }
     if (has_proposed) return;
@@ -352,8 +389,7 @@ static void report_removal(const struct step *step, const struct config_item *it
     if (waiting.size == 0) return;
     report->hash = hash_bytes(waiting, hash_chain(report->hash, item->hash));
     if (report->count++ >= (report->logs ? LOGGED_REMOVALS_MAX : 1)) return;
-    struct removal_texts texts =
-        removal_print(step, buffer_bytes(&item->name), edit_removal_parts(value), !report->logs);
+    struct removal_texts texts = removal_print(step, item, value, !report->logs);
     struct buffer line = texts.line, remedy = texts.remedy;
     if (report->logs)
         step_log(step, LOG_LEVEL_WARNING,
@@ -385,6 +421,8 @@ static void report_scope(const struct step *step, enum edit_scope scope, struct 
         item = item_of(step, removal);
         if (item == NULL || !has_dropper(removal, &members)) continue;
         print_waiting(step, removal, &members, &waiting);
+        if (waiting.size == 0 && awaits_default_user(step, item))
+            buffer_append_format(&waiting, "that of user default");
         report_removal(step, item, removal.rows->value, buffer_bytes(&waiting), report);
     }
     buffer_clear(&waiting);

@@ -462,6 +462,7 @@ def test_removal_needs_all_data_members():
         expect((is_open(third), logins(third, "p", "a 1")), (False, ["p", "a 1"]), "the lines may return")
 
 
+@pytest.mark.smoke
 def test_no_omission_opens_the_cluster():
     """Each is the mistake of one node, which is corrected before the next node makes it."""
     with cluster(3, "aclfile users.acl", users=(f"user default on >p {ALL}", f"user a on >1 {ALL}")) as members:
@@ -475,6 +476,38 @@ def test_no_omission_opens_the_cluster():
                 expect((is_open(member), logins(member, "p", "a 1")), (False, ["p", "a 1"]), f"{name} with {lines}")
                 check(shards.is_error(shards.do(member, "AUTH", "a", "")), "an empty password")
             check(APPLIED not in edit(node, *right, name=name), "the corrected file is no edit")
+
+
+def test_uncovered_value_is_a_removal():
+    """The files have values that flags or an ACL file override."""
+    flags = ["--requirepass", "p", "--maxmemory-samples", "6", "--user", "a", "on", ">1"]
+    for lines, users, arguments in ((("requirepass old", "maxmemory-samples 7", "user a on >old"), (), flags),
+                                    (("requirepass old", "maxmemory-samples 6"),
+                                     (f"user default on >p {ALL}", "user a on >1"), ["--aclfile", "users.acl"])):
+        with cluster(3, *lines, users=users, arguments=arguments) as members:
+            for node in members:
+                expect((logins(members[0], "p", "old", "a 1", "a old"), setting(members[0])), (["p", "a 1"], "6"),
+                       f"before all nodes lack {arguments}")
+                at = node.command.index(arguments[0])
+                del node.command[at:at + len(arguments)]
+                check('requirepass ""' not in restart(node) and "nopass" not in log(node), "no advice opens it")
+            await_fact(lambda node=node: logins(node, "p", "old", "a 1") == ["old"], "the files' values")
+
+
+def test_last_login_is_not_removed():
+    with cluster(3) as (first, second, _):
+        edit(first, "user default off", f"user a on >1 {ALL}")
+        edit(first)
+        await_pending(first, "user a", "that of user default")
+        expect(logins(second, "a 1"), ["a 1"], "no other member has the line")
+
+
+def test_slip_does_not_block_a_later_edit():
+    with cluster(3, "user default off", f"user a on >1 {ALL}") as members:
+        edit(members[0])
+        for node in members:
+            edit(node, "requirepass p")
+        await_fact(lambda: logins(members[0], "p", "a 1") == ["p"], "the files' values")
 
 
 def test_default_is_loosened_only_if_all_had_the_line():
@@ -574,6 +607,26 @@ def test_revoked_login_stays_revoked(protocol):
         edit(second)
         edit(second, *lines)
         expect((logins(first, "p", "q", "r", "a 1"), setting(first)), (["r"], "7"), "even after a forgotten file")
+
+
+def test_forgotten_file_hides_no_deletion():
+    with cluster(3, "aclfile users.acl", users=("user a on >1",)) as (first, second, _):
+        for node in (first, second):
+            write(node, "user a on >1", "user b on >1", name="users.acl")
+        expect([do(first, command) for command in ("ACL LOAD", "ACL DELUSER a b")], ["+OK", 2], "the commands")
+        for lines in ((), ("aclfile users.acl",)):
+            edit(second, *lines)
+        expect(logins(first, "a 1", "b 1"), [], "the users stay deleted")
+        for lines in ((), ("user a on >2",)):
+            edit(second, *lines, name="users.acl")
+        expect(logins(first, "a 2"), ["a 2"], "until a new line creates one")
+
+
+@pytest.mark.long
+def test_more_edits_than_the_history_holds():
+    with cluster(1, "aclfile users.acl", users=[f"user u{number} on >1" for number in range(1500)]) as (node,):
+        text = edit(node, *(f"user u{number} on >2" for number in range(1500)), name="users.acl")
+        expect((text.count(APPLIED), text.count(OUTDATED)), (1500, 0), "the outcomes")
 
 
 def test_passwords_and_rules_are_decided_separately():

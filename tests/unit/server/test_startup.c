@@ -299,6 +299,7 @@ static void start(struct world *world, struct node *node, bool is_new) {
     if (actions.writes_record) write_record(node);
     startup_actions_clear(&actions);
 
+    node->has_had_default |= node->running.names_default;
     node->running = node->files;
     if (!node->has_started && !is_new) node->recorded = node->files;
     node->has_started = true;

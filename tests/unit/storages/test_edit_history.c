@@ -103,11 +103,11 @@ Test(edit_history, completes_a_removal_when_all_agree) {
         {"RAFT EDIT 0 0 2 0 0" VOTE(THREE), "-ERR syntax error"},
         {"%level 23", NULL},
         {"RAFT EDIT 0 0 4 0 0" VOTE(THREE), "-ERR syntax error"},
-        {"RAFT EDIT 0 0 2 1 1" VOTE(THREE), "+SKIPPED"},
         {"RAFT EDIT 0 0 2 0 0" VOTE(THREE), "+OK"},
         {"RAFT EDIT 1 1 1 0 0 RAFT SET raft-election-timeout 900", "+SKIPPED"},
         {"RAFT EDIT 0 0 3 0 0" VOTE(ONE), "+OK"},
         {"RAFT EDIT 1 1 1 0 0 RAFT SET raft-election-timeout 900", "+OK"},
+        {"RAFT EDIT 0 0 2 0 0" VOTE(THREE), "+SKIPPED"},
         {"RAFT EDIT 1 1 1 9 9 RAFT SET raft-election-timeout 900", "+SKIPPED"},
     };
     RUN_CASES(cases);

@@ -384,6 +384,8 @@ static void step_node(struct world *world, struct node *node, bool lags) {
     cr_assert_not(actions.exits, "seed %lu: %s", world->seed, actions.log.data + 1);
     for (size_t at = 0; at < actions.log.size; at += strlen(actions.log.data + at) + 1)
         trace(world, node, "logs", bytes_of_text(actions.log.data + at + 1));
+    seen.skipped +=
+        actions.log.size > 0 && memmem(actions.log.data, actions.log.size, "skipped", 7) != NULL;
     buffer_append_bytes(&node->log, buffer_bytes(&actions.log));
     node->is_writing |= actions.writes_record;
     if (actions.proposal.count > 0) {
@@ -552,7 +554,6 @@ static int follow_procedure(struct world *world, struct files files) {
         set_by_command(world, line, files.values[line], files.may_write);
         commands++;
     }
-    seen.skipped += (uint32_t)commands;
     return commands;
 }
 

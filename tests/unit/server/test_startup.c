@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/random.h"
 #include "src/server/commands/registry.h"
@@ -13,6 +14,8 @@
 #include "src/server/startup/startup.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/generic/edit_command.h"
+#include "storages/generic/replaced_values.h"
 
 enum { NODES = 6, WITNESS = 3, VALUES = 5, FRESH = VALUES, ENTRIES_MAX = 4096 };
 
@@ -166,6 +169,26 @@ static void check_removal(struct world *world, enum line line) {
     seen.completed++;
 }
 
+/* The others must not complete the removal of a line that has returned while its node applies
+ * further edits. */
+static void check_withdrawal(struct world *world, const struct node *author) {
+    const struct startup_directory directory = {.uuid = {(char)(author - world->nodes + 1)}};
+    uint64_t member = hash_bytes(bytes_of(directory.uuid, sizeof(directory.uuid)), 0);
+    const char *const names[LINES] = {
+        [LINE_USER] = EDIT_ITEM_USER "a", [LINE_SETTING] = "maxmemory-samples"};
+    for (enum edit_scope scope = 0; scope < EDIT_SCOPES; scope++) {
+        struct removal removal;
+        for (size_t at = 0;
+             removals_next(&storages_edits(world->truth, scope)->removals, &at, &removal);) {
+            const struct removal_row *row = removal_row_of(removal, member);
+            for (enum line line = LINE_USER; row != NULL && line < LINES; line++)
+                cr_assert(row->item != hash_bytes(bytes_of_text(names[line]), 0) ||
+                              author->running.values[line] == 0 || row->flags == 0,
+                          "seed %lu: it still votes against its line %d", world->seed, line);
+        }
+    }
+}
+
 /* Below the newest level, a node cannot see that a command has set a value and put the old one
  * back, so there the model requires only that the value is that of an edit. */
 static void check_edit(struct world *world, struct node *author, enum line line, unsigned added) {
@@ -175,6 +198,7 @@ static void check_edit(struct world *world, struct node *author, enum line line,
               "seed %lu: the unchanged line %d was applied", world->seed, line);
     cr_assert(!world->has_tracking || (author->replaced[line] & added) == 0,
               "seed %lu: line %d has brought back a replaced value", world->seed, line);
+    check_withdrawal(world, author);
     author->has_edited[line] = true;
     seen.applied++;
 }

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "src/lua/runner.h"
 #include "src/replica/state/free_memory.h"
+#include "src/server/os/fragmentation.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/peer/peers.h"
 #include "src/server/state/output_limits.h"
@@ -159,6 +160,17 @@ static bool defragment(struct server *server, uint64_t bytes) {
     return is_urgent || (was_in_pass && !goes_on);
 }
 
+/* The allocator counts the free blocks in its cache as used. They take about 1 MB, which would
+ * leave no room for keys below a small maxmemory. */
+static bool flush_allocator_cache(struct server *server, uint64_t bytes) {
+    (void)bytes;
+    const uint64_t small_limit = 4 << 20;
+    uint64_t max = maxmemory_of(server);
+    if (max == 0 || max > small_limit || server_counted_memory(server) <= max) return false;
+    fragmentation_flush_cache();
+    return true;
+}
+
 /* Freed pages count against the limit of the process. Scripts cannot reuse them, and they may be
  * too small for the next buffer. Nor may those of one overshoot of maxmemory add to the next one.
  */
@@ -230,17 +242,12 @@ static const struct step {
     enum moment safe_from;
     uint32_t buffers; /* that it limits to no less than BUFFER_MINIMUM_BYTES */
 } steps[] = {
-    {free_deleted_values, IN_COMMAND, 0},
-    {shorten_tail, BETWEEN_COMMANDS, 1},
-    {limit_entries, BETWEEN_COMMANDS, 3},
-    {limit_shard_queues, BETWEEN_COMMANDS, 0},
-    {drop_compiled_scripts, BETWEEN_COMMANDS, 1},
-    {release_snapshot, IN_COMMAND, 0},
-    {defragment, BETWEEN_ITERATIONS, 0},
-    {return_free_pages, IN_COMMAND, 1},
-    {limit_snapshot, IN_COMMAND, 1},
-    {drop_lagging_replicas, IN_COMMAND, 0},
-    {evict_clients, IN_COMMAND, 1},
+    {free_deleted_values, IN_COMMAND, 0},         {shorten_tail, BETWEEN_COMMANDS, 1},
+    {limit_entries, BETWEEN_COMMANDS, 3},         {limit_shard_queues, BETWEEN_COMMANDS, 0},
+    {drop_compiled_scripts, BETWEEN_COMMANDS, 1}, {release_snapshot, IN_COMMAND, 0},
+    {defragment, BETWEEN_ITERATIONS, 0},          {flush_allocator_cache, BETWEEN_COMMANDS, 0},
+    {return_free_pages, IN_COMMAND, 1},           {limit_snapshot, IN_COMMAND, 1},
+    {drop_lagging_replicas, IN_COMMAND, 0},       {evict_clients, IN_COMMAND, 1},
     {return_free_pages, IN_COMMAND, 0}, /* those of the clients */
 };
 

@@ -152,11 +152,12 @@ static struct edit_decision decide_setting(const struct step *step, const struct
         return decision;
     if (!has_effect(step, item, id)) return (struct edit_decision){0};
     bool is_removed = decision.is_omission = item->current == 0 || config_item_is_uncovered(item);
-    if (id == CONFIG_RENAME_COMMAND_ROW && !is_removed)
-        decision.applied = PART_VALUE; /* It gives no original name back. */
-    else if (past.is_superseded || was_replaced(&past, replaced_hash_of_setting(wanted)) ||
-             (is_removed && was_replaced(&past, REPLACED_REMOVAL)) ||
-             (!past.is_complete && !past.has_own_edit && !is_setting_as_before(step, item, id)))
+    /* Such an edit gives no original name back. */
+    bool is_renaming = id == CONFIG_RENAME_COMMAND_ROW && !is_removed;
+    if (!is_renaming &&
+        (past.is_superseded || was_replaced(&past, replaced_hash_of_setting(wanted)) ||
+         (is_removed && was_replaced(&past, REPLACED_REMOVAL)) ||
+         (!past.is_complete && !past.has_own_edit && !is_setting_as_before(step, item, id))))
         decision.outdated = PART_VALUE;
     else if (is_removed)
         decision.removed = PART_VALUE;

@@ -166,8 +166,8 @@ struct reason {
 /* In each table, a reason wins over all those below it. */
 static const struct reason command_reasons[] = {
     {"arity", omit_argument, DIRECTLY, "-ERR wrong number of arguments"},
-    {"ACL", deny_keys, THROUGH_LOG, "-NOPERM "},
     {"no login", log_out, DIRECTLY, "-NOAUTH "},
+    {"ACL", deny_keys, THROUGH_LOG, "-NOPERM "},
     {"maxmemory", exhaust_memory, DIRECTLY, "-OOM "},
     {"subscribed", subscribe, THROUGH_LOG, "-ERR Can't execute '"},
     {"witness", become_witness, DIRECTLY, "-CLUSTERDOWN this node is a witness"},

@@ -28,7 +28,9 @@ hiredis = dependency('hiredis')
 jemalloc = meson.get_compiler('c').find_library('jemalloc', required: false)
 
 subdir('harness')
-subdir('unit')
+if get_option('unit_tests')
+  subdir('unit')
+endif
 subdir('cluster')
 subdir('simulator')
 subdir('generator')

@@ -236,6 +236,23 @@ static bool read_hello(struct command_call *call, struct hello_words *hello) {
     return true;
 }
 
+bool commands_login_is_undecided(struct session *session, const struct command *command) {
+    const struct server *server = session->server;
+    if (session->in_multi || (command->flags & COMMAND_NO_AUTH) == 0) return false;
+    struct reply nowhere = {.protocol = session->protocol};
+    struct command_call call = {.args = session->parser.args,
+                                .count = session->parser.count,
+                                .reply = &nowhere,
+                                .session = session};
+    struct hello_words login = {.user = call.count == 3 ? call.args[1] : BYTES("default"),
+                                .password = call.args[call.count - 1]};
+    if (command->run != run_auth && (!read_hello(&call, &login) || !login.has_auth)) return false;
+    uint32_t number;
+    return startup_awaits_user(server->startup, login.user) ||
+           (auth_cache_judges(server) &&
+            !server_accepts(server, login.user, login.password, &number));
+}
+
 static void reply_hello(struct command_call *call) {
     const struct session *session = call_session(call);
     struct reply *reply = call->reply;

@@ -48,14 +48,19 @@ static bool may_be_forwarded(const struct session *session, const struct command
            storages_shards(replica_storages(server->replica)) != NULL;
 }
 
+static bool may_keep_waiting(const struct session *session) {
+    const struct server *server = session->server;
+    uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
+    return clock_us() - session->last_active_us < limit_us;
+}
+
 static struct verdict admit_at_startup(const struct session *session,
                                        const struct command *command) {
     const struct server *server = session->server;
     enum startup_verdict verdict =
         startup_driver_admit(server, command, session->authenticated || server_lets_in(server));
-    uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
     if (verdict == STARTUP_RUNS) return verdict_run();
-    if (clock_us() - session->last_active_us < limit_us) return verdict_wait(REASON_STARTUP);
+    if (may_keep_waiting(session)) return verdict_wait(REASON_STARTUP);
     return verdict == STARTUP_DELAYS ? verdict_run()
                                      : verdict_refuse(REASON_STARTUP, commands_still_loading);
 }
@@ -146,8 +151,13 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (client != NULL && UNLIKELY(client->is_replica) &&
         !commands_admit_from_replica(client, command))
         return not_allowed("ERR Replica can't interact with the keyspace");
-    if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
-        return not_allowed(refuse_substitute(command));
+    if (UNLIKELY((command->flags & (COMMAND_SUBSTITUTE | COMMAND_LOGS_IN)) != 0) &&
+        client != NULL) {
+        if (command->flags & COMMAND_SUBSTITUTE) return not_allowed(refuse_substitute(command));
+        /* Redis never answers a login with -LOADING, and client libraries give up after it. */
+        if (commands_login_is_undecided(session, command) && may_keep_waiting(session))
+            return verdict_wait(REASON_STARTUP);
+    }
     if (UNLIKELY(command->id == COMMANDS_ID_CLUSTER)) {
         struct verdict verdict = admit_cluster_command(session);
         if (verdict.kind != VERDICT_RUN) return verdict;

@@ -231,6 +231,30 @@ def test_old_rights_do_not_apply_in_between():
                "on another node")
 
 
+def test_logins_wait_for_the_users():
+    """Redis never answers a login with -LOADING, and client libraries treat that error as fatal."""
+    users = [f"user kept on >1 {ALL}", "user reader on >1 ~* +@read"]
+    with cluster(3, *users, "requirepass old", arguments=["--raft-unsealed-timeout", "600000"]) as members:
+        node = members[0]
+        await_fact(lambda: "reader" in path(node, "access").read_text(), "the node remembers its users")
+        for member in members:
+            member.kill()
+        write(node, *users, "requirepass new")
+        node.start()
+        await_fact(lambda: node.ask("PING").startswith(b"-LOADING"), "the node listens")
+        await_fact(lambda: "pre-candidate" in node.log().split("PID: ")[-1], "it has loaded its log")
+        expect(logins(node, "kept 1"), ["kept 1"], "a login that is certain needs no quorum")
+        lines = {"AUTH new": "+OK", "AUTH reader 1": "+OK", "HELLO 2 SETNAME auth AUTH default new": "server",
+                 "AUTH old": "-WRONGPASS"}
+        clients = {line: Connection(node) for line in lines}
+        for line, client in clients.items():
+            client.send(*line.split())
+        members[1].start()
+        for line, client in clients.items():
+            reply = client.read()
+            check(lines[line] in reply, f"{line}: {reply}")
+
+
 # --- files that the server writes or loads ----------------------------------------------------------------------------
 
 

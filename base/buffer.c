@@ -3,18 +3,45 @@
 
 #include <stdio.h>
 
+#include "base/mapping.h"
 #include "base/memory.h"
 
 static const size_t buffer_first_capacity = 64, buffer_large_capacity = 1 << 20;
 
 void buffer_clear(struct buffer *buffer) {
-    memory_release(buffer->data);
+    if (UNLIKELY(mapping_owns(buffer->data, buffer->capacity)))
+        mapping_release(buffer->data, buffer->capacity);
+    else
+        memory_release(buffer->data);
     *buffer = (struct buffer){0};
+}
+
+bool buffer_try_resize(struct buffer *buffer, size_t capacity, bool maps) {
+    struct buffer old = *buffer;
+    bool was_mapped = mapping_owns(old.data, old.capacity);
+    maps = (maps || was_mapped) && capacity >= MAPPING_BYTES_MIN;
+    struct buffer kept = maps == was_mapped ? old : (struct buffer){0};
+    char *data = maps ? mapping_try_resize(kept.data, kept.capacity, capacity)
+                      : memory_try_resize(kept.data, capacity);
+    if (data == NULL) return false;
+    *buffer = (struct buffer){data, old.size, capacity};
+    if (maps == was_mapped) return true;
+    if (old.size > 0) memcpy(data, old.data, old.size);
+    buffer_clear(&old);
+    return true;
+}
+
+void buffer_resize(struct buffer *buffer, size_t capacity, bool maps) {
+    if (!buffer_try_resize(buffer, capacity, maps)) memory_exhausted(capacity);
 }
 
 char *buffer_reserve_slow(struct buffer *buffer, size_t more) {
     CHECK(more <= SIZE_MAX / 4 && buffer->size <= SIZE_MAX / 4);
     size_t needed = buffer->size + more;
+    if (UNLIKELY(mapping_owns(buffer->data, buffer->capacity))) {
+        buffer_resize(buffer, mapping_round_up(needed), true);
+        return buffer->data + buffer->size;
+    }
     size_t capacity =
         buffer->capacity < buffer_first_capacity ? buffer_first_capacity : buffer->capacity * 2;
     /* Limits are mostly powers of two. A large buffer should reach them, not twice as much. */
@@ -63,6 +90,5 @@ void buffer_trim(struct buffer *buffer) {
         buffer_clear(buffer);
         return;
     }
-    buffer->data = memory_resize(buffer->data, buffer->size);
-    buffer->capacity = buffer->size;
+    buffer_resize(buffer, buffer->size, false);
 }

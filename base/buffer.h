@@ -24,6 +24,12 @@ static inline char *buffer_reserve(struct buffer *buffer, size_t more) {
     return buffer->data + buffer->size;
 }
 
+/* Sets the capacity, which must hold the contents. With `maps`, a large buffer moves into a mapping
+ * (mapping.h) and stays there, so only the functions here may release its data. False if the system
+ * refuses; the buffer is then unchanged. */
+bool buffer_try_resize(struct buffer *buffer, size_t capacity, bool maps) MUST_USE;
+void buffer_resize(struct buffer *buffer, size_t capacity, bool maps);
+
 static inline void buffer_append(struct buffer *buffer, const void *data, size_t size) {
     if (size == 0) return;
     memcpy(buffer_reserve(buffer, size), data, size);

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-__attribute__((noreturn, cold)) static void memory_exhausted(size_t size) {
+void memory_exhausted(size_t size) {
     fprintf(stderr, "hamok: out of memory while allocating %zu bytes\n", size);
     abort();
 }
@@ -17,6 +17,10 @@ __attribute__((weak)) bool memory_reclaim(void) {
 
 __attribute__((weak)) void memory_note_reserved(ptrdiff_t bytes) {
     (void)bytes;
+}
+
+__attribute__((weak)) void memory_note_element(size_t size) {
+    (void)size;
 }
 
 void *memory_allocate(size_t size) {

@@ -16,7 +16,8 @@ __attribute__((malloc, alloc_size(1), returns_nonnull)) void *memory_allocate_ze
 __attribute__((alloc_size(2), returns_nonnull)) void *memory_resize(void *memory, size_t size);
 /* The one exception: NULL if the system refuses, and then the old block is unchanged. */
 __attribute__((alloc_size(2))) void *memory_try_resize(void *memory, size_t size);
-void memory_release(void *memory); /* NULL is allowed. */
+void memory_release(void *memory);                                  /* NULL is allowed. */
+__attribute__((noreturn, cold)) void memory_exhausted(size_t size); /* ends the process */
 
 /* Called on any thread when the system has refused memory; true if a second attempt may succeed. It
  * does nothing, but its symbol is weak: the server replaces it to return freed pages. */
@@ -25,6 +26,16 @@ bool memory_reclaim(void);
 /* Says that so many more, or fewer, bytes will be allocated later without any check of a limit. It
  * does nothing, but its symbol is weak: the server replaces it to count them as used. */
 void memory_note_reserved(ptrdiff_t bytes);
+
+/* Says that a block of this size holds one large string or element of a value. It does nothing, but
+ * its symbol is weak: the server replaces it to keep memory free for the reply that returns it. */
+enum { MEMORY_LARGE_ELEMENT_BYTES = 1 << 20 };
+void memory_note_element(size_t size);
+/* Wraps the size in the allocation of any block that may hold one. */
+static inline size_t memory_for_element(size_t size) {
+    if (UNLIKELY(size > MEMORY_LARGE_ELEMENT_BYTES)) memory_note_element(size);
+    return size;
+}
 
 /* A block whose address is a multiple of the largest power of two that divides its size. */
 __attribute__((malloc, returns_nonnull)) void *memory_allocate_aligned(size_t size);

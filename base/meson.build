@@ -12,6 +12,7 @@ base_sources = files(
   'histogram.c',
   'integers.c',
   'lzf.c',
+  'mapping.c',
   'memory.c',
   'memory_sized.c',
   'number.c',

@@ -9,8 +9,8 @@
 enum { HEADER_MAX = 1 + NUMBER_TEXT_MAX + 2 };
 
 bool reply_admits_slow(struct reply *reply, size_t size) {
-    bool fits = reply->limit_bytes == 0 || reply->out->size + size <= reply->limit_bytes;
-    if (fits && reply->guard != NULL) fits = reply->guard->grow(reply->guard, reply->out, size);
+    bool fits =
+        reply->guard != NULL ? reply->guard->grow(reply, size) : reply_is_within_limit(reply, size);
     if (fits)
         (void)buffer_reserve(reply->out, size);
     else
@@ -287,6 +287,7 @@ size_t reply_deferred_open(const struct reply *reply) {
 static void insert_aggregate(struct reply *reply, size_t mark, struct aggregate header) {
     if (!reply_admits(reply, HEADER_MAX)) return;
     struct buffer *out = reply->out;
+    if (reply->is_only_counted) mark = out->size;
     CHECK(mark <= out->size);
     char text[HEADER_MAX];
     size_t size = (size_t)(print_header(text, header.type, header.count) - text);

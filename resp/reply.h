@@ -28,20 +28,35 @@ struct reply_error_counts {
 };
 
 /* Decides whether a reply's buffer may grow. Its owner embeds it. */
+struct reply;
 struct reply_guard {
-    /* Reserves `more` bytes in `out`, or returns false. */
-    bool (*grow)(struct reply_guard *guard, struct buffer *out, size_t more);
+    /* Reserves `more` bytes in reply->out, or returns false. It also enforces the reply's limit. */
+    bool (*grow)(struct reply *reply, size_t more);
 };
 
 struct reply {
-    struct buffer *out; /* NULL: discard */
-    uint8_t protocol;   /* 2 or 3 */
-    bool overflowed;    /* the limit was reached; `out` has been NULL since then */
-    uint32_t errors;    /* how many error replies were written, also when discarding */
+    struct buffer *out;   /* NULL: discard */
+    uint8_t protocol;     /* 2 or 3 */
+    bool overflowed;      /* the limit was reached; `out` has been NULL since then */
+    bool is_read;         /* for the guard: an error may take the place of what is being written */
+    bool is_only_counted; /* the guard empties the buffer instead of growing it */
+    uint32_t errors;      /* how many error replies were written, also when discarding */
     struct reply_error_counts *error_counts; /* where they are counted by code; may be NULL */
     size_t limit_bytes;        /* for out->size, including earlier contents; 0: no limit */
     struct reply_guard *guard; /* NULL: the buffer grows freely */
+    size_t owed_size; /* for the guard: up to this out->size, the reply has the only copy of data */
 };
+
+/* The next `bytes` return data that is being removed, so they must reach the client. */
+static inline void reply_owe(struct reply *reply, size_t bytes) {
+    if (reply->out != NULL && reply->out->size + bytes > reply->owed_size)
+        reply->owed_size = reply->out->size + bytes;
+}
+
+/* Requires a reply that is not discarded. */
+static inline bool reply_is_within_limit(const struct reply *reply, size_t more) {
+    return reply->limit_bytes == 0 || reply->out->size + more <= reply->limit_bytes;
+}
 
 /* True if nothing more will be written. A loop that only produces output can stop. */
 static inline bool reply_is_discarded(const struct reply *reply) {

@@ -17,6 +17,7 @@
 #include "storages/core/command/wait_arguments.h"
 #include "storages/core/keyspace/compatibility.h"
 #include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/keyspace.h"
 #include "storages/core/keyspace/script_clock.h"
 #include "storages/core/keyspace/storages.h"
@@ -509,6 +510,11 @@ static void check_messages(struct caller *caller) {
         own > 0 && earlier + own > (uint64_t)storages_settings(storages)->lua_memory / 2;
     struct engine_room room = caller_room(storages);
     uint64_t copies = MESSAGE_COPIES * (own + earlier);
+    room.bytes += caller->delivery_bytes;
+    if (UNLIKELY(caller->host.can_undo)) { /* The journal has what the pops have freed. */
+        room.bytes = caller->pops.first_room;
+        copies += pop_journal_overhead(&caller->pops, storages);
+    }
     room.bytes = room.bytes > copies ? room.bytes - copies : 0;
     caller->host.room = room;
 }
@@ -522,6 +528,50 @@ static void tidy_after_write(struct storages *storages, const struct bytes *args
     storages_limit_holes(storages);
 }
 
+static void forget_pops(struct caller *caller) {
+    buffer_clear(&caller->pops.undos);
+    caller->host.can_undo = false;
+}
+
+/* Like allowance_run_in_script(), for a pop or for a write after one. */
+static __attribute__((noinline)) bool run_journaled(struct caller *caller,
+                                                    struct command_call *call) {
+    enum { DISCARDING_FACTOR = 16 };
+    struct storages *storages = call->storages;
+    struct meter *meter = storages_meter(storages);
+    struct pop_journal *pops = &caller->pops;
+    /* A script whose heap is much smaller than the journal discards what it pops. And a command
+     * that stores the elements needs the journal's memory. */
+    uint64_t held = caller->host.memory_used;
+    if (pops->undos.size > DISCARDING_FACTOR * held ||
+        pop_journal_overhead(pops, storages) > held ||
+        !(call->command->flags & COMMAND_NEVER_GROWS))
+        forget_pops(caller);
+    size_t start = pops->undos.size;
+    if (start == 0) {
+        pops->first_growth = meter->growth;
+        pops->first_room = caller->host.room.bytes;
+    }
+    if (meter->gate.turnover >= GROWTH_WATCH_STEP_BYTES) intake_expect_room(meter);
+    uint64_t digest = storages_rolling_digest(storages);
+    call->undo = &pops->undos;
+    bool goes_on = allowance_run_in_script(call);
+    if (pops->undos.size > start) {
+        pop_journal_add(pops, start, call->db);
+        caller->host.can_undo = true;
+    } else if (storages_rolling_digest(storages) != digest) {
+        forget_pops(caller);
+    }
+    return goes_on;
+}
+
+static bool needs_journal(const struct caller *caller, const struct command_call *call) {
+    const struct command *command = call->command;
+    if (UNLIKELY(caller->host.can_undo)) return (command->flags & COMMAND_WRITE) != 0;
+    return (command->flags & COMMAND_NEVER_GROWS) != 0 && command_delivers(command) &&
+           caller->host.reply_bytes_max != 0 && !call->only_reads;
+}
+
 /* Runs the command within the program's budget, which a refused command uses up. */
 static void run_counted(struct caller *caller, struct command_call *call) {
     struct storages *storages = call->storages;
@@ -530,10 +580,14 @@ static void run_counted(struct caller *caller, struct command_call *call) {
     work->script_budget = caller->host.budget_left;
     work->refused_script = false;
     struct meter *meter = storages_meter(storages);
-    uint64_t used = caller->host.memory_used;
-    meter->scratch_bytes = used > MEMBER_MINIMUM_BYTES ? used - MEMBER_MINIMUM_BYTES : 0;
+    uint64_t used = caller->host.memory_used, own = MEMBER_MINIMUM_BYTES + caller->delivery_bytes;
+    meter->scratch_bytes = used > own ? used - own : 0;
     if (!call->only_reads) intake_prepare(meter, call->command);
-    if (UNLIKELY(!allowance_run_in_script(call))) {
+    bool goes_on =
+        needs_journal(caller, call) ? run_journaled(caller, call) : allowance_run_in_script(call);
+    if (UNLIKELY(meter->gate.has_withheld) && !call->only_reads) {
+        reply_overflow(call->reply); /* The engine stops the script, and names the limit. */
+    } else if (UNLIKELY(!goes_on)) {
         caller->host.gives_up = caller->exceeds_maxmemory = true;
         caller->exceeds_member = meter_is_bound_by_member(meter);
     }
@@ -697,6 +751,42 @@ void caller_keep_slot(struct caller *caller) {
     (void)slot_rules_check(storages_settings(outer->storages), &request, &caller->scope);
 }
 
+/* The room has a fixed part that comes from the same reserve. Earlier replies of a transaction may
+ * have taken some of the rest. */
+static void add_delivery_room(struct caller *caller) {
+    const struct command_call *outer = caller->outer;
+    const struct meter *meter = storages_meter(outer->storages);
+    uint64_t bytes = outer->only_reads ? meter->delivery_bytes : meter->gate.logged.delivery_bytes;
+    if (bytes == 0 || meter->limit.node == 0) return;
+    caller->host.reply_bytes_max = UINT64_MAX;
+    if (UNLIKELY(outer->in_group || outer->is_of_gateway ||
+                 meter->gate.logged.exhausted_room < 0) &&
+        !outer->only_reads) {
+        uint64_t left = delivery_room(meter, 0);
+        if (bytes > left) bytes = left;
+        caller->host.reply_bytes_max = delivery_room(meter, outer->origin);
+        caller->host.owes_reply = outer->owes_reply;
+    }
+    caller->delivery_bytes = bytes > MEMBER_MINIMUM_BYTES ? bytes - MEMBER_MINIMUM_BYTES : 0;
+    caller->host.room.bytes += caller->delivery_bytes;
+}
+
+void caller_end(struct caller *caller, const struct engine_run *run) {
+    enum { NEGLIGIBLE_BYTES = 128 }; /* intake_charge_of() covers them */
+    struct command_call *outer = caller->outer;
+    if (LIKELY(run->reply_bytes <= NEGLIGIBLE_BYTES && !run->lacked_room &&
+               !caller->host.can_undo) ||
+        !delivery_is_limited(outer))
+        return;
+    struct meter *meter = storages_meter(outer->storages);
+    if (caller->host.has_changed || outer->owes_reply)
+        delivery_charge(meter, outer->origin, run->reply_bytes);
+    meter->gate.has_withheld |= run->lacked_room && outer->owes_reply &&
+                                (!caller->host.has_changed || caller->host.can_undo);
+    if (run->lacked_room || caller->exceeds_member) pop_journal_undo(&caller->pops, outer);
+    forget_pops(caller);
+}
+
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only) {
     *caller = (struct caller){
         .host = {.call = caller_call,
@@ -711,4 +801,5 @@ void caller_init(struct caller *caller, struct command_call *outer, bool is_read
         .first_digest = storages_rolling_digest(outer->storages),
         .first_message_bytes = storages_outbox(outer->storages)->message_bytes,
     };
+    add_delivery_room(caller);
 }

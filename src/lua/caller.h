@@ -2,6 +2,7 @@
  * called on. */
 #pragma once
 
+#include "src/lua/pop_journal.h"
 #include "src/lua/vm/engine.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/command/command.h"
@@ -31,7 +32,9 @@ struct caller {
     bool exceeds_member;          /* the limit that it met was the smallest member's memory */
     bool has_time;                /* it has called TIME, from LEVEL_OF_PARITY on */
     int64_t time_us;              /* what TIME returns for the rest of the run */
-    uint32_t calls, errors; /* errors: that commands have answered, or why they were refused */
+    uint32_t calls, errors;  /* errors: that commands have answered, or why they were refused */
+    uint64_t delivery_bytes; /* of its room: those that its keys must not take (delivery.h) */
+    struct pop_journal pops;
 
     /* A program in the log has reached a search query, and so its replicated part has
      * ended. Only its client's node continues it, as a read. These values are of that moment. */
@@ -53,3 +56,5 @@ void caller_keep_slot(struct caller *caller);
 
 /* Lent until the program has ended: the call. */
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only);
+/* After the run: charges its reply, or undoes its last pops. */
+void caller_end(struct caller *caller, const struct engine_run *run);

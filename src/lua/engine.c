@@ -125,8 +125,16 @@ static void make_base(struct engine *engine) {
     engine->base = image_create(engine->heap, 0, used, NULL);
 }
 
+static bool grow_reply(struct reply *reply, size_t more) {
+    const struct engine *engine = (const struct engine *)reply->guard;
+    if (!reply_is_within_limit(reply, more)) return false;
+    growth_watch_reserve(engine->room.watch, reply->out, more);
+    return true;
+}
+
 struct engine *engine_create(const struct engine_config *config) {
     struct engine *engine = memory_allocate_zeroed(sizeof(*engine));
+    engine->guard.grow = grow_reply;
     engine->config = *config;
     engine->heap = config->region == NULL ? region_create(REGION_OPENED) : config->region;
     open_region(engine, REGION_OPENED);
@@ -408,9 +416,11 @@ static void run_program(struct engine *engine) {
         values_write(lua, run->reply, &engine->reply, engine->protocol);
 }
 
-void engine_reply_out_of_room(struct engine_room room, struct reply *reply) {
-    reply_error_format(reply, "OOM the script was stopped: it would exceed %s; what it wrote stays",
-                       memory_limit_name(room.limit).text);
+void engine_reply_out_of_room(const struct engine_host *host, struct reply *reply) {
+    reply_error_format(reply,
+                       "OOM the script was stopped: it would exceed %s; what it wrote stays%s",
+                       memory_limit_name(host->room.limit).text,
+                       host->can_undo ? ", but its last pops were undone" : "");
 }
 
 static void reply_stopped(const struct engine *engine, enum engine_outcome outcome) {
@@ -422,7 +432,7 @@ static void reply_stopped(const struct engine *engine, enum engine_outcome outco
         return;
     }
     if (outcome == ENGINE_ROOM) {
-        engine_reply_out_of_room(engine->room, run->reply);
+        engine_reply_out_of_room(run->host, run->reply);
         return;
     }
     if (outcome == ENGINE_BUDGET && engine_has_limits(engine)) {
@@ -469,6 +479,7 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     } else {
         /* Perhaps only while its reply was written: then the run has come to its end before. */
         if (run->outcome == 0) note_end(engine, stopped);
+        run->lacked_room = stopped == ENGINE_ROOM;
         reply_rewind(run->reply, before);
         if (stopped != ENGINE_GIVEN_UP) reply_stopped(engine, stopped);
     }

@@ -193,12 +193,13 @@ static struct run_result run_program(struct command_call *call,
     engine_run(runner->engine, &run);
     runner->is_running = false;
     if (UNLIKELY(caller.exceeds_member))
-        engine_reply_out_of_room(caller.host.room, call->reply);
+        engine_reply_out_of_room(&caller.host, call->reply);
     else if (UNLIKELY(caller.exceeds_maxmemory))
         reply_error(call->reply, "OOM the script was stopped: its keys far exceed 'maxmemory'; "
                                  "what it wrote stays");
     else if (UNLIKELY(caller.is_incomplete) && run.outcome == ENGINE_DONE)
         reply_incomplete(call->reply, reply_before);
+    caller_end(&caller, &run);
     if (caller.host.has_changed) report_if_partial(&caller, &run);
     /* A read that has met an expired key would run again. */
     if (UNLIKELY(caller.is_killed)) call->deadline_met_ms = 0;

@@ -9,6 +9,7 @@
 #include "src/replica/node_internal.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/remote/listening.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
@@ -246,8 +247,9 @@ static void apply_unit(struct apply *apply, const struct command_record *record)
         is_skipped = !deferral_confirm(replica, &unit, apply->admission, session, &reply);
 
     if (record->flags & RECORD_GROUP) {
+        if (!is_metered) unit = (struct batch_unit){.first = record};
         if (record->id != RECORD_CANCELLED)
-            transaction_begin(apply, record, session, &reply, is_skipped);
+            transaction_begin(apply, &unit, session, &reply, is_skipped);
         return;
     }
     if (record->id == RECORD_CLIENT_GONE) {
@@ -354,9 +356,12 @@ static bool run_command(struct apply *apply, const struct command_record *record
         return true;
     if (session != NULL && apply->began_ns == 0) apply->began_ns = observe_begin(replica);
     struct script_observer observer;
-    if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0))
+    if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0)) {
         replica_observe_script(replica, session, &call, request.name_case, apply->began_ns,
                                &observer);
+        call.owes_reply = in_transaction && transaction_owes_reply(&apply->transaction);
+        reply->is_read = true; /* The reply of one that writes is a delivery. */
+    }
 
     /* Run it. */
     struct reply_extent before = reply_extent(reply);
@@ -374,6 +379,8 @@ static bool run_command(struct apply *apply, const struct command_record *record
     if (UNLIKELY(call.unblocks != UNBLOCK_NOT))
         reply_integer(reply, apply->remote == NULL &&
                                  replica_unblock(replica, call.unblocked_client, call.unblocks));
+    if (UNLIKELY(reply->overflowed) && session != NULL)
+        client_memory_refuse_read(session, reply, before.bytes);
     struct reply_extent added = reply_since(reply, before); /* before deliveries add to it */
 
     /* Report its results. */

@@ -4,6 +4,7 @@ replica_sources = files(
   'apply/blocking.c',
   'apply/exec_conditions.c',
   'apply/lookahead.c',
+  'apply/owed_reads.c',
   'apply/refusals.c',
   'apply/remote.c',
   'apply/replies.c',

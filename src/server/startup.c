@@ -154,6 +154,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.shards.context = server;
     wanted.shards.gateway = server_gateway_config(config);
     wanted.driver_memory = client_driver_memory;
+    wanted.driver_output = client_driver_output;
     wanted.evicted = client_note_evicted;
     wanted.clients_grew = server_note_client_growth;
     wanted.make_room = server_make_room;

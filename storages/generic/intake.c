@@ -1,6 +1,8 @@
 /* intake.c: see intake.h. The intake may wrap around, so only its differences are compared. */
 #include "storages/generic/intake.h"
 
+#include "storages/core/keyspace/delivery.h"
+
 static int64_t larger(int64_t one, int64_t other) {
     return one > other ? one : other;
 }
@@ -42,10 +44,14 @@ static void grant_retry(struct meter *meter) {
 }
 
 void intake_expect_room(struct meter *meter) {
+    const struct memory_gate *gate = &meter->gate.logged;
+    int64_t reserve =
+        (int64_t)(gate->delivery_bytes - delivery_share_of_reserve(gate->process_bytes));
     meter->gate.turnover = 0;
     if (meter->watch.expect_room != NULL && meter->gate.logged.node != 0)
         meter->watch.expect_room(meter->watch.driver,
-                                 (meter->gate.unit_limit - meter->growth) / 2 * 3);
+                                 (meter->gate.unit_limit - meter->growth) / 2 * 3 +
+                                     larger(reserve, 0));
 }
 
 void intake_begin(struct meter *meter, const struct memory_gate *gate) {
@@ -79,8 +85,19 @@ static bool is_confirmed(const struct meter *meter, int64_t room) {
            meter->growth > gate->first_growth - ALLOWANCE_MINIMUM_BYTES;
 }
 
+/* A reply is refused only for the lack of memory that a new measurement would find too. */
+static bool may_find_more_room(const struct meter *meter) {
+    int64_t room = meter->gate.logged.exhausted_room, left = room_left(meter, room);
+    if (left < 0) return !is_confirmed(meter, room);
+    int64_t free_bytes = left + (int64_t)meter->gate.logged.delivery_bytes;
+    return room - left > free_bytes / 4 ||
+           room_behind_limit(meter) > meter->gate.accepted_gap + free_bytes;
+}
+
 static enum unit_admission decide(struct meter *meter, const struct intake_demand *demand) {
     const struct memory_gate *gate = &meter->gate.logged;
+    if (demand->delivers && meter_limits_deliveries(meter) && may_find_more_room(meter))
+        return ADMISSION_DEFER;
     if (demand->limit == MEMORY_UNREACHABLE) {
         if (!demand->may_block || room_left(meter, gate->exhausted_room) >= 0) return ADMISSION_RUN;
         meter->gate.is_exhausted = is_confirmed(meter, gate->exhausted_room);
@@ -100,7 +117,7 @@ enum unit_admission intake_admit(struct meter *meter, const struct intake_demand
     if (meter->gate.logged.node == 0) return ADMISSION_RUN;
     settle(meter);
     meter->is_active = true;
-    meter->gate.is_full = meter->gate.is_exhausted = false;
+    meter->gate.is_full = meter->gate.is_exhausted = meter->gate.has_withheld = false;
     enum unit_admission admission = decide(meter, demand);
     meter->gate.unit_limit = meter->growth + unit_room(meter);
     if (admission == ADMISSION_RUN) meter->intake += demand->charge;

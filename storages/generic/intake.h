@@ -68,6 +68,7 @@ struct intake_demand {
     uint64_t charge;
     bool has_script;
     bool may_block;    /* a pop is never refused, but a blocked client takes memory on every node */
+    bool delivers;     /* it may return data that it removes (delivery.h) */
     bool may_be_large; /* its result, or its arguments */
 };
 /* Never ADMISSION_RUN_OUT_OF_MEMORY: a script on a full member learns that from the meter. */

@@ -4,6 +4,7 @@
  * each match. A legacy path gives the last result, or an error if there is none. */
 #include "base/number.h"
 #include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/json/json_commit.h"
 #include "storages/json/json_members.h"
 #include "storages/json/json_number.h"
@@ -279,6 +280,12 @@ static struct json_item element_at(struct json_value array, uint32_t index) {
     return element;
 }
 
+static bool refuse_delivery(struct command_call *call, uint64_t bytes) {
+    (void)bytes;
+    delivery_refuse(storages_meter(call->storages), call->reply);
+    return false;
+}
+
 static bool plan_pop(struct json_call *json, struct update *update,
                      const struct json_match *match) {
     struct json_value array = match->value;
@@ -287,6 +294,9 @@ static bool plan_pop(struct json_call *json, struct update *update,
         return true;
     }
     struct json_item element = element_at(array, clamp_index(update->start, json_length(array)));
+    uint64_t size = element.value.size;
+    if (!delivery_take(json->call, size, update->format == JSON_FORMAT_STRING ? 1 : size / 8))
+        return json_require(json, refuse_delivery, size);
     json_plan_element_removal(&json->edits, array, element.offset, json_end_of(element.value));
     json_touch(json, array);
     update->index =

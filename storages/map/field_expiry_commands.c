@@ -3,6 +3,7 @@
  * Each write parses all its arguments, removes the due fields that it names, and only then looks at
  * the hash (map_access.h). A deadline that has already passed deletes the field, as HDEL does. */
 #include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/map/field_arguments.h"
 #include "storages/map/map_effects.h"
@@ -180,12 +181,26 @@ static void run_hpexpiretime(struct command_call *call) {
 
 /* --- values ----------------------------------------------------------------------------------- */
 
+/* False after an -OOM reply, which ends the write. */
+static bool may_deliver(struct map_write *write, const struct field_request *request) {
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; write->map != NULL && i < request->fields.count; i++) {
+        struct bytes value;
+        char scratch[NUMBER_TEXT_MAX];
+        if (map_get(write->map, field_list_at(request->fields, i), &value, scratch))
+            bytes += value.size;
+    }
+    if (delivery_require(write->call, bytes, request->fields.count)) return true;
+    end_write(write, request, (struct changes){0});
+    return false;
+}
+
 static void run_hgetex(struct command_call *call) {
     struct map_write write;
     struct field_request request;
     struct changes changes = {0};
     if (!map_write_open(&write, call) || !parse_hgetex(call, &request)) return;
-    if (!begin_write(&write, &request)) return;
+    if (!begin_write(&write, &request) || !may_deliver(&write, &request)) return;
     reply_array(call->reply, request.fields.count);
     for (uint32_t i = 0; i < request.fields.count; i++) {
         struct bytes field = field_list_at(request.fields, i);
@@ -262,6 +277,7 @@ static void run_hgetdel(struct command_call *call) {
     if (!map_write_open(&write, call) || !parse_hgetdel(call, &request)) return;
     if (!begin_write(&write, &request)) return;
     bool is_allowed = has_expected_values(&write, request.expected);
+    if (is_allowed && !may_deliver(&write, &request)) return;
     reply_array(call->reply, request.fields.count);
     for (uint32_t i = 0; i < request.fields.count; i++) {
         struct bytes field = field_list_at(request.fields, i);

@@ -37,7 +37,8 @@ static void entry_set_value(struct map_entry *entry, struct bytes value) {
 
 static struct map_entry *entry_create(struct bytes field, struct bytes value) {
     CHECK(field.size <= UINT32_MAX / 2 && value.size <= UINT32_MAX / 2);
-    struct map_entry *entry = memory_allocate(entry_block_size(field.size, value.size));
+    struct map_entry *entry =
+        memory_allocate(memory_for_element(entry_block_size(field.size, value.size)));
     entry->field_size = (uint32_t)field.size;
     if (field.size > 0) memcpy(entry->bytes, field.data, field.size);
     entry_set_value(entry, value);
@@ -319,7 +320,8 @@ bool map_adopt(struct map *map, struct bytes field, struct bytes value, char *al
         return false;
     }
     bool has_field = field.data == allocation;
-    struct map_entry *entry = memory_resize(allocation, entry_block_size(field.size, value.size));
+    struct map_entry *entry =
+        memory_resize(allocation, memory_for_element(entry_block_size(field.size, value.size)));
     if (value.size > 0)
         memmove(entry->bytes + field.size, has_field ? value.data : (char *)entry, value.size);
     if (field.size > 0) memmove(entry->bytes, has_field ? (char *)entry : field.data, field.size);

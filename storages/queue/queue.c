@@ -191,7 +191,7 @@ static uint32_t header_for(const struct queue *queue, uint32_t allocation) {
 /* A block for this queue; its room is at the tail. */
 static struct queue_block *block_create(const struct queue *queue, uint32_t allocation) {
     uint32_t header = header_for(queue, allocation);
-    struct queue_block *block = memory_allocate(allocation);
+    struct queue_block *block = memory_allocate(memory_for_element(allocation));
     memset(block, 0, header);
     block->start = block->end = header;
     block->size = allocation & INT32_MAX; /* QUEUE_ITEM_MAX is less */
@@ -561,7 +561,7 @@ void queue_push(struct queue *queue, enum queue_end end, struct bytes item, int6
 void queue_adopt(struct queue *queue, char *allocation, size_t size) {
     CHECK(size <= QUEUE_ITEM_MAX && size > LIMIT_BYTES_MIN << (LIMIT_KINDS - 1));
     uint32_t used = packed_item_size(size), all = LINKED_HEADER + used;
-    struct queue_block *block = memory_resize(allocation, all);
+    struct queue_block *block = memory_resize(allocation, memory_for_element(all));
     char *at = (char *)block + LINKED_HEADER;
     item_write(at, bytes_of(memmove(at + 5, block, size), size));
     *block = (struct queue_block){1, LINKED_HEADER, all, all & INT32_MAX, true};

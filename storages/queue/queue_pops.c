@@ -1,7 +1,9 @@
 /* queue_pops.c: the commands that take items from queues, and those that wait for them. */
 #include "base/hash.h"
+#include "base/memory.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/trials/no_ops.h"
@@ -34,19 +36,29 @@ static void undo_pops(struct command_call *call, const struct opened_queue *open
     }
 }
 
+/* Of the `count` items at this end. Requires 0 < count <= size. */
+static uint64_t bytes_at_end(const struct queue *queue, enum queue_end end, uint64_t count) {
+    struct queue_cursor cursor = queue_seek(queue, end == QUEUE_HEAD ? 0 : queue_size(queue) - 1);
+    uint64_t bytes = queue_cursor_item(&cursor).size;
+    while (--count > 0) {
+        queue_cursor_step(&cursor, end == QUEUE_HEAD ? QUEUE_TAIL : QUEUE_HEAD);
+        bytes += queue_cursor_item(&cursor).size;
+    }
+    return bytes;
+}
+
 /* False after an -OOM reply. Requires count > 0. */
 static bool may_pop(struct command_call *call, const struct queue *queue, enum queue_end end,
                     uint64_t count) {
     enum { FRAMING_BYTES = 6 };
-    uint64_t size = queue_size(queue), bytes = 0, copies = count > 1 && size > 1 ? 2 : 1;
+    uint64_t size = queue_size(queue), copies = count > 1 && size > 1 ? 2 : 1;
+    if (count > size) count = size;
+    if (LIKELY(delivery_is_limited(call)))
+        return delivery_require(call, bytes_at_end(queue, end, count), count);
     uint64_t most = copies * (queue_bytes(queue) + FRAMING_BYTES * size);
-    if (LIKELY(most <= ALLOWANCE_MINIMUM_BYTES) || most <= allowance_pop_room(call)) return true;
-    struct queue_cursor cursor = queue_seek(queue, end == QUEUE_HEAD ? 0 : size - 1);
-    for (uint64_t i = 0; i < count && i < size; i++) {
-        bytes += FRAMING_BYTES + queue_cursor_item(&cursor).size;
-        queue_cursor_step(&cursor, end == QUEUE_HEAD ? QUEUE_TAIL : QUEUE_HEAD);
-    }
-    return allowance_permits_pop(call, copies * bytes);
+    if (most <= ALLOWANCE_MINIMUM_BYTES || most <= allowance_pop_room(call)) return true;
+    return allowance_permits_pop(
+        call, copies * (bytes_at_end(queue, end, count) + FRAMING_BYTES * count));
 }
 
 static void pop_one(struct command_call *call, const struct opened_queue *opened,
@@ -207,8 +219,11 @@ static void move(struct command_call *call, enum queue_end from, enum queue_end 
     struct bytes item;
     bool found = queue_peek(source.queue, from, &item);
     CHECK(found);
-    if (!allowance_require_temporary(call, item.size)) return;
-    reply_bulk(call->reply, item);
+    /* The copy and the reply take the same memory, one after the other. */
+    if (delivery_is_limited(call) ? !delivery_require(call, memory_round_up(item.size + 64), 1)
+                                  : !allowance_require_temporary(call, item.size))
+        return;
+    growth_watch_expect(&storages_meter(call->storages)->watch, item.size);
     uint64_t hash = hash_bytes(item, 0);
     if (source.queue == target.queue) {
         /* The queue moves its items when it is pushed to: the one on its way needs a copy. */
@@ -221,6 +236,7 @@ static void move(struct command_call *call, enum queue_end from, enum queue_end 
         push_moved(call, &target, to, item);
         queue_drop(source.queue, from, 1);
     }
+    if (queue_peek(target.queue, to, &item)) reply_bulk(call->reply, item);
     keyspace_changed(call, source.key, pop_event(from), hash_chain(queue_size(source.queue), hash));
     queue_delete_if_empty(call, &source);
     if (call->count > 4) /* LMOVE and BLMOVE */

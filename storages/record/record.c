@@ -12,6 +12,7 @@
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/expiry.h"
 #include "storages/core/keyspace/prefetch.h"
 #include "storages/core/keyspace/state.h"
@@ -35,6 +36,13 @@ static void reply_record(struct reply *reply, const struct item *item) {
 static size_t record_size(const struct item *item) {
     char scratch[RECORD_SCRATCH_SIZE];
     return record_bytes(item, scratch).size;
+}
+
+/* For a write that may then delete or replace the record. False after an -OOM reply. */
+static bool deliver_record(struct command_call *call, const struct item *item) {
+    if (!delivery_require(call, record_size(item), 1)) return false;
+    reply_record(call->reply, item);
+    return true;
 }
 
 /* The record under argument 1, or NULL; *wrong_type after WRONGTYPE. */
@@ -99,10 +107,11 @@ static void run_set_with_options(struct command_call *call) {
     }
     bool refused;
     if (!check_conditions(call, &request, item, &refused)) return;
-    if (get && item != NULL)
-        reply_record(call->reply, item);
-    else if (get || refused)
+    if (get && item != NULL) {
+        if (!deliver_record(call, item)) return;
+    } else if (get || refused) {
         reply_null(call->reply);
+    }
     if (refused) return;
 
     bool keep_deadline = request.options & SET_KEEPTTL || deadline.at_ms >= 0; /* changed below */
@@ -155,8 +164,8 @@ static void run_getset(struct command_call *call) {
     if (wrong_type) return;
     if (item == NULL)
         reply_null(call->reply);
-    else
-        reply_record(call->reply, item);
+    else if (!deliver_record(call, item))
+        return;
     put_record(call, call->args[1], call->args[2], false);
     record_effect(call, call->args[1]);
 }
@@ -170,8 +179,10 @@ static void run_getdel(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
-    if (!allowance_permits_pop(call, keyspace_logical_size(call->storages, item))) return;
-    reply_record(call->reply, item);
+    if (!delivery_is_limited(call) &&
+        !allowance_permits_pop(call, keyspace_logical_size(call->storages, item)))
+        return;
+    if (!deliver_record(call, item)) return;
     keyspace_delete_item(call, item);
     keyspace_changed(call, call->args[1], "del", 0);
     record_effect(call, call->args[1]);
@@ -189,8 +200,7 @@ static void run_getex(struct command_call *call) {
         return;
     }
     struct deadline deadline;
-    if (!set_options_deadline(call, &request, &deadline)) return;
-    reply_record(call->reply, item);
+    if (!set_options_deadline(call, &request, &deadline) || !deliver_record(call, item)) return;
     if (request.options & (SET_EXAT | SET_PXAT) && expiry_has_passed(call, deadline)) {
         keyspace_delete_item(call, item);
         keyspace_changed(call, call->args[1], "del", 0);

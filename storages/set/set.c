@@ -30,7 +30,7 @@ static struct bytes entry_bytes(const void *entry) {
 
 static struct set_entry *entry_create(struct bytes member) {
     CHECK(member.size <= UINT32_MAX / 2);
-    struct set_entry *entry = memory_allocate(sizeof(*entry) + member.size);
+    struct set_entry *entry = memory_allocate(memory_for_element(sizeof(*entry) + member.size));
     entry->size = (uint32_t)member.size;
     if (member.size > 0) memcpy(entry->bytes, member.data, member.size);
     return entry;
@@ -143,7 +143,7 @@ bool set_add(struct set *set, struct bytes member, int64_t integers_max) {
 
 bool set_adopt(struct set *set, char *allocation, size_t size) {
     if (set->integers != NULL) convert_to_table(set);
-    struct set_entry *entry = memory_resize(allocation, sizeof(*entry) + size);
+    struct set_entry *entry = memory_resize(allocation, memory_for_element(sizeof(*entry) + size));
     memmove(entry->bytes, entry, size);
     entry->size = (uint32_t)size;
     if (set_has(set, entry_bytes(entry))) {

@@ -5,8 +5,10 @@
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/prefetch.h"
 #include "storages/core/keyspace/scan.h"
+#include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/structures/settings.h"
 #include "storages/core/trials/no_ops.h"
@@ -211,7 +213,9 @@ static void pop_members(struct command_call *call, struct item *item, uint32_t c
         char scratch[NUMBER_TEXT_MAX];
         uint32_t position = pick_one(call, set, &random, &member, scratch);
         work_add(call->storages, cost_of_set_change(set));
+        reply_owe(call->reply, member.size);
         reply_bulk(call->reply, member);
+        undo_add(call, member);
         report_member(feeds, member);
         if (effects != NULL) effect_add(effects, member);
         set_remove_at(set, position, call->in_group);
@@ -220,30 +224,39 @@ static void pop_members(struct command_call *call, struct item *item, uint32_t c
     settle(call, call->args[1], item);
 }
 
-static void report_all_members(struct feeds *feeds, const struct set *set) {
-    for (uint32_t i = 0; feeds != NULL && i < set_span(set); i++) {
+static void report_all_members(struct command_call *call, const struct set *set) {
+    struct feeds *feeds = feeds_of(call, 1);
+    for (uint32_t i = 0; (feeds != NULL || call->undo != NULL) && i < set_span(set); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
-        if (set_at(set, i, &member, scratch)) report_member(feeds, member);
+        if (!set_at(set, i, &member, scratch)) continue;
+        report_member(feeds, member);
+        undo_add(call, member);
     }
 }
 
-/* Pops `count` members of an existing set, or all if it has fewer. */
-/* False after an -OOM reply. The members are not drawn yet, so their average size counts. */
-static bool may_pop(struct command_call *call, const struct set *set, uint64_t count) {
+/* False after an -OOM reply. The members are not drawn yet, so their average size counts. If they
+ * are larger, each one is freed before the next is written. */
+static bool begin_pop(struct command_call *call, const struct set *set, uint64_t count) {
     if (count > set_size(set)) count = set_size(set);
     uint64_t bytes = set_class.logical_size(set) / set_size(set) * count;
-    return allowance_permits_pop(call, count > 1 ? 2 * bytes : bytes);
+    if (delivery_is_limited(call) ? !delivery_require(call, bytes, count)
+                                  : !allowance_permits_pop(call, count > 1 ? 2 * bytes : bytes))
+        return false;
+    undo_add(call, BYTES("sadd"));
+    undo_add(call, call->args[1]);
+    return true;
 }
 
+/* Pops `count` members of an existing set, or all if it has fewer. */
 static void pop_some(struct command_call *call, struct item *item, int64_t count) {
     struct set *set = item_value(item);
     uint32_t size = set_size(set);
-    if (!may_pop(call, set, (uint64_t)count)) return;
+    if (!begin_pop(call, set, (uint64_t)count)) return;
     if (count >= size) {
         reply_set(call->reply, size);
         reply_members(call, set);
-        report_all_members(feeds_of(call, 1), set);
+        report_all_members(call, set);
         EFFECT(call, BYTES("DEL"), call->args[1]);
         keyspace_changed(call, call->args[1], "spop", size);
         keyspace_delete_item(call, item);
@@ -286,7 +299,7 @@ static void run_spop(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
-    if (may_pop(call, item_value(item), 1)) pop_members(call, item, 1);
+    if (begin_pop(call, item_value(item), 1)) pop_members(call, item, 1);
 }
 
 static void reply_repeated_picks(struct command_call *call, const struct set *set,

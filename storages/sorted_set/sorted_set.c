@@ -26,7 +26,7 @@ static struct bytes entry_key(const void *entry) {
 
 static struct score_member *member_create(struct bytes bytes, double score) {
     CHECK(bytes.size <= UINT32_MAX / 2);
-    struct score_member *member = memory_allocate(sizeof(*member) + bytes.size);
+    struct score_member *member = memory_allocate(memory_for_element(sizeof(*member) + bytes.size));
     member->score = score;
     member->size = (uint32_t)bytes.size;
     if (bytes.size > 0) memcpy(member->data, bytes.data, bytes.size);
@@ -297,7 +297,7 @@ bool sorted_set_load(struct sorted_set *set, struct bytes member, double score, 
     if (allocation == NULL) {
         entry = member_create(member, score);
     } else {
-        entry = memory_resize(allocation, sizeof(*entry) + member.size);
+        entry = memory_resize(allocation, memory_for_element(sizeof(*entry) + member.size));
         memmove(entry->data, entry, member.size);
         entry->score = score;
         entry->size = (uint32_t)member.size;

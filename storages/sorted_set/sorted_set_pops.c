@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/trials/no_ops.h"
@@ -65,11 +66,15 @@ static bool may_pop(struct command_call *call, const struct sorted_set *set, boo
     uint32_t size = sorted_set_size(set), count = count_within(wanted, set);
     uint64_t bytes = 0, copies = count > 1 ? 2 : 1;
     uint64_t most = copies * sorted_set_class.logical_size(set);
-    if (LIKELY(most <= ALLOWANCE_MINIMUM_BYTES) || most <= allowance_pop_room(call)) return true;
+    bool is_limited = delivery_is_limited(call);
+    if (!is_limited && (most <= ALLOWANCE_MINIMUM_BYTES || most <= allowance_pop_room(call)))
+        return true;
+    uint64_t strings = 3 * (uint64_t)count; /* A score may be as long as two frames. */
     struct sorted_set_walk walk = sorted_set_walk(set, from_max ? size - 1 : 0, from_max);
     for (struct sorted_set_entry entry; count > 0 && sorted_set_walk_next(&walk, &entry); count--)
         bytes += FRAMING_BYTES + entry.member.size;
-    return allowance_permits_pop(call, copies * bytes);
+    return is_limited ? delivery_require(call, bytes, strings)
+                      : allowance_permits_pop(call, copies * bytes);
 }
 
 static void pop(struct command_call *call, bool from_max) {

@@ -40,7 +40,7 @@ static void resize(struct stream_block **block, size_t size) {
     CHECK(size <= UINT32_MAX);
     size_t bytes = block_bytes(size), old_bytes = block_bytes((*block)->size);
     if (bytes < old_bytes || (bytes > old_bytes && bytes > memory_usable_size(*block)))
-        *block = memory_resize(*block, bytes);
+        *block = memory_resize(*block, memory_for_element(bytes));
     (*block)->size = (uint32_t)size;
 }
 
@@ -509,7 +509,8 @@ struct stream_block *stream_block_adopt(struct stream_id first, char *allocation
     char *memory = memory_resize(allocation, memory_round_up(size + STREAM_BLOCK_SPARE));
     struct bytes listpack = bytes_of(memmove(memory + STREAM_BLOCK_SPARE, memory, size), size);
     struct stream_block *block = load(first, listpack, memory, complaint);
-    return block == NULL ? NULL : memory_resize(block, block_bytes(block->size));
+    return block == NULL ? NULL
+                         : memory_resize(block, memory_for_element(block_bytes(block->size)));
 }
 
 /* --- digests and invariants ------------------------------------------------------------------- */

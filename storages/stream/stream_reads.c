@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/stream/stream.h"
@@ -283,6 +284,16 @@ static bool take_room(struct command_call *call, struct reading *reading,
     return has_room;
 }
 
+/* Whether the entry fits into the reply. With NOACK, the group will not offer it again. */
+static bool deliver_entry(struct command_call *call, const struct stream_entry *entry) {
+    char scratch[NUMBER_TEXT_MAX];
+    uint64_t bytes = STREAM_ID_TEXT_MAX;
+    struct stream_values values = stream_entry_values(entry);
+    for (struct packed_value value; stream_values_next(&values, &value);)
+        bytes += packed_value_bytes(&value, scratch).size;
+    return delivery_take(call, bytes, 2 * (uint64_t)entry->names);
+}
+
 /* With CLAIM, an entry comes with its idle time and its earlier deliveries. */
 static void reply_claimed_entry(struct command_call *call, const struct stream_entry *entry,
                                 const struct stream_pending *pending) {
@@ -334,6 +345,7 @@ static uint64_t reply_news(struct command_call *call, struct reading *reading,
     bool has_room;
     struct buffer ids = {0};
     if (!source->has_entry || (replied > 0 && replied == (uint64_t)reading->count)) return replied;
+    if (!deliver_entry(call, &source->walk.entry) && replied > 0) return replied;
     do {
         has_room = take_room(call, reading, &source->walk.entry);
         struct stream_id id = source->walk.entry.id;
@@ -349,7 +361,8 @@ static uint64_t reply_news(struct command_call *call, struct reading *reading,
             stream_collect_id(call, &ids, id);
         }
         replied += 1;
-    } while (replied != (uint64_t)reading->count && has_room && stream_walk_next(&source->walk));
+    } while (replied != (uint64_t)reading->count && has_room && stream_walk_next(&source->walk) &&
+             deliver_entry(call, &source->walk.entry));
     emit_deliveries(call, source, consumer, true, &ids);
     stream_effect_position(call, source->key, source->group);
     stream_note_claimable(call, source->key);

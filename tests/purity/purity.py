@@ -35,6 +35,7 @@ PURE_HEADERS = set(
 PURE_HEADERS_OF = {
     "base/crc64.c": {"arm_neon.h", "sys/auxv.h"},
     "base/memory.c": {"malloc.h", "jemalloc/jemalloc.h"},
+    "base/mapping.c": {"sys/mman.h"},
     "base/region.c": {"sys/mman.h"},
     "storages/search/index/text.c": {"libstemmer.h", "utf8proc.h"},
 }
@@ -63,6 +64,7 @@ PURE_FUNCTIONS_OF = {
     ),
     # What the processor can do: the sum is the same either way.
     "base/crc64.c": {"__cpu_model", "getauxval"},
+    "base/mapping.c": set("mmap mmap64 mremap munmap".split()),
     "base/region.c": set("abort fprintf fwrite stderr mmap mmap64 munmap mprotect madvise".split()),
     # Their order is total: no two sources compare as equal, nor two keys. sort.h asks for that.
     "base/sort.c": {"qsort"},

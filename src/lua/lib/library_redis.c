@@ -110,8 +110,8 @@ static void check_host_memory(struct engine *engine) {
     const struct engine_host *host = engine->run->host;
     if (host->lacks_memory) engine_stop(engine, ENGINE_MEMORY);
     if (host->room.limit == NULL) return;
-    if (2 * engine->reply.size > engine->buffer_bytes)
-        engine->buffer_bytes = 2 * engine->reply.size;
+    uint64_t bytes = host->reply_bytes_max == 0 ? 2 * engine->reply.size : engine->reply.size;
+    if (bytes > engine->buffer_bytes) engine->buffer_bytes = bytes;
     if (engine->heap->top + engine->buffer_bytes > host->room.bytes)
         engine_stop(engine, ENGINE_ROOM);
     engine_set_room(engine, host->room);
@@ -141,7 +141,8 @@ static int call_command(lua_State *lua, bool raises) {
     struct engine_host *host = engine->run->host;
     struct reply reply = {.out = &engine->reply,
                           .protocol = engine->protocol,
-                          .error_counts = engine->run->reply->error_counts};
+                          .error_counts = engine->run->reply->error_counts,
+                          .guard = &engine->guard};
     engine->reply.size = 0;
     if (has_limits) {
         charge_arguments(lua, engine, count);
@@ -157,7 +158,11 @@ static int call_command(lua_State *lua, bool raises) {
     else
         library_charge(lua, engine->reply.size / BYTES_PER_UNIT);
     values_push_reply(lua, buffer_bytes(&engine->reply));
-    return raises && engine->reply.data[0] == '-' ? lua_error(lua) : 1;
+    bool has_failed = raises && engine->reply.data[0] == '-';
+    /* Its share of the room stays reserved for the script's own reply. */
+    if (UNLIKELY(engine->reply.capacity >= 2 * (size_t)MAPPING_BYTES_MIN))
+        buffer_clear(&engine->reply);
+    return has_failed ? lua_error(lua) : 1;
 }
 
 static int redis_call(lua_State *lua) {
@@ -212,6 +217,7 @@ static int redis_log(lua_State *lua) {
         if (text == NULL) continue;
         if (engine_has_limits(engine) && line->size + size > engine_buffer_limit(engine))
             engine_stop_at_buffer_limit(engine);
+        growth_watch_reserve(engine->room.watch, line, size + 1);
         if (i > 2) buffer_append_byte(line, ' ');
         buffer_append(line, text, size);
     }

@@ -28,10 +28,14 @@ void engine_set_room(struct engine *engine, struct engine_room room) {
     engine->heap->reach = room.limit == NULL || reach > size ? size : reach;
 }
 
-/* A buffer that doubles holds its old and its new block for a moment. */
+/* A reply also becomes Lua values, whose sizes are rounded up by as much as a quarter. Older
+ * entries count a buffer that doubles. */
 uint64_t engine_buffer_limit(const struct engine *engine) {
     if (engine->room.limit == NULL) return engine->config.memory;
-    uint64_t limit = (free_room(engine) + engine->buffer_bytes) / 3 + 1;
+    uint64_t room = free_room(engine) + engine->buffer_bytes;
+    uint64_t max = engine->run == NULL ? 0 : engine->run->host->reply_bytes_max;
+    uint64_t limit = (max == 0 ? room / 3 : room / 9 * 4) + 1;
+    if (max != 0 && limit > max) limit = max;
     return limit < engine->config.memory ? limit : engine->config.memory;
 }
 

@@ -50,6 +50,10 @@ struct engine_host {
     bool lacks_memory;    /* out, by call() and log(): the run has produced too many messages */
     struct engine_room room; /* out, before the run and by call() and log() */
     uint64_t memory_used;    /* in, for call(): the part of the room that the run has taken */
+    /* From LEVEL_OF_DELIVERIES on, in a batch with a gate or as a read; otherwise all 0. */
+    uint64_t reply_bytes_max; /* of a call */
+    bool owes_reply;          /* although the run changes nothing */
+    bool can_undo;            /* out, by call(): stopping the run now would lose no data */
 };
 
 /* The last level that changed the engine or its libraries. They behave at all later levels as at
@@ -116,10 +120,12 @@ struct engine_run {
     uint64_t budget_left, memory_reached;
     uint64_t spent;           /* of both budgets */
     uint32_t repeated_errors; /* among its reply: those that commands had answered */
+    uint64_t reply_bytes;     /* about */
+    bool lacked_room;         /* the program, or the making of its reply */
 };
 void engine_run(struct engine *engine, struct engine_run *run);
 /* The error of a run that ends with ENGINE_ROOM. */
-void engine_reply_out_of_room(struct engine_room room, struct reply *reply);
+void engine_reply_out_of_room(const struct engine_host *host, struct reply *reply);
 
 /* For tests, which have to notice it: the next run begins with what the last one has left. */
 void engine_plant_leftover(struct engine *engine);

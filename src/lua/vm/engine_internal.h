@@ -22,6 +22,7 @@ enum engine_slot {
 };
 
 struct engine {
+    struct reply_guard guard; /* of `reply`. First: the guard is cast to this struct */
     struct engine_config config;
     struct heap *heap; /* at the begin of its region */
     uint64_t opened;   /* bytes of the region that can be used */

@@ -213,6 +213,16 @@ struct writer {
     bool has_booleans; /* after redis.setresp(3) */
 };
 
+/* Stopping a script that has removed data would lose that data. So it may return all that it holds,
+ * for which only its client's node needs the memory. */
+static bool reply_fits(const struct engine *engine, uint64_t size) {
+    const struct engine_host *host = engine->run->host;
+    if (UNLIKELY(host->can_undo) && size > host->reply_bytes_max) return false;
+    if (LIKELY(size + engine->heap->top <= engine->room.bytes)) return true;
+    return host->reply_bytes_max != 0 && engine->has_written && !host->can_undo &&
+           size <= engine->heap->top + engine->buffer_bytes;
+}
+
 /* A table may hold one string many times, so a reply can be far larger than the Lua values. Sizes
  * are counted here, because only the client's node has a buffer to measure. */
 static void count_bytes(struct writer *writer, size_t size) {
@@ -220,8 +230,9 @@ static void count_bytes(struct writer *writer, size_t size) {
     if (!engine_has_limits(engine)) return;
     writer->size += size;
     if (writer->size > engine->config.memory) engine_stop(engine, ENGINE_MEMORY);
-    if (engine->room.limit != NULL && writer->size + engine->heap->top > engine->room.bytes)
+    if (engine->room.limit != NULL && !reply_fits(engine, writer->size))
         engine_stop(engine, ENGINE_ROOM);
+    if (engine->has_written || engine->run->host->owes_reply) reply_owe(writer->reply, size);
     library_charge(writer->lua, size / REPLY_BYTES_PER_UNIT);
 }
 
@@ -387,4 +398,5 @@ void values_write(lua_State *lua, struct reply *reply, struct buffer *scratch, u
     struct writer writer = {
         .lua = lua, .reply = reply, .scratch = scratch, .has_booleans = protocol > 2};
     write_value(&writer);
+    engine_of(lua)->run->reply_bytes = writer.size;
 }

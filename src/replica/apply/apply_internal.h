@@ -20,10 +20,19 @@ struct apply_transaction {
     /* It is guarded and has node-local commands, which may change the session. Otherwise
      * session->own may belong to a later transaction of the pipeline. */
     bool has_own;
+    /* owed_reads.c: the records from its last write on, if a read precedes that; otherwise 0. */
+    uint32_t unowed_records;
+    bool measures_reads;
 };
+
+/* Whether a later write may remove what the current command returns. */
+static inline bool transaction_owes_reply(const struct apply_transaction *transaction) {
+    return transaction->unowed_records > 0 && transaction->left >= transaction->unowed_records;
+}
 
 struct ahead;
 struct apply_remote;
+struct batch_unit;
 
 struct apply {
     struct replica *replica;
@@ -139,8 +148,8 @@ bool exec_conditions_hold(struct replica *replica, const struct command_record *
 bool transaction_refuses_slots(struct apply *apply, const struct command_record *exec,
                                struct session *session, struct reply *reply);
 /* Takes over the session and its reply. None of the records of a skipped transaction run. */
-void transaction_begin(struct apply *apply, const struct command_record *exec,
-                       struct session *session, const struct reply *reply, bool is_skipped);
+void transaction_begin(struct apply *apply, const struct batch_unit *unit, struct session *session,
+                       const struct reply *reply, bool is_skipped);
 /* Takes the next record. Returns its command if this node must run it, otherwise NULL. */
 const struct command *transaction_take(struct apply *apply, const struct command_record *record);
 /* How the client spelled the name of the command just taken. */
@@ -157,3 +166,12 @@ void transaction_begin_reply(struct apply *apply, const struct command_record *r
 void transaction_end_reply(struct apply *apply, struct transaction_reply *part);
 /* After the last record: serves blocked clients, ends the reply and releases the session. */
 void transaction_end(struct apply *apply);
+
+/* --- owed_reads.c ----------------------------------------------------------------------------- */
+
+/* For a transaction with `count` records before its last write. It may skip the transaction, with
+ * an error reply. */
+void owed_reads_begin(struct apply *apply, const struct command_record *exec, uint32_t count);
+/* Call on every node before each command of a transaction. False after an error reply. */
+bool owed_reads_admit(struct apply *apply, const struct command_record *record,
+                      const struct command *command) MUST_USE;

@@ -6,6 +6,7 @@
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/apply/lookahead.h"
 #include "src/replica/remote/listening.h"
+#include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/waiters.h"
 
 struct apply_remote {
@@ -23,10 +24,17 @@ struct apply_remote {
 
 /* --- for the features of the apply ------------------------------------------------------------ */
 
-static bool grow_reply(struct reply_guard *guard, struct buffer *out, size_t more) {
-    struct apply_remote *remote = (struct apply_remote *)guard;
-    remote->is_too_large |= out->size + more > remote->reply_bytes_left;
-    if (!remote->is_too_large) (void)buffer_reserve(out, more);
+/* A delivery was admitted with all its copies, so it may take more than other replies. */
+static bool grow_reply(struct reply *reply, size_t more) {
+    struct apply_remote *remote = (struct apply_remote *)reply->guard;
+    size_t size = reply->out->size + more;
+    if (reply->owed_size > 0 && size <= reply->owed_size + ALLOWANCE_MINIMUM_BYTES) {
+        size_t limit = results_delivery_limit(remote->replica);
+        if (limit > remote->reply_bytes_left) remote->reply_bytes_left = limit;
+    }
+    remote->is_too_large |= size > remote->reply_bytes_left;
+    if (!remote->is_too_large)
+        growth_watch_reserve(&storages_meter(remote->replica->storages)->watch, reply->out, more);
     return !remote->is_too_large;
 }
 

@@ -38,7 +38,7 @@ struct session *apply_begin_reply(struct apply *apply, const struct command_reco
 void apply_end_reply(struct apply *apply, struct session *session, struct reply *reply) {
     struct replica *replica = apply->replica;
     replica->statistics.error_replies += reply->errors;
-    session_end_reply(replica, session, reply);
+    session_end_write_reply(replica, session, reply);
     session_mark_dirty(replica, session);
     if (session->queue.count > 0) apply->began_ns = 0; /* Queued commands may run now. */
     session_pump(replica, session);

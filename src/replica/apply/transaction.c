@@ -4,6 +4,7 @@
  * hold, no node runs any of its commands. */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/consensus/contention.h"
+#include "src/replica/session/memory_admission.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
@@ -16,9 +17,10 @@ bool transaction_refuses_slots(struct apply *apply, const struct command_record 
                                       exec->count, reply);
 }
 
-void transaction_begin(struct apply *apply, const struct command_record *exec,
-                       struct session *session, const struct reply *reply, bool is_skipped) {
+void transaction_begin(struct apply *apply, const struct batch_unit *unit, struct session *session,
+                       const struct reply *reply, bool is_skipped) {
     struct apply_transaction *transaction = &apply->transaction;
+    const struct command_record *exec = unit->first;
     bool is_guarded = (exec->flags & RECORD_GUARDED) != 0;
     *transaction = (struct apply_transaction){.left = exec->count,
                                               .session = session,
@@ -26,8 +28,12 @@ void transaction_begin(struct apply *apply, const struct command_record *exec,
                                               .is_guarded = is_guarded,
                                               .waits_for_guard = is_guarded && !is_skipped,
                                               .is_skipped = is_skipped};
-    if (!is_guarded && !is_skipped) reply_array(&transaction->reply, exec->count);
+    if (unit->owed_records > 0 && !is_skipped) owed_reads_begin(apply, exec, unit->owed_records);
+    if (!is_guarded && !transaction->is_skipped) reply_array(&transaction->reply, exec->count);
     if (session == NULL) return;
+    /* Its subscriptions were planned when it was parsed. */
+    if (transaction->is_skipped && !is_skipped && unit->subscribes)
+        session_end_subscriber(apply->replica, session);
     transaction->began_ns = observe_begin(apply->replica);
     session_mark_dirty(apply->replica, session);
 }
@@ -70,6 +76,7 @@ static const struct command *take_command(struct apply *apply,
                                           const struct command_record *record) {
     const struct apply_transaction *transaction = &apply->transaction;
     const struct command *command = command_by_id(apply->replica->config.registry, record->id);
+    if (!owed_reads_admit(apply, record, command)) return NULL;
     bool has_client = transaction->session != NULL;
     if (transaction->is_guarded && has_client && (command->flags & COMMAND_PUBSUB) != 0)
         plan_subscriptions(apply, command, record);
@@ -130,6 +137,7 @@ void transaction_begin_reply(struct apply *apply, const struct command_record *r
     struct session *session = transaction->session;
     transaction->reply.protocol = protocol_of(transaction, record);
     part->reply = &transaction->reply;
+    part->reply->is_read = command->place == COMMAND_READ;
     bool is_silent = transaction->reply.out == NULL && session != NULL;
     if (!is_silent || (command->flags & COMMAND_SUBSCRIBES) == 0) return;
     part->output_before = session->output.size;
@@ -141,6 +149,7 @@ void transaction_begin_reply(struct apply *apply, const struct command_record *r
 /* An error in place of a confirmation is counted, but not sent. */
 void transaction_end_reply(struct apply *apply, struct transaction_reply *part) {
     struct apply_transaction *transaction = &apply->transaction;
+    transaction->reply.is_read = false;
     if (part->reply != &part->confirmation) return;
     if (part->reply->errors > 0) session_rewind_output(transaction->session, part->output_before);
     transaction->reply.errors += part->reply->errors;
@@ -178,7 +187,7 @@ void transaction_end(struct apply *apply) {
     struct session *session = transaction->session;
     if (session == NULL) return;
     replica->statistics.error_replies += transaction->reply.errors;
-    session_end_reply(replica, session, &transaction->reply);
+    session_end_write_reply(replica, session, &transaction->reply);
     observe_exec(apply);
     session->group_cases.size = 0;
     buffer_trim(&session->group_cases);

@@ -35,7 +35,8 @@ void deferral_open_batch(struct replica *replica, struct batch *batch) {
     if (!has_gate && (!replica->deferral.is_limited || level < LEVEL_OF_LIMITS)) return;
     static const char blank[GATED_ARGUMENT_SIZE];
     struct command_record fields = {.id = RECORD_ALLOWANCE, .count = 1};
-    struct bytes argument = bytes_of(blank, has_gate ? sizeof(blank) : ALLOWANCE_ARGUMENT_SIZE);
+    size_t gate_size = level >= LEVEL_OF_DELIVERIES ? MEMORY_GATE_SIZE : MEMORY_GATE_OLD_SIZE;
+    struct bytes argument = bytes_of(blank, ALLOWANCE_ARGUMENT_SIZE + (has_gate ? gate_size : 0));
     batch_append(batch, &fields, &argument, NULL);
     batch->has_allowance = true;
 }
@@ -46,7 +47,8 @@ static void write_allowance(const struct replica *replica, struct batch *batch,
     const struct deferral *deferral = &replica->deferral;
     char *record = batch->image + ENTRY_HEADER_SIZE;
     char *argument = record + COMMAND_RECORD_SIZE + sizeof(uint32_t);
-    bool has_gate = load_u32(record + COMMAND_RECORD_SIZE) == GATED_ARGUMENT_SIZE;
+    size_t gate_size = load_u32(record + COMMAND_RECORD_SIZE) - ALLOWANCE_ARGUMENT_SIZE;
+    bool has_gate = gate_size > 0;
     if (!deferral->is_limited && !has_gate) {
         store_u16(record + 4, RECORD_CANCELLED);
         return;
@@ -62,7 +64,9 @@ static void write_allowance(const struct replica *replica, struct batch *batch,
     if (!has_gate) return;
     struct memory_gate gate = fullest_member_gate(replica);
     gate.is_retry = retries_gate;
-    memory_gate_write(&gate, argument + ALLOWANCE_ARGUMENT_SIZE);
+    char saved[MEMORY_GATE_SIZE];
+    memory_gate_write(&gate, saved);
+    memcpy(argument + ALLOWANCE_ARGUMENT_SIZE, saved, gate_size);
 }
 
 void deferral_seal_batch(struct replica *replica, struct batch *batch) {

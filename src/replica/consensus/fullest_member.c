@@ -7,9 +7,11 @@
 
 #include <stdlib.h>
 
+#include "base/memory.h"
 #include "base/sort.h"
 #include "src/replica/consensus/consensus_internal.h"
-#include "storages/core/keyspace/allowance.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/delivery.h"
 
 enum { REPORT_SIZE = 42, LAG_US = 1000 * 1000, TOLERANCE_MIN_BYTES = 256 << 10 };
 
@@ -25,9 +27,16 @@ static const struct free_memory_report *own_report(const struct replica *replica
     return &replica->free_memory.reports[replica->config.raft.id];
 }
 
-static int64_t tolerance_of(const struct free_memory_report *report) {
-    int64_t least_free = report->free_bytes - (int64_t)report->host_shortfall;
-    int64_t headroom = least_free - memory_threshold(report->process_bytes, MEMORY_FULL);
+static int64_t least_free_of(const struct replica *replica,
+                             const struct free_memory_report *report) {
+    return report->free_bytes - (int64_t)report->host_shortfall -
+           replica->free_memory.wanted_reserve;
+}
+
+static int64_t tolerance_of(const struct replica *replica,
+                            const struct free_memory_report *report) {
+    int64_t headroom =
+        least_free_of(replica, report) - memory_threshold(report->process_bytes, MEMORY_FULL);
     return larger(headroom / 8, TOLERANCE_MIN_BYTES);
 }
 
@@ -67,6 +76,8 @@ static struct fullest_member describe(const struct replica *replica, uint32_t no
     if (is_current(replica, node)) {
         int64_t least = report->free_bytes - larger(unapplied_intake(replica, node), 0) / 2 * 3;
         int64_t expected = own_free + replica->free_memory.offsets[node];
+        /* Its clients may hold large replies, which this node's memory does not show. */
+        if (report->index < replica->free_memory.delivered_index) expected = least;
         member.free_bytes = smaller(larger(expected, least), report->free_bytes);
         return member;
     }
@@ -88,6 +99,38 @@ static void consider(struct fullest_member *fullest, struct fullest_member membe
     if (fullest->node != 0) exhausted_bytes = smaller(exhausted_bytes, fullest->exhausted_bytes);
     if (fullest->node == 0 || compare_rooms(&member, fullest) < 0) *fullest = member;
     fullest->exhausted_bytes = exhausted_bytes;
+}
+
+uint64_t replica_delivery_reserve(const struct replica *replica, uint64_t element_bytes) {
+    const struct memory_limit *smallest = &storages_meter(replica->storages)->limit;
+    if (element_bytes <= MEMORY_LARGE_ELEMENT_BYTES || smallest->node == 0 ||
+        storages_level(replica->storages) < LEVEL_OF_DELIVERIES)
+        return 0;
+    return delivery_reserve(smallest->process_bytes, memory_round_up(element_bytes),
+                            storages_shards(replica->storages) != NULL);
+}
+
+uint64_t replica_reserved_element_max(const struct replica *replica) {
+    return (uint64_t)larger((int64_t)(storages_meter(replica->storages)->limit.process_bytes / 4),
+                            MEMORY_LARGE_ELEMENT_BYTES);
+}
+
+static uint64_t delivery_bytes_of(const struct replica *replica,
+                                  const struct fullest_member *fullest) {
+    return (uint64_t)replica->free_memory.kept_reserve +
+           delivery_share_of_reserve(fullest->process_bytes);
+}
+
+/* The reserve grows only out of free memory. It can make a member full, but not exhausted, which
+ * would refuse the scripts that drain a queue. */
+static void keep_delivery_reserve(struct replica *replica, struct fullest_member *fullest) {
+    struct free_memory *memory = &replica->free_memory;
+    int64_t available =
+        fullest->exhausted_bytes - (int64_t)memory_reserve(fullest->process_bytes) / 6;
+    memory->kept_reserve = smaller(memory->wanted_reserve, larger(memory->kept_reserve, available));
+    fullest->free_bytes -= memory->kept_reserve;
+    fullest->exhausted_bytes -= memory->kept_reserve;
+    storages_meter(replica->storages)->delivery_bytes = delivery_bytes_of(replica, fullest);
 }
 
 /* One node's neighbor must not stop the cluster, so it takes the hosts of a majority. */
@@ -113,6 +156,7 @@ static void find_fullest(struct replica *replica) {
         sort_least(hosts, host_count, sizeof(*hosts), host_count, compare_rooms);
         consider(&fullest, hosts[data_nodes / 2]);
     }
+    keep_delivery_reserve(replica, &fullest);
     fullest.state = fullest.exhausted_bytes < 0
                         ? MEMORY_EXHAUSTED
                         : memory_state_of(fullest.process_bytes, fullest.free_bytes);
@@ -169,7 +213,7 @@ static bool is_valid(const struct free_memory_report *report) {
 
 static void update_offset(struct replica *replica, uint32_t node) {
     const struct free_memory_report *report = &replica->free_memory.reports[node];
-    if (llabs(unapplied_intake(replica, node)) <= tolerance_of(report))
+    if (llabs(unapplied_intake(replica, node)) <= tolerance_of(replica, report))
         replica->free_memory.offsets[node] = report->free_bytes - own_free_without_buffers(replica);
 }
 
@@ -192,12 +236,14 @@ enum error fullest_member_receive_report(struct replica *replica, uint32_t from,
 }
 
 /* Others may be waiting for the confirmation of a node that is nearly full. */
-static bool is_news(const struct free_memory_report *old, const struct free_memory_report *report) {
-    int64_t tolerance = tolerance_of(report);
-    int64_t least_free = report->free_bytes - (int64_t)report->host_shortfall;
+static bool has_news(const struct replica *replica) {
+    const struct free_memory_report *old = &replica->free_memory.announced,
+                                    *report = own_report(replica);
+    int64_t tolerance = tolerance_of(replica, report), least_free = least_free_of(replica, report);
+    if (old->index < replica->free_memory.delivered_index) return true;
     if (old->process_bytes != report->process_bytes || old->is_releasing != report->is_releasing ||
         old->evicts != report->evicts || llabs(old->free_bytes - report->free_bytes) > tolerance ||
-        llabs(old->free_bytes - (int64_t)old->host_shortfall - least_free) > tolerance)
+        llabs(least_free_of(replica, old) - least_free) > tolerance)
         return true;
     return old->index != report->index &&
            least_free < 2 * (int64_t)memory_reserve(report->process_bytes);
@@ -205,7 +251,7 @@ static bool is_news(const struct free_memory_report *old, const struct free_memo
 
 /* The regular clock report repeats it. */
 static void announce(struct replica *replica) {
-    if (!is_news(&replica->free_memory.announced, own_report(replica))) return;
+    if (!has_news(replica)) return;
     replica->free_memory.announced = *own_report(replica);
     const struct members *members = raft_members(replica->raft);
     for (uint32_t i = 0; i < members->count; i++)
@@ -218,6 +264,31 @@ static void advance_lag_index(struct replica *replica) {
     memory->lag_index = memory->next_lag_index;
     memory->next_lag_index = replica->applied_index;
     memory->next_lag_us = replica->now.now_us + LAG_US;
+}
+
+/* Clients that can be evicted may borrow the delivery reserve. A delivery cannot be evicted, but
+ * its client is usually reading it, so writes wait a moment before they are refused for its memory.
+ */
+static void note_deliveries(struct replica *replica, struct free_memory_report *report) {
+    enum { READING_US = 2000 * 1000 };
+    struct free_memory *memory = &replica->free_memory;
+    const struct client_memory *clients = &replica->client_memory;
+    int64_t borrowed = smaller((int64_t)(clients->evictable_bytes - clients->arriving_bytes),
+                               (int64_t)memory->buffer_bytes);
+    borrowed = smaller(larger(borrowed, 0), memory->kept_reserve);
+    report->free_bytes += borrowed;
+    memory->buffer_bytes -= (uint64_t)borrowed;
+
+    uint64_t delivered = storages_meter(replica->storages)->delivered_bytes;
+    if (delivered - memory->delivered_bytes > MEMORY_LARGE_ELEMENT_BYTES) {
+        memory->delivered_bytes = delivered;
+        memory->delivered_index = report->index;
+        memory->delivered_us = replica->now.now_us;
+    }
+    report->is_releasing |=
+        clients->owed_bytes + replica->remote_bytes > MEMORY_LARGE_ELEMENT_BYTES &&
+        replica->now.now_us < memory->delivered_us + READING_US &&
+        memory_state_of(report->process_bytes, least_free_of(replica, report)) != MEMORY_OPEN;
 }
 
 void replica_report_free_memory(struct replica *replica,
@@ -233,9 +304,11 @@ void replica_report_free_memory(struct replica *replica,
                                         .index = replica->applied_index,
                                         .is_releasing = measurement->is_releasing,
                                         .evicts = measurement->evicts};
+    memory->buffer_bytes = measurement->buffer_bytes;
+    memory->wanted_reserve = (int64_t)measurement->delivery_reserve;
+    note_deliveries(replica, &report);
     CHECK(is_valid(&report));
     memory->reports[replica->config.raft.id] = report;
-    memory->buffer_bytes = measurement->buffer_bytes;
     announce(replica);
     if (!has_gate(replica)) return;
     advance_lag_index(replica);
@@ -266,7 +339,8 @@ struct memory_gate fullest_member_gate(const struct replica *replica) {
                                 .intake = own_report(replica)->intake,
                                 .full_room =
                                     intake_within(smaller(full_bytes, fullest->exhausted_bytes)),
-                                .exhausted_room = intake_within(fullest->exhausted_bytes)};
+                                .exhausted_room = intake_within(fullest->exhausted_bytes),
+                                .delivery_bytes = delivery_bytes_of(replica, fullest)};
 }
 
 int64_t fullest_member_room(const struct replica *replica) {
@@ -311,7 +385,10 @@ struct memory_limit fullest_member_lacking(const struct replica *replica,
         uint32_t node = members->at[i].id;
         const struct free_memory_report *report = &replica->free_memory.reports[node];
         struct fullest_member member = {node, report->process_bytes, report->free_bytes};
-        if (!is_witness(replica, node)) member = describe(replica, node);
+        if (!is_witness(replica, node)) {
+            member = describe(replica, node);
+            member.free_bytes -= replica->free_memory.kept_reserve;
+        }
         if (node == replica->config.raft.id) member.free_bytes += (int64_t)need.own_bytes;
         uint64_t bytes = is_witness(replica, node) ? need.entry_bytes : need.peak_bytes;
         if (member.process_bytes != 0 && !can_hold(member, bytes))

@@ -6,6 +6,7 @@
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
+#include "storages/core/keyspace/delivery.h"
 
 /* --- taking a command ------------------------------------------------------------------------- */
 
@@ -126,6 +127,15 @@ static void observe(struct replica *replica, struct session *session, const stru
     observe_record(replica, session, &first, name_case, extent);
 }
 
+static bool may_deliver(const struct replica *replica, const struct unit *unit) {
+    struct bytes records = unit->records;
+    struct command_record first;
+    if (!unit->is_logged || !command_record_take(&records, &first)) return false;
+    const struct command *command = command_by_id(replica->config.registry, first.id);
+    return command == NULL || command_delivers(command) ||
+           (command->flags & (COMMAND_SCRIPTED | COMMAND_BLOCKING)) != 0;
+}
+
 bool client_answer(struct replica *replica, struct session *session, const struct pending *first) {
     struct gateway_client *client = session->gateway;
     struct unit *unit = client->first;
@@ -136,10 +146,13 @@ bool client_answer(struct replica *replica, struct session *session, const struc
 
     struct reply reply = session_begin_reply(replica, session, session->protocol, first->silent);
     struct reply_extent before = reply_extent(&reply);
+    if (may_deliver(replica, unit)) reply_owe(&reply, unit->reply.size);
+    reply.is_read = !unit->is_logged;
     write_reply(replica, session, unit, &reply);
+    if (UNLIKELY(reply.overflowed)) client_memory_refuse_read(session, &reply, before.bytes);
     if (UNLIKELY(unit->outcome == OUTCOME_TOO_LARGE)) reply_overflow(&reply);
     struct reply_extent added = reply_since(&reply, before);
-    session_end_reply(replica, session, &reply);
+    session_end_write_reply(replica, session, &reply);
     session_mark_dirty(replica, session);
     if (UNLIKELY(session->tracking != 0))
         caches_end_unit(replica, session, unit, first->is_tracked);

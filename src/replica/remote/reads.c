@@ -2,6 +2,7 @@
  * have no effect, so a repeated request simply runs again. */
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/remote/remote_internal.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/run.h"
 #include "src/replica/state/request_record.h"
 
@@ -104,10 +105,8 @@ static bool answer(struct reading *reading, const struct remote_unit *unit, bool
     request_args_clear(&args);
     result_end(out, mark);
     if (!is_answered || reply.overflowed) out->size = before;
-    if (is_answered && reply.overflowed) {
-        result_put(out, RESULT_TOO_LARGE, (struct bytes){0});
-        unit_reader_return(&reading->reader, unit); /* Its connection ends. */
-    }
+    if (is_answered && reply.overflowed)
+        result_put(out, RESULT_REPLY, BYTES("-" REPLY_READ_TOO_LARGE "\r\n"));
     return is_answered;
 }
 

@@ -77,6 +77,7 @@ void results_add_letter(struct replica *replica, uint64_t id, const struct lette
 /* The bytes that this node has memory for: of all replies to the next client of a batch, of one
  * reply outside the log, and of the answer to the next blocked client. */
 size_t results_client_limit(const struct replica *replica);
+size_t results_delivery_limit(const struct replica *replica);
 size_t results_read_limit(const struct replica *replica);
 size_t results_answer_limit(const struct replica *replica);
 /* Frees the results up to this index. Returns their size. */

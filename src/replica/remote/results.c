@@ -54,6 +54,12 @@ size_t results_client_limit(const struct replica *replica) {
     return allowance(replica, replica->remote_bytes, REPLY_MIN_BYTES);
 }
 
+/* As much as end_result() keeps. */
+size_t results_delivery_limit(const struct replica *replica) {
+    uint64_t limit = limit_of(replica) / 2 * 3, used = replica->remote_bytes + REPLY_MIN_BYTES;
+    return limit > used ? limit - used : 0;
+}
+
 size_t results_read_limit(const struct replica *replica) {
     return allowance(replica, 0, REPLY_MIN_BYTES);
 }

@@ -60,9 +60,12 @@ static void write_answer(struct replica *replica, struct session *session, struc
     bool is_kept = text.size == 0;
     if (is_kept) {
         text = buffer_bytes(&session->answer);
-        reply->guard = NULL;
+        if (session->memory.holds_pop) reply_owe(reply, text.size);
+        if (reply->owed_size == 0 || replica->client_memory.limit.is_configured)
+            reply->guard = NULL;
     }
-    bool fits = reply->limit_bytes == 0 || text.size <= reply->limit_bytes;
+    bool fits = reply->limit_bytes == 0 || text.size <= reply->limit_bytes ||
+                (reply->owed_size > 0 && replica->config.output_limits.is_default);
     if (is_kept && text.size > session->output.capacity && text.data[0] != '-' && fits &&
         session->output.size == 0 && !reply_is_discarded(reply)) {
         buffer_clear(&session->output);
@@ -80,7 +83,7 @@ void replica_answer_parked(struct replica *replica, const struct letter *letter)
     const struct pending *pending = reply_queue_first(&session->queue);
     struct reply reply = session_begin_reply(replica, session, session->protocol, pending->silent);
     write_answer(replica, session, letter->text, &reply);
-    session_end_reply(replica, session, &reply);
+    session_end_write_reply(replica, session, &reply);
     note_answer(replica, session, reply.errors);
     session_pop_parked(replica, session);
     session_mark_dirty(replica, session);

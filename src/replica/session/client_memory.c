@@ -3,10 +3,12 @@
 #include "src/replica/session/client_memory.h"
 
 #include "base/chunk.h"
+#include "base/mapping.h"
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
+#include "storages/core/keyspace/allowance.h"
 
 enum {
     SMALL_CLIENT_BYTES = 64 * 1024,
@@ -15,6 +17,8 @@ enum {
     SWEEP_INTERVAL_US = 10 * 1000,
     LIMIT_PARTS = 8,
     REPORTED_BYTES_MIN = 1 << 20,
+    SPARED_BYTES = 1 << 20,     /* of a client with a delivery, besides that */
+    COPIED_BYTES_MAX = 8 << 20, /* of a reply's buffer; a larger one is always a mapping */
 };
 
 /* --- the heap --------------------------------------------------------------------------------- */
@@ -115,16 +119,53 @@ static void set_charge(struct session *session, size_t bytes, bool is_evictable)
     own->is_evictable = is_evictable;
 }
 
+static void set_owed(struct session_memory *own, size_t bytes) {
+    own->replica->client_memory.owed_bytes += bytes - own->owed_bytes;
+    own->owed_bytes = bytes;
+}
+
+/* The bytes at the front of the output buffer that end with a delivery. */
+static size_t owed_output(const struct session *session) {
+    uint64_t front = session->output_bytes - session->output_sent;
+    return session->memory.owed_until > front ? session->memory.owed_until - front : 0;
+}
+
+static bool has_unsent_delivery(const struct session *session) {
+    const struct replica_config *config = &session->memory.replica->config;
+    size_t unsent = config->driver_output == NULL ? 0 : config->driver_output(session);
+    return session->memory.owed_until + unsent > session->output_bytes;
+}
+
+/* A large client's write that is not applied yet may be a pop. */
+static bool is_spared(const struct session *session, size_t charge) {
+    const struct session_memory *own = &session->memory;
+    if (own->replica->client_memory.limit.is_configured)
+        return own->holds_pop && own->claimed_bytes == 0;
+    if (own->claimed_bytes > 0 &&
+        (own->claims_for_read || charge > SPARED_BYTES + own->owed_bytes / 32))
+        return false;
+    return own->holds_pop || (own->owed_until > 0 && has_unsent_delivery(session)) ||
+           (session->queue.writes > 0 && charge > SMALL_CLIENT_BYTES);
+}
+
+static size_t owed_memory(const struct session *session) {
+    if (session->memory.replica->client_memory.limit.is_configured) return 0;
+    size_t bytes = owed_output(session);
+    if (bytes > session->output.capacity) bytes = session->output.capacity;
+    return bytes + (session->memory.holds_pop ? session->answer.capacity : 0);
+}
+
 /* An evicted client has no charge, but what it holds until it is closed must not pass for data. */
 static void count(struct session *session) {
     struct session_memory *own = &session->memory;
     if (own->is_evicted) set_allocated(own, session_bytes(session), arriving_bytes(session));
     if (!own->is_counted) return;
-    bool is_spared = own->holds_pop && own->claimed_bytes == 0;
     set_allocated(own, session_bytes(session), arriving_bytes(session));
-    set_charge(session, own->allocated_bytes + driver_bytes(session) + own->claimed_bytes,
-               !own->no_evict && !is_spared);
-    own->recount_at = own->bytes > SMALL_CLIENT_BYTES || own->holds_pop
+    set_owed(own, owed_memory(session));
+    size_t charge =
+        own->allocated_bytes - own->owed_bytes + driver_bytes(session) + own->claimed_bytes;
+    set_charge(session, charge, !own->no_evict && !is_spared(session, charge));
+    own->recount_at = own->bytes + own->owed_bytes > SMALL_CLIENT_BYTES || own->holds_pop
                           ? 0
                           : session->input_bytes + session->output_bytes + RECOUNT_TRAFFIC_BYTES;
 }
@@ -132,6 +173,7 @@ static void count(struct session *session) {
 static void stop_counting(struct session *session) {
     set_allocated(&session->memory, 0, 0);
     set_charge(session, 0, false);
+    set_owed(&session->memory, 0);
     session->memory.is_counted = false;
     session->memory.recount_at = UINT64_MAX;
 }
@@ -156,7 +198,7 @@ static void free_buffers(struct session *session) {
 }
 
 static void evict(struct replica *replica, struct session *session) {
-    size_t bytes = session->memory.bytes;
+    size_t bytes = session->memory.bytes + session->memory.owed_bytes;
     stop_counting(session);
     session->memory.is_evicted = true;
     session_overflow(replica, session);
@@ -211,13 +253,43 @@ static void enforce_limit(struct replica *replica) {
         if (cursors_evict(replica_cursors(replica), client_bytes)) continue;
         struct session *largest = memory->heap[0];
         count(largest);
-        if (memory->heap_count > 0 && memory->heap[0] == largest && is_over_limit(replica))
-            evict(replica, choose_victim(memory));
+        if (memory->heap_count == 0 || memory->heap[0] != largest || !is_over_limit(replica))
+            continue;
+        struct session *victim = choose_victim(memory);
+        if (victim->memory.claims_for_read) {
+            victim->memory.claims_for_read = false;
+            victim->memory.claimed_bytes = 0;
+            victim->memory.was_refused = true;
+            count(victim);
+            return;
+        }
+        count(victim);
+        if (victim->memory.is_evictable) evict(replica, victim);
     }
 }
 
-static void limit_cursors(struct replica *replica) {
-    uint64_t limit = replica->client_memory.limit.total_bytes;
+/* The last resort, because the end of the process would drop every client's replies. */
+static void evict_spared(struct replica *replica) {
+    const struct client_memory *memory = &replica->client_memory;
+    while ((int64_t)memory->allocated_bytes > memory->ceiling_bytes) {
+        struct session *largest = NULL;
+        size_t bytes = SPARED_BYTES;
+        for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+            struct session *session = table_at(replica->sessions, i);
+            const struct session_memory *own = &session->memory;
+            if (!own->is_counted || own->no_evict || own->allocated_bytes <= bytes) continue;
+            largest = session;
+            bytes = own->allocated_bytes;
+        }
+        if (largest == NULL) return;
+        evict(replica, largest);
+    }
+}
+
+static void note_new_limit(struct replica *replica) {
+    struct client_memory *memory = &replica->client_memory;
+    memory->ceiling_bytes = (int64_t)memory->allocated_bytes + memory->limit.last_bytes;
+    uint64_t limit = memory->limit.total_bytes;
     cursors_set_limit(replica_cursors(replica), limit == 0 ? UINT64_MAX : limit / 2);
 }
 
@@ -229,9 +301,9 @@ static void report_growth(struct replica *replica, uint64_t claimed_bytes) {
     if (unreported < memory->limit.total_bytes / LIMIT_PARTS || unreported < REPORTED_BYTES_MIN)
         return;
     memory->reported_bytes = memory->grown_bytes;
-    if (replica->config.clients_grew != NULL)
-        replica->config.clients_grew(replica->config.driver, claimed_bytes, &memory->limit);
-    limit_cursors(replica);
+    if (replica->config.clients_grew == NULL) return;
+    replica->config.clients_grew(replica->config.driver, claimed_bytes, &memory->limit);
+    note_new_limit(replica);
 }
 
 void client_memory_recount(struct session *session) {
@@ -263,50 +335,119 @@ static size_t next_capacity(const struct client_memory *memory, const struct buf
                                                                                          : least;
 }
 
-static void adopt(struct session *session, struct buffer *buffer, void *data, size_t capacity) {
-    buffer->data = data;
-    buffer->capacity = capacity;
-    count(session);
+struct growth {
+    size_t capacity;
+    size_t bytes; /* that the process needs for it: both blocks, if the contents are copied */
+    bool maps;
+};
+
+/* The allocator reuses its pages, which is faster than a new mapping while there is room. */
+static struct growth plan_growth(const struct session *session, const struct buffer *buffer,
+                                 size_t more, bool may_map) {
+    const struct client_memory *memory = &session->memory.replica->client_memory;
+    size_t capacity = next_capacity(memory, buffer, more),
+           mapped = mapping_round_up(buffer->size + more);
+    bool is_mapped = mapping_owns(buffer->data, buffer->capacity);
+    bool is_large =
+        capacity > COPIED_BYTES_MAX || capacity > memory->limit.total_bytes / LIMIT_PARTS;
+    bool maps = is_mapped || (may_map && is_large && mapped >= MAPPING_BYTES_MIN);
+    if (maps) capacity = mapped;
+    bool is_charged = (uintptr_t)buffer - (uintptr_t)session < sizeof(*session); /* a field of it */
+    bool counts_once = is_charged && (is_mapped || memory->limit.is_configured);
+    return (struct growth){capacity, capacity - (counts_once ? buffer->capacity : 0), maps};
 }
 
-bool client_memory_grow(struct session *session, struct buffer *buffer, size_t more) {
-    struct client_memory *memory = &session->memory.replica->client_memory;
-    size_t capacity = next_capacity(memory, buffer, more);
-    bool is_charged = (uintptr_t)buffer - (uintptr_t)session < sizeof(*session); /* a field of it */
-    /* The process needs the old block and the new one while it copies. */
-    size_t claim = capacity - (is_charged && memory->limit.is_configured ? buffer->capacity : 0);
-    if (!client_memory_claim(session, claim)) return false;
-    /* The limit rests on a measurement that may be old, or an operator has set it too high. */
-    bool may_evict = session->memory.is_counted && !session->memory.no_evict;
-    void *data = may_evict ? memory_try_resize(buffer->data, capacity)
-                           : memory_resize(buffer->data, capacity);
-    if (data == NULL) {
+/* The limit rests on a measurement that may be old, or an operator has set it too high. */
+static bool resize(struct session *session, struct buffer *buffer, struct growth growth) {
+    if (!session->memory.is_counted || session->memory.no_evict) {
+        buffer_resize(buffer, growth.capacity, growth.maps);
+    } else if (!buffer_try_resize(buffer, growth.capacity, growth.maps)) {
         evict(session->memory.replica, session);
         return false;
     }
-    adopt(session, buffer, data, capacity);
+    count(session);
     return true;
 }
 
-static bool grow_reply(struct reply_guard *guard, struct buffer *out, size_t more) {
-    char *address = (char *)guard - offsetof(struct session, memory.guard);
-    return client_memory_grow((void *)address, out, more);
+bool client_memory_grow(struct session *session, struct buffer *buffer, size_t more) {
+    struct growth growth = plan_growth(session, buffer, more, false);
+    return client_memory_claim(session, growth.bytes) && resize(session, buffer, growth);
 }
 
-/* The memory only moves from the data to a client, which the driver's next limit will reflect. */
-static bool grow_pop(struct reply_guard *guard, struct buffer *out, size_t more) {
-    char *address = (char *)guard - offsetof(struct session, memory.pop_guard);
-    struct session *session = (void *)address;
-    struct client_memory *memory = &session->memory.replica->client_memory;
-    size_t capacity = next_capacity(memory, out, more);
-    if (memory->limit.total_bytes != 0) memory->limit.total_bytes += capacity - out->capacity;
-    adopt(session, out, memory_resize(out->data, capacity), capacity);
-    return true;
+/* The log has promised this memory, so the driver takes it from whatever has borrowed it. */
+static bool grow_delivery(struct session *session, struct buffer *out, size_t more) {
+    struct replica *replica = session->memory.replica;
+    if (out == &session->answer)
+        session->memory.holds_pop = true;
+    else
+        client_memory_owe_output(session, more);
+    count(session);
+    struct growth growth = plan_growth(session, out, more, true);
+    growth_watch_expect(&storages_meter(replica->storages)->watch, growth.bytes);
+    /* Only a delivery that the log has underestimated can find no room. */
+    bool is_fatal =
+        growth.bytes >= GROWTH_WATCH_STEP_BYTES && replica->client_memory.limit.last_bytes < 0;
+    if (is_fatal && session->memory.is_counted &&
+        (int64_t)replica->client_memory.allocated_bytes > replica->client_memory.ceiling_bytes)
+        evict(replica, session);
+    return !session->memory.is_evicted && resize(session, out, growth);
+}
+
+/* By default a delivery may exceed the output limit, and so may small replies after it. */
+static bool may_exceed_limit(const struct session *session, const struct reply *reply,
+                             size_t size) {
+    size_t owed = reply->owed_size > owed_output(session) ? reply->owed_size : owed_output(session);
+    return owed > 0 && size <= owed + SPARED_BYTES;
+}
+
+static bool grow_reply(struct reply *reply, size_t more) {
+    struct session *session =
+        (void *)((char *)reply->guard - offsetof(struct session, memory.guard));
+    struct session_memory *own = &session->memory;
+    struct buffer *out = reply->out;
+    if (own->is_evicted) return false;
+    bool is_read =
+        reply->is_read && out == &session->output && out->size + more > SMALL_CLIENT_BYTES;
+    if (!reply_is_within_limit(reply, more)) {
+        if (!own->replica->config.output_limits.is_default || session->subscriptions > 0 ||
+            session->monitors)
+            return false;
+        if (!may_exceed_limit(session, reply, out->size + more)) {
+            own->was_refused = is_read;
+            return false;
+        }
+        if (more <= out->capacity - out->size) return true;
+    }
+    bool is_default = !own->replica->client_memory.limit.is_configured;
+    bool is_owed = reply->owed_size > 0 &&
+                   out->size + more <= reply->owed_size + SMALL_CLIENT_BYTES &&
+                   (out == &session->output || out == &session->answer);
+    if (is_owed && is_default) return grow_delivery(session, out, more);
+    struct growth growth = plan_growth(session, out, more, true);
+    own->claims_for_read = is_read && is_default;
+    bool is_granted = client_memory_claim(session, growth.bytes) && !own->was_refused;
+    own->claims_for_read = false;
+    return is_granted && resize(session, out, growth);
+}
+
+void client_memory_refuse_read(struct session *session, struct reply *reply, size_t mark) {
+    if (!session->memory.was_refused) return;
+    session->memory.was_refused = false;
+    if (session->memory.is_evicted) return;
+    session_rewind_output(session, mark);
+    buffer_trim(&session->output);
+    struct reply error = {
+        .out = &session->output, .protocol = reply->protocol, .error_counts = reply->error_counts};
+    reply_error(&error, REPLY_READ_TOO_LARGE);
+    reply->out = error.out;
+    reply->overflowed = false;
+    reply->errors++;
+    count(session);
 }
 
 bool client_memory_expect_pop(struct session *session, struct reply *reply) {
     bool may_refuse = session->memory.replica->client_memory.limit.is_configured;
-    if (!may_refuse) reply->guard = &session->memory.pop_guard;
+    reply_owe(reply, SIZE_MAX / 2);
     session->memory.holds_pop = true;
     count(session);
     return may_refuse;
@@ -315,10 +456,8 @@ bool client_memory_expect_pop(struct session *session, struct reply *reply) {
 /* --- sessions and the driver ------------------------------------------------------------------ */
 
 void client_memory_open(struct replica *replica, struct session *session) {
-    session->memory = (struct session_memory){.guard = {grow_reply},
-                                              .pop_guard = {grow_pop},
-                                              .replica = replica,
-                                              .is_counted = session->owner != NULL};
+    session->memory = (struct session_memory){
+        .guard = {grow_reply}, .replica = replica, .is_counted = session->owner != NULL};
 }
 
 /* Batches in flight may keep the session for long. */
@@ -342,6 +481,10 @@ uint64_t replica_clients_memory(const struct replica *replica) {
            replica->remote_bytes;
 }
 
+uint64_t replica_owed_memory(const struct replica *replica) {
+    return replica->client_memory.owed_bytes;
+}
+
 uint64_t replica_cursors_memory(const struct replica *replica) {
     return cursors_allocated(replica_cursors(replica));
 }
@@ -352,6 +495,7 @@ uint64_t replica_arriving_memory(const struct replica *replica) {
 
 void replica_set_client_memory_limit(struct replica *replica, struct client_memory_limit limit) {
     replica->client_memory.limit = limit;
-    limit_cursors(replica);
+    note_new_limit(replica);
     enforce_limit(replica);
+    if (limit.last_bytes < 0) evict_spared(replica);
 }

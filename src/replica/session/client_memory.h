@@ -6,6 +6,9 @@
  * buffers are freed at once and its session ends. So any call here may free the output of any
  * session; a struct reply that points to it overflows at its next write.
  *
+ * Unless the operator has set the limit, a read that does not fit gets an error instead, and a
+ * client is spared until its deliveries are sent (storages/core/keyspace/delivery.h).
+ *
  * The cursors of FT.AGGREGATE belong to no client, but count in the total. They get at most half of
  * the limit, and a cursor that is larger than every client is deleted before a client is evicted.
  *
@@ -16,6 +19,10 @@
 #include "src/replica/session/session_internal.h"
 #include "storages/search/index/host.h"
 #include "storages/search/query/cursors.h"
+
+#define REPLY_READ_TOO_LARGE                                                                       \
+    "OOM the reply would exceed the free memory of the node: read less at a time, or give the "    \
+    "node more memory."
 
 static inline struct cursors *replica_cursors(const struct replica *replica) {
     return replica->search.host->cursors;
@@ -40,6 +47,16 @@ static inline bool client_memory_reserve(struct session *session, struct buffer 
     return LIKELY(buffer->capacity - buffer->size >= more) ||
            client_memory_grow(session, buffer, more);
 }
+
+/* The output has a delivery, which ends `more` bytes after its present end. */
+static inline void client_memory_owe_output(struct session *session, size_t more) {
+    session->memory.owed_until =
+        session->output_bytes - session->output_sent + session->output.size + more;
+}
+
+/* Call if a reply with `is_read` has overflowed. Unless the client has to be disconnected, an error
+ * replaces the output from `mark` on, and the reply can continue. */
+void client_memory_refuse_read(struct session *session, struct reply *reply, size_t mark);
 
 /* Before a blocking command writes an element that it has removed from its key. Other clients
  * cannot evict this one until the driver has begun to send the reply. Returns true if the reply

@@ -77,6 +77,7 @@ struct verdict check_full_member(struct replica *replica, struct session *sessio
 struct request_size {
     uint64_t entry_bytes;
     uint64_t applied_bytes; /* of the copy that the apply makes: a value, a message or a reply */
+    uint64_t element_bytes; /* of the largest argument that may be stored */
 };
 
 /* `command` is NULL for a record that is no command. */
@@ -87,11 +88,28 @@ static void add_command(struct request_size *size, const struct command *command
     size->applied_bytes += stores ? forecast_of_arguments(bytes, count) : bytes;
 }
 
+static void add_argument(struct request_size *size, const struct command *command, uint64_t bytes) {
+    if (bytes > size->element_bytes && command != NULL && demand_of(command) != DEMAND_NONE)
+        size->element_bytes = bytes;
+}
+
 static void add_records(const struct replica *replica, struct request_size *size,
                         struct bytes records) {
-    for (struct command_record record; command_record_take(&records, &record);)
-        add_command(size, command_by_id(replica->config.registry, record.id), record.size,
-                    record.count);
+    for (struct command_record record; command_record_take(&records, &record);) {
+        const struct command *command = command_by_id(replica->config.registry, record.id);
+        add_command(size, command, record.size, record.count);
+        for (uint32_t i = 0; command != NULL && i < record.count; i++)
+            add_argument(size, command, load_u32(record.sizes + i * sizeof(uint32_t)));
+    }
+}
+
+/* What the members must set aside in addition, so that they can return the request's data. */
+static uint64_t missing_reserve(const struct replica *replica, struct request_size size) {
+    uint64_t bytes = size.element_bytes + ALLOWANCE_MINIMUM_BYTES;
+    if (bytes > replica_reserved_element_max(replica)) return 0;
+    uint64_t wanted = replica_delivery_reserve(replica, bytes),
+             kept = (uint64_t)replica->free_memory.kept_reserve;
+    return wanted > kept ? wanted - kept : 0;
 }
 
 /* The limit of a member that has no room for the request, or zeroed. This node has allocated
@@ -107,8 +125,10 @@ static struct memory_limit find_exceeded_limit(struct replica *replica, struct r
     uint64_t entry = memory_round_up(size.entry_bytes + ALLOWANCE_MINIMUM_BYTES);
     uint64_t entries = raft_members(replica->raft)->count == 1 ? 1 : 2;
     uint64_t peak = entries * entry + memory_round_up(size.applied_bytes);
-    struct memory_limit limit =
-        fullest_member_lacking(replica, (struct request_need){entry, peak, own_bytes});
+    struct request_need need = {entry, peak, own_bytes};
+    uint64_t lasting = memory_round_up(size.applied_bytes) + missing_reserve(replica, size);
+    if (lasting > peak) need.peak_bytes = lasting;
+    struct memory_limit limit = fullest_member_lacking(replica, need);
     if (limit.node != 0 || size.entry_bytes <= MEMBER_MINIMUM_BYTES) return limit;
     limit = smallest_member_measure(replica, own_bytes);
     bool fits = limit.node == 0 || size.entry_bytes <= limit.process_bytes / 64 ||
@@ -131,6 +151,8 @@ struct verdict check_large_request(struct replica *replica, struct session *sess
     if (session_executes_transaction(session, request->command))
         add_records(replica, &size, buffer_bytes(&session->multi));
     if (size.entry_bytes <= LARGE_REQUEST_BYTES || session->owner == NULL) return verdict_run();
+    for (uint32_t i = 1; i < request->count; i++)
+        add_argument(&size, request->command, request->args[i].size);
     struct memory_limit limit = find_exceeded_limit(replica, size, session->memory.arriving_bytes);
     if (limit.node == 0) return verdict_run();
     /* Earlier commands may have deleted data. */

@@ -44,6 +44,7 @@ static bool write_substitute(struct replica *replica, struct session *session,
 static void discard_run(struct replica *replica, struct session *session,
                         const struct command_call *call, size_t output_before) {
     session_rewind_output(session, output_before);
+    session->memory.was_refused = false;
     outbox_take_back(storages_outbox(replica->storages), call->letters);
     cursors_end_attempt(replica_cursors(replica), false);
 }
@@ -75,6 +76,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     }
 
     /* Prepare the call. */
+    reply.is_read = !command_is_node_local(command) && !command->waits;
     note_compatibility(replica, &call);
     call.notes_reads = request->is_tracked;
     call.is_trial = request->is_trial;
@@ -109,6 +111,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     }
 
     /* Report its results. */
+    if (UNLIKELY(reply.overflowed)) client_memory_refuse_read(session, &reply, before);
     if (UNLIKELY((command->flags & COMMAND_MAY_QUERY) != 0))
         cursors_end_attempt(replica_cursors(replica), true);
     struct reply_extent added = reply_since(&reply, (struct reply_extent){.bytes = before});

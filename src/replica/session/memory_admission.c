@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/generic/intake.h"
 
 /* NULL: the record is no command. */
@@ -40,6 +41,7 @@ static inline void add_record(struct batch_unit *unit, struct demands *demands,
     struct intake_demand *gate = &demands->of_gate;
     enum memory_state limit = intake_limit_of(command);
     gate->may_block |= command->blocks_on != 0 && record == unit->first;
+    if (limit == MEMORY_UNREACHABLE) gate->delivers |= command_delivers(command);
     if (limit == MEMORY_UNREACHABLE || (record->flags & RECORD_OWED) != 0) return;
     if (limit < gate->limit) gate->limit = limit;
     gate->charge += intake_charge_of(record->size, record->count);
@@ -55,8 +57,18 @@ enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *u
     struct bytes rest = unit->behind;
     struct command_record record;
     uint32_t count = first->id == RECORD_EXEC ? first->count : 0;
-    for (uint32_t i = 0; i < count && command_record_take(&rest, &record); i++)
-        add_record(unit, &demands, &record, command_of(replica, &record));
+    bool has_read = false;
+    for (uint32_t i = 0; i < count && command_record_take(&rest, &record); i++) {
+        const struct command *command = command_of(replica, &record);
+        add_record(unit, &demands, &record, command);
+        if (command == NULL) continue;
+        if (has_read && (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0) {
+            unit->owed_records = i;
+            demands.of_gate.delivers = true;
+        }
+        has_read |= (command->flags & (COMMAND_READONLY | COMMAND_SCRIPTED)) != 0 ||
+                    command->writes_with != NULL;
+    }
     enum unit_admission admission =
         intake_admit(storages_meter(replica->storages), &demands.of_gate);
     if (admission != ADMISSION_RUN) return admission;

@@ -15,6 +15,9 @@ struct batch_unit {
     uint32_t ordinal;
     /* Out, by deferral_admit(): */
     bool needs_forecast, subscribes;
+    /* Of a transaction with a read before a write: its records before the last write. Otherwise 0.
+     */
+    uint32_t owed_records;
     uint64_t stored_bytes; /* forecast_of_arguments() of its commands that need memory */
 };
 enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) MUST_USE;

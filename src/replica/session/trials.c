@@ -140,7 +140,10 @@ static bool run_queued_read(struct replica *replica, struct session *session,
         return true;
     struct reply_extent before = reply_extent(reply);
     uint64_t began_ns = observe_begin(replica);
+    reply->is_read = true;
     storages_run(&call);
+    reply->is_read = false;
+    if (UNLIKELY(reply->overflowed)) client_memory_refuse_read(session, reply, before.bytes);
     if (trial_met_due_key(replica, &call)) return false;
     replica_observe_request(replica, session, request, reply_since(reply, before), &began_ns);
     return true;

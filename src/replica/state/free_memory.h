@@ -15,11 +15,17 @@ struct replica_moment;
 struct free_memory_measurement {
     uint64_t process_bytes; /* the limit of the process; not 0 */
     int64_t free_bytes;
-    uint64_t host_shortfall; /* of `free_bytes`, what a host that this node dominates lacks */
-    uint64_t buffer_bytes;   /* in use for what the other members need not hold */
-    bool is_releasing;       /* more memory will be free soon, without any command */
-    bool evicts;             /* as the leader, this node can evict keys for a full member */
+    uint64_t host_shortfall;   /* of `free_bytes`, what a host that this node dominates lacks */
+    uint64_t buffer_bytes;     /* in use for what the other members need not hold */
+    bool is_releasing;         /* more memory will be free soon, without any command */
+    bool evicts;               /* as the leader, this node can evict keys for a full member */
+    uint64_t delivery_reserve; /* replica_delivery_reserve() of its largest element */
 };
+
+/* The memory to keep free so that an element of this size can be returned (delivery.h). */
+uint64_t replica_delivery_reserve(const struct replica *replica, uint64_t element_bytes);
+/* Larger elements get none: they exceed the default limit of a client's output. */
+uint64_t replica_reserved_element_max(const struct replica *replica);
 
 /* Without any report, this node's batches have no gate. Call it outside the replica's work. */
 void replica_report_free_memory(struct replica *replica,
@@ -32,7 +38,7 @@ bool replica_awaits_free_memory(const struct replica *replica);
 struct fullest_member {
     uint32_t node;
     uint64_t process_bytes;
-    int64_t free_bytes;
+    int64_t free_bytes; /* without the delivery reserve */
     enum memory_state state;
     int64_t exhausted_bytes; /* until any member is exhausted */
     bool is_estimate;        /* it is down or lags, so its figure is derived from this node's */
@@ -76,4 +82,8 @@ struct free_memory {
     /* A member lags if it has not reached `lag_index`, which this node applied a while ago. */
     uint64_t lag_index, next_lag_index, next_lag_us;
     struct fullest_member fullest;
+    /* The delivery reserve that the data call for, and the part of it that has been set aside. */
+    int64_t wanted_reserve, kept_reserve;
+    /* When the meter's delivered_bytes had last risen by much: that sum, the index and the time. */
+    uint64_t delivered_bytes, delivered_index, delivered_us;
 };

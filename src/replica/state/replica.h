@@ -137,6 +137,7 @@ struct replica_forbidden {
 /* Unsent output of one client, by its class, beyond which its session ends; 0: no limit. */
 struct replica_output_limits {
     size_t normal_bytes, pubsub_bytes;
+    bool is_default; /* no operator has set `normal_bytes`, so deliveries may exceed it */
 };
 
 /* The memory of all clients together: session/client_memory.h. */
@@ -146,6 +147,8 @@ struct client_memory_limit {
     uint64_t tracked_bytes; /* of the table of tracked keys, which clients share; 0: no limit */
     uint64_t
         largest_bytes; /* of the largest client's charge, which do not count toward the total */
+    /* What the process can still allocate before it ends; may be negative. 0: unknown. */
+    int64_t last_bytes;
 };
 
 /* For search indexes: storages/search/index/host.h. Any member may be NULL or 0. */
@@ -246,6 +249,7 @@ struct replica_config {
     uint64_t (*apply_clock_us)(void);
     /* The bytes that the driver holds for a client. NULL: none. */
     size_t (*driver_memory)(const struct session *session);
+    size_t (*driver_output)(const struct session *session); /* the unsent output among them */
     /* The client was evicted with this charge: its buffers are freed, and its session ends now. It
      * may happen inside any call, so the driver must not close the session here. May be NULL. */
     void (*evicted)(struct session *session, size_t bytes);
@@ -325,6 +329,8 @@ void replica_set_client_memory_limit(struct replica *replica, struct client_memo
 size_t replica_client_memory(const struct session *session);
 /* Those of all clients when they were last counted, without driver_memory(). */
 uint64_t replica_clients_memory(const struct replica *replica);
+/* The part of that in deliveries, which the limit for clients does not cover. */
+uint64_t replica_owed_memory(const struct replica *replica);
 /* The part of that in the cursors of FT.AGGREGATE, which belong to no client. */
 uint64_t replica_cursors_memory(const struct replica *replica);
 /* The part of them that is in the chunks of large arguments (session/arrival.h). */

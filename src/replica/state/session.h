@@ -53,7 +53,7 @@ enum session_reply_mode { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKI
 
 /* A client's part of the limit for all clients: client_memory.h. */
 struct session_memory {
-    struct reply_guard guard, pop_guard; /* of its replies */
+    struct reply_guard guard; /* of its replies */
     struct replica *replica;
     size_t bytes;                                  /* its charge, as last counted */
     size_t allocated_bytes;                        /* the part of that which the replica holds */
@@ -62,12 +62,15 @@ struct session_memory {
     size_t watch_bytes, topic_bytes, prefix_bytes; /* WATCH, subscriptions, BCAST prefixes */
     size_t waiter_bytes;                           /* of its command, while it is parked */
     size_t gateway_bytes;                          /* of its commands and replies in the gateway */
+    size_t owed_bytes;                             /* in deliveries, and not in its charge */
+    uint64_t owed_until; /* the `output_bytes` at which its deliveries have been sent */
     uint64_t recount_at; /* when input_bytes + output_bytes reaches this */
     uint32_t heap_index; /* if is_evictable */
     bool is_counted, is_evictable, is_evicted;
     bool is_parsing;
-    bool holds_pop; /* client_memory_expect_pop() */
-    bool no_evict;  /* CLIENT NO-EVICT; the driver sets it and calls replica_client_recount() */
+    bool claims_for_read, was_refused; /* such a claim is refused instead of evicting it */
+    bool holds_pop;                    /* client_memory_expect_pop() */
+    bool no_evict; /* CLIENT NO-EVICT; the driver sets it and calls replica_client_recount() */
 };
 
 /* A client's search queries: search/search_internal.h. A position counts the entries of the reply

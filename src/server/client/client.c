@@ -279,6 +279,10 @@ size_t client_thread_bytes(const struct client *client) {
     return client->connection == NULL ? 0 : io_connection_unsent(client->connection);
 }
 
+size_t client_driver_output(const struct session *session) {
+    return client_thread_bytes(session->owner);
+}
+
 /* The sizes for TLS are estimates: OpenSSL's state, and records that the socket has not taken. */
 size_t client_driver_memory(const struct session *session) {
     enum { TLS_BYTES = 16 * 1024, BLOCKED_TLS_BYTES = 96 * 1024 };

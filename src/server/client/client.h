@@ -93,7 +93,8 @@ void client_flush(struct client *client, struct replica_moment moment);
 bool client_is_sending(struct client *client);
 /* The bytes of output that wait in its I/O thread. */
 size_t client_thread_bytes(const struct client *client);
-/* replica_config.driver_memory and replica_config.evicted */
+/* replica_config.driver_memory, driver_output and evicted */
+size_t client_driver_output(const struct session *session);
 size_t client_driver_memory(const struct session *session);
 void client_note_evicted(struct session *session, size_t bytes);
 /* For answers while a script keeps the event loop (busy.h). Copies input without consuming it.

@@ -8,9 +8,10 @@
 #include <unistd.h>
 
 #include "base/chunk.h"
+#include "base/mapping.h"
 #include "base/memory.h"
 
-static _Atomic int64_t chunk_bytes, reserved_bytes;
+static _Atomic int64_t chunk_bytes, reserved_bytes, mapped_bytes;
 
 void chunk_note_memory(int64_t bytes) {
     atomic_fetch_add_explicit(&chunk_bytes, bytes, memory_order_relaxed);
@@ -93,9 +94,46 @@ void memory_give_back_in_background(bool on) {
     mallctl("background_thread", NULL, NULL, &on, sizeof(on));
 }
 
+void mapping_note_memory(ptrdiff_t bytes) {
+    atomic_fetch_add_explicit(&mapped_bytes, bytes, memory_order_relaxed);
+}
+
 uint64_t memory_used(void) {
     jemalloc_refresh();
-    return jemalloc_figure("stats.allocated") - slabs_unused_bytes() + (uint64_t)reserved_bytes;
+    return jemalloc_figure("stats.allocated") - slabs_unused_bytes() +
+           (uint64_t)(reserved_bytes + mapped_bytes);
+}
+
+/* The allocator has four size classes for each doubling. Class 0 is here the first one above
+ * MEMORY_LARGE_ELEMENT_BYTES. */
+static int size_class_of(size_t size) {
+    int shift = 61 - __builtin_clzll(size - 1);
+    return 4 * (shift + 1 - __builtin_ctz(MEMORY_LARGE_ELEMENT_BYTES)) + (int)((size - 1) >> shift);
+}
+
+static _Atomic uint64_t new_element_classes; /* a bit for each */
+
+void memory_note_element(size_t size) {
+    new_element_classes |= UINT64_C(1) << size_class_of(size);
+}
+
+/* Nobody reports a deleted element. A class is forgotten when the allocator has no block of it. */
+uint64_t memory_largest_element(uint64_t size_max) {
+    static uint64_t classes;
+    uint64_t recent = atomic_exchange(&new_element_classes, 0);
+    classes |= recent;
+    for (int class = 63; class >= 0 && classes != 0; class --) {
+        if ((classes >> class & 1) == 0 || class > size_class_of(size_max)) continue;
+        char name[64];
+        (void)snprintf(name, sizeof(name), "stats.arenas.%d.lextents.%d.curlextents",
+                       MALLCTL_ARENAS_ALL,
+                       class - size_class_of(jemalloc_figure("arenas.lextent.0.size")));
+        if ((recent >> class & 1) != 0 || jemalloc_figure(name) > 0)
+            return (uint64_t)MEMORY_LARGE_ELEMENT_BYTES / 4 * (5 + (unsigned)class % 4)
+                   << class / 4;
+        classes &= ~(UINT64_C(1) << class);
+    }
+    return 0;
 }
 
 uint64_t memory_unused_in_slabs(void) {
@@ -166,11 +204,13 @@ bool memory_reclaim(void) {
 }
 
 uint64_t memory_footprint(void) {
-    return jemalloc_figure("stats.active") + jemalloc_figure("stats.metadata");
+    return jemalloc_figure("stats.active") + jemalloc_figure("stats.metadata") +
+           (uint64_t)mapped_bytes;
 }
 
 uint64_t memory_free_pages(void) {
-    uint64_t resident = jemalloc_figure("stats.resident"), footprint = memory_footprint();
+    uint64_t resident = jemalloc_figure("stats.resident") + (uint64_t)mapped_bytes;
+    uint64_t footprint = memory_footprint();
     return resident > footprint ? resident - footprint : 0;
 }
 
@@ -233,6 +273,11 @@ static void read_allocator(struct memory_usage *usage) {
 
 void memory_give_back(void) {}
 
+uint64_t memory_largest_element(uint64_t size_max) {
+    (void)size_max;
+    return 0;
+}
+
 uint64_t memory_footprint(void) {
     return 0;
 }
@@ -263,7 +308,7 @@ uint64_t memory_transient(void) {
 }
 
 void memory_usage_read(struct memory_usage *usage) {
-    uint64_t reserved = (uint64_t)reserved_bytes; /* like pages that were never touched */
+    uint64_t reserved = (uint64_t)(reserved_bytes + mapped_bytes); /* unknown to the allocator */
     read_allocator(usage);
     usage->allocated += reserved;
     usage->active += reserved;

@@ -37,3 +37,7 @@ void memory_give_back(void);
 /* The allocator's own report, some pages long. */
 void memory_describe_allocator(struct buffer *out);
 const char *memory_allocator(void); /* "jemalloc-5.3.0", "libc" */
+
+/* The size of the largest stored element (memory_note_element()) of up to `size_max` bytes, rounded
+ * up; 0 if there is none, or without jemalloc. For the event loop, right after memory_used(). */
+uint64_t memory_largest_element(uint64_t size_max);

@@ -44,7 +44,7 @@ static uint64_t reserve_of(const struct server *server) {
 }
 
 static uint64_t spare_of(const struct server *server) {
-    int64_t spare = server_spare_memory(server);
+    int64_t spare = server_spare_memory(server) - (int64_t)server->delivery_reserve;
     return spare < 0 ? 0 : (uint64_t)spare;
 }
 
@@ -217,13 +217,17 @@ static bool drop_lagging_replicas(struct server *server, uint64_t bytes) {
 static struct client_memory_limit limit_for_clients(struct server *server, uint64_t bytes) {
     enum { BYTES_PER_CONNECTION = 4 << 10 };
     struct memory_plan plan = process_memory_plan(server);
-    uint64_t half = difference(server->clients_memory + spare_of(server), bytes) / 2;
+    uint64_t clients = difference(server->clients_memory, replica_owed_memory(server->replica));
+    int64_t spare = server_spare_memory(server);
+    uint64_t half = difference(clients + (spare < 0 ? 0 : (uint64_t)spare), bytes) / 2;
     uint64_t least = plan.process_bytes / 64 + server->client_count * BYTES_PER_CONNECTION;
     struct client_memory_limit limit = client_memory_limit_of(
-        &server->config, &plan, difference(server->footprint + bytes, server->clients_memory),
+        &server->config, &plan, difference(server->footprint + bytes, clients),
         smaller(least, larger(half, BUFFER_MINIMUM_BYTES)));
     if (!limit.is_configured)
         limit.largest_bytes = larger(limit.largest_bytes, difference(half, limit.total_bytes));
+    /* `bytes` was rounded up by as much as a quarter. */
+    limit.last_bytes = server->free_memory - (int64_t)(reserve_of(server) / 8 + bytes / 5 * 4);
     server->clients_memory_max = limit.total_bytes;
     return limit;
 }

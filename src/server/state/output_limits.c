@@ -16,6 +16,7 @@ struct replica_output_limits output_limits_of(const struct config *config, uint6
     return (struct replica_output_limits){
         .normal_bytes = limit_of(config, CONFIG_CLASS_NORMAL, memory_bytes),
         .pubsub_bytes = limit_of(config, CONFIG_CLASS_PUBSUB, memory_bytes),
+        .is_default = config_output_limit(config, CONFIG_CLASS_NORMAL).hard_bytes == 0,
     };
 }
 
@@ -42,9 +43,10 @@ struct client_memory_limit client_memory_limit_of(const struct config *config,
     uint64_t loan =
         configured == 0 && usable > other_bytes + spare ? usable - other_bytes - spare : 0;
     uint64_t most = usable > other_bytes + least ? usable - other_bytes : least;
+    bool is_configured = configured != 0 && configured <= most;
     if (configured > most) configured = most;
     return (struct client_memory_limit){.largest_bytes = loan,
                                         .total_bytes = configured != 0 ? configured : spare,
-                                        .is_configured = configured != 0,
+                                        .is_configured = is_configured,
                                         .tracked_bytes = spare};
 }

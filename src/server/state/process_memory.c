@@ -94,7 +94,8 @@ uint64_t server_backlog_memory(const struct server *server) {
 uint64_t server_backlog_share(const struct server *server) {
     uint64_t others =
         difference(server->footprint, server_backlog_memory(server) + server->clients_memory);
-    return 1 + difference(memory_usable(server->process_memory), others) / 3;
+    return 1 +
+           difference(memory_usable(server->process_memory), others + server->delivery_reserve) / 3;
 }
 
 /* What every member holds. The other parts of used_memory have limits of their own. */
@@ -162,8 +163,11 @@ void process_memory_measure(struct server *server) {
     server->footprint = memory_footprint();
     measure_free_memory(server, server->footprint);
     if (server->footprint < server->used_memory) server->footprint = server->used_memory;
-    if (server->replica != NULL)
+    if (server->replica != NULL) {
         server->footprint += runner_heap_excess(replica_storages(server->replica));
+        uint64_t element = memory_largest_element(replica_reserved_element_max(server->replica));
+        server->delivery_reserve = replica_delivery_reserve(server->replica, element);
+    }
     align_footprint(server);
     /* Until a flushed database has been measured, it is assumed to be all there is. Otherwise the
      * keys that replace it would be evicted. */
@@ -248,7 +252,9 @@ static bool awaits_freed_pages(struct server *server) {
     struct last_look *last = &server->last_look;
     int64_t bytes = server->free_memory + (int64_t)memory_footprint();
     bool is_missing = bytes < last->settled_bytes - MISSING_BYTES;
-    bool is_full = memory_state_of(server->process_memory, server->free_memory) != MEMORY_OPEN;
+    bool is_full =
+        memory_state_of(server->process_memory,
+                        server->free_memory - (int64_t)server->delivery_reserve) != MEMORY_OPEN;
     if (is_full && is_missing && server->turn_began_us - last->settled_us < WAIT_US) return true;
     if (!is_full || is_missing || bytes > last->settled_bytes) last->settled_bytes = bytes;
     last->settled_us = server->turn_began_us;
@@ -266,6 +272,7 @@ static struct free_memory_measurement describe_free_memory(const struct server *
         .process_bytes = server->process_memory,
         .free_bytes = server->free_memory + (int64_t)kept - (int64_t)server->indexes.expected_bytes,
         .host_shortfall = server->host_shortfall,
+        .delivery_reserve = server->delivery_reserve,
         .buffer_bytes = view.is_partial ? 0 : difference(buffers, server->arriving_memory + kept),
         .is_releasing = server->is_releasing || view.is_partial ||
                         server->indexes.expected_bytes > 0 || reclaims_indexes(server),

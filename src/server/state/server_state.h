@@ -259,10 +259,10 @@ struct server {
     uint64_t used_memory, peak_memory;
     /* used_memory with the allocator's overhead, or more if the kernel counts much more */
     uint64_t footprint;
-    int64_t free_memory;     /* below the limit that the kernel enforces */
-    uint64_t host_shortfall; /* struct free_memory_measurement */
-    bool host_is_short;      /* the machine has little memory left, whatever uses it */
-    bool is_releasing;       /* deleted values are being freed, or an urgent defragmentation runs */
+    int64_t free_memory;                       /* below the limit that the kernel enforces */
+    uint64_t host_shortfall, delivery_reserve; /* struct free_memory_measurement */
+    bool host_is_short; /* the machine has little memory left, whatever uses it */
+    bool is_releasing;  /* deleted values are being freed, or an urgent defragmentation runs */
     uint64_t transient_memory; /* of used_memory: the log, the backlog, snapshots and full syncs */
     uint64_t clients_memory, threads_memory; /* likewise: sessions, and I/O threads */
     uint64_t arriving_memory; /* in both the log's and the clients': large arguments being read */

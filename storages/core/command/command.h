@@ -186,6 +186,8 @@ struct command_call {
     bool only_ran;   /* out, of COMMAND_SCRIPTED: nothing has changed by it */
     bool in_group;   /* part of a MULTI group: storages_unit_end() ends the atomic unit */
     bool in_script;
+    bool owes_reply; /* of COMMAND_SCRIPTED: a later write of its transaction may remove its result
+                      */
     bool is_of_gateway; /* of COMMAND_SCRIPTED: a standalone port has sent it to this shard */
     bool no_touch;      /* CLIENT NO-TOUCH: it does not count as a use of its keys (key_usage.h) */
     bool is_imported;   /* from an AOF, before there is a cluster: no feature level restricts it */

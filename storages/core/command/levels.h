@@ -90,5 +90,6 @@ enum storages_level {
     LEVEL_OF_IMPLIED_RIGHTS = 23,  /* a command needs the permissions for what it causes */
     LEVEL_OF_USER_KILLS = 23,      /* CLIENT KILL USER reaches all nodes */
     LEVEL_OF_SCRIPT_NAMES = 23,    /* scripts follow rename-command */
+    LEVEL_OF_DELIVERIES = 23,      /* replies with removed data count against the memory gate */
     LEVEL_NEWEST = LEVEL_OF_AGREED_REMOVALS,
 };

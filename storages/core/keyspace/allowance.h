@@ -160,9 +160,8 @@ void allowance_refuse(struct command_call *call);
 bool allowance_permits_conversion(struct command_call *call) MUST_USE;
 /* Before a client blocks with this much memory on every node. False after an -OOM reply. */
 bool allowance_admit_waiter(struct command_call *call, uint64_t bytes) MUST_USE;
-/* The largest reply of a command that removes what it returns. A larger one would evict its client
- * on a full member, and the elements would be lost. A reply of several elements counts twice,
- * because it is copied as it grows. */
+/* For entries that delivery.h does not limit: the largest reply of a pop. A reply of several
+ * elements counts twice. */
 uint64_t allowance_pop_room(const struct command_call *call);
 /* Call before changing anything. False after an -OOM reply. */
 bool allowance_permits_pop(struct command_call *call, uint64_t reply_bytes) MUST_USE;

@@ -243,7 +243,7 @@ struct item *item_take_text(struct item *item, char *block, size_t size) {
     unsigned flags = (item->flags | ITEM_WORD | ITEM_RAW) & ~(unsigned)ITEM_INTEGER;
     item = item_reshape(item, flags, 0);
     item_set_word(item, (uintptr_t)block);
-    store_u32(external_size(item), (uint32_t)size);
+    store_u32(external_size(item), (uint32_t)memory_for_element(size));
     return item;
 }
 
@@ -290,7 +290,7 @@ static bool is_zero(const char *data, size_t size) {
  * pages that stay so, and a bit may be set far behind the end of a string in no time. */
 static char *copy_before_zeros(struct bytes text, size_t capacity) {
     enum { PAGE = 4096 };
-    char *block = memory_allocate_zeroed(capacity);
+    char *block = memory_allocate_zeroed(memory_for_element(capacity));
     for (size_t at = 0; at < text.size; at += PAGE) {
         struct bytes page = bytes_slice(text, at, PAGE);
         if (!is_zero(page.data, page.size)) memcpy(block + at, page.data, page.size);
@@ -316,7 +316,7 @@ static struct item *resize_external(struct item *item, size_t size, char **text)
         memory_release(*text);
         *text = block;
     } else {
-        if (is_full) *text = memory_resize(*text, capacity);
+        if (is_full) *text = memory_resize(*text, memory_for_element(capacity));
         if (size > old.size) memset(*text + old.size, 0, size - old.size);
     }
     item_set_word(item, (uintptr_t)*text);

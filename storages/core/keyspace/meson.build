@@ -5,6 +5,7 @@ storages_sources += files(
   'compatibility.c',
   'costs.c',
   'databases.c',
+  'delivery.c',
   'deadlines.c',
   'digest.c',
   'events.c',

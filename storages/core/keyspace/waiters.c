@@ -738,6 +738,8 @@ void waiters_serve(struct storages *storages) {
 
 void undo_add(struct command_call *call, struct bytes argument) {
     if (LIKELY(call->undo == NULL)) return;
+    growth_watch_reserve(&call->storages->meter.watch, call->undo,
+                         sizeof(uint32_t) + argument.size);
     buffer_append_u32(call->undo, (uint32_t)argument.size);
     buffer_append_bytes(call->undo, argument);
 }

@@ -8,7 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/check.h"
+#include "base/buffer.h"
+#include "base/mapping.h"
 
 enum { GROWTH_WATCH_STEP_BYTES = 1 << 20 };
 
@@ -33,4 +34,16 @@ static inline void growth_watch_expect(struct growth_watch *watch, uint64_t byte
 /* Call after an allocation whose size was not known in advance. */
 static inline void growth_watch_note(struct growth_watch *watch, uint64_t bytes) {
     growth_watch_expect(watch, bytes < GROWTH_WATCH_STEP_BYTES ? bytes : GROWTH_WATCH_STEP_BYTES);
+}
+
+/* Like buffer_reserve(), but a large buffer takes no more than its size. `watch` may be NULL. */
+static inline void growth_watch_reserve(struct growth_watch *watch, struct buffer *buffer,
+                                        size_t more) {
+    size_t needed = buffer->size + more, capacity = mapping_round_up(needed);
+    if (LIKELY(needed <= buffer->capacity || capacity < MAPPING_BYTES_MIN)) {
+        (void)buffer_reserve(buffer, more);
+        return;
+    }
+    if (watch != NULL) growth_watch_expect(watch, capacity - buffer->capacity);
+    buffer_resize(buffer, capacity, true);
 }

@@ -28,17 +28,21 @@ void memory_gate_write(const struct memory_gate *gate, char out[static MEMORY_GA
     store_u64(out + 24, (uint64_t)gate->exhausted_room);
     out[32] = (char)gate->node;
     out[33] = (char)gate->is_retry;
+    store_u64(out + MEMORY_GATE_OLD_SIZE, gate->delivery_bytes);
 }
 
 bool memory_gate_read(struct memory_gate *gate, struct bytes saved) {
-    if (saved.size != MEMORY_GATE_SIZE) return false;
+    if (saved.size != MEMORY_GATE_SIZE && saved.size != MEMORY_GATE_OLD_SIZE) return false;
     *gate = (struct memory_gate){.process_bytes = load_u64(saved.data),
                                  .intake = load_u64(saved.data + 8),
                                  .full_room = (int64_t)load_u64(saved.data + 16),
                                  .exhausted_room = (int64_t)load_u64(saved.data + 24),
                                  .node = (uint8_t)saved.data[32],
                                  .is_retry = saved.data[33] != 0};
-    return gate->node != 0 && gate->process_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX &&
+    if (saved.size == MEMORY_GATE_SIZE)
+        gate->delivery_bytes = load_u64(saved.data + MEMORY_GATE_OLD_SIZE);
+    return gate->node != 0 && gate->delivery_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX &&
+           gate->process_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX &&
            allowance_is_in_range(gate->full_room) && allowance_is_in_range(gate->exhausted_room) &&
            gate->full_room <= gate->exhausted_room;
 }

@@ -24,9 +24,12 @@ struct memory_gate {
     /* The batch was deferred, and the members have measured again since. Only then does a
      * negative room refuse commands. */
     bool is_retry;
+    /* From LEVEL_OF_DELIVERIES on, and then not 0: the memory beyond `exhausted_room` that only
+     * replies may use (delivery.h). */
+    uint64_t delivery_bytes;
 };
 
-enum { MEMORY_GATE_SIZE = 34 };
+enum { MEMORY_GATE_SIZE = 42, MEMORY_GATE_OLD_SIZE = 34 }; /* without `delivery_bytes` */
 void memory_gate_write(const struct memory_gate *gate, char out[static MEMORY_GATE_SIZE]);
 /* False if the bytes are malformed. */
 bool memory_gate_read(struct memory_gate *gate, struct bytes saved) MUST_USE;

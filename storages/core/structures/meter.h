@@ -25,6 +25,7 @@ struct gate_progress {
     bool may_refuse;      /* false after a flush, which frees an unknown amount */
     bool is_exhausted; /* the running command has started on an exhausted member, and may block */
     bool is_full;      /* the running script has started on a full member */
+    bool has_withheld; /* a reply of the running unit did not fit (delivery.h) */
 };
 
 /* Part of struct storages. */
@@ -47,4 +48,6 @@ struct meter {
     struct gate_progress gate;
     /* Node-local: */
     struct growth_watch watch;
+    uint64_t delivered_bytes; /* the sum of delivery_charge() */
+    uint64_t delivery_bytes;  /* of this node's next gate, for scripts that run as reads */
 };

@@ -8,6 +8,7 @@ import pytest
 
 from harness import build, packages, scope
 from harness.checks import check, expect
+from harness.connection import Connection
 from harness.memory_limits import limited, restart
 from harness.process import Process
 from harness.waits import await_fact
@@ -27,6 +28,12 @@ def sidekiq(port):
     return [["env", url, "ruby", path], ["env", url, "sidekiq", "-r", path, "-c", "4"]]
 
 
+def produce(command, *sizes):
+    """Adds jobs of these sizes in turn, until each size has been refused."""
+    return subprocess.run(command, env=dict(os.environ, JOB_BYTES=" ".join(map(str, sizes))), capture_output=True,
+                          text=True, check=True).stdout
+
+
 def numbers(word, text):
     return set(re.findall(rf"^{word} (\d+)$", text, re.M))
 
@@ -36,7 +43,7 @@ def numbers(word, text):
 def test_workers_drain_a_full_queue(library, size):
     with limited("rlimit", [size] * 3) as members:
         add, work = library(members.follower().address[1])
-        output = subprocess.run(add, capture_output=True, text=True, check=True).stdout
+        output = produce(add, 20_000)
         added = numbers("ok", output)
         check(re.search(r"^error .*OOM .* is full", output, re.M), f"the producer is refused: {output[-300:]}")
         check(len(added) > 10 * size, f"{len(added)} jobs fit")
@@ -47,3 +54,26 @@ def test_workers_drain_a_full_queue(library, size):
         await_fact(lambda: added <= numbers("done", worker.log()), "every acknowledged job is done")
         expect(numbers("done", worker.log()), added, "the refused job is not")
         expect(members[0].do("SETRANGE", "k", 1000000, "x"), 1000001, "writes resume")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("library", [bullmq, sidekiq])
+@pytest.mark.parametrize("maxmemory", ["0", "70%"])
+def test_jobs_of_all_sizes(library, maxmemory):
+    """Each node has a worker."""
+    with limited("rlimit", [512] * 3, "--maxmemory", maxmemory) as members:
+        output = produce(library(members.follower().address[1])[0], 1000, 100_000, 4 << 20, 10 << 20, 20 << 20, 20 << 20)
+        added = numbers("ok", output)
+        check(set(map(str, range(1, 13))) <= added, f"large jobs are accepted: {output[:500]}")
+        restart(members)
+        workers = [Process(library(node.address[1])[1], os.path.join(scope.directory(), "worker.log")) for node in members]
+        for worker in workers:
+            worker.start()
+
+        def logs():
+            return "".join(worker.log() for worker in workers)
+        await_fact(lambda: added <= numbers("done", logs()), "every acknowledged job is done")
+        expect(numbers("done", logs()), added, "the refused jobs are not")
+        print(len(added), re.findall("^error.*", output, re.M), set(re.findall("^(?!done).+", logs(), re.M)))
+        check("stopped" not in logs(), "no worker's script was stopped")
+        expect([Connection(node).info("evicted_clients") for node in members], ["0"] * 3, "no worker was evicted")

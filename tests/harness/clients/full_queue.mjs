@@ -1,6 +1,6 @@
 // BullMQ with a queue that fills the memory. See README.md.
 //
-// usage: node full_queue.mjs add|work PORT
+// usage: node full_queue.mjs add|work PORT; the jobs have the sizes in JOB_BYTES in turn
 import { randomBytes } from 'node:crypto';
 import { Queue, Worker } from 'bullmq';
 
@@ -11,14 +11,16 @@ if (process.argv[2] === 'work') {
   worker.on('error', error => console.log(`error ${error.message}`));
 } else {
   const queue = new Queue('jobs', { connection, defaultJobOptions: { removeOnComplete: true } });
-  const payload = randomBytes(10000).toString('hex');
-  try {
-    for (let number = 1; ; number++) {
-      await queue.add('job', { number, payload });
+  const payloads = process.env.JOB_BYTES.split(' ').map(size => randomBytes(size / 2).toString('hex'));
+  for (let number = 1; payloads.length > 0; number++) {
+    const at = number % payloads.length;
+    try {
+      await queue.add('job', { number, payload: payloads[at] });
       console.log(`ok ${number}`);
+    } catch (error) {
+      console.log(`error ${error.message}`);
+      payloads.splice(at, 1);
     }
-  } catch (error) {
-    console.log(`error ${error.message}`);
   }
   await queue.disconnect();
 }

@@ -17,13 +17,14 @@ Sidekiq.logger.level = Logger::WARN
 
 # The worker loads this file too. Both find their server in REDIS_URL.
 unless Sidekiq.server?
-  payload = SecureRandom.hex(10_000)
-  begin
-    (1..).each do |number|
-      Job.perform_async(number, payload)
-      puts "ok #{number}"
-    end
+  payloads = ENV["JOB_BYTES"].split.map { |size| SecureRandom.hex(size.to_i / 2) }
+  (1..).each do |number|
+    break if payloads.empty?
+
+    Job.perform_async(number, payloads[number % payloads.size])
+    puts "ok #{number}"
   rescue Redis::CommandError => error
     puts "error #{error.message}"
+    payloads.delete_at(number % payloads.size)
   end
 end

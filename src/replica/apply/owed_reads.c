@@ -1,0 +1,99 @@
+/* owed_reads.c: keeps a transaction such as LRANGE, LTRIM from removing data that it cannot return.
+ *
+ * A read before a write is a delivery (storages/core/keyspace/delivery.h). Its reply is built only
+ * on the client's node, so near the limit every node measures it. That happens before the
+ * transaction starts, and again before the read, because the writes in between may have enlarged
+ * it. */
+#include "src/replica/apply/apply_internal.h"
+#include "src/replica/state/request_record.h"
+#include "storages/core/keyspace/delivery.h"
+
+static struct command_call call_of(struct apply *apply, const struct command_record *record,
+                                   const struct command *command, struct reply *shape) {
+    struct replica *replica = apply->replica;
+    struct request request =
+        request_of_record(command, record, replica_args(replica, record->count));
+    *shape = (struct reply){.protocol = request.protocol};
+    return (struct command_call){.command = command,
+                                 .storages = replica->storages,
+                                 .args = request.args,
+                                 .count = request.count,
+                                 .db = request.db,
+                                 .reply = shape,
+                                 .now_ms = storages_now_ms(replica->storages),
+                                 .present_ms = storages_now_ms(replica->storages),
+                                 .seed = apply_seed(apply),
+                                 .user = record->user,
+                                 .registry = replica->config.registry};
+}
+
+/* The sum of the estimates or sizes of the reads, or more than `room`. Workers often rename a key
+ * before they read and delete it, so the last new name stands for the old one. */
+static uint64_t add_reads(struct apply *apply, struct bytes records, uint32_t count, uint64_t room,
+                          bool measures) {
+    const struct command_registry *registry = apply->replica->config.registry;
+    struct bytes old_name = {0}, new_name = {0};
+    uint64_t bytes = 0;
+    for (struct command_record record;
+         count-- > 0 && bytes <= room && command_record_take(&records, &record);) {
+        const struct command *command = command_by_id(registry, record.id);
+        if (command == NULL || command_record_validate(&record, registry, 1) != ERROR_NONE)
+            continue;
+        struct reply shape;
+        struct command_call call = call_of(apply, &record, command, &shape);
+        if (strncmp(command->name, "rename", strlen("rename")) == 0) {
+            old_name = call.args[1];
+            new_name = call.args[2];
+        }
+        if (!delivery_covers_read(&call)) continue;
+        if (new_name.size > 0 && command->keys.first == 1 && bytes_equal(call.args[1], new_name))
+            replica_args(apply->replica, record.count)[1] = old_name;
+        bytes +=
+            measures ? delivery_measure_read(&call, room - bytes) : delivery_estimate_read(&call);
+    }
+    return bytes;
+}
+
+void owed_reads_begin(struct apply *apply, const struct command_record *exec, uint32_t count) {
+    struct apply_transaction *transaction = &apply->transaction;
+    if (!meter_limits_deliveries(apply->meter)) return;
+    transaction->unowed_records = exec->count - count;
+    struct bytes records = apply_records_after(apply, exec);
+    uint64_t origin = apply->header.origin, room = delivery_room(apply->meter, origin);
+    transaction->measures_reads = !delivery_is_negligible(
+        apply->meter, origin, add_reads(apply, records, count, room, false));
+    if (!transaction->measures_reads || add_reads(apply, records, count, room, true) <= room)
+        return;
+    meter_reply_too_large(apply->meter, true,
+                          "EXECABORT Transaction discarded because of: ", &transaction->reply);
+    transaction->is_skipped = true;
+    transaction->waits_for_guard = false;
+}
+
+bool owed_reads_admit(struct apply *apply, const struct command_record *record,
+                      const struct command *command) {
+    struct apply_transaction *transaction = &apply->transaction;
+    struct meter *meter = apply->meter;
+    if (UNLIKELY(meter->gate.has_withheld) &&
+        (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0) {
+        reply_error(&transaction->reply, "OOM command not executed, because an earlier reply of "
+                                         "its transaction did not fit into memory.");
+        return false;
+    }
+    if (!transaction_owes_reply(transaction)) return true;
+    struct reply shape;
+    struct command_call call = call_of(apply, record, command, &shape);
+    if (!delivery_covers_read(&call)) return true;
+    uint64_t origin = apply->header.origin, bytes = delivery_estimate_read(&call);
+    if (transaction->measures_reads || !delivery_is_negligible(meter, origin, bytes)) {
+        uint64_t room = delivery_room(meter, origin);
+        bytes = delivery_measure_read(&call, room);
+        if (bytes > room) {
+            delivery_refuse(meter, &transaction->reply);
+            return false;
+        }
+        delivery_charge(meter, origin, bytes);
+    }
+    reply_owe(&transaction->reply, bytes);
+    return true;
+}

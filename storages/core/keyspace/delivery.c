@@ -1,0 +1,142 @@
+/* delivery.c: see delivery.h. */
+#include "storages/core/keyspace/delivery.h"
+
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+
+/* A script holds the element in its heap and in a reply, and both round the size up. The cap still
+ * leaves room for one reply. */
+uint64_t delivery_reserve(uint64_t process_bytes, uint64_t element_bytes, bool has_gateways) {
+    uint64_t needed =
+        has_gateways ? element_bytes * 2 * DELIVERY_GATEWAY_COPIES : element_bytes / 2 * 5;
+    uint64_t shared = delivery_share_of_reserve(process_bytes);
+    uint64_t cap = element_bytes + memory_reserve(process_bytes) / 2;
+    if (cap < process_bytes / 5) cap = process_bytes / 5;
+    if (needed <= shared) return 0;
+    return needed - shared < cap ? needed - shared : cap;
+}
+
+/* A client's reads may run between the commands of an entry, on its own node only. */
+bool delivery_is_limited(const struct command_call *call) {
+    return meter_limits_deliveries(&call->storages->meter) && !call->only_reads;
+}
+
+static uint64_t copies_for(uint64_t origin) {
+    return origin_is_remote(origin) ? DELIVERY_GATEWAY_COPIES : 1;
+}
+
+/* The gate's positive rooms and the intake are two thirds of the memory that they stand for. */
+uint64_t delivery_room(const struct meter *meter, uint64_t origin) {
+    enum { GATEWAY_BYTES_MAX = 1200 << 20 };
+    const struct memory_gate *gate = &meter->gate.logged;
+    int64_t used = allowance_clamp((int64_t)(meter->intake - gate->intake));
+    int64_t unsettled = meter->growth - meter->gate.settled_growth;
+    used = (used > 0 ? used : 0) + (unsettled > 0 ? unsettled : 0);
+    int64_t room = gate->exhausted_room < 0 ? gate->exhausted_room : gate->exhausted_room / 2 * 3;
+    room += (int64_t)gate->delivery_bytes - used / 2 * 3;
+    uint64_t bytes = room < 0 ? 0 : (uint64_t)room / copies_for(origin);
+    if (origin_is_remote(origin) && bytes > GATEWAY_BYTES_MAX) bytes = GATEWAY_BYTES_MAX;
+    bytes -= bytes / 64; /* mapping_round_up() */
+    return bytes > ALLOWANCE_MINIMUM_BYTES ? bytes : ALLOWANCE_MINIMUM_BYTES;
+}
+
+void delivery_charge(struct meter *meter, uint64_t origin, uint64_t bytes) {
+    uint64_t intake = bytes * copies_for(origin) / 3 * 2;
+    meter->intake += intake;
+    meter->gate.unmeasured_ceiling -= (int64_t)intake;
+    meter->delivered_bytes += bytes;
+}
+
+bool delivery_take(struct command_call *call, uint64_t bytes, uint64_t count) {
+    enum { FRAMING_BYTES = 12, LUA_VALUE_BYTES = 24, HEADER_BYTES = 64 };
+    if (!delivery_is_limited(call)) return true;
+    struct meter *meter = &call->storages->meter;
+    bytes += HEADER_BYTES + count * FRAMING_BYTES;
+    /* The limit of a script's reply is equal on all nodes, and leaves room for its heap. */
+    if (call->in_script)
+        return !reply_is_discarded(call->reply) &&
+               reply_is_within_limit(call->reply, bytes + count * LUA_VALUE_BYTES);
+    if (origin_is_remote(call->origin) && call->command->blocks_on != 0) bytes *= 2;
+    if (bytes > delivery_room(meter, call->origin)) return false;
+    delivery_charge(meter, call->origin, bytes);
+    reply_owe(call->reply, bytes);
+    return true;
+}
+
+void delivery_refuse(struct meter *meter, struct reply *reply) {
+    meter->gate.has_withheld = true;
+    meter_reply_too_large(meter, true, "", reply);
+}
+
+bool delivery_require(struct command_call *call, uint64_t bytes, uint64_t count) {
+    if (delivery_take(call, bytes, count)) return true;
+    delivery_refuse(&call->storages->meter, call->reply);
+    return false;
+}
+
+/* --- reads ------------------------------------------------------------------------------------ */
+
+bool delivery_covers_read(const struct command_call *call) {
+    const struct command *command = call->command;
+    const uint64_t special =
+        COMMAND_NOSCRIPT | COMMAND_READS_INDEX | COMMAND_SCRIPTED | COMMAND_PUBSUB;
+    return command->key_flags != NULL && (command->flags & special) == 0 && !command->is_of_node &&
+           command_place_of(command, call->storages, call->args, call->count) == COMMAND_READ;
+}
+
+uint64_t delivery_estimate_read(const struct command_call *call) {
+    enum { EXPANSION = 8 }; /* of packed numbers */
+    if (call->db >= storages_database_count(call->storages)) return 0;
+    struct buffer positions = {0};
+    (void)command_key_positions(call->command, call->args, call->count, &positions);
+    __int128 bytes = 0;
+    for (size_t at = 0; at < positions.size; at += sizeof(uint32_t)) {
+        struct bytes key = call->args[load_u32(positions.data + at)];
+        const struct item *item = keyspace_physical(call->storages, call->db, key);
+        if (item != NULL) bytes += keyspace_logical_size(call->storages, item);
+    }
+    buffer_clear(&positions);
+    return (uint64_t)allowance_clamp(bytes * EXPANSION);
+}
+
+/* A read such as DUMP needs temporary memory too. */
+bool delivery_is_negligible(const struct meter *meter, uint64_t origin, uint64_t estimate) {
+    return estimate <= delivery_room(meter, origin) / 16 && estimate <= meter_unit_room(meter);
+}
+
+struct counter {
+    struct reply_guard guard; /* first: the guard is cast to this struct */
+    struct growth_watch *watch;
+    uint64_t bytes, room;
+};
+
+static bool count_and_drop(struct reply *reply, size_t more) {
+    enum { PIECE_BYTES = 4096 };
+    struct counter *counter = (struct counter *)reply->guard;
+    counter->bytes += reply->out->size;
+    reply->out->size = 0;
+    if (counter->bytes + more > counter->room) return false;
+    growth_watch_reserve(counter->watch, reply->out, more > PIECE_BYTES ? more : PIECE_BYTES);
+    return true;
+}
+
+uint64_t delivery_measure_read(const struct command_call *call, uint64_t room) {
+    struct storages *storages = call->storages;
+    struct counter counter = {{count_and_drop}, &storages->meter.watch, 0, room};
+    struct buffer out = {0};
+    struct reply reply = {.out = &out,
+                          .protocol = call->reply->protocol,
+                          .is_only_counted = true,
+                          .guard = &counter.guard};
+    struct command_call read = *call;
+    read.reply = &reply;
+    read.only_reads = read.no_touch = read.in_group = true;
+    struct storages_statistics statistics = storages->statistics;
+    storages->meter.has_refused = false;
+    storages_run(&read);
+    storages->statistics = statistics;
+    outbox_take_back(storages_outbox(storages), read.letters);
+    uint64_t bytes = counter.bytes + out.size;
+    buffer_clear(&out);
+    return reply.overflowed || storages->meter.has_refused ? room + 1 : bytes;
+}

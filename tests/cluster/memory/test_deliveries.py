@@ -1,0 +1,200 @@
+"""On a full node, an element is either still stored or has reached the client that removed it."""
+import collections
+import contextlib
+import re
+
+import pytest
+
+from harness.checks import check, expect
+from harness.client_loads import MB
+from harness.connection import Connection, request
+from harness.memory_limits import exhaust, fill, limited, pipeline, restart
+from harness.waits import await_fact
+
+pytestmark = [pytest.mark.no_sanitizers]
+
+NODE_MB = 96
+OPTIONS = ["--enabled-modules", "all"]
+# One element that every form has to deliver, and more small ones than any reply can hold.
+SIZES = {"large": (1, 7 * MB), "small": (16000, 1000), "few": (1000, 1000)}
+
+# How to add element {i} with the value {v}, how to list the elements, and the forms. {n} is the number of elements,
+# and {all} lists their names. `+` joins a read and the removal that follows it.
+Type = collections.namedtuple("Type", "add read forms")
+TYPES = {
+    "list": Type("rpush k {v}", "lrange k 0 -1", """lpop k {n}; rpop k; lmpop 1 k left count {n}; blpop k 0; brpop k 0
+        blmpop 0 1 k right count {n}; lmove k other left left; rpoplpush k other; blmove k k left right 0
+        brpoplpush k other 0; lrange k 0 -1 + ltrim k {n} -1; lindex k 0 + lset k 0 x; lrange k 0 -1 + del k
+        rename k other + lrange other 0 -1 + unlink other; lrange k 0 -1 + flushdb"""),
+    "string": Type("append k {v}", "get k", """getdel k; getex k exat 1; getset k x; set k x get; get k + delex k
+        get k + expire k 0"""),
+    "hash": Type("hset k {i} {v}", "hvals k", """hgetdel k fields {n} {all}; hgetex k exat 1 fields {n} {all}
+        hgetall k + del k; hget k 0 + hdel k 0"""),
+    "set": Type("sadd k {v}", "smembers k", "spop k; spop k {n}; smembers k + del k"),
+    "sorted_set": Type("zadd k {i} {v}", "zrange k 0 -1", """zpopmin k {n}; zpopmax k; zmpop 1 k min count {n}
+        bzpopmin k 0; bzpopmax k 0; bzmpop 0 1 k max count {n}; zrange k 0 -1 + zremrangebyrank k 0 -1
+        zrange k 0 -1 + zremrangebyscore k -inf inf; zrange k 0 -1 + zremrangebylex k - (z"""),
+    "stream": Type("xadd k * f {v}", "xrange k - 9999999999999", """xread streams k 0 + xtrim k maxlen 0
+        xreadgroup group g c noack streams k >"""),
+    "json": Type('json.arrappend k $[0] "{v}"', "json.get k", """json.arrpop k $; json.get k + json.del k
+        json.get k + json.forget k $[0]; json.get k + json.clear k; json.get k + json.arrtrim k $ 9 0"""),
+}
+FIRST = {"stream": "xgroup create k g 0 mkstream", "json": "json.set k $ [[]]"}
+# The other writes that both read and change a key. They return a number or a status.
+WITHOUT_DATA = re.compile(r"(bf|cf|cms|ft|topk|ts)\..*|.*(incr|decr).*|bitfield|setbit|pfdebug|pfmerge|delifeq|migrate|s?move|"
+                          r"renamenx|json\.(.*append|arrinsert|merge|m?set|num.*|toggle)")
+
+
+def forms_of(kind):
+    return [form.strip() for form in re.split("[;\n]", TYPES[kind].forms)]
+
+
+def value_of(number, size):
+    return f"job{number}:".ljust(size - 1, "v") + "."
+
+
+def numbers_in(reply, size):
+    """Of the complete elements."""
+    if isinstance(reply, list):
+        return set().union(*(numbers_in(part, size) for part in reply))
+    return {int(found[1]) for found in re.finditer(r"job(\d+):v*\.", str(reply)) if len(found[0]) == size}
+
+
+def fill_up(client):
+    """The ballast is in another database."""
+    client.ask("SELECT 1")
+    fill(client, lambda _: ["RPUSH", "ballast", b"b" * 60000], 20)
+    client.ask("SELECT 0")
+
+
+def make_room(client):
+    pipeline(client, [["SELECT", 1], ["DEL", "ballast"], ["SELECT", 0]])
+    await_fact(lambda: int(client.info("raft_memory_headroom_bytes")) > 20 * MB, "the ballast is freed")
+
+
+def store(client, kind, count, size):
+    client.ask("FLUSHALL")
+    if kind in FIRST:
+        client.ask(FIRST[kind])
+    values = [value_of(number, size) for number in range(count)]
+    commands = [TYPES[kind].add.format(i=number, v=value).split() for number, value in enumerate(values)]
+    if size > MB:
+        for command in commands:
+            await_fact(lambda command=command: "OOM" not in str(client.do(*command)), "a large element is accepted")
+    else:
+        check("OOM" not in str(pipeline(client, commands)), "the elements are accepted")
+
+
+def run(client, commands, context):
+    if context == "alone":
+        return client.do(*commands[0])
+    if context == "multi":
+        return pipeline(client, [["MULTI"], *commands, ["EXEC"]])[-1]
+    ends = [sum(map(len, commands[:at + 1])) for at in range(len(commands))]
+    calls = [f"redis.call(unpack(ARGV, {end - len(command) + 1}, {end}))" for command, end in zip(commands, ends)]
+    return client.do("EVAL", f"return {{{', '.join(calls)}}}", 0, *(word for command in commands for word in command))
+
+
+def stored(client, kind, size):
+    make_room(client)
+    return numbers_in([client.ask(TYPES[kind].read), client.ask("LRANGE other 0 -1")], size)
+
+
+def try_form(node, kind, form, sizes, context):
+    count, size = SIZES[sizes]
+    named = min(count, 7000) if context == "script" and "{all}" in form else count  # Lua's stack is limited.
+    commands = [part.split() for part in form.format(n=named, all=" ".join(map(str, range(named)))).split(" + ")]
+    with Connection(node) as client:
+        store(client, kind, count, size)
+        fill_up(client)
+        reply = run(client, commands, context)
+        what = f"{form}, {sizes}, {context}: {str(reply)[:200]}"
+        received = numbers_in(reply, size)
+        adds_data = form.startswith(("getset", "set")) or "lset" in form
+        check(received or ("OOM" in str(reply) and (sizes == "small" or adds_data)), f"it delivers: {what}")
+        if len(received) < count:
+            expect(len(received | stored(client, kind, size)), count, f"the elements after {what}")
+
+
+@pytest.mark.smoke
+@pytest.mark.cluster(nodes=1, arguments=OPTIONS)
+def test_every_removal_has_a_form(cluster):
+    """So that a new command gets one."""
+    rows = [row for command in cluster[0].do("COMMAND") for row in (command, *command[9])]
+    removals = {row[0] for row in rows if "+write" in row[2] and "'+RW', '+access'" in str(row[8])}
+    names = {part.split()[0] for kind in TYPES for form in forms_of(kind) for part in form.split(" + ")}
+    check("lpop" in removals, "the flags are understood")
+    expect([name for name in removals - names if not WITHOUT_DATA.fullmatch(name)], [], "the removals without a form")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("sizes", SIZES)
+@pytest.mark.parametrize("role", ["leader", "follower"])
+@pytest.mark.parametrize("kind", TYPES)
+def test_every_form(kind, role, sizes):
+    with limited("rlimit", [NODE_MB] * 3, *OPTIONS) as members:
+        for form in forms_of(kind):
+            for context in ("alone", "multi", "script")[" + " in form:]:
+                try_form(getattr(members, role)(), kind, form, sizes, context)
+        restart(members)
+
+
+@pytest.mark.parametrize("kind, form, sizes, context", [
+    ("list", "lpop k", "large", "script"), ("list", "lmove k other left left", "large", "alone"),
+    ("list", "lrange k 0 -1 + ltrim k {n} -1", "small", "multi"), ("hash", "hgetdel k fields {n} {all}", "small", "alone")])
+def test_usual_forms(kind, form, sizes, context):
+    with limited("rlimit", [NODE_MB]) as (node,):
+        try_form(node, kind, form, sizes, context)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("kind, pop", [("list", "LPOP"), ("set", "SPOP"), ("sorted_set", "ZPOPMIN")])
+def test_stopped_script_returns_its_pops(kind, pop):
+    count, size = SIZES["small"]
+    with limited("rlimit", [NODE_MB], "--enable-debug-command", "yes") as members:
+        client = Connection(members[0])
+        store(client, kind, count, size)
+        before = client.ask("DEBUG DIGEST-VALUE k")
+        fill_up(client)
+        reply = client.do("EVAL", f"local t = {{}} for i = 1, {count} do t[i] = redis.call('{pop}', 'k') end return t", 0)
+        check("its last pops were undone" in reply, str(reply)[:200])
+        restart(members)
+        client = Connection(members[0])
+        expect(client.ask("DEBUG DIGEST-VALUE k"), before, "the key")
+        expect(client.do("EVAL", f"for i = 1, {count} do redis.call('{pop}', 'k') end return redis.call('DBSIZE')", 0), 0,
+               "a script that discards them runs")
+
+
+def test_reads():
+    with limited("rlimit", [NODE_MB]) as members:
+        client = Connection(members[0])
+        store(client, "list", 3, 7 * MB)
+        check(isinstance(client.ask("RAFT SNAPSHOT"), int), "a snapshot")
+        restart(members)
+        client = Connection(members[0])
+        exhaust(client, "ballast")
+        for words in (["LINDEX", "k", 0], ["EVAL_RO", "return redis.call('LINDEX', 'k', 0)", 0]):
+            expect(numbers_in(client.do(*words), 7 * MB), {0}, f"{words[0]} reads an accepted element")
+        everything = ["LRANGE", "ballast", 0, -1]
+        check(client.do(*everything).startswith("-OOM"), "a read that cannot fit gets an error")
+        for first in (["LLEN", "none"], ["DEL", "none"]):
+            reply = run(client, [first, everything, ["LLEN", "k"]], "multi")
+            expect([reply[0], reply[1][:4], reply[2]], [0, "-OOM", 3], "so it does in a transaction")
+        expect(numbers_in(pipeline(client, [["LPOP", "k"]] * 3), 7 * MB), {0, 1, 2}, "a pipeline of pops")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("options", [[], ["--io-threads", "3"], ["--maxmemory", "70%"]], ids=["default", "threads", "maxmemory"])
+def test_slow_workers(options):
+    """They read nothing until the queue is empty, and producers have filled the node again."""
+    count, size = 3, 7 * MB
+    with limited("rlimit", [NODE_MB], *options) as (node,), contextlib.ExitStack() as stack:
+        client = Connection(node)
+        store(client, "list", count, size)
+        workers = [stack.enter_context(Connection(node)) for _ in range(count)]
+        for left, worker in reversed(list(enumerate(workers))):
+            await_fact(lambda: "OOM" in str(pipeline(client, [["RPUSH", "ballast", b"b" * 60000]] * 100)), "a full node")
+            worker.socket.sendall(request("LPOP", "k") + request("PING"))
+            await_fact(lambda left=left: client.ask("LLEN k") == left, "a job is taken")
+        client.ask("LRANGE ballast 0 -1")
+        expect(numbers_in([worker.read() for worker in workers], size), set(range(count)), "the jobs")

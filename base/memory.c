@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 void memory_exhausted(size_t size) {
+    memory_note_exhausted();
     fprintf(stderr, "hamok: out of memory while allocating %zu bytes\n", size);
     abort();
 }
@@ -14,6 +15,8 @@ void memory_exhausted(size_t size) {
 __attribute__((weak)) bool memory_reclaim(void) {
     return false;
 }
+
+__attribute__((weak)) void memory_note_exhausted(void) {}
 
 __attribute__((weak)) void memory_note_reserved(ptrdiff_t bytes) {
     (void)bytes;

@@ -23,6 +23,10 @@ __attribute__((noreturn, cold)) void memory_exhausted(size_t size); /* ends the 
  * does nothing, but its symbol is weak: the server replaces it to return freed pages. */
 bool memory_reclaim(void);
 
+/* Called on any thread before the process aborts for lack of memory. It does nothing, but its
+ * symbol is weak: the server replaces it to end an import with an error message. */
+void memory_note_exhausted(void);
+
 /* Says that so many more, or fewer, bytes will be allocated later without any check of a limit. It
  * does nothing, but its symbol is weak: the server replaces it to count them as used. */
 void memory_note_reserved(ptrdiff_t bytes);

@@ -256,6 +256,7 @@ server_sources = files(
   'persistence/final_dump.c',
   'persistence/former_role.c',
   'persistence/import.c',
+  'persistence/import_memory.c',
   'persistence/last_run.c',
   'persistence/marker_file.c',
   'persistence/offline_log.c',

@@ -42,6 +42,7 @@
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/import.h"
+#include "src/server/persistence/import_memory.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/marker_file.h"
 #include "src/server/persistence/probe_check.h"
@@ -357,6 +358,7 @@ bool server_open(struct server *server, struct buffer *error) {
 }
 
 void server_close(struct server *server) {
+    import_memory_end();
     http_close(server);
     if (server->replica != NULL) clients_close_all(server);
     file_commands_finish(server);

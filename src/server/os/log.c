@@ -78,6 +78,16 @@ void log_line(const struct log *log, enum log_level level, const char *format, .
     buffer_clear(&line.text);
 }
 
+void log_last_line(const struct log *log, const char *text) {
+    char room[2 * LOG_LAST_LINE_MAX]; /* The buffer never has to grow. */
+    struct log_entry line = {.priority = LOG_WARNING,
+                             .text = {.data = room, .capacity = sizeof(room)}};
+    append_head(log, LOG_LEVEL_WARNING, &line.text);
+    line.head_size = line.text.size;
+    buffer_append_format(&line.text, "%.*s\n", LOG_LAST_LINE_MAX, text);
+    write_line(log, &line);
+}
+
 static void report_loss(const struct log *log, uint64_t count) {
     log_line(log, LOG_LEVEL_WARNING,
              "Dropped %llu log lines, because the log's file, pipe or syslog was blocked",

@@ -39,3 +39,7 @@ bool log_clear(struct log *log) MUST_USE;
 /* Always writes one line: the text is escaped (base/printable.h), so it may come from a client. */
 PRINTF_LIKE(3, 4)
 void log_line(const struct log *log, enum log_level level, const char *format, ...);
+
+/* Writes a warning at once and without allocating, before an exit for lack of memory. */
+enum { LOG_LAST_LINE_MAX = 2048 };
+void log_last_line(const struct log *log, const char *text);

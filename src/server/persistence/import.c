@@ -20,6 +20,7 @@
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/former_role.h"
+#include "src/server/persistence/import_memory.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/restore.h"
 #include "src/server/state/process_memory.h"
@@ -95,6 +96,11 @@ static void on_idle(struct ev_loop *loop, struct ev_idle *watcher, int events) {
     if (import->server->stopping || import->step(import)) ev_break(loop, EVBREAK_ALL);
 }
 
+static void watch_memory(const struct import *import) {
+    import_memory_begin(import->server,
+                        (struct import_files){import->name, import->size, TEMPORARY_NAME});
+}
+
 static bool run(struct import *import, bool (*step)(struct import *import)) {
     struct ev_loop *loop = import->server->loop;
     import->step = step;
@@ -102,7 +108,9 @@ static bool run(struct import *import, bool (*step)(struct import *import)) {
     ev_idle_init(&import->idle, on_idle);
     import->idle.data = import;
     ev_idle_start(loop, &import->idle);
+    watch_memory(import);
     ev_run(loop, 0);
+    import_memory_end();
     ev_idle_stop(loop, &import->idle);
     return !import->failed;
 }
@@ -320,14 +328,27 @@ static void note_users(struct server *server, bool may_have_users) {
                                     CONFIG_STRING(&server->config, CLUSTER)[0] == '\0';
 }
 
+/* Compressed data can take a hundred times its size, so memory is checked within a piece. */
+static bool feed_piece(struct import *import, size_t size) {
+    enum { SLICE_SIZE = 16 << 10 };
+    for (size_t at = 0; at < size; at += SLICE_SIZE) {
+        struct bytes slice = bytes_slice(bytes_of(import->piece, size), at, SLICE_SIZE);
+        bool is_good = import->reader == NULL
+                           ? aof_reader_feed(import->log_reader, slice)
+                           : rdb_reader_feed(import->reader, slice) == ERROR_NONE;
+        if (!is_good) return false;
+        import->done += slice.size;
+        import_memory_check(import->done);
+    }
+    return true;
+}
+
 static bool read_piece(struct import *import) {
     ssize_t count = read(import->fd, import->piece, PIECE_SIZE);
     if (count < 0 && errno == EINTR) return false;
     if (count < 0) return fail_to_read(import, import->name);
     if (count == 0) return finish_reading(import);
-    enum error error = rdb_reader_feed(import->reader, bytes_of(import->piece, (size_t)count));
-    if (error != ERROR_NONE) return fail_in_dump(import);
-    import->done += (uint64_t)count;
+    if (!feed_piece(import, (size_t)count)) return fail_in_dump(import);
     note_users(import->server, rdb_reader_is_ours(import->reader));
     tell_progress(import, "Reading the dump");
     return false;
@@ -417,9 +438,7 @@ static bool read_log_piece(struct import *import) {
     if (count < 0 && errno == EINTR) return false;
     if (count < 0) return fail_to_read(import, part_name(import));
     if (count == 0) return end_part(import) || open_next_part(import);
-    if (!aof_reader_feed(import->log_reader, bytes_of(import->piece, (size_t)count)))
-        return fail_in_log(import);
-    import->done += (uint64_t)count;
+    if (!feed_piece(import, (size_t)count)) return fail_in_log(import);
     tell_progress(import, "Reading the append-only files");
     return false;
 }
@@ -548,7 +567,10 @@ bool import_write(struct server *server, struct buffer *error) {
         .compress = CONFIG_IS_ON(&server->config, RDBCOMPRESSION),
     };
     import->writer = snapshot_writer_create(import->storages, &head, &options);
-    return run(import, write_piece);
+    if (!run(import, write_piece)) return false;
+    watch_memory(import);
+    import_memory_end_when_loaded();
+    return true;
 }
 
 void import_destroy(struct import *import) {

@@ -63,6 +63,13 @@ struct integers *integers_copy(const struct integers *integers) {
     return copy;
 }
 
+struct integers *integers_adopt(void *allocation, uint32_t count, uint32_t width) {
+    _Static_assert(sizeof(struct integers) == 8, "the header replaces the unused bytes");
+    struct integers *integers = memory_resize(allocation, block_size(count, width));
+    *integers = (struct integers){count, width};
+    return integers;
+}
+
 uint32_t integers_count(const struct integers *integers) {
     return integers->count;
 }

@@ -16,6 +16,8 @@ struct integers *integers_create(void);
 void integers_destroy(struct integers *integers); /* NULL is allowed. */
 
 struct integers *integers_copy(const struct integers *integers);
+/* Takes over an allocation that has 8 unused bytes, and then `count` ascending values. */
+struct integers *integers_adopt(void *allocation, uint32_t count, uint32_t width);
 
 uint32_t integers_count(const struct integers *integers);
 /* Requires index < count. Ascending. */

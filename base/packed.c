@@ -508,6 +508,67 @@ const struct packed *packed_zip(struct buffer *out, struct bytes both) {
     return zipped;
 }
 
+static const char *hash_entry(struct hash_stream *hash, const char *entry) {
+    size_t size = entry_size((const uint8_t *)entry);
+    hash_stream_add(hash, bytes_of(entry, size));
+    return entry + size;
+}
+
+uint64_t packed_zip_digest(const struct packed *first, const struct packed *second) {
+    CHECK(first->count <= second->count);
+    struct packed header = {first->size + second->size - (uint32_t)HEADER_SIZE,
+                            first->count + second->count};
+    struct hash_stream *hash = hash_stream_begin(0);
+    hash_stream_add(hash, bytes_of(&header, HEADER_SIZE));
+    const char *a = first->entries, *b = second->entries;
+    for (uint32_t i = 0; i < first->count; i++) {
+        a = hash_entry(hash, a);
+        b = hash_entry(hash, b);
+    }
+    hash_stream_add(hash, bytes_of(b, (size_t)((const char *)second + second->size - b)));
+    return hash_stream_end(hash);
+}
+
+/* --- filling ------------------------------------------------------------------------------- */
+
+struct packed_filler packed_fill_begin(uint32_t size, uint32_t count) {
+    CHECK(size >= HEADER_SIZE && size <= PACKED_SIZE_MAX);
+    struct packed *packed = memory_allocate_sized(capacity_for(size));
+    *packed = (struct packed){size, count};
+    return (struct packed_filler){packed, HEADER_SIZE, 0};
+}
+
+/* Writes all of an entry but a string's bytes, and returns their address. */
+static char *fill_frame(struct packed_filler *filler, const struct packed_value *value) {
+    size_t room = filler->packed->size - filler->size;
+    if (value->kind == PACKED_BYTES && value->bytes.size > room) return NULL;
+    struct encoding encoding;
+    encode(&encoding, value);
+    if (encoding.size > room) return NULL;
+    char *entry = (char *)filler->packed + filler->size;
+    memcpy(entry, encoding.head, encoding.head_size);
+    memcpy(entry + encoding.size - encoding.tail_size, encoding.tail, encoding.tail_size);
+    filler->size += (uint32_t)encoding.size;
+    filler->count++;
+    return entry + encoding.head_size;
+}
+
+bool packed_fill(struct packed_filler *filler, const struct packed_value *value) {
+    char *body = fill_frame(filler, value);
+    if (body != NULL && value->kind == PACKED_BYTES && value->bytes.size > 0)
+        memcpy(body, value->bytes.data, value->bytes.size);
+    return body != NULL;
+}
+
+char *packed_fill_string(struct packed_filler *filler, size_t size) {
+    return fill_frame(filler, &(struct packed_value){.kind = PACKED_BYTES, .bytes.size = size});
+}
+
+bool packed_fill_end(struct packed_filler *filler) {
+    filler->packed->count = filler->count;
+    return filler->size == filler->packed->size;
+}
+
 /* --- for digests, bounds and tests --------------------------------------------------------- */
 
 uint64_t packed_digest(const struct packed *packed) {

@@ -107,6 +107,24 @@ void packed_append_all(struct packed **packed, const struct packed *from);
  * take turns, beginning with the first of the first, and ends with what is left of the second,
  * which is not the shorter one. It stands in the buffer, whose former contents are gone. */
 const struct packed *packed_zip(struct buffer *out, struct bytes both);
+/* The packed_digest() of that list, without building it. */
+uint64_t packed_zip_digest(const struct packed *first, const struct packed *second);
+
+/* --- filling a list whose size is known, so that it never moves ---------------------------- */
+
+/* The caller owns the list. Its entries must not be read until packed_fill_end() has succeeded. */
+struct packed_filler {
+    struct packed *packed;
+    uint32_t size, count; /* so far */
+};
+/* packed_size() and packed_count() return these arguments meanwhile. */
+struct packed_filler packed_fill_begin(uint32_t size, uint32_t count);
+/* False if the value does not fit. */
+bool packed_fill(struct packed_filler *filler, const struct packed_value *value) MUST_USE;
+/* Adds a string, and returns where the caller must write its bytes. NULL if it does not fit. */
+char *packed_fill_string(struct packed_filler *filler, size_t size);
+/* False if the list is not full. */
+bool packed_fill_end(struct packed_filler *filler) MUST_USE;
 
 /* --- a value alone: what an entry is but for its size at the end, for lists of other kinds - */
 

@@ -331,7 +331,7 @@
     DIRECTIVE(PROTO_MAX_BULK_LEN, "The maximum size of a command argument and of a string value.") \
     DIRECTIVE(STREAM_NODE_MAX_BYTES,                                                               \
         "The maximum size of a stream node, in bytes. XTRIM ~ removes only whole nodes. 0 means "  \
-        "no limit.")                                                                               \
+        "1 MiB, as do larger values.")                                                             \
     DIRECTIVE(STREAM_NODE_MAX_ENTRIES,                                                             \
         "The maximum number of entries in a stream node, including deleted ones. 0 means no "      \
         "limit.")                                                                                  \

@@ -126,6 +126,30 @@ static bool accepts_type(struct command_call *call, struct rdb_source source, st
     return false;
 }
 
+/* NULL after an error reply, or if the work is refused. */
+static struct item *read_payload(struct command_call *call, struct rdb_source source,
+                                 struct bytes dump) {
+    struct rdb_work work = {.max = work_left(call)};
+    bool has_budget = command_has_level(call, LEVEL_OF_RESTORE_WORK) && !call->is_imported;
+    bool is_too_large;
+    struct item *item =
+        rdb_read_value_within(call->storages, source, call->args[1], dump, allowance_room(call),
+                              has_budget ? &work : NULL, &is_too_large);
+    if (item != NULL) {
+        uint64_t cost = cost_of_restore(call->storages, item, dump.size);
+        work_add(call->storages, cost > work.done ? cost : work.done);
+        return item;
+    }
+    if (work.done > 0 && !work_try(call, work.done)) return NULL;
+    if (is_too_large) {
+        allowance_refuse(call);
+    } else {
+        work_add(call->storages, dump.size);
+        reply_error(call->reply, "ERR Bad data format");
+    }
+    return NULL;
+}
+
 static void run_restore(struct command_call *call) {
     struct restoring restoring;
     struct deadline deadline;
@@ -144,19 +168,8 @@ static void run_restore(struct command_call *call) {
     }
     uint8_t module = 0;
     if (!accepts_type(call, source, dump, &module)) return;
-    bool is_too_large;
-    struct item *item = rdb_read_value_within(call->storages, source, key, dump,
-                                              allowance_room(call), &is_too_large);
-    if (is_too_large) {
-        allowance_refuse(call);
-        return;
-    }
-    if (item == NULL) {
-        work_add(call->storages, dump.size);
-        reply_error(call->reply, "ERR Bad data format");
-        return;
-    }
-    work_add(call->storages, cost_of_restore(call->storages, item, dump.size));
+    struct item *item = read_payload(call, source, dump);
+    if (item == NULL) return;
     if (!restore_effect_is_affordable(call, item)) {
         keyspace_release(call->storages, item);
         return;

@@ -86,9 +86,7 @@ static void make_room(struct appending *appending, const struct entry *entry) {
 
 static void store(struct appending *appending, const struct entry *entry) {
     struct command_call *call = &appending->call;
-    const struct storages_settings *settings = &call->storages->settings;
-    struct stream_limits limits = {settings->stream_node_max_bytes,
-                                   settings->stream_node_max_entries};
+    struct stream_limits limits = stream_limits_for(call->storages);
     struct stream_id id;
     if (appending->stream == NULL || !next_id(appending, &id)) return;
     make_room(appending, entry);

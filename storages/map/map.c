@@ -50,11 +50,14 @@ static void add_entry(struct table *table, struct map_entry *entry, uint64_t has
     table_add_logical_size(table, entry_logical_size(entry));
 }
 
-struct map *map_create(struct field_names_pool *pool) {
+struct map *map_of_packed(struct packed *packed, struct field_names_pool *pool) {
     struct map *map = memory_allocate_sized(sizeof(*map));
-    *map = (struct map){.packed = packed_create(),
-                        .names = field_names_hold(field_names_pool_empty(pool))};
+    *map = (struct map){.packed = packed, .names = field_names_hold(field_names_pool_empty(pool))};
     return map;
+}
+
+struct map *map_create(struct field_names_pool *pool) {
+    return map_of_packed(packed_create(), pool);
 }
 
 struct map *map_create_table(uint64_t hash_seed) {
@@ -438,14 +441,7 @@ static void *class_copy(const void *value) {
 /* As if all fields stood in the map's own list. */
 static uint64_t packed_digest_of(const struct map *map) {
     const struct packed *names = map->names->list, *values = map->packed;
-    if (packed_count(names) == 0) return packed_digest(values);
-    struct buffer both = {0}, zipped = {0};
-    buffer_append(&both, names, packed_size(names));
-    buffer_append(&both, values, packed_size(values));
-    uint64_t digest = packed_digest(packed_zip(&zipped, buffer_bytes(&both)));
-    buffer_clear(&both);
-    buffer_clear(&zipped);
-    return digest;
+    return packed_count(names) == 0 ? packed_digest(values) : packed_zip_digest(names, values);
 }
 
 static uint64_t class_digest(const void *value) {

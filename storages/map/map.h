@@ -104,6 +104,8 @@ void map_check(const struct map *map);
  * them stand field, value, field, value … NULL for a table. */
 const struct packed *map_packed(const struct map *map);
 const struct field_names *map_names(const struct map *map);
+/* Takes over a list of distinct fields, each followed by its value. */
+struct map *map_of_packed(struct packed *packed, struct field_names_pool *pool);
 /* A packed map, whatever its limits are, gets one more pair, whose field it does not have yet. */
 void map_append(struct map *map, const struct packed_value *field,
                 const struct packed_value *value);

@@ -2,6 +2,7 @@
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/listpack.h"
 #include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_long_packed.h"
 #include "storages/core/rdb/rdb_validate.h"
 #include "storages/core/structures/field_names.h"
 #include "storages/map/rdb_map_deadlines.h"
@@ -28,24 +29,38 @@ static void put_pair(struct rdb_output *output, const struct map_pair *pair) {
 }
 
 /* Redis's packed type for these needs the fields sorted by deadline, which would lose our order. */
-static void write_packed_with_deadlines(struct rdb_output *output, const struct map *map) {
-    struct rdb_map_head head = rdb_put_map_head(output, map);
-    struct map_walk walk = map_walk(map);
-    for (struct map_pair pair; map_walk_next(&walk, &pair);) {
-        rdb_put_field_deadline(output, head, map_walk_deadline(&walk));
-        put_pair(output, &pair);
+static bool write_packed_with_deadlines(struct rdb_output *output, const struct map *map,
+                                        struct rdb_walk *walk) {
+    struct map_walk pairs = {.map = map, .next = walk->index, .place = (uint32_t)walk->at};
+    if (walk->index == 0) {
+        walk->map = rdb_put_map_head(output, map);
+        pairs = map_walk(map);
     }
-    rdb_put_map_extra(output, map);
+    struct map_pair pair;
+    if (!map_walk_next(&pairs, &pair)) {
+        rdb_put_map_extra(output, map);
+        return true;
+    }
+    rdb_put_field_deadline(output, walk->map, map_walk_deadline(&pairs));
+    put_pair(output, &pair);
+    walk->index = pairs.next;
+    walk->at = pairs.place;
+    return false;
+}
+
+/* As if it shared no names. */
+static uint32_t size_if_packed(const void *map) {
+    if (!map_is_packed(map)) return 0;
+    return packed_size(map_packed(map)) + packed_size(map_names(map)->list) - PACKED_SIZE_EMPTY;
 }
 
 static bool write_packed(struct rdb_output *output, const struct map *map, struct rdb_walk *walk) {
     const struct field_names *names = map_names(map);
-    if (map_has_deadlines(map))
-        write_packed_with_deadlines(output, map);
-    else if (names->count > 0)
-        rdb_put_zipped(output, names->list, map_packed(map));
-    else
-        return rdb_put_packed(output, map_packed(map), &walk->at);
+    if (map_has_deadlines(map)) return write_packed_with_deadlines(output, map, walk);
+    if (size_if_packed(map) > RDB_LONG)
+        return rdb_put_long_packed(output, names->list, map_packed(map), walk);
+    if (names->count == 0) return rdb_put_packed(output, map_packed(map), &walk->at);
+    rdb_put_zipped(output, names->list, map_packed(map));
     return true;
 }
 
@@ -105,11 +120,11 @@ static enum rdb_progress read_deadline(struct rdb_loader *loader) {
     return RDB_GO_ON;
 }
 
-static void take_deadline(struct rdb_loader *loader) {
+static void take_deadline(struct rdb_loader *loader, uint32_t position) {
     uint64_t wall_ms = loader->left[STORED_DEADLINE];
     if (wall_ms == 0) return;
     if (loader->form->type == RDB_HASH_DEADLINES) wall_ms += loader->left[EARLIEST_MS] - 1;
-    rdb_load_field_deadline(loader, map_size(loader->value) - 1, (int64_t)wall_ms);
+    rdb_load_field_deadline(loader, position, (int64_t)wall_ms);
 }
 
 /* Valkey's type has it behind each value: -1 for none. */
@@ -145,13 +160,42 @@ static bool add_pair(struct rdb_loader *loader, struct bytes value) {
     return map_adopt(loader->value, field, value, rdb_take_long(longer));
 }
 
+static enum rdb_progress fill_pair(struct rdb_loader *loader, struct bytes text) {
+    struct packed_filler *filler = &loader->filler;
+    struct packed_value field = packed_value_of(buffer_bytes(&loader->name));
+    struct packed_value value = packed_value_of(text);
+    if (!packed_fill(filler, &field) || !packed_fill(filler, &value))
+        return rdb_long_packed_is_corrupt(loader);
+    take_deadline(loader, filler->count / 2 - 1);
+    loader->step = read_deadline;
+    if (--loader->left[PAIRS_LEFT] > 0) return RDB_GO_ON;
+    bool is_full = packed_fill_end(filler);
+    filler->packed = NULL;
+    return is_full ? RDB_DONE : rdb_long_packed_is_corrupt(loader);
+}
+
+/* In place of rdb_read_count(), for a large packed map with deadlines. */
+static enum rdb_progress begin_filling(struct rdb_loader *loader) {
+    enum { PAIR_BYTES_MIN = 4 };
+    enum rdb_progress progress = rdb_read_length(loader->input, &loader->left[PAIRS_LEFT]);
+    if (progress != RDB_GO_ON) return progress;
+    uint64_t count = loader->left[PAIRS_LEFT];
+    if (count == 0 || count > loader->packed_size / PAIR_BYTES_MIN)
+        return rdb_long_packed_is_corrupt(loader);
+    loader->filler = packed_fill_begin(loader->packed_size, 2 * (uint32_t)count);
+    loader->value = map_of_packed(loader->filler.packed, storages_names(loader->storages));
+    loader->step = read_deadline;
+    return RDB_GO_ON;
+}
+
 static enum rdb_progress read_value(struct rdb_loader *loader) {
     struct bytes value;
     enum rdb_progress progress =
         rdb_read_element_with(loader, MAP_ENTRY_OVERHEAD + loader->name.size, &value);
     if (progress != RDB_GO_ON) return progress;
+    if (loader->filler.packed != NULL) return fill_pair(loader, value);
     if (!add_pair(loader, value)) return rdb_malformed(loader->input, "duplicate field");
-    if (loader->form->element == read_deadline) take_deadline(loader);
+    if (loader->form->element == read_deadline) take_deadline(loader, map_size(loader->value) - 1);
     loader->left[PAIRS_LEFT]--;
     loader->step = loader->form->is_valkey ? read_valkey_deadline : loader->form->element;
     return RDB_GO_ON;
@@ -246,7 +290,15 @@ static const char *split_deadlines(const struct rdb_loader *loader, struct bytes
     return NULL;
 }
 
+static enum rdb_progress read_long_packed(struct rdb_loader *loader) {
+    struct packed *list;
+    enum rdb_progress progress = rdb_read_long_packed(loader, false, &list);
+    if (progress == RDB_DONE) loader->value = map_of_packed(list, storages_names(loader->storages));
+    return progress;
+}
+
 static enum rdb_progress read_packed(struct rdb_loader *loader) {
+    if (loader->packed_size != 0) return read_long_packed(loader);
     struct bytes bytes;
     enum rdb_progress progress = rdb_read_string(loader->input, &bytes);
     if (progress != RDB_GO_ON) return progress;
@@ -283,6 +335,7 @@ static enum rdb_progress read_first_deadline(struct rdb_loader *loader) {
     enum rdb_progress progress = rdb_read_fixed(loader->input, 8, &loader->left[EARLIEST_MS]);
     if (progress != RDB_GO_ON) return progress;
     loader->step = loader->form->element == NULL ? read_packed_with_deadlines : rdb_read_count;
+    if (loader->packed_size != 0) loader->step = begin_filling;
     return RDB_GO_ON;
 }
 
@@ -309,6 +362,7 @@ const struct rdb_codec map_codec = {
     .type = ITEM_MAP,
     .form_of = form_of,
     .write = write,
+    .packed_size = size_if_packed,
     .behind_blocks = BEHIND_PAIRS,
     .file_version = file_version,
     .read_extra = rdb_read_map_extra,

@@ -11,6 +11,11 @@ static enum rdb_type form_of(const void *set) {
     return set_is_integers(set) ? RDB_SET_INTSET : RDB_SET;
 }
 
+static uint32_t size_if_packed(const void *set) {
+    size_t size = set_is_integers(set) ? integers_bytes(set_integers(set)).size : 0;
+    return size < UINT32_MAX ? (uint32_t)size : UINT32_MAX;
+}
+
 static bool write(struct rdb_output *output, const void *set, struct rdb_walk *walk) {
     if (set_is_integers(set)) return rdb_put_integers(output, set_integers(set), &walk->at);
     struct bytes member;
@@ -80,6 +85,8 @@ static struct set *build_from_intset(struct rdb_loader *loader, struct bytes byt
         }
         return set;
     }
+    char *block = loader->literal ? rdb_take_long(loader->input->owner) : NULL;
+    if (block != NULL) return set_of_integers(integers_adopt(block, count, width), hash_seed);
     struct integers *integers = integers_create();
     for (uint32_t i = 0; i < count; i++)
         integers_add(&integers, integer_at(values, width, i));
@@ -137,6 +144,7 @@ const struct rdb_codec set_codec = {
     .type = ITEM_SET,
     .form_of = form_of,
     .write = write,
+    .packed_size = size_if_packed,
     .unpacks_to_table = true,
     .forms = forms,
     .form_count = COUNT_OF(forms),

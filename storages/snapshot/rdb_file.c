@@ -8,6 +8,7 @@
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/rdb/rdb_codec.h"
 #include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_long_packed.h"
 #include "storages/core/subscribers/emitter_internal.h"
 
 /* The value put out last is complete: it enters the file's digest. */
@@ -128,13 +129,19 @@ static bool key_part(struct rdb_output *output, struct bytes bytes, uint64_t *at
 
 void rdb_put_key(const struct storages *storages, struct rdb_output *output,
                  const struct item *item) {
+    const struct rdb_codec *codec = rdb_codec_of(storages, item_type_of(item));
+    uint32_t size = rdb_packed_size(codec, item);
+    /* An intset has its size in its own header. */
+    if (UNLIKELY(size > RDB_LONG) && codec->type != ITEM_SET &&
+        output->level >= LEVEL_OF_PACKED_SIZES)
+        rdb_put_packed_size(output, size);
     struct deadline deadline = item_deadline(item);
     int64_t offset_ms = deadline.is_date ? 0 : output->offset_ms;
     struct key_head head = {
         .digest = keyspace_key_digest(item),
         .deadline_ms = (int64_t)((uint64_t)deadline.at_ms + (uint64_t)offset_ms),
         .has_deadline = (item->flags & ITEM_DEADLINE) != 0,
-        .type = rdb_codec_of(storages, item_type_of(item))->form_of(rdb_value_of(item)),
+        .type = codec->form_of(rdb_value_of(item)),
     };
     struct bytes name = item_key_span(item);
     if (LIKELY(name.size <= RDB_LONG)) {

@@ -14,6 +14,7 @@
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_codec.h"
 #include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_long_packed.h"
 #include "storages/core/rdb/rdb_module.h"
 #include "storages/core/structures/state_part.h"
 #include "storages/core/subscribers/emitter_internal.h"
@@ -170,6 +171,7 @@ static enum rdb_progress next_key(struct rdb_reader *reader) {
     reader->has_key = false;
     reader->has_deadline = reader->is_date = false;
     reader->use_opcode = 0;
+    reader->loader.packed_size = 0;
     rdb_input_trim(&reader->input);
     rdb_trim(&reader->key);
     rdb_trim(&reader->loader.name);
@@ -569,6 +571,8 @@ static enum rdb_progress take_our_field(struct rdb_reader *reader, struct bytes 
     }
     if (bytes_equal(name, BYTES(RDB_AUX_FORMS)))
         return parse_forms(reader, value) ? RDB_GO_ON : malformed(reader, wrong);
+    if (bytes_equal(name, BYTES(RDB_AUX_PACKED)))
+        return rdb_take_packed_size(&reader->loader, value) ? RDB_GO_ON : malformed(reader, wrong);
     if (bytes_equal(name, BYTES(RDB_AUX_DIGEST))) {
         reader->has_digest = true;
         return rdb_parse_digest(value, &reader->digest_in_file) ? RDB_GO_ON

@@ -75,6 +75,15 @@ struct heap {
     uint32_t count, capacity;
 };
 
+/* A large packed value that is being recorded in steps. It has no view of its own, so its key
+ * counts as unread until the end, and a change copies the rest. */
+struct packed_reading {
+    uint64_t key;
+    struct rdb_walk walk;
+    uint32_t steps;
+    bool is_done; /* except for what is held, with this struct as its source */
+};
+
 struct view {
     struct storages *storages;
     struct rdb_output *output; /* records into `piece` */
@@ -86,7 +95,8 @@ struct view {
     unsigned db;         /* the present one */
     uint32_t forms_next; /* its keys below this have their forms told */
     bool db_has_begun, has_ended;
-    uint64_t named_key; /* its long name has been recorded, without its value */
+    uint64_t named_key;           /* its long name has been recorded, without its value */
+    struct packed_reading packed; /* the last one whose turn has come */
     struct heap values;
     struct table *held;         /* of struct held. Nothing else is read while there are any. */
     struct buffer texts;        /* of struct open_value *: strings among the values */
@@ -572,6 +582,40 @@ static void put_item(struct view *view, uint64_t key, const struct item *item) {
         continue;
 }
 
+static bool is_large_packed(const struct view *view, const struct item *item) {
+    return item_type_of(item) != ITEM_RECORD &&
+           rdb_packed_size(rdb_codec_of(view->storages, item_type_of(item)), item) > RDB_PIECE;
+}
+
+static void put_packed_step(struct view *view, struct packed_reading *reading,
+                            const struct item *item) {
+    const struct rdb_codec *codec = rdb_codec_of(view->storages, item_type_of(item));
+    size_t at = view->is_taking ? open_now(view)
+                                : open_early(view, reading->key, ORDER_KEY + reading->steps);
+    if (reading->steps++ == 0) put_key(view, reading->key, item);
+    while (!reading->is_done && view->piece.size - at < RDB_PIECE && !has_loans(view))
+        reading->is_done = codec->write(view->output, rdb_value_of(item), &reading->walk);
+    close_holding(view, at, reading);
+}
+
+static void keep_packed(struct view *view, uint64_t key, const struct item *item) {
+    struct packed_reading early = {.key = key};
+    struct packed_reading *reading = key == view->packed.key ? &view->packed : &early;
+    finish_copy(view, reading);
+    while (!reading->is_done && !view->figures.has_overflowed) {
+        put_packed_step(view, reading, item);
+        finish_copy(view, reading);
+    }
+}
+
+/* True when all of it has been recorded. */
+static bool take_packed(struct view *view, uint64_t key, const struct item *item) {
+    if (key != view->packed.key) view->packed = (struct packed_reading){.key = key};
+    if (view->packed.is_done) return true;
+    put_packed_step(view, &view->packed, item);
+    return false;
+}
+
 static void keep_form(struct view *view, uint64_t key, char letter) {
     uint32_t distance = (uint32_t)(key % RDB_FORMS_KEYS);
     size_t at = open_fragment(view, RDB_FRAGMENT_EARLY,
@@ -591,6 +635,8 @@ static void keep_item(struct table_view *table, uint32_t position, const void *e
     if (view->figures.has_overflowed) return;
     if (gets_view(view, entry)) {
         heap_push(&view->values, (struct due){key, open_value(view, key, entry)});
+    } else if (is_large_packed(view, entry)) {
+        keep_packed(view, key, entry);
     } else {
         size_t at = open_early(view, key, ORDER_KEY);
         put_item(view, key, entry);
@@ -656,7 +702,8 @@ static void take_small_keys(struct view *view, struct database_view *database, s
             break;
         const struct item *item = table_at(database->of, table->next);
         uint64_t key = key_of(database, table->next);
-        if (is_large(view, item) || has_long_name(view, key, item)) break;
+        if (is_large(view, item) || is_large_packed(view, item) || has_long_name(view, key, item))
+            break;
         prefetch(database, table->next + AHEAD);
         put_item(view, key, item);
         table->next++;
@@ -683,6 +730,8 @@ static void take_keys(struct view *view, struct database_view *database, size_t 
         put_key(view, key, item);
         close_holding(view, at, item);
         view->named_key = key;
+    } else if (is_large_packed(view, item)) {
+        table->next += take_packed(view, key, item);
     } else if (is_large(view, item)) {
         begin_value(view, open_value(view, key, item));
         table->next++;
@@ -791,8 +840,9 @@ struct view *view_begin(struct storages *storages, const struct rdb_write_option
     view->output->records = true;
     view->output->out = &view->piece;
     view->output->offset_ms = storages->offset_ms;
+    view->output->level = storages->level;
     view->tail = rdb_tail(storages);
-    view->named_key = no_key;
+    view->named_key = view->packed.key = no_key;
     view->held = table_create(held_key, storages->hash_seed);
     begin_head(view, options);
     view->database_count = storages_database_count(storages);

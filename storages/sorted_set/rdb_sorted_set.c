@@ -2,6 +2,7 @@
  */
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_long_packed.h"
 #include "storages/core/rdb/rdb_validate.h"
 #include "storages/sorted_set/sorted_set.h"
 
@@ -11,7 +12,13 @@ static enum rdb_type form_of(const void *set) {
     return sorted_set_is_packed(set) ? RDB_ZSET_LISTPACK : RDB_ZSET;
 }
 
+static uint32_t size_if_packed(const void *set) {
+    return sorted_set_is_packed(set) ? packed_size(sorted_set_packed(set)) : 0;
+}
+
 static bool write(struct rdb_output *output, const void *set, struct rdb_walk *walk) {
+    if (size_if_packed(set) > RDB_LONG)
+        return rdb_put_long_packed(output, NULL, sorted_set_packed(set), walk);
     if (sorted_set_is_packed(set)) return rdb_put_packed(output, sorted_set_packed(set), &walk->at);
     struct sorted_set_entry entry;
     if (walk->at == 0) {
@@ -177,7 +184,16 @@ static struct sorted_set *build_sorted_set(struct rdb_loader *loader, struct byt
     return NULL;
 }
 
+static enum rdb_progress read_long_packed(struct rdb_loader *loader) {
+    struct packed *list;
+    enum rdb_progress progress = rdb_read_long_packed(loader, true, &list);
+    if (progress == RDB_DONE)
+        loader->value = sorted_set_of_packed(list, storages_hash_seed(loader->storages));
+    return progress;
+}
+
 static enum rdb_progress read_packed(struct rdb_loader *loader) {
+    if (loader->packed_size != 0) return read_long_packed(loader);
     struct bytes bytes;
     enum rdb_progress progress = rdb_read_string(loader->input, &bytes);
     if (progress != RDB_GO_ON) return progress;
@@ -203,6 +219,7 @@ const struct rdb_codec sorted_set_codec = {
     .type = ITEM_SORTED_SET,
     .form_of = form_of,
     .write = write,
+    .packed_size = size_if_packed,
     .unpacks_to_table = true,
     .forms = forms,
     .form_count = COUNT_OF(forms),

@@ -8,6 +8,7 @@
  *
  * Files are always written as RDB_STREAM_2, with the rest in AUX fields (rdb_stream_extras.h).
  */
+#include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/rdb/rdb_codec.h"
 #include "storages/core/rdb/rdb_format.h"
@@ -185,11 +186,20 @@ static enum rdb_progress read_end_of_blocks(struct rdb_loader *loader) {
     return RDB_GO_ON;
 }
 
+/* Whether the file is known to be large enough for so many groups or consumers. */
+static bool may_reserve(const struct rdb_loader *loader, uint64_t count) {
+    enum { RECORD_BYTES_MIN = 5 };
+    return count > 0 && count <= loader->input->file_size / RECORD_BYTES_MIN;
+}
+
 static enum rdb_progress read_group_pending(struct rdb_loader *loader) {
     if (loader->left[1] == 0) {
         enum rdb_progress progress = rdb_read_length(loader->input, &loader->left[2]);
-        if (progress == RDB_GO_ON) loader->step = read_consumer;
-        return progress;
+        if (progress != RDB_GO_ON) return progress;
+        if (may_reserve(loader, loader->left[2]))
+            stream_consumers_reserve(loader->parts[0], loader->left[2]);
+        loader->step = read_consumer;
+        return RDB_GO_ON;
     }
     struct rdb_look look = rdb_look_ahead(loader->input);
     struct stream_id id = {__builtin_bswap64(rdb_look_fixed(&look, 8)), 0};
@@ -210,6 +220,13 @@ static enum rdb_progress read_group_pending(struct rdb_loader *loader) {
     return RDB_GO_ON;
 }
 
+/* Servers write names in order. One that is out of order moves up to `count` others. */
+static enum rdb_progress charge_insertion(struct rdb_loader *loader, bool is_last, uint32_t count) {
+    if (is_last || rdb_loader_try_work(loader, cost_of_bytes(count * sizeof(uint64_t))))
+        return RDB_GO_ON;
+    return rdb_malformed(loader->input, "too many names are out of order");
+}
+
 static enum rdb_progress read_group_numbers(struct rdb_loader *loader) {
     struct stream *stream = loader->value;
     struct stream_id last;
@@ -226,8 +243,11 @@ static enum rdb_progress read_group_numbers(struct rdb_loader *loader) {
         return rdb_malformed(loader->input, "duplicate consumer group");
     if (!has_read) entries_read = (uint64_t)stream_entries_until(stream, last);
     loader->parts[0] = stream_group_create(&stream->groups, name, last, (int64_t)entries_read);
+    if (stream->groups->count == 1 && may_reserve(loader, loader->left[0]))
+        stream_groups_reserve(&stream->groups, 1 + loader->left[0]);
     loader->step = read_group_pending;
-    return RDB_GO_ON;
+    uint32_t count = stream->groups->count;
+    return charge_insertion(loader, stream->groups->at[count - 1] == loader->parts[0], count);
 }
 
 static enum rdb_progress read_name(struct rdb_loader *loader, rdb_step *next) {
@@ -294,7 +314,9 @@ static enum rdb_progress read_consumer_numbers(struct rdb_loader *loader) {
             active_ms == UINT64_MAX ? stream_never_active : stream_loaded_ms(loader, active_ms);
     loader->parts[1] = consumer;
     loader->step = read_consumer_pending;
-    return RDB_GO_ON;
+    const struct stream_group *group = loader->parts[0];
+    uint32_t count = group->consumer_count;
+    return charge_insertion(loader, group->consumers[count - 1] == consumer, count);
 }
 
 static enum rdb_progress end_group(struct rdb_loader *loader) {

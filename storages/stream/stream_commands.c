@@ -21,10 +21,15 @@ static bool refuse(struct command_call *call, const char *text) {
     return false;
 }
 
-static struct stream_limits limits_for(const struct command_call *call) {
-    const struct storages_settings *settings = storages_settings(call->storages);
-    return (struct stream_limits){.block_bytes = settings->stream_node_max_bytes,
-                                  .block_entries = settings->stream_node_max_entries};
+/* A block is copied when it grows, and is loaded from a listpack that can be far larger. */
+struct stream_limits stream_limits_for(struct storages *storages) {
+    enum { NODE_BYTES_MAX = 1 << 20 };
+    const struct storages_settings *settings = storages_settings(storages);
+    int64_t bytes = settings->stream_node_max_bytes;
+    if (UNLIKELY(bytes == 0 || bytes > NODE_BYTES_MAX) &&
+        storages_level(storages) >= LEVEL_OF_STREAM_NODES)
+        bytes = NODE_BYTES_MAX;
+    return (struct stream_limits){bytes, settings->stream_node_max_entries};
 }
 
 /* --- trimming -----------------------------------------------------------------------------------
@@ -75,7 +80,7 @@ static bool parse_option(struct command_call *call, uint32_t *at, struct trim_op
 
 /* How much a rough trim may do at once if the client does not say. */
 static int64_t usual_limit(const struct command_call *call) {
-    int64_t entries = limits_for(call).block_entries;
+    int64_t entries = stream_limits_for(call->storages).block_entries;
     if (entries <= 0) return 10000;
     return entries > 10000 ? 1000000 : 100 * entries;
 }
@@ -284,7 +289,7 @@ static void run_xadd(struct command_call *call) {
     } else if (!fits(call, first)) {
         reply_error(call->reply, "ERR Elements are too large to be stored");
     } else {
-        struct stream_limits limits = limits_for(call);
+        struct stream_limits limits = stream_limits_for(call->storages);
         if (stream == NULL) stream = stream_create_at(call, 1);
         stream_add(stream, id, call->args + first, (call->count - first) / 2, &limits);
         idmp_note_entry(call, stream, &wanted.idmp, id);

@@ -8,6 +8,8 @@
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
 
+struct stream_limits stream_limits_for(struct storages *storages);
+
 /* Replies with the error, and returns false. */
 static inline bool stream_refuse(struct command_call *call, const char *text) {
     reply_error(call->reply, text);

@@ -8,6 +8,17 @@
 
 enum { NOBODY = UINT32_MAX }; /* the consumer of a pending entry that is yet to get one */
 
+/* Keeps the room that a loader has reserved. */
+static void *grow_array(void *array, size_t size) {
+    return array != NULL && memory_usable_size(array) >= size ? array : memory_resize(array, size);
+}
+
+/* The size may come from a corrupt file, so a refusal is no error. */
+static void *reserve_array(void *array, size_t size) {
+    void *reserved = memory_try_resize(array, size);
+    return reserved == NULL ? array : reserved;
+}
+
 /* --- groups -------------------------------------------------------------------------------------
  */
 
@@ -53,7 +64,7 @@ static void insert_group(struct stream_groups **groups, uint32_t at, struct stre
     uint32_t count = *groups == NULL ? 0 : (*groups)->count;
     uint64_t size = stream_groups_logical_size(*groups) + group_logical_size(group);
     uintptr_t old_address = (uintptr_t)*groups;
-    *groups = memory_resize(*groups, sizeof(**groups) + sizeof(group) * (count + 1));
+    *groups = grow_array(*groups, sizeof(**groups) + sizeof(group) * (count + 1));
     memmove(&(*groups)->at[at + 1], &(*groups)->at[at], sizeof(group) * (count - at));
     (*groups)->at[at] = group;
     (*groups)->count = count + 1;
@@ -78,6 +89,18 @@ struct stream_group *stream_group_create(struct stream_groups **groups, struct b
     if (name.size > 0) memcpy(group->name, name.data, name.size);
     insert_group(groups, at, group);
     return group;
+}
+
+void stream_groups_reserve(struct stream_groups **groups, size_t count) {
+    CHECK((*groups)->count == 1 && count > 0);
+    *groups = reserve_array(*groups, sizeof(**groups) + count * sizeof(void *));
+    (*groups)->at[0]->owner = *groups;
+}
+
+void stream_consumers_reserve(struct stream_group *group, size_t count) {
+    CHECK(group->number_count == 0);
+    group->consumers = reserve_array(group->consumers, count * sizeof(void *));
+    group->numbered = reserve_array(group->numbered, count * sizeof(void *));
 }
 
 struct stream_groups *stream_group_take(struct stream_groups **groups, struct bytes name) {
@@ -160,7 +183,7 @@ static uint32_t free_number(struct stream_group *group) {
     if (group->consumer_count == group->number_count) {
         group->number_count += 1;
         group->numbered =
-            memory_resize(group->numbered, sizeof(*group->numbered) * group->number_count);
+            grow_array(group->numbered, sizeof(*group->numbered) * group->number_count);
         return group->number_count - 1;
     }
     while (group->numbered[number] != NULL)
@@ -182,7 +205,7 @@ struct stream_consumer *stream_consumer_create(struct stream_group *group, struc
                                          .name_size = (uint32_t)name.size};
     if (name.size > 0) memcpy(consumer->name, name.data, name.size);
     group->numbered[consumer->number] = consumer;
-    group->consumers = memory_resize(group->consumers, sizeof(consumer) * (count + 1));
+    group->consumers = grow_array(group->consumers, sizeof(consumer) * (count + 1));
     memmove(&group->consumers[at + 1], &group->consumers[at], sizeof(consumer) * (count - at));
     group->consumers[at] = consumer;
     group->consumer_count = count + 1;

@@ -105,6 +105,11 @@ static inline struct bytes stream_consumer_name(const struct stream_consumer *co
     return bytes_of(consumer->name, consumer->name_size);
 }
 
+/* For a loader: room for so many in all, because an array that grows is copied. Call them after the
+ * first group, and before a group's first consumer. */
+void stream_groups_reserve(struct stream_groups **groups, size_t count);
+void stream_consumers_reserve(struct stream_group *group, size_t count);
+
 /* --- groups: `groups` is the owner's pointer, NULL while there are none --------------------------
  */
 

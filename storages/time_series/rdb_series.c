@@ -328,16 +328,20 @@ static bool take_chunk_count(struct reader *reader) {
 /* Each chunk begins a block, and our own ones fit into one, so they come back as they were. */
 static bool take_chunk(struct reader *reader) {
     enum { COUNT = 1, FIRST_VALUE = 3, FIRST_TIME };
+    enum { SAMPLE_COST = 16 };                     /* with its repeats */
     enum { DATA_MAX = 4 * SERIES_CHUNK_SIZE_MAX }; /* The module lets a chunk grow a little. */
     struct samples *samples = &series_of(reader)->samples;
     struct sample first = {(int64_t)integer_at(reader, FIRST_TIME),
                            reader->fields[FIRST_VALUE].real};
     struct sample_coder coder = sample_coder_of(samples->is_plain, first);
+    uint64_t count = integer_at(reader, COUNT);
     if (reader->string.size > DATA_MAX) return false;
-    for (uint64_t i = 0; i < integer_at(reader, COUNT); i++) {
+    for (uint64_t i = 0; i < count; i++) {
+        if (!rdb_loader_try_work(reader->loader, SAMPLE_COST)) return false;
         if ((i > 0 || samples->is_plain) && !sample_decode(&coder, reader->string)) return false;
         if (coder.last.time < 0 || !samples_end_before(samples, coder.last.time)) return false;
         samples_append(samples, coder.last, i == 0 ? 0 : BLOCK_BYTES_MAX);
+        i += samples_append_repeats(samples, &coder, reader->string, count - i - 1);
     }
     return next_chunk(reader);
 }

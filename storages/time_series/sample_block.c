@@ -199,6 +199,42 @@ bool sample_decode(struct sample_coder *coder, struct bytes data) {
     return bytes_of_bits(coder->bits) <= data.size;
 }
 
+enum { REPEAT_BITS = 2 };
+
+static uint64_t at_most(uint64_t value, uint64_t max) {
+    return value < max ? value : max;
+}
+
+static uint32_t count_repeats(const struct sample_coder *coder, struct bytes data, uint64_t max) {
+    max = at_most(max, (data.size / sizeof(uint64_t) * WORD_BITS - coder->bits) / REPEAT_BITS);
+    max = at_most(max, (uint64_t)(INT64_MAX - coder->last.time) / coder->distance);
+    for (uint32_t zeros = 0; zeros < max * REPEAT_BITS; zeros += WORD_BITS) {
+        uint64_t word = peek_bits(data, coder->bits + zeros);
+        if (word != 0) max = at_most(max, (zeros + (unsigned)__builtin_ctzll(word)) / REPEAT_BITS);
+    }
+    return (uint32_t)max;
+}
+
+static void skip_repeats(struct sample_coder *coder, uint32_t count) {
+    coder->bits += count * REPEAT_BITS;
+    coder->last.time += (int64_t)(count * coder->distance);
+}
+
+uint32_t sample_block_append_repeats(struct sample_block **block, struct sample_coder *coder,
+                                     struct bytes data, uint64_t count_max) {
+    if ((*block)->count == 1) return 0; /* It has no distance yet. */
+    uint32_t from = (*block)->coder.bits;
+    count_max = at_most(count_max, BLOCK_SAMPLES_MAX - (*block)->count);
+    count_max = at_most(count_max, (BLOCK_BYTES_MAX * 8 - from) / REPEAT_BITS);
+    uint32_t count = count_repeats(coder, data, count_max), to = from + count * REPEAT_BITS;
+    if (size_for(to) != size_for(from)) *block = memory_resize(*block, size_for(to));
+    memset((*block)->data + bytes_of_bits(from), 0, bytes_of_bits(to) - bytes_of_bits(from));
+    (*block)->count += count;
+    skip_repeats(&(*block)->coder, count);
+    skip_repeats(coder, count);
+    return count;
+}
+
 uint32_t sample_block_decode(const struct sample_block *block, int64_t until,
                              struct sample out[static BLOCK_SAMPLES_MAX]) {
     struct sample_coder coder = sample_coder_of(block->coder.is_plain, block->first);

@@ -63,3 +63,14 @@ uint32_t sample_block_decode(const struct sample_block *block, int64_t until,
 /* Reads the next sample into coder->last, from bytes that need not be trusted. Returns false if
  * they end too early or are invalid. The caller checks the order of the times. */
 bool sample_decode(struct sample_coder *coder, struct bytes data) MUST_USE;
+
+/* A *repeat* has the value and the distance of the sample before it, and takes two zero bits. This
+ * is a cheap test for whether several may follow. */
+static inline bool sample_run_follows(const struct sample_coder *coder, struct bytes data) {
+    size_t next = coder->bits / 8 + 1;
+    return !coder->is_plain && next < data.size && data.data[next] == 0;
+}
+/* Decodes and appends the next repeats at once, as far as they fit, and returns their number. The
+ * block must be compressed and end with coder->last. It may move. */
+uint32_t sample_block_append_repeats(struct sample_block **block, struct sample_coder *coder,
+                                     struct bytes data, uint64_t count_max);

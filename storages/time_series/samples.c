@@ -98,6 +98,17 @@ void samples_append(struct samples *samples, struct sample sample, uint32_t bloc
     insert_block(samples, samples->block_count, sample_block_create(samples->is_plain, sample));
 }
 
+uint32_t samples_append_repeats(struct samples *samples, struct sample_coder *coder,
+                                struct bytes data, uint64_t count_max) {
+    if (!sample_run_follows(coder, data)) return 0;
+    struct sample_block **last = slot_of(samples, samples->block_count - 1);
+    size_t size = sample_block_size(*last);
+    uint32_t count = sample_block_append_repeats(last, coder, data, count_max);
+    samples->block_bytes += sample_block_size(*last) - size;
+    samples->count += count;
+    return count;
+}
+
 /* With as many of them as fit. */
 static struct sample_block *block_of(bool is_plain, const struct sample *list, uint32_t count) {
     struct sample_block *block = sample_block_create(is_plain, list[0]);

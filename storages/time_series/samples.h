@@ -37,6 +37,9 @@ static inline bool samples_end_before(const struct samples *samples, int64_t tim
 /* Requires samples_end_before() its time. It begins a new block if the last one would exceed
  * `block_bytes_max`, which may be 0. */
 void samples_append(struct samples *samples, struct sample sample, uint32_t block_bytes_max);
+/* sample_block_append_repeats() for the last block, directly after samples_append(). */
+uint32_t samples_append_repeats(struct samples *samples, struct sample_coder *coder,
+                                struct bytes data, uint64_t count_max);
 /* Inserts the sample, or replaces the one with its time. Requires a time up to the last one. */
 void samples_put(struct samples *samples, struct sample sample, uint64_t *work);
 /* Returns how many were deleted. */

@@ -135,7 +135,7 @@ static void read_single(struct bytes bytes, bool is_valkey) {
     struct storages *storages = storages_create(1);
     struct rdb_source source = {.version = is_valkey ? RDB_VERSION_VALKEY : RDB_VERSION_NEWEST,
                                 .level = LEVEL_NEWEST};
-    struct item *item = rdb_read_value_within(storages, source, BYTES("k"), bytes, UINT64_MAX,
+    struct item *item = rdb_read_value_within(storages, source, BYTES("k"), bytes, UINT64_MAX, NULL,
                                               &(bool){false}),
                 *again;
     if (item != NULL) {

@@ -4,6 +4,7 @@ storages_sources += files(
   'rdb_dump.c',
   'rdb_effect.c',
   'rdb_input.c',
+  'rdb_long_packed.c',
   'rdb_module.c',
   'rdb_output.c',
   'rdb_packed.c',

@@ -136,6 +136,12 @@ void rdb_loader_clear(struct rdb_loader *loader) {
     loader->state = NULL;
 }
 
+bool rdb_loader_try_work(struct rdb_loader *loader, uint64_t units) {
+    if (loader->work == NULL) return true;
+    loader->work->done += units;
+    return loader->work->done < loader->work->max;
+}
+
 enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *string) {
     return rdb_read_element_with(loader, 0, string);
 }
@@ -184,11 +190,12 @@ static uint64_t step_expansion(const struct rdb_codec *codec, const struct rdb_f
 
 struct item *rdb_read_value_within(struct storages *storages, struct rdb_source source,
                                    struct bytes key, struct bytes bytes, uint64_t room,
-                                   bool *is_too_large) {
+                                   struct rdb_work *work, bool *is_too_large) {
     *is_too_large = false;
     if (bytes.size == 0) return NULL;
     struct rdb_input input = {.at = bytes.data + 1, .end = bytes.data + bytes.size};
-    struct rdb_loader loader = {.input = &input, .storages = storages, .source = source};
+    struct rdb_loader loader = {
+        .input = &input, .storages = storages, .source = source, .work = work};
     if (!rdb_loader_begin_type(&loader, (uint8_t)bytes.data[0])) return NULL;
     const struct rdb_codec *codec = loader.codec;
     input.expansion = step_expansion(codec, loader.form);
@@ -216,5 +223,5 @@ struct item *rdb_read_value_within(struct storages *storages, struct rdb_source 
 struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes) {
     bool is_too_large;
     struct rdb_source source = {.version = RDB_VERSION_NEWEST, .level = LEVEL_NEWEST};
-    return rdb_read_value_within(storages, source, key, bytes, UINT64_MAX, &is_too_large);
+    return rdb_read_value_within(storages, source, key, bytes, UINT64_MAX, NULL, &is_too_large);
 }

@@ -5,6 +5,7 @@
  * out of an rdb_input step by step. */
 #pragma once
 
+#include "base/packed.h"
 #include "storages/core/keyspace/item.h"
 #include "storages/core/rdb/rdb_input.h"
 #include "storages/core/rdb/rdb_module.h"
@@ -31,6 +32,7 @@ struct rdb_walk {
     uint64_t at;
     const void *place, *owners[2];
     uint32_t index, group;
+    size_t entry_bytes;   /* of a packed list's current entry that have been written */
     uint8_t payload_type; /* for DUMP: the enum rdb_type that is being written; 0 in files */
     struct rdb_map_head map;
 };
@@ -66,6 +68,11 @@ struct rdb_downgrade {
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
+/* Work (work.h) that can grow much faster than the bytes that are read. */
+struct rdb_work {
+    uint64_t done, max;
+};
+
 /* A value on its way from the file. */
 struct rdb_loader {
     struct rdb_input *input;
@@ -74,6 +81,7 @@ struct rdb_loader {
     bool has_log_times;        /* written with an offset_ms of 0: slot_transfer.h */
     struct rdb_source source;  /* format version and feature level */
     int64_t now_ms;            /* of an import: hash fields that expire by then are left out */
+    struct rdb_work *work;     /* NULL: unlimited */
     const struct rdb_codec *codec;
     const struct rdb_form *form;
     enum rdb_progress (*step)(struct rdb_loader *loader); /* what comes next */
@@ -84,8 +92,10 @@ struct rdb_loader {
     void *parts[2];      /* of the value: what the next steps add to */
     struct buffer name;  /* of a field or member, until the rest of it is there */
     struct buffer slots; /* rdb_validate.h */
-    uint32_t guessed_deadlines; /* of hash fields, until their kinds are known */
-    void *state;                /* more of the codec's own; NULL or freed with `destroy_state` */
+    uint32_t guessed_deadlines;  /* of hash fields, until their kinds are known */
+    uint32_t packed_size;        /* from the key's AUX field, or 0: rdb_long_packed.h */
+    struct packed_filler filler; /* of such a value's list, if the file has it pair by pair */
+    void *state;                 /* more of the codec's own; NULL or freed with `destroy_state` */
     void (*destroy_state)(void *state);
 };
 
@@ -119,6 +129,10 @@ struct rdb_codec {
      * rdb_mix(), and must be what the class's digest() says. DUMP can run in the middle of a
      * transaction or script, so the value's table may have holes: they put out nothing. */
     bool (*write)(struct rdb_output *output, const void *value, struct rdb_walk *walk);
+
+    /* The bytes of a value that is a single packed allocation, else 0. write() keeps no pointer
+     * into such a value. NULL: the type has no such encoding. */
+    uint32_t (*packed_size)(const void *value);
 
     /* For types whose class has view_blocks: one block of those, which are the first elements; and
      * walk->at when all blocks, or all elements of a table, are done, if something else follows. */
@@ -173,6 +187,10 @@ static inline const void *rdb_value_of(const struct item *item) {
                                              : (const void *)(uintptr_t)item_word(item);
 }
 
+static inline uint32_t rdb_packed_size(const struct rdb_codec *codec, const struct item *item) {
+    return codec->packed_size == NULL ? 0 : codec->packed_size(rdb_value_of(item));
+}
+
 /* --- for whoever reads ------------------------------------------------------------------------ */
 
 /* From behind the key on. */
@@ -191,6 +209,9 @@ bool rdb_loader_is_empty(const struct rdb_loader *loader);
 void rdb_loader_drop(struct rdb_loader *loader); /* the value in the making, if there is one */
 void rdb_loader_clear(struct rdb_loader *loader);
 
+/* Counts work. False if that reaches the limit, and the step must fail. */
+bool rdb_loader_try_work(struct rdb_loader *loader, uint64_t units) MUST_USE;
+
 /* A step: the number of elements, as for a form without `begin`. */
 enum rdb_progress rdb_read_count(struct rdb_loader *loader);
 /* As rdb_read_string() and rdb_read_string_with(), for elements: no larger than every type can hold
@@ -207,7 +228,8 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
 /* An item with this key and no deadline, which is the caller's. NULL if the bytes are anything else
  * than one value that is not empty. They are read as RDB_VERSION_NEWEST at LEVEL_NEWEST. */
 struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes);
-/* The same; also NULL, with *is_too_large set, if reading would take more than `room` bytes. */
+/* The same; also NULL, with *is_too_large set, if reading would take more than `room` bytes. It
+ * also fails when `work`, which may be NULL, reaches its limit. */
 struct item *rdb_read_value_within(struct storages *storages, struct rdb_source source,
                                    struct bytes key, struct bytes bytes, uint64_t room,
-                                   bool *is_too_large);
+                                   struct rdb_work *work, bool *is_too_large);

@@ -132,5 +132,6 @@ enum {
 #define RDB_AUX_SCRIPT_TIME "hamok-script-time-us"
 #define RDB_AUX_FORMS "hamok-forms"
 #define RDB_AUX_EXTRA "hamok-extra"
+#define RDB_AUX_PACKED "hamok-packed"
 #define RDB_AUX_DIGEST "hamok-digest"
 #define RDB_OUR_FORMAT "1"

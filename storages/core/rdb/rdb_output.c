@@ -215,6 +215,12 @@ static bool mix_part(struct rdb_output *output, struct bytes bytes, uint64_t *at
     return true;
 }
 
+static bool set_digest_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
+    (void)at;
+    output->digest = load_u64(bytes.data);
+    return true;
+}
+
 static bool element_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
     (void)at;
     rdb_put_element(output, bytes);
@@ -381,6 +387,10 @@ void rdb_mix(struct rdb_output *output, uint64_t value) {
     output->digest = hash_chain(output->digest, value);
 }
 
+void rdb_set_digest(struct rdb_output *output, uint64_t digest) {
+    rdb_put_part(output, set_digest_part, bytes_of(&digest, sizeof(digest)), &(uint64_t){0});
+}
+
 void rdb_put_element(struct rdb_output *output, struct bytes bytes) {
     if (UNLIKELY(bytes.size > RDB_LONG) && output->records) {
         rdb_begin_element(output, bytes.size);
@@ -467,10 +477,10 @@ static bool integers_part(struct rdb_output *output, struct bytes bytes, uint64_
     const struct integers *integers = (const struct integers *)(const void *)bytes.data;
     uint32_t count = integers_count(integers), width = integers_width(integers);
     bool is_short = count <= INTEGERS_PIECE;
-    struct buffer *out = is_short ? &output->scratch : output->out;
+    struct buffer *out = &output->scratch;
+    out->size = 0;
     if (*at == 0) {
-        output->digest = integers_digest(integers);
-        output->scratch.size = 0;
+        rdb_set_digest(output, integers_digest(integers));
         if (!is_short) rdb_put_length(output, 8 + (uint64_t)count * width);
         buffer_append_u32(out, width);
         buffer_append_u32(out, count);
@@ -483,11 +493,16 @@ static bool integers_part(struct rdb_output *output, struct bytes bytes, uint64_
         buffer_append(out, &value, width);
     }
     *at = end + 1ull;
-    if (is_short) rdb_put_blob(output, buffer_bytes(out));
+    if (is_short)
+        rdb_put_blob(output, buffer_bytes(out));
+    else
+        rdb_put_raw(output, out->data, out->size);
     return end == count;
 }
 
 bool rdb_put_integers(struct rdb_output *output, const struct integers *integers, uint64_t *at) {
+    if (integers_count(integers) > INTEGERS_PIECE) /* It is recorded piece by piece. */
+        return integers_part(output, integers_bytes(integers), at);
     return rdb_put_part(output, integers_part, integers_bytes(integers), at);
 }
 

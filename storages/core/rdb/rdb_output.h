@@ -36,6 +36,7 @@ struct rdb_output {
     bool is_payload;   /* a single value for DUMP, not a file */
     bool compress;     /* strings of more than 20 bytes, where it helps */
     int64_t offset_ms; /* wall time less log time */
+    uint32_t level;    /* the feature level in the head of a snapshot, else 0 */
 
     /* Bytes; RDB_LONG at first. Compressing a string takes up to three times its size. */
     size_t compress_max;
@@ -128,6 +129,8 @@ void rdb_put_aux_digest(struct rdb_output *output, const char *name, uint64_t di
 
 /* One more number: hash_chain(). */
 void rdb_mix(struct rdb_output *output, uint64_t value);
+/* The digest of the whole value. */
+void rdb_set_digest(struct rdb_output *output, uint64_t digest);
 /* rdb_put_string(), and its hash. */
 void rdb_put_element(struct rdb_output *output, struct bytes bytes);
 void rdb_put_double(struct rdb_output *output, double value);

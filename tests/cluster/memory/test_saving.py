@@ -41,6 +41,20 @@ def long_elements(client, size):
         check(client.do(*command, value) in (1, "1-1"), command[0])
 
 
+def packed_values(client, size):
+    for name in ("hash-max-listpack-value", "zset-max-listpack-value"):
+        expect(client.do("CONFIG", "SET", name, size), "+OK", name)
+    for i in range(15):
+        expect(client.do("HSET", "h", i, "v" * (size // 32)), 1, "HSET")
+        expect(client.do("ZADD", "z", i / 3, "m" * (size // 32 + i)), 1, "ZADD")
+    expect([client.do("OBJECT", "ENCODING", key) for key in "hz"], ["listpack"] * 2, "the encodings")
+
+
+def consumers(client, size):
+    expect(client.ask("XGROUP CREATE k g 0 MKSTREAM"), "+OK", "a group")
+    repeat(client, "redis.call('XGROUP', 'CREATECONSUMER', 'k', 'g', 10000000 + i)", size // 84)
+
+
 def scripts(client, size):
     for i in range(size // (128 << 10)):
         expect(len(client.do("SCRIPT", "LOAD", f"return {i} --" + "c" * (127 << 10))), 40, "a script")
@@ -52,7 +66,8 @@ def data_bytes(node):
 
 
 @pytest.mark.parametrize("size_mb", [32, pytest.param(200, marks=pytest.mark.long)])
-@pytest.mark.parametrize("fill", [json_array, pending_entries, long_elements, scripts])
+@pytest.mark.parametrize("fill", [json_array, pending_entries, long_elements, packed_values, scripts,
+                                  pytest.param(consumers, marks=pytest.mark.long)])
 def test_data_needs_no_second_copy(fill, size_mb):
     """The node is filled without a limit, and then gets one that leaves far less than the data again."""
     cluster = nodes.Cluster(build.SERVER, 1)

@@ -444,9 +444,9 @@ Test(json_limits, restore_needs_room_for_its_copies) {
     box.storages->meter.limit = (struct memory_limit){.node = 1};
     for (uint32_t level = LEVEL_OF_LIMITED_COPIES - 1; level <= LEVEL_OF_LIMITED_COPIES; level++) {
         bool is_too_large;
-        struct item *item =
-            rdb_read_value_within(box.storages, (struct rdb_source){RDB_VERSION, level}, BYTES("k"),
-                                  buffer_bytes(&payload), MEMBER_MINIMUM_BYTES, &is_too_large);
+        struct item *item = rdb_read_value_within(
+            box.storages, (struct rdb_source){RDB_VERSION, level}, BYTES("k"),
+            buffer_bytes(&payload), MEMBER_MINIMUM_BYTES, NULL, &is_too_large);
         cr_expect_eq(is_too_large, level == LEVEL_OF_LIMITED_COPIES);
         cr_expect_eq(item == NULL, is_too_large);
         if (item != NULL) keyspace_release(box.storages, item);

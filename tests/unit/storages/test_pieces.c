@@ -16,6 +16,7 @@
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/snapshot/rdb_encoder.h"
 #include "storages/snapshot/rdb_read.h"
@@ -81,12 +82,22 @@ static struct command_registry *registry;
 static struct storages *storages;
 static char noise[LONG + 64], quoted[LONG + 2];
 
+static bool has_raised_limits;
+
+static void raise_limits(struct storages_settings *settings) {
+    settings->hash_max_listpack_entries = settings->hash_max_listpack_value = INT32_MAX;
+    settings->zset_max_listpack_entries = settings->zset_max_listpack_value = INT32_MAX;
+    settings->set_max_intset_entries = settings->list_max_listpack_size = INT32_MAX;
+    settings->stream_node_max_bytes = settings->stream_node_max_entries = 0;
+}
+
 static struct storages *create_storages(void) {
     struct storages *created = storages_create(1);
     storages_raise_level(created, LEVEL_NEWEST);
     storages_set_modules(created, MODULES_ALL);
     storages_settings(created)->redis_compatibility = COMPATIBILITY_REDIS_8;
     storages_set_now(created, 1000);
+    if (has_raised_limits) raise_limits(storages_settings(created));
     return created;
 }
 
@@ -103,12 +114,14 @@ static struct buffer replies;
 static bool may_be_refused;
 static size_t argument_bytes; /* of all commands so far */
 
-/* Runs the commands, which are separated by ";". Each "#" is the number, and "%" a scrambled one.
- */
+/* Runs the commands, which are separated by ";". Each "#" is the number, "@" the same with
+ * leading zeros, and "%" a scrambled one. */
 static void run(const char *lines, unsigned number) {
     char text[4000], *put = text;
     for (const char *at = lines; *at != '\0'; at++)
-        if (*at == '#' || *at == '%')
+        if (*at == '@')
+            put += sprintf(put, "%08u", number);
+        else if (*at == '#' || *at == '%')
             put += sprintf(put, "%u", *at == '#' ? number : number * 7919 % 100003);
         else
             *put++ = *at;
@@ -169,7 +182,9 @@ static uint64_t write_plainly(void) {
     return sum;
 }
 
-/* As the server does, it lets changes go on while few copies are waiting. The first piece comes
+static unsigned late_pieces = 1;
+
+/* As the server does, it lets changes go on while few copies are waiting. `late_pieces` come
  * before them if `is_late`, so that they meet an element that is partly read. */
 static uint64_t save(FILE *file, const char *change, unsigned count, bool is_late) {
     FILE *spilled = tmpfile();
@@ -180,11 +195,12 @@ static uint64_t save(FILE *file, const char *change, unsigned count, bool is_lat
     cr_assert(change == NULL || !view_figures(view).reads_head);
     struct buffer piece = {0}, out = {0};
     uint64_t sum = 0;
-    for (bool is_last = false; !is_last; is_late = false) {
+    unsigned pieces = 0;
+    for (bool is_last = false; !is_last; is_late &= ++pieces < late_pieces) {
         for (; !is_late && count > 0 && view_figures(view).waiting_bytes < PIECE; count--)
             run(change, count);
         cr_assert_not(view_is_lost(view));
-        is_last = view_take(view, count > 0 && !is_late ? 1 : PIECE, &piece);
+        is_last = view_take(view, count > 0 && (!is_late || pieces > 0) ? 1 : PIECE, &piece);
         rdb_encoder_feed(encoder, buffer_bytes(&piece));
         for (bool has_more = true; has_more; out.size = 0) {
             has_more = rdb_encoder_next(encoder, &out, PIECE);
@@ -244,7 +260,8 @@ static void check_shape(const struct shape *shape) {
     cr_expect_eq(save(file, NULL, 0, false), sum, "%s", shape->name);
     expect_peak(shape, "save", data, SAVE_MEMORY);
 
-    for (int is_late = 0; is_late <= 1; is_late++) {
+    /* A real import has the default limits. */
+    for (int is_late = 0; is_late <= !has_raised_limits; is_late++) {
         if (shape->change != NULL) {
             cr_expect_eq(save(NULL, shape->change, shape->count, is_late), sum, "%s", shape->name);
             expect_peak(shape, "save with changes", data, SAVE_MEMORY);
@@ -354,6 +371,103 @@ Test(pieces, streams) {
     };
     for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
         check_shape(&shapes[i]);
+}
+
+Test(pieces, consumers_and_groups) {
+    static const struct shape shapes[] = {
+        {"many consumers", GROUP, "XGROUP CREATECONSUMER k g @", 164000},
+        {"many groups", NULL, "XGROUP CREATE k @ 0 MKSTREAM", 164000},
+    };
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, raised_limits) {
+    static const struct shape shapes[] = {
+        {"a packed hash", "HSET j a 1;HSET k a L0", "HSET k # S0 f# -#", 99},
+        {"a packed hash with expiry", "HSET k a M0", "HSETEX k PX 9# FIELDS 1 f# S0", 400},
+        {"a packed sorted set", "ZADD k -inf L0 inf M0", "ZADD k #.1 m# # #", 99},
+        {"an intset", NULL, "SADD k " HUNDRED("1@"), 4000},
+        {"a list", NULL, "RPUSH k " HUNDRED("item-"), 6000},
+        {"a stream block", NULL, "XADD k #-1 " TEN("a-field-or-a-value-"), 50000},
+        {"a stream block of numbers", NULL, "XADD k #-1 " TEN(""), 200000},
+    };
+    has_raised_limits = true;
+    for (size_t i = 0; i < sized(4, COUNT_OF(shapes)); i++)
+        check_shape(&shapes[i]);
+}
+
+Test(pieces, stream_nodes_are_limited_from_their_level) {
+    for (uint32_t level = LEVEL_OF_STREAM_NODES - 1; level <= LEVEL_OF_STREAM_NODES; level++) {
+        storages = storages_create(1);
+        storages_raise_level(storages, level);
+        raise_limits(storages_settings(storages));
+        for (unsigned i = 1; i <= 4; i++)
+            run("XADD k #-1 f M0", i);
+        run("XTRIM k MAXLEN ~ 1", 0);
+        cr_expect_eq(replies.data[1], level < LEVEL_OF_STREAM_NODES ? '0' : '3');
+        storages_destroy(storages);
+    }
+}
+
+/* The second key changes before its turn, and the first one after each of its pieces. */
+static void check_packed_changes(const struct shape *shape) {
+    fill(shape);
+    run("COPY k l", 0);
+    FILE *file = tmpfile();
+    uint64_t sum = save(file, NULL, 0, false);
+    for (late_pieces = 1; late_pieces < 12; late_pieces++) {
+        cr_expect_eq(save(NULL, shape->change, 1, true), sum, "%s, after %u pieces", shape->name,
+                     late_pieces);
+        storages_destroy(storages);
+        load(file, RDB_LITERAL);
+        sum = write_plainly();
+    }
+    storages_destroy(storages);
+    fclose(file);
+}
+
+Test(pieces, packed_values_change_during_a_save) {
+    static const struct shape shapes[] = {
+        {"a hash", "HSET j a 1;HSET k a M0", "HSET k f# #", 9, "HDEL l a;HSET k a x"},
+        {"a flushed hash", "HSET k a M0", NULL, 0, "FLUSHALL"},
+        {"expiring fields", "HSET k a M0", "HSETEX k PX 9# FIELDS 1 f# S0", 9, "DEL l;HDEL k a"},
+        {"a sorted set", "ZADD k 0 M0", "ZADD k #.1 m#", 999, "ZPOPMIN l;DEL k"},
+        {"an intset", NULL, "SADD k " HUNDRED("1@"), 350, "SADD l 1;SADD k 1"},
+    };
+    has_raised_limits = true;
+    for (size_t i = 0; i < COUNT_OF(shapes); i++)
+        check_packed_changes(&shapes[i]);
+}
+
+/* Flips bits from the AUX field with the size on. */
+Test(pieces, corrupt_packed_values_are_refused) {
+    static const char *const lines[] = {"HSET k a 300 b M0", "ZADD k 0.5 a 1 M0",
+                                        "HSETEX k PX 99 FIELDS 2 a 300 b M0"};
+    has_raised_limits = true;
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
+        fill(&(struct shape){.first = lines[i]});
+        struct rdb_writer *writer = rdb_writer_create(storages, &options);
+        struct buffer file = {0};
+        cr_assert(rdb_writer_next(writer, &file, SIZE_MAX));
+        rdb_writer_destroy(writer);
+        storages_destroy(storages);
+        char *field = memmem(file.data, file.size, RDB_AUX_PACKED, strlen(RDB_AUX_PACKED));
+        cr_assert_not_null(field);
+        for (unsigned bit = 8 * strlen(RDB_AUX_PACKED); bit < 8 * 64; bit++) {
+            field[bit / 8] ^= (char)(1 << bit % 8);
+            storages = storages_create(1);
+            struct rdb_reader *reader = rdb_reader_create(&(struct rdb_read_options){
+                .storages = storages, .mode = RDB_LITERAL, .bytes_total = file.size});
+            cr_expect(rdb_reader_feed(reader, buffer_bytes(&file)) != ERROR_NONE ||
+                          rdb_reader_end(reader) != ERROR_NONE,
+                      "%s, bit %u", lines[i], bit);
+            rdb_reader_destroy(reader);
+            storages_destroy(storages);
+            field[bit / 8] ^= (char)(1 << bit % 8);
+        }
+        buffer_clear(&file);
+    }
 }
 
 /* With tiny limits, these documents take minutes. test_json_loader.c loads smaller ones. */

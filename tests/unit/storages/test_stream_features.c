@@ -565,7 +565,7 @@ Test(stream_features, a_stream_of_redis_8_is_read) {
     bool is_too_large;
     struct rdb_source old = {.version = RDB_VERSION, .level = LEVEL_OF_PARITY};
     cr_expect_null(
-        rdb_read_value_within(storages, old, BYTES("s"), value, UINT64_MAX, &is_too_large));
+        rdb_read_value_within(storages, old, BYTES("s"), value, UINT64_MAX, NULL, &is_too_large));
     storages_destroy(storages);
 }
 

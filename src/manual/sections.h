@@ -313,7 +313,8 @@
     DIRECTIVE(MAXMEMORY,                                                                           \
         "The memory limit for the data. Above it, keys are evicted or writes are rejected. 0 "     \
         "means no limit. A percentage, such as 70%, refers to the machine's memory, the limit "    \
-        "of the control group (container) or RLIMIT_DATA, whichever is least.")                    \
+        "of the control group (container) or RLIMIT_DATA, whichever is least. CONFIG SET "         \
+        "changes it on all data nodes of the Raft group, and survives restarts.")                  \
     DIRECTIVE(MEMORY_LIMIT,                                                                        \
         "The memory that this process may use. Near it, the cluster refuses writes. It replaces "  \
         "the machine's memory and the limit of the control group, also for a percentage in "       \

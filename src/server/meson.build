@@ -49,6 +49,7 @@ startup_sources = files(
   'config/log_arguments.c',
   'config/user_lines.c',
   'startup/configured.c',
+  'startup/deferred_maxmemory.c',
   'startup/differences.c',
   'startup/edit_decision.c',
   'startup/edit_texts.c',

@@ -29,7 +29,8 @@ static void cancel_removals(struct noted_item item) {
     if (removals_cancel(&item.history->removals, item.hash)) note_replaced(item, REPLACED_REMOVAL);
 }
 
-/* A default that was never set is not a replaced value, so a new line may have it. */
+/* A default that was never set is not a replaced value, so a new line may have it. Even an
+ * unchanged maxmemory is noted, because that cancels an older command that a node has deferred. */
 void replaced_note_setting(struct storages *storages, enum edit_scope scope,
                            const struct setting *setting, int64_t value) {
     if (storages_level(storages) < LEVEL_OF_AGREED_REMOVALS) return;
@@ -38,7 +39,7 @@ void replaced_note_setting(struct storages *storages, enum edit_scope scope,
     int64_t before = *settings_field_of(&storages->settings, setting);
     if (before == setting->usual && edit_history_latest(item.history, item.hash, 0) == NULL)
         note_replaced(item, REPLACED_NOTHING);
-    else if (before != value)
+    else if (before != value || setting->offset == offsetof(struct storages_settings, maxmemory))
         note_replaced(item, replaced_hash_of_setting(before));
     cancel_removals(item);
 }

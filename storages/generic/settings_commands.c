@@ -247,7 +247,8 @@ static void run_set(struct command_call *call) {
 bool setting_is_in_catalog(struct bytes name) {
     const struct setting *setting = settings_find(name);
     return setting != NULL && strncmp(setting->name, "raft-", strlen("raft-")) != 0 &&
-           !is_cluster_enabled(setting);
+           !is_cluster_enabled(setting) &&
+           setting->offset != offsetof(struct storages_settings, maxmemory);
 }
 
 static bool set_changes_catalog(const struct bytes *args, uint32_t count) {

@@ -126,7 +126,7 @@ static void put_setting(struct generator *generator, struct buffer *out) {
         count++;
     for (;;) {
         const char *name = settings_name(generator_below(generator, count));
-        bool is_fixed = false;
+        bool is_fixed = strcmp(name, "maxmemory") == 0;
         for (size_t i = 0; i < COUNT_OF(fixed); i++)
             is_fixed |= strncmp(name, fixed[i], strlen(fixed[i])) == 0;
         if (is_fixed) continue;

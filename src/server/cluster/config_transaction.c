@@ -3,6 +3,8 @@
 
 #include "base/memory.h"
 #include "src/replica/state/task.h"
+#include "src/server/cluster/evictor.h"
+#include "src/server/state/memory_release.h"
 #include "src/server/state/submission.h"
 
 /* Freed when the log has replied and the session has released the task, in either order. */
@@ -40,6 +42,8 @@ static bool poll_transaction(struct task *task, struct command_call *call) {
     const struct config_transaction *transaction = (struct config_transaction *)task;
     struct session *session = call->session;
     if (transaction->submission != NULL) return false;
+    server_look_at_memory(transaction->server); /* The next command must see a new maxmemory. */
+    evictor_report(transaction->server->evictor);
     if (transaction->reply.data[0] == '-')
         reply_error(call->reply, transaction->reply.data + 1);
     else

@@ -46,9 +46,12 @@ void evictor_destroy(struct evictor *evictor) {
     memory_release(evictor);
 }
 
+/* A new leader first applies the entries of earlier terms, which may raise maxmemory. */
 static bool leads(const struct server *server) {
-    return replica_serves(server->replica) &&
-           raft_role(replica_raft(server->replica)) == RAFT_LEADER;
+    if (!replica_serves(server->replica)) return false;
+    const struct raft *raft = replica_raft(server->replica);
+    return raft_role(raft) == RAFT_LEADER &&
+           raft_term_at(raft, replica_applied_index(server->replica)) == raft_term(raft);
 }
 
 /* The next to go are asked about ahead of need, since each answer takes a moment. */

@@ -6,6 +6,7 @@
 #include "src/server/acl/logins.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/config_transaction.h"
+#include "src/server/cluster/evictor.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/user_validator.h"
@@ -16,7 +17,8 @@
 #include "src/server/control/startup_driver.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
-#include "src/server/os/system_memory.h"
+#include "src/server/state/memory_release.h"
+#include "src/server/state/process_memory.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/module_table.h"
 #include "storages/generic/settings_commands.h"
@@ -60,6 +62,7 @@ static void reply_pair(struct command_call *call, enum config_id id, struct byte
 /* What is shown, or stays as it is, is what counts. */
 static void refresh(struct server *server) {
     cluster_settings_refresh(server);
+    process_memory_refresh_maxmemory(server);
     auth_cache_refresh_password(server);
     startup_driver_refresh_source(server);
 }
@@ -282,6 +285,24 @@ static const char *why_not_in_part(const struct command_call *call) {
     return replica_unavailable_error(replica);
 }
 
+/* On a witness, the value stays local and has no effect. */
+static bool sets_maxmemory(const struct command_call *call) {
+    for (uint32_t i = 2; i + 1 < call->count; i += 2)
+        if (config_find(call->args[i]) == CONFIG_MAXMEMORY_ROW) return !is_on_witness(call);
+    return false;
+}
+
+static bool can_share_maxmemory(const struct command_call *call) {
+    return storages_level(call->storages) >= LEVEL_OF_GROUP_MAXMEMORY &&
+           why_not_in_part(call) == NULL;
+}
+
+/* Where a cluster setting would be refused, maxmemory is deferred: programs rely on its OK. */
+static bool logs_maxmemory(const struct command_call *call) {
+    return sets_maxmemory(call) && can_share_maxmemory(call) && !sets_password(call) &&
+           !(call->is_alone && call->in_group);
+}
+
 /* This node may not have applied the latest change of a cluster setting, so the named ones go to
  * the log even if they look unchanged. Not where that would turn OK into an error, except for
  * cluster-enabled: programs written against 0.10 may rely on that OK. */
@@ -291,6 +312,7 @@ static void mark_forced(const struct command_call *call, bool is_forced[CONFIG_R
         enum config_id id = config_find(call->args[i]);
         is_forced[id] = log_takes_them || id == CONFIG_CLUSTER_ENABLED_ROW;
     }
+    is_forced[CONFIG_MAXMEMORY_ROW] = logs_maxmemory(call);
 }
 
 /* This node's part is done. */
@@ -307,12 +329,17 @@ static void answer_set(struct command_call *call) {
         reply_ok(call->reply);
 }
 
-static void warn_of_local_maxmemory(const struct server *server, const struct config *before) {
-    if (identity_known(&server->identity).count > 1 &&
-        config_maxmemory(before) != config_maxmemory(&server->config))
+static void defer_maxmemory(struct command_call *call, const struct config *wanted) {
+    struct server *server = call_server(call);
+    bool is_authorized = status_is_serving(server) && !logins_is_unconfirmed(call_session(call));
+    startup_driver_defer_maxmemory(server, config_maxmemory_setting(wanted), is_authorized);
+    server_look_at_memory(server);
+    evictor_report(server->evictor);
+    if (identity_known(&server->identity).count > 1 && !can_share_maxmemory(call))
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "maxmemory was changed on this node only: set it on every data node, because the "
-                 "leader's value decides about eviction");
+                 "maxmemory was changed on this node only. The others follow when this node can "
+                 "write and all members support feature level %d",
+                 LEVEL_OF_GROUP_MAXMEMORY);
 }
 
 static void try_set(struct file_work *tls_files, struct command_call *call);
@@ -331,12 +358,15 @@ static void change(struct command_call *call, const struct config *wanted, bool 
     enum config_id wrong = 0;
     config_init(&before);
     config_copy(&before, &server->config);
-    if (!server_reconfigure(server, wanted, tls_files, &wrong, &error))
+    if (!server_reconfigure(server, wanted, tls_files, &wrong, &error)) {
         refuse_set(call, bytes_of_text(config_rows[wrong].name), buffer_bytes(&error));
-    else
+    } else {
+        if (sets_maxmemory(call) && !logs_maxmemory(call)) defer_maxmemory(call, wanted);
         answer_set(call);
-    warn_of_local_maxmemory(server, &before);
-    if (call->instead != NULL && is_mixed && !call->in_group)
+    }
+    /* The rest of a pipeline waits for maxmemory, which is checked before a write enters the log.
+     */
+    if (call->instead != NULL && (is_mixed || sets_maxmemory(call)) && !call->in_group)
         config_transaction_begin(server, call, &before, server_undo);
     buffer_clear(&error);
     config_clear(&before);
@@ -389,7 +419,7 @@ static void try_set(struct file_work *tls_files, struct command_call *call) {
     refresh(server);
     config_init(&wanted);
     config_copy(&wanted, &server->config);
-    wanted.system_memory = memory_of_process();
+    wanted.system_memory = server->config.system_memory;
     bool is_taken = take_pairs(call, &wanted);
     const char *problem = is_taken ? why_not_yet(call) : NULL;
     if (is_taken && problem == NULL) problem = cluster_settings_problem(server, &wanted);
@@ -428,7 +458,7 @@ static bool sets_only_cluster(const struct bytes *args, uint32_t count) {
     for (uint32_t i = 2; i < count; i += 2) {
         enum config_id id = config_find(args[i]);
         if (id != CONFIG_ROW_COUNT && id != CONFIG_REQUIREPASS_ROW &&
-            (config_rows[id].flags & CONFIG_CLUSTER) == 0)
+            (config_rows[id].flags & (CONFIG_CLUSTER | CONFIG_PER_NODE)) == 0)
             return false;
     }
     return true;

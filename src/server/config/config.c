@@ -374,13 +374,16 @@ static const char *config_list_output_limit(const struct bytes *arguments, uint3
                                .note = reason,                                                     \
                                __VA_ARGS__},
 
-/* The row of a cluster setting is filled from two lists: config_rows.h and setting_rows.h. */
+/* The row of a cluster setting is filled from two lists: config_rows.h and setting_rows.h. The
+ * negative values of maxmemory exist only in the log. */
+#define SETTING_FLAGS(flags) ((CONFIG_PER_NODE & (flags)) != 0 ? (flags) : CONFIG_CLUSTER | (flags))
 #define CONFIG_SETTING_SYNTAX(symbol, other, preset, row_flags, ...)                               \
     [CONFIG_##symbol##_ROW] = {                                                                    \
-        .alias = other, .standard = preset, .flags = CONFIG_CLUSTER | (row_flags), __VA_ARGS__},
+        .alias = other, .standard = preset, .flags = SETTING_FLAGS(row_flags), __VA_ARGS__},
 #define CONFIG_SETTING_VALUES(symbol, field, spelling, preset, low, high, level)                   \
     [CONFIG_##symbol##_ROW].name = spelling, [CONFIG_##symbol##_ROW].setting_default = preset,     \
-    [CONFIG_##symbol##_ROW].minimum = low, [CONFIG_##symbol##_ROW].maximum = high,
+    [CONFIG_##symbol##_ROW].minimum = CONFIG_##symbol##_ROW == CONFIG_MAXMEMORY_ROW ? 0 : (low),   \
+    [CONFIG_##symbol##_ROW].maximum = high,
 
 const struct config_row config_rows[CONFIG_ROW_COUNT] = {
     CONFIG_ROWS(CONFIG_ROW_ENTRY, CONFIG_SETTING_SYNTAX) SETTING_ROWS(CONFIG_SETTING_VALUES)};
@@ -955,6 +958,11 @@ void config_print(const struct config *config, enum config_id id, struct buffer 
 }
 
 void config_print_number(enum config_id id, int64_t number, struct buffer *out) {
+    if (id == CONFIG_MAXMEMORY_ROW && number < 0) {
+        buffer_append_format(out, "%d%s", (int)(MAXMEMORY_UNSET - number),
+                             number == MAXMEMORY_UNSET ? "" : "%");
+        return;
+    }
     CHECK(config_rows[id].kind != CONFIG_TEXT && config_rows[id].kind != CONFIG_LIST);
     print_value(&config_rows[id], &(struct config_value){.number = number}, out);
 }
@@ -1024,6 +1032,18 @@ void config_apply_role(struct config *config) {
         struct config_value *value = &config->values[witness_defaults[i].id];
         if (!value->given) value->number = witness_defaults[i].number;
     }
+}
+
+int64_t config_maxmemory_setting(const struct config *config) {
+    const struct config_value *value = &config->values[CONFIG_MAXMEMORY_ROW];
+    return value->percent != 0 ? MAXMEMORY_UNSET - value->percent : value->number;
+}
+
+void config_set_maxmemory(struct config *config, int64_t setting) {
+    struct config_value *value = &config->values[CONFIG_MAXMEMORY_ROW];
+    value->percent = setting < 0 ? (uint8_t)(MAXMEMORY_UNSET - setting) : 0;
+    value->number =
+        setting < 0 ? (int64_t)(config_system_memory(config) * value->percent / 100) : setting;
 }
 
 int64_t config_maxmemory(const struct config *config) {

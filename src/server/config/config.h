@@ -41,6 +41,7 @@ enum config_flag {
     CONFIG_CONTENTS = 1 << 11, /* names a file: the same name again means what it holds by now */
     CONFIG_NEWER = 1 << 12,    /* not in Redis 7.0: CONFIG_HIDDEN unless redis-compatibility is 8 */
     CONFIG_NEWER_ALIAS = 1 << 13, /* the same, for its alias only */
+    CONFIG_PER_NODE = 1 << 14, /* a SETTING() without CONFIG_CLUSTER: files do not reach the log */
 };
 
 enum { IO_THREADS_MAX = 128 }; /* with the main thread */
@@ -168,6 +169,9 @@ bool config_is_witness(const struct config *config);
 void config_apply_role(struct config *config);
 /* `maxmemory`, or 0 on a witness, which has no data to limit. */
 int64_t config_maxmemory(const struct config *config);
+/* Convert `maxmemory` to and from the form of the replicated setting (setting_rows.h). */
+int64_t config_maxmemory_setting(const struct config *config);
+void config_set_maxmemory(struct config *config, int64_t setting);
 /* `memory-limit`, or else config.system_memory. */
 uint64_t config_system_memory(const struct config *config);
 /* By which other nodes know this one: `port`, or `tls-port` where that is the only one. */

@@ -53,6 +53,9 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
                          command);
         wanted->values[id].number = value;
     }
+    if (is_forced[CONFIG_MAXMEMORY_ROW])
+        setting_add_pair(replica_storages(server->replica), wanted, CONFIG_MAXMEMORY_ROW,
+                         config_maxmemory_setting(wanted), command);
     log_arguments_end(command);
     *arguments = command->args;
     return command->count == none ? 0 : command->count;

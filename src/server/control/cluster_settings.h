@@ -9,7 +9,7 @@ void cluster_settings_refresh(struct server *server);
 
 /* The arguments of a RAFT SET for all such directives in which `wanted` differs from what is in
  * force; the differences are taken out of `wanted`. Lent until the next call; 0: no difference.
- * Those marked in `is_forced` are included even without a difference. */
+ * Those marked in `is_forced` are included even without a difference, and maxmemory only then. */
 uint32_t cluster_settings_arguments(struct server *server, struct config *wanted,
                                     const bool is_forced[CONFIG_ROW_COUNT],
                                     const struct bytes **arguments);

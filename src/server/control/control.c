@@ -12,6 +12,7 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_port.h"
 #include "src/server/config/daemon.h"
+#include "src/server/control/startup_driver.h"
 #include "src/server/http/http.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/net/credentials.h"
@@ -210,7 +211,6 @@ static const struct {
     {CONFIG_JEMALLOC_BG_THREAD_ROW, apply_background_thread},
     {CONFIG_CLIENT_QUERY_BUFFER_LIMIT_ROW, apply_query_limit},
     {CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT_ROW, apply_output_limits},
-    {CONFIG_MAXMEMORY_ROW, apply_output_limits},
     {CONFIG_TRACKING_TABLE_MAX_KEYS_ROW, apply_tracking_limit},
     {CONFIG_RAFT_SNAPSHOT_LOG_MIN_ROW, apply_snapshot_limits},
     {CONFIG_RAFT_SNAPSHOT_LOG_RATIO_ROW, apply_snapshot_limits},
@@ -361,6 +361,9 @@ void server_undo(struct server *server, const struct config *before, const struc
             !config_is_equal(before, after, id) && config_is_equal(&server->config, after, id);
         if (is_meant) config_copy_value(&wanted, before, id);
     }
+    if (server->startup->deferred_maxmemory == config_maxmemory_setting(after) &&
+        !config_is_equal(before, after, CONFIG_MAXMEMORY_ROW))
+        startup_driver_defer_maxmemory(server, MAXMEMORY_UNSET, false);
     bool is_about_password = !config_is_equal(&server->config, &wanted, CONFIG_REQUIREPASS_ROW);
     if (!server_reconfigure(server, &wanted, NULL, &wrong, &error))
         log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG SET could not be rolled back: %s: %.*s",

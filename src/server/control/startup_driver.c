@@ -30,7 +30,8 @@ struct startup_driver {
     struct startup *machine;
     struct buffer witness_users;
     struct record_file record;
-    uint64_t barrier; /* begun when the node first served; 0: not yet */
+    uint64_t barrier;           /* begun when the node first served; 0: not yet */
+    uint64_t maxmemory_barrier; /* begun at the last deferred CONFIG SET maxmemory, or 0 */
     bool is_submitting;
     struct buffer reply;
 
@@ -64,6 +65,8 @@ static struct startup_facts gather_facts(const struct server *server) {
     facts.leads = raft_role(replica_raft(server->replica)) == RAFT_LEADER;
     facts.has_caught_up =
         driver->barrier != 0 && replica_barrier_is_passed(replica, driver->barrier);
+    facts.has_passed_maxmemory = driver->maxmemory_barrier != 0 &&
+                                 replica_barrier_is_passed(replica, driver->maxmemory_barrier);
     facts.level_may_rise = replica_level_may_rise(replica);
     facts.has_first_release = cluster_settings_are_held_back(server);
     facts.members = replica_members(replica);
@@ -76,6 +79,12 @@ enum startup_verdict startup_driver_admit(const struct server *server,
                                           const struct command *command, bool is_logged_in) {
     struct startup_facts facts = gather_facts(server);
     return startup_admit(server->startup_driver->machine, &facts, command, is_logged_in);
+}
+
+void startup_driver_defer_maxmemory(struct server *server, int64_t value, bool is_authorized) {
+    struct startup_facts facts = gather_facts(server);
+    server->startup_driver->maxmemory_barrier = replica_barrier_begin(server->replica);
+    startup_defer_maxmemory(server->startup_driver->machine, &facts, value, is_authorized);
 }
 
 /* --- actions ---------------------------------------------------------------------------------- */

@@ -31,6 +31,9 @@ bool startup_driver_completed(struct server *server, const struct disk_completio
 enum startup_verdict startup_driver_admit(const struct server *server,
                                           const struct command *command, bool is_logged_in);
 
+/* See startup_defer_maxmemory(). */
+void startup_driver_defer_maxmemory(struct server *server, int64_t value, bool is_authorized);
+
 /* Once the directive replicaof has been dealt with, sets it to the source that the cluster has. */
 void startup_driver_refresh_source(struct server *server);
 /* After CONFIG REWRITE, with what the next start would read; and with the text of the ACL file. */

@@ -292,6 +292,10 @@ static struct health assess_resources(const struct health_facts *facts) {
             "slow.",
             "Read the server log for the cause, then restart the node to try again.",
             "operate/search-indexes.md"};
+    if (facts->exceeds_memory_limit)
+        return (struct health){"warning", "The data do not fit this node's memory limit.",
+                               "Delete keys, add memory, or set memory-limit.",
+                               "operate/sizing.md"};
     if (facts->low_on_memory != 0)
         return describe_memory(facts->low_on_memory, "warning", "almost full");
     if (facts->has_unenforced_maxmemory)

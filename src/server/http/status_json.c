@@ -228,6 +228,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
         .is_out_of_memory = server->over_memory,
         .has_unenforced_maxmemory = is_far_above_maxmemory(server),
+        .exceeds_memory_limit = server->has_chosen_limit && server->uses_legacy_limit,
         .awaits_indexes = readiness_awaits_indexes(server),
         .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled") != 0,
         .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") != 0,
@@ -268,6 +269,12 @@ static uint64_t count_keys(const struct server *server) {
     return keys;
 }
 
+static uint64_t available_memory(const struct observation *now) {
+    uint64_t own = info_values_number(&now->info, "mem_free");
+    struct system_memory system = memory_monitor_latest(now->server->memory_monitor);
+    return system.host_total != 0 && system.host_available < own ? system.host_available : own;
+}
+
 static void put_node(const struct observation *now, struct buffer *out) {
     static const char *const info_numbers[][2] = {
         {"id", "raft_node_id"},
@@ -279,7 +286,6 @@ static void put_node(const struct observation *now, struct buffer *out) {
         {"blocked_clients", "blocked_clients"},
         {"maxmemory_bytes", "maxmemory"},
         {"system_memory_bytes", "total_system_memory"},
-        {"free_memory_bytes", "mem_free"},
         {"loaded_bytes", "loading_loaded_bytes"},
         {"loading_total_bytes", "loading_total_bytes"},
         {"saves", "rdb_saves"},
@@ -297,6 +303,7 @@ static void put_node(const struct observation *now, struct buffer *out) {
     put_number(out, "uptime_ms", (clock_us() - server->started_us) / 1000);
     put_number(out, "keys", count_keys(server));
     put_number(out, "redis_replicas", psync_replica_count(server));
+    put_number(out, "free_memory_bytes", available_memory(now));
     put_number(out, "disk_free_bytes", now->volume.free_bytes);
     put_number(out, "disk_size_bytes", now->volume.size_bytes);
     for (size_t i = 0; i < COUNT_OF(info_numbers); i++)

@@ -197,9 +197,7 @@ DEFINE_NUMBER(free_memory, server_spare_memory(facts->server) < 0
                                ? 0
                                : (uint64_t)server_spare_memory(facts->server))
 DEFINE_NUMBER(reserved_memory, memory_reserve(facts->server->process_memory))
-DEFINE_NUMBER(total_system_memory, facts->server->system_memory.limit < facts->server->data_limit
-                                       ? facts->server->system_memory.limit
-                                       : facts->server->data_limit)
+DEFINE_NUMBER(total_system_memory, facts->server->process_memory)
 static struct storages *storages_of(const struct info_facts *facts) {
     return replica_storages(facts->server->replica);
 }

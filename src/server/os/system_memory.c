@@ -72,10 +72,24 @@ static uint64_t swap_limit_2(const char *directory) {
     return read_number(directory, "memory.swap.max");
 }
 
+/* It includes the ancestors that a container cannot see. */
+static uint64_t further_limit_1(const char *directory) {
+    struct small_file statistics;
+    read_file(&statistics, directory, "memory.stat");
+    uint64_t limit = field_of(&statistics, "\nhierarchical_memory_limit ");
+    return limit == 0 ? UINT64_MAX : limit;
+}
+
+/* Above it, the kernel throttles the process. */
+static uint64_t further_limit_2(const char *directory) {
+    return read_number(directory, "memory.high");
+}
+
 static const struct group_version {
     const char *marker; /* precedes the group's path in /proc/self/cgroup */
     const char *mount, *limit_file, *swapped_file;
     uint64_t (*swap_limit)(const char *directory);
+    uint64_t (*further_limit)(const char *directory);
     const char *unreclaimable[7]; /* lines of memory.stat */
 } group_versions[] = {
     {":memory:",
@@ -83,12 +97,14 @@ static const struct group_version {
      "memory.limit_in_bytes",
      NULL,
      swap_limit_1,
+     further_limit_1,
      {"\ntotal_rss ", "\ntotal_shmem ", "\ntotal_swap "}},
     {"\n0::",
      "/sys/fs/cgroup",
      "memory.max",
      "memory.swap.current",
      swap_limit_2,
+     further_limit_2,
      {"\nanon ", "\nshmem ", "\nsock ", "\nkernel_stack ", "\npagetables ",
       "\nslab_unreclaimable "}},
 };
@@ -118,8 +134,13 @@ static void read_groups(const char *root, const struct group_version *version,
         return;
     for (char *slash; (slash = strrchr(directory + top, '/')) != NULL;) {
         *slash = '\0';
-        memory->swap = least(memory->swap, version->swap_limit(directory));
+        memory->legacy.swap = least(memory->legacy.swap, version->swap_limit(directory));
         uint64_t limit = read_number(directory, version->limit_file);
+        if (limit <= memory->legacy.limit) {
+            memory->legacy.limit = limit;
+            memory->legacy.others = read_unreclaimable(version, directory);
+        }
+        limit = least(limit, version->further_limit(directory));
         if (limit > memory->limit) continue;
         memory->limit = limit;
         memory->others = read_unreclaimable(version, directory);
@@ -136,12 +157,14 @@ static void read_own_pages(const char *root, struct system_memory *memory) {
 struct system_memory system_memory_read(const char *root) {
     struct small_file file;
     read_file(&file, root, "proc/meminfo");
-    struct system_memory memory = {
-        .limit = memory_of_machine(),
-        .swap = field_of(&file, "\nSwapTotal:") << 10,
-        .host_total = field_of(&file, "\nMemTotal:") << 10,
-        .host_available = (field_of(&file, "\nMemAvailable:") + field_of(&file, "\nSwapFree:"))
-                          << 10};
+    struct system_memory memory = {.limit = memory_of_machine(),
+                                   .legacy = {.limit = memory_of_machine(),
+                                              .swap = field_of(&file, "\nSwapTotal:") << 10,
+                                              .free_swap = field_of(&file, "\nSwapFree:") << 10},
+                                   .host_total = field_of(&file, "\nMemTotal:") << 10,
+                                   .host_available = field_of(&file, "\nMemAvailable:") << 10};
+    /* In an LXC container, only this file shows the limit. */
+    if (memory.host_total != 0) memory.limit = least(memory.limit, memory.host_total);
     read_own_pages(root, &memory);
     read_file(&file, root, "proc/self/cgroup");
     for (size_t i = 0; i < COUNT_OF(group_versions); i++)
@@ -149,8 +172,10 @@ struct system_memory system_memory_read(const char *root) {
     /* The process grows or shrinks meanwhile, and its own pages must not be taken for others'. */
     struct system_memory after;
     read_own_pages(root, &after);
-    memory.others = least(difference(memory.others, memory.anonymous + memory.swapped),
-                          difference(memory.others, after.anonymous + after.swapped));
+    uint64_t own = memory.anonymous + memory.swapped;
+    if (own < after.anonymous + after.swapped) own = after.anonymous + after.swapped;
+    memory.others = difference(memory.others, own);
+    memory.legacy.others = difference(memory.legacy.others, own);
     return memory;
 }
 
@@ -190,7 +215,8 @@ static void *monitor_run(void *argument) {
         pthread_mutex_unlock(&monitor->lock);
         struct system_memory memory = system_memory_read("");
         pthread_mutex_lock(&monitor->lock);
-        monitor->latest = memory;
+        /* Without a free file descriptor, no limit can be read. */
+        if (memory.host_total != 0) monitor->latest = memory;
     }
     pthread_mutex_unlock(&monitor->lock);
     return NULL;

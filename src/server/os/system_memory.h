@@ -6,12 +6,16 @@
 
 /* The figures that take several files to read. */
 struct system_memory {
-    uint64_t limit;     /* of the machine or the control group, whichever is less */
-    uint64_t swap;      /* that the process may use beyond the limit */
+    uint64_t limit;     /* the lowest of the machine and the control groups, without swap */
     uint64_t others;    /* of a control group with that limit: what else it cannot reclaim */
     uint64_t anonymous; /* this process's resident pages that no file backs */
     uint64_t swapped;   /* likewise */
-    uint64_t host_total, host_available; /* the latter includes free swap; 0: unknown */
+    uint64_t host_total, host_available; /* 0: unknown */
+    /* Release 0.22 admits data up to the sum of this limit and the swap that the process may use.
+     * It ignores MemTotal, memory.high and the groups that a container cannot see. */
+    struct {
+        uint64_t limit, swap, others, free_swap;
+    } legacy;
 };
 
 /* Reads /proc and /sys/fs/cgroup (version 1 or 2) below `root`, which is "" except in tests. It

@@ -36,6 +36,9 @@ void configured_set_directives(struct configured *files, const struct config *co
         files->values[id] = config->values[id].number;
         files->is_given[id] = config->values[id].given;
     }
+    files->is_given[CONFIG_MAXMEMORY_ROW] = CONFIG_IS_GIVEN(config, MAXMEMORY);
+    files->values[CONFIG_MAXMEMORY_ROW] =
+        CONFIG_IS_GIVEN(config, MAXMEMORY) ? config_maxmemory_setting(config) : MAXMEMORY_UNSET;
     note_overridden_lines(files, config);
     files->only_adds_modules = config->loads_module && !CONFIG_IS_GIVEN(config, ENABLED_MODULES);
     files->is_given[CONFIG_ENABLED_MODULES_ROW] = config_chooses_modules(config);
@@ -162,7 +165,8 @@ void configured_describe(const struct configured *files, struct config_record *r
     for (uint32_t i = 0; i < config_record_count(record); i++)
         config_record_at(record, i)->current = config_record_at(record, i)->overrides = 0;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
-        if (!files->is_given[id]) continue;
+        /* The lack of a maxmemory line is recorded too, because release 0.22 records neither. */
+        if (!files->is_given[id] && id != CONFIG_MAXMEMORY_ROW) continue;
         struct config_item *item = config_record_item(record, bytes_of_text(config_rows[id].name));
         item->current = replaced_hash_of_setting(files->values[id]) | 1;
         item->overrides = files->overridden[id];
@@ -193,7 +197,8 @@ bool item_is_user(struct bytes item, struct bytes *user) {
 
 enum config_id item_setting(struct bytes item) {
     enum config_id id = config_find(item);
-    bool is_shared = id != CONFIG_ROW_COUNT && (config_rows[id].flags & CONFIG_CLUSTER) != 0;
+    bool is_shared =
+        id != CONFIG_ROW_COUNT && (config_rows[id].flags & (CONFIG_CLUSTER | CONFIG_PER_NODE)) != 0;
     return is_shared ? id : CONFIG_ROW_COUNT;
 }
 

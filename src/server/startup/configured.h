@@ -9,6 +9,7 @@
 #include "src/server/config/log_arguments.h"
 #include "storages/generic/replaced_values.h"
 
+#define ITEM_MAXMEMORY BYTES("maxmemory")
 /* The items that are no cluster setting. The last two only record that there was such a file. */
 #define ITEM_DEFAULT_USER BYTES(EDIT_ITEM_USER "default")
 #define ITEM_PASSWORD BYTES("requirepass")

@@ -64,6 +64,13 @@ static bool password_differs(const struct step *step, bool logs) {
 
 static bool setting_differs(const struct step *step, enum config_id id, bool logs) {
     const struct configured *files = &step->startup->files;
+    if (id == CONFIG_MAXMEMORY_ROW) {
+        int64_t limit = storages_settings(step->storages)->maxmemory;
+        if (limit == MAXMEMORY_UNSET) return false;
+        if (logs && !files->is_given[id] && limit != 0)
+            step_log(step, LOG_LEVEL_NOTICE,
+                     "The limit of an earlier CONFIG SET maxmemory applies");
+    }
     if (!files->is_given[id] || configured_value(files, step->storages, id) ==
                                     setting_in_force(step->storages, id, files->values[id]))
         return false;

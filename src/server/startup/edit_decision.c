@@ -166,6 +166,23 @@ static struct edit_decision decide_setting(const struct step *step, const struct
     return decision;
 }
 
+/* A line never becomes the group's value. An edit removes the value of CONFIG SET instead, but only
+ * once all data members have the new line: the leader would otherwise evict by its old one. */
+static struct edit_decision decide_maxmemory(const struct step *step,
+                                             const struct config_item *item) {
+    const struct past past = find_past(step, item);
+    int64_t value = storages_settings(step->storages)->maxmemory;
+    if (value == MAXMEMORY_UNSET || value == step->startup->files.values[CONFIG_MAXMEMORY_ROW] ||
+        item->current == config_item_base(item))
+        return (struct edit_decision){0};
+    struct edit_decision decision = {.is_edit = true, .is_omission = true};
+    if (was_replaced(&past, REPLACED_REMOVAL))
+        decision.outdated = PART_VALUE;
+    else
+        decision.removed = PART_VALUE;
+    return decision;
+}
+
 /* --- users ------------------------------------------------------------------------------------ */
 
 /* False if the cluster has no such user. */
@@ -386,6 +403,7 @@ static struct edit_decision decide_user(const struct step *step, const struct co
 
 struct edit_decision edit_decide(const struct step *step, const struct config_item *item) {
     struct bytes name = buffer_bytes(&item->name), user;
+    if (bytes_equal(name, ITEM_MAXMEMORY)) return decide_maxmemory(step, item);
     return item_is_user(name, &user) ? decide_user(step, item, user)
                                      : decide_setting(step, item, item_setting(name));
 }
@@ -476,6 +494,8 @@ void edit_add_command(const struct step *step, struct bytes name, unsigned parts
     }
     log_arguments_add_words(&step->actions->proposal, BYTES("raft set"));
     setting_add_pair(step->storages, step->startup->config, id,
-                     configured_value(&step->startup->files, step->storages, id),
+                     id == CONFIG_MAXMEMORY_ROW
+                         ? MAXMEMORY_UNSET
+                         : configured_value(&step->startup->files, step->storages, id),
                      &step->actions->proposal);
 }

@@ -89,6 +89,8 @@ struct removal_texts removal_print(const struct step *step, const struct config_
         edit_print_remedy(step, name, parts, &texts.remedy);
     } else if (!item_is_user(name, &user)) {
         enum config_id id = item_setting(name);
+        if (id == CONFIG_MAXMEMORY_ROW)
+            buffer_append_format(&texts.line, "the value of CONFIG SET ");
         buffer_append_bytes(&texts.line, name);
         if (is_whole)
             print_setting_command(id, configured_default(step->storages, id), &texts.remedy);

@@ -61,6 +61,8 @@ static void read_record(const struct step *step, const struct startup_directory 
     if (!is_read) config_record_clear(record);
     record->cluster = cluster;
     configured_describe(&startup->files, record);
+    struct config_item *maxmemory = config_record_item(record, ITEM_MAXMEMORY);
+    if (maxmemory->value == 0) maxmemory->value = maxmemory->current;
     if (is_read) return;
     if (directory->has_record)
         step_log(step, LOG_LEVEL_WARNING,
@@ -469,6 +471,7 @@ void edits_follow(const struct step *step) {
 void startup_note_rewrite(struct startup *startup, const struct config *config,
                           struct startup_actions *actions) {
     configured_take_rewrite(&startup->files, startup->config, config);
+    startup->status.configured_maxmemory = startup->files.values[CONFIG_MAXMEMORY_ROW];
     note_files(startup, actions);
 }
 

@@ -48,6 +48,8 @@ struct startup *startup_create(const struct config *config, const struct command
     startup->files.has_config_file = has_config_file;
     configured_set_directives(&startup->files, config);
     configured_set_users(&startup->files, users);
+    startup->status.configured_maxmemory = startup->files.values[CONFIG_MAXMEMORY_ROW];
+    startup->status.deferred_maxmemory = MAXMEMORY_UNSET;
     first_settings_init(startup);
     first_users_init(startup);
     return startup;
@@ -124,6 +126,7 @@ static const struct {
     [PROPOSAL_WITHDRAWAL] = {withdrawal_propose, NULL, 1000, true},
     [PROPOSAL_EDIT] = {edits_propose, edits_done, 1000, true},
     [PROPOSAL_REMOVAL] = {removal_propose, removal_done, 1000, true},
+    [PROPOSAL_MAXMEMORY] = {deferred_maxmemory_propose, NULL, 1000, true},
 };
 
 static void take_reply(const struct step *step) {
@@ -297,6 +300,7 @@ void startup_step(struct startup *startup, const struct startup_facts *facts,
     take_reply(&step);
     first_settings_tend(&step);
     first_users_tend(&step);
+    deferred_maxmemory_tend(&step);
     propose_next(&step);
     actions->exits = startup->phase == PHASE_REFUSED;
     if (startup->phase == PHASE_LOADING || actions->exits) return;

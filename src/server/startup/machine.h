@@ -28,6 +28,7 @@ enum proposal {
     PROPOSAL_WITHDRAWAL,
     PROPOSAL_EDIT,
     PROPOSAL_REMOVAL,
+    PROPOSAL_MAXMEMORY,
     PROPOSAL_COUNT,
 };
 
@@ -64,6 +65,11 @@ struct script_names {
     uint64_t proposed,
         accepted; /* the cluster's list at a proposal, and at one without an effect */
     bool has_warned;
+};
+
+struct deferred_maxmemory {
+    bool is_authorized, is_replaying;
+    uint64_t edits, user_changes; /* the counts at the command, or at the end of the replay */
 };
 
 struct edit_queue {
@@ -103,6 +109,7 @@ struct startup {
     struct first_settings settings;
     struct first_users users;
     struct script_names names;
+    struct deferred_maxmemory maxmemory;
     bool is_source_edited, is_source_dropped;
 
     struct configured files;
@@ -195,6 +202,11 @@ void script_names_propose(const struct step *step);
 void script_names_done(const struct step *step, struct bytes reply);
 void script_names_add_edit(const struct step *step);
 void script_names_warn(const struct step *step); /* only the first call */
+
+/* --- deferred_maxmemory.c --------------------------------------------------------------------- */
+
+void deferred_maxmemory_tend(const struct step *step);
+void deferred_maxmemory_propose(const struct step *step);
 
 /* --- edit_decision.c -------------------------------------------------------------------------- */
 

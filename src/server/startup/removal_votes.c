@@ -391,12 +391,15 @@ static void report_removal(const struct step *step, const struct config_item *it
     if (report->count++ >= (report->logs ? LOGGED_REMOVALS_MAX : 1)) return;
     struct removal_texts texts = removal_print(step, item, value, !report->logs);
     struct buffer line = texts.line, remedy = texts.remedy;
+    const char *advice = bytes_equal(buffer_bytes(&item->name), ITEM_MAXMEMORY)
+                             ? "Use the same line"
+                             : "Restore the line where it is missing, or remove it";
     if (report->logs)
         step_log(step, LOG_LEVEL_WARNING,
-                 "Configuration edit is pending: removal of %.*s waits for %.*s. Restore the line "
-                 "where it is missing, or remove it on all data nodes. To apply it now, run %.*s",
-                 (int)line.size, line.data, (int)waiting.size, waiting.data, (int)remedy.size,
-                 remedy.data);
+                 "Configuration edit is pending: removal of %.*s waits for %.*s. %s on all data "
+                 "nodes. To apply it now, run %.*s",
+                 (int)line.size, line.data, (int)waiting.size, waiting.data, advice,
+                 (int)remedy.size, remedy.data);
     else
         (void)snprintf(step->startup->status.removal, sizeof(step->startup->status.removal),
                        "The removal of %.*s waits for %.*s%s. To apply it now, run %.*s.",

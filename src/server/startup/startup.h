@@ -31,6 +31,9 @@ struct startup_status {
     bool expects_cluster_mode;
     int64_t databases_wanted; /* 0: the cluster has that many */
 
+    /* Of the files, and of a command that the log does not have yet; or MAXMEMORY_UNSET. */
+    int64_t configured_maxmemory, deferred_maxmemory;
+
     bool has_edits;             /* they are not applied yet */
     struct buffer edited_users; /* of struct bytes: they cannot log in until then */
     bool keeps_password;        /* requirepass was removed, and still is this node's own password */
@@ -69,8 +72,9 @@ struct startup_facts {
     bool is_out; /* halted or removed */
     bool is_alone;
     bool has_leader, leads;
-    bool serves;        /* on a witness: it participates */
-    bool has_caught_up; /* it has applied all that was committed when it first served */
+    bool serves;               /* on a witness: it participates */
+    bool has_caught_up;        /* it has applied all that was committed when it first served */
+    bool has_passed_maxmemory; /* likewise, at the last startup_defer_maxmemory() */
     bool level_may_rise;
     bool has_first_release; /* a member may run the release that knows no newer settings */
     const struct members *members;
@@ -131,6 +135,11 @@ enum startup_verdict {
 };
 enum startup_verdict startup_admit(const struct startup *startup, const struct startup_facts *facts,
                                    const struct command *command, bool is_logged_in);
+
+/* For a CONFIG SET that cannot enter the log now; MAXMEMORY_UNSET withdraws it. `is_authorized` is
+ * false if this node may have admitted the client by outdated users. */
+void startup_defer_maxmemory(struct startup *startup, const struct startup_facts *facts,
+                             int64_t value, bool is_authorized);
 
 /* A file that the server has written or loaded is no edit at the next start. `config` is what that
  * start would read, and `users` are the lines of the ACL file. */

@@ -276,8 +276,11 @@ static void look(struct server *server, enum moment moment) {
     if (server->replica == NULL) return;
     struct storages *storages = storages_of(server);
     struct meter *meter = storages_meter(storages);
+    process_memory_review_limit(server);
+    process_memory_refresh_maxmemory(server);
     process_memory_measure_indexes(server);
     if (moment == BETWEEN_ITERATIONS) {
+        server->last_look.maxmemory = storages_settings(storages)->maxmemory;
         server->last_look.intake = meter->intake;
         server->is_releasing = storages_free_some(storages, 0);
     }
@@ -328,6 +331,7 @@ static uint64_t large_change(const struct server *server) {
 bool free_memory_look_is_due(struct server *server, uint64_t now_us) {
     struct last_look *last = &server->last_look;
     const struct meter *meter = storages_meter(storages_of(server));
+    if (storages_settings(storages_of(server))->maxmemory != last->maxmemory) return true;
     bool has_deleted = storages_free_some(storages_of(server), 0);
     if ((server->is_releasing && !has_deleted) || replica_awaits_free_memory(server->replica))
         return true;

@@ -9,6 +9,8 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/state/server_state.h"
 #include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/key_usage.h"
 
 static uint64_t difference(uint64_t from, uint64_t amount) {
     return from > amount ? from - amount : 0;
@@ -24,10 +26,90 @@ void process_memory_read_limit(struct server *server) {
     server->system_memory = memory_monitor_latest(server->memory_monitor);
     struct system_memory *system = &server->system_memory;
     uint64_t configured = (uint64_t)CONFIG_NUMBER(&server->config, MEMORY_LIMIT);
-    if (configured != 0)
+    if (configured != 0) {
         *system = (struct system_memory){.limit = configured, .swapped = system->swapped};
+    } else if (server->uses_legacy_limit) {
+        system->limit = system->legacy.limit + system->legacy.swap;
+        system->others = system->legacy.others;
+        system->host_available += system->legacy.free_swap;
+    }
     server->data_limit = memory_data_limit();
-    server->process_memory = smaller(system->limit + system->swap, server->data_limit);
+    server->process_memory = smaller(system->limit, server->data_limit);
+}
+
+static bool may_evict_any_key(const struct server *server) {
+    int64_t policy = storages_settings(replica_storages(server->replica))->maxmemory_policy;
+    return policy != EVICT_NOTHING && !eviction_is_volatile(policy);
+}
+
+/* What a percentage refers to. A cache takes the real limit, and so evicts until it fits. */
+static uint64_t base_of_percentage(const struct server *server) {
+    if (!server->uses_legacy_limit) return server->process_memory;
+    struct system_memory system = memory_monitor_latest(server->memory_monitor);
+    return smaller(may_evict_any_key(server) ? system.limit : system.legacy.limit,
+                   server->data_limit);
+}
+
+void process_memory_refresh_maxmemory(struct server *server) {
+    if (config_is_witness(&server->config)) return;
+    int64_t value = server->startup->deferred_maxmemory;
+    if (value == MAXMEMORY_UNSET)
+        value = storages_settings(replica_storages(server->replica))->maxmemory;
+    if (value == MAXMEMORY_UNSET) value = server->startup->configured_maxmemory;
+    server->config.system_memory = base_of_percentage(server);
+    config_set_maxmemory(&server->config, value);
+}
+
+/* Whether writes would go on under the real limit, at which buffers and free pages are released. */
+static bool fits_real_limit(const struct server *server, const struct system_memory *system) {
+    uint64_t releasable = server->transient_memory + server->clients_memory + memory_free_pages();
+    uint64_t used = difference(server->last_look.charged_bytes, releasable);
+    uint64_t reserve = memory_reserve(system->limit);
+    uint64_t percent = server->config.values[CONFIG_MAXMEMORY_ROW].percent;
+    if (percent != 0 && system->limit < system->legacy.limit && !may_evict_any_key(server) &&
+        server_counted_memory(server) > system->limit * percent / 100)
+        return false;
+    if (used > system->host_total / 2 && system->host_available + releasable < reserve)
+        return false;
+    return used + system->others + reserve <= system->limit;
+}
+
+/* The log shows under which limit the data were admitted, so a node that has filled up under the
+ * real one gains nothing by a restart. The log's limit is unknown while a snapshot loads. */
+static bool needs_legacy_limit(const struct server *server, const struct system_memory *system) {
+    if (CONFIG_NUMBER(&server->config, MEMORY_LIMIT) != 0 || config_is_witness(&server->config) ||
+        server->founded_now || replica_state(server->replica) == REPLICA_FOUNDING ||
+        smaller(system->legacy.limit + system->legacy.swap, server->data_limit) <= system->limit)
+        return false;
+    uint64_t logged = storages_meter(replica_storages(server->replica))->limit.process_bytes;
+    if (!server->has_chosen_limit && logged != 0) {
+        if (logged <= system->limit) return false;
+        if (!server->startup->has_served) return true;
+    }
+    return !fits_real_limit(server, system);
+}
+
+void process_memory_review_limit(struct server *server) {
+    if (server->has_chosen_limit && !server->uses_legacy_limit) return;
+    struct system_memory system = memory_monitor_latest(server->memory_monitor);
+    process_memory_refresh_maxmemory(server);
+    bool is_needed = needs_legacy_limit(server, &system);
+    if (is_needed != server->uses_legacy_limit) {
+        server->uses_legacy_limit = is_needed;
+        process_memory_read_limit(server);
+        process_memory_measure(server);
+    }
+    unsigned long long limit_mb = server->process_memory >> 20;
+    if (server->has_chosen_limit && !is_needed)
+        log_line(&server->log, LOG_LEVEL_NOTICE, "This node's memory limit is now %llu MB",
+                 limit_mb);
+    if (!server->has_chosen_limit && server->startup->has_served && is_needed)
+        log_line(
+            &server->log, LOG_LEVEL_WARNING,
+            "The data do not fit this node's memory limit of %llu MB. Until they do, it uses up to "
+            "%llu MB, and the kernel may end it: delete keys, add memory, or set memory-limit",
+            (unsigned long long)(system.limit >> 20), limit_mb);
+    server->has_chosen_limit = server->startup->has_served;
 }
 
 static uint64_t maxmemory_of(const struct server *server) {
@@ -120,7 +202,7 @@ static void measure_free_memory(struct server *server, uint64_t allocator_bytes)
     struct process_pages pages = memory_monitor_pages(server->memory_monitor);
     uint64_t used = pages.anonymous + system->swapped;
     used = (used > allocator_bytes ? used : allocator_bytes) + memory_reserved();
-    int64_t free_bytes = (int64_t)(system->limit + system->swap - system->others - used);
+    int64_t free_bytes = (int64_t)(system->limit - system->others - used);
     if (server->data_limit < INT64_MAX) {
         uint64_t mapped = difference(pages.data, memory_retained()) + memory_reserved();
         if ((int64_t)(server->data_limit - mapped) < free_bytes)
@@ -128,6 +210,7 @@ static void measure_free_memory(struct server *server, uint64_t allocator_bytes)
     }
     server->free_memory = free_bytes;
     server->last_look.anonymous_bytes = pages.anonymous;
+    server->last_look.charged_bytes = used;
     server->last_look.announced_bytes = 0;
 
     bool knows_host = system->host_available != 0;

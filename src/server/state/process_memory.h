@@ -13,6 +13,11 @@ struct server;
 
 /* Reads the limits again, which may be changed while the process runs. */
 void process_memory_read_limit(struct server *server);
+/* After a measurement: a node whose data were admitted under the legacy limit (system_memory.h)
+ * keeps that limit until they fit into the real one. */
+void process_memory_review_limit(struct server *server);
+/* Puts the maxmemory that is in force into the server's config. */
+void process_memory_refresh_maxmemory(struct server *server);
 struct memory_plan process_memory_plan(const struct server *server);
 
 /* raft-log-memory, raft-inflight-bytes and raft-snapshot-memory, lowered for a small process. Less

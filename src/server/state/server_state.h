@@ -145,7 +145,9 @@ struct index_memory {
 
 /* The state at the last server_look_at_memory(), to tell when the next one is due. */
 struct last_look {
-    int64_t growth; /* the meter's (allowance.h), like the intake */
+    int64_t maxmemory;      /* the replicated setting */
+    uint64_t charged_bytes; /* what this process takes of its limit */
+    int64_t growth;         /* the meter's (allowance.h), like the intake */
     uint64_t intake, anonymous_bytes;
     uint64_t announced_bytes; /* to server_make_room(), since the last measurement */
     uint64_t expected_us;     /* when server_expect_room() last measured, and for how much */
@@ -273,8 +275,9 @@ struct server {
     uint64_t startup_memory;
     uint64_t process_memory; /* the limit of the process */
     struct memory_monitor *memory_monitor;
-    struct system_memory system_memory; /* its latest figures */
-    uint64_t data_limit;                /* RLIMIT_DATA */
+    struct system_memory system_memory;       /* its latest figures */
+    bool has_chosen_limit, uses_legacy_limit; /* process_memory_review_limit() */
+    uint64_t data_limit;                      /* RLIMIT_DATA */
     uint64_t memory_looked_us;
     struct last_look last_look;
     struct defragmenter defragmenter;

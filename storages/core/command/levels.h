@@ -91,6 +91,7 @@ enum storages_level {
     LEVEL_OF_PACKED_SIZES = 23,    /* snapshots state the size of large packed values */
     LEVEL_OF_STREAM_NODES = 23,    /* a node of a stream ends at 1 MiB, whatever the settings */
     LEVEL_OF_RESTORE_WORK = 23,    /* command-budget applies to RESTORE */
+    LEVEL_OF_GROUP_MAXMEMORY = 23, /* CONFIG SET maxmemory applies to the whole group */
     LEVEL_OF_USER_KILLS = 23,      /* CLIENT KILL USER reaches all nodes */
     LEVEL_OF_SCRIPT_NAMES = 23,    /* scripts follow rename-command */
     LEVEL_OF_DELIVERIES = 23,      /* replies with removed data count against the memory gate */

@@ -93,6 +93,7 @@ uint64_t settings_shard_hash(const struct storages_settings *all) {
         if (settings[i].offset == offsetof(struct storages_settings, enabled_modules)) continue;
         if (i == SETTING_REPORTED_VERSION_ROW || i == SETTING_STANDALONE_STRICT_SCRIPTS_ROW)
             continue;
+        if (i == SETTING_MAXMEMORY_ROW) continue;
         if (i == SETTING_LUA_RENAME_COMMANDS_ROW || i == SETTING_RENAME_COMMAND_ROW) continue;
         if (settings[i].protocol <= LEVEL_OF_LOCAL_COUNTS)
             hash = hash_chain(hash, (uint64_t)settings_value(all, i));

@@ -59,6 +59,10 @@ enum duplicate_policy {
 };
 enum { SERIES_CHUNK_SIZE_MIN = 48, SERIES_CHUNK_SIZE_MAX = 1 << 20 };
 
+/* The setting maxmemory is a number of bytes, or this value minus a percentage. While it is unset,
+ * each node uses its own directive. */
+enum { MAXMEMORY_UNSET = -1 };
+
 /* The values of maxmemory-policy. */
 enum eviction_policy {
     EVICT_VOLATILE_LRU,
@@ -202,7 +206,10 @@ enum eviction_policy {
     X(LUA_RENAME_COMMANDS, lua_rename_commands, "lua-rename-commands",                             \
       0, 0, 1, LEVEL_OF_SCRIPT_NAMES)                                                              \
     X(RENAME_COMMAND, renamed_commands_hash, "rename-command",                                     \
-      0, 0, INT64_MAX, LEVEL_OF_SCRIPT_NAMES)
+      0, 0, INT64_MAX, LEVEL_OF_SCRIPT_NAMES)                                                      \
+    /* Only commands set it. The apply does not read it, and the directive is each node's own. */  \
+    X(MAXMEMORY, maxmemory, "maxmemory",                                                           \
+      MAXMEMORY_UNSET, MAXMEMORY_UNSET - 100, INT64_MAX, LEVEL_OF_GROUP_MAXMEMORY)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

@@ -358,12 +358,13 @@ def test_min_replicas_on_one_node():
 def test_maxmemory_on_a_follower_only():
     with web.cluster(build.SERVER, 3, [*nodes.CALM, "--maxmemory-policy", "allkeys-lru"]) as members:
         follower = next(node for node in members if "role:master" not in ask(node, "INFO replication"))
-        expect(ask(follower, "CONFIG SET maxmemory 10mb"), "+OK", "the limit")
+        stop(follower)
+        start(follower, "--maxmemory", "10mb")
         for number in range(30):
             expect(ask(follower, f"SETRANGE key{number} 1000000 x"), 1000001, "the leader has no limit")
         await_fact(lambda: "far above its maxmemory" in web.summary(follower), "the status page warns")
-        for node in members:
-            ask(node, "CONFIG SET maxmemory 10mb")
+        expect(ask(follower, "DBSIZE"), 30, "a follower's line evicts nothing")
+        expect(ask(follower, "CONFIG SET maxmemory 10mb"), "+OK", "the limit")
         await_fact(lambda: ask(follower, "DBSIZE") < 10 and "maxmemory" not in web.summary(follower), "the remedy")
 
 
@@ -372,8 +373,6 @@ def test_three_nodes():
             RedisServer("repl-diskless-sync-delay 0") as redis:
         *others, last = members
         await_level(last)
-        expect(ask(last, "CONFIG SET maxmemory 1gb"), "+OK", "maxmemory")
-        await_log(last, "maxmemory was changed on this node only")
         stop(last)
         for node in others:
             await_log(node, NO_REPLICAS)

@@ -19,7 +19,7 @@ enum { MB = 1 << 20, FILES_MAX = 8 };
 static const struct {
     const char *name;
     const char *files[FILES_MAX][2];
-    uint64_t limit_mb, swap_mb, others_mb; /* a limit of 0 is the machine's */
+    uint64_t limit_mb, swap_mb, others_mb; /* a limit of 0 is MemTotal */
 } cases[] = {
     {"no group", {{NULL}}, 0, 100, 0},
     {"version 2 without a limit",
@@ -56,6 +56,21 @@ static const struct {
      256,
      16,
      4},
+    {"version 1 below a hidden group with a limit",
+     {{"proc/self/cgroup", "4:memory:/ecs/task/container\n"},
+      {V1 "memory.limit_in_bytes", "9223372036854771712\n"},
+      {V1 "memory.stat", "hierarchical_memory_limit 268435456\ntotal_rss 13631488\n"}},
+     256,
+     100,
+     1},
+    {"version 2 that throttles below its limit",
+     {{"proc/self/cgroup", "0::/slice/service\n"},
+      {V2 "slice/service/memory.max", "536870912\n"},
+      {V2 "slice/service/memory.high", "max\n"},
+      {V2 "slice/memory.high", "268435456\n"}},
+     256,
+     100,
+     0},
     {"version 1 that never swaps",
      {{"proc/self/cgroup", "4:memory:/a\n"},
       {V1 "a/memory.limit_in_bytes", "268435456\n"},
@@ -96,11 +111,11 @@ Test(system_memory, follows_the_control_groups) {
         for (size_t k = 0; cases[i].files[k][0] != NULL; k++)
             write_file(root, cases[i].files[k][0], cases[i].files[k][1]);
         struct system_memory memory = system_memory_read(root);
-        uint64_t limit = cases[i].limit_mb == 0 ? memory_of_machine() : cases[i].limit_mb * MB;
+        uint64_t limit = cases[i].limit_mb == 0 ? 1024ull * MB : cases[i].limit_mb * MB;
         cr_expect_eq(memory.limit, limit, "%s", cases[i].name);
-        cr_expect_eq(memory.swap, cases[i].swap_mb * MB, "%s", cases[i].name);
+        cr_expect_eq(memory.legacy.swap, cases[i].swap_mb * MB, "%s", cases[i].name);
         cr_expect_eq(memory.others, cases[i].others_mb * MB, "%s", cases[i].name);
-        cr_expect_eq(memory.host_available, 250ull * MB);
+        cr_expect_eq(memory.host_available, 200ull * MB);
         // NOLINTNEXTLINE(concurrency-mt-unsafe): the test has one thread
         cr_assert_eq(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
     }

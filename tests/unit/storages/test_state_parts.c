@@ -260,6 +260,7 @@ Test(settings, differ_between_shards_unless_they_belong_to_raft_or_are_adopted) 
         cr_expect_eq(settings_shard_hash(&changed) == settings_shard_hash(&defaults),
                      strncmp(settings_name(i), "raft-", 5) == 0 ||
                          strcmp(settings_name(i), "enabled-modules") == 0 ||
+                         strcmp(settings_name(i), "maxmemory") == 0 ||
                          strcmp(settings_name(i), "redis-version") == 0 ||
                          strcmp(settings_name(i), "standalone-strict-scripts") == 0 ||
                          strstr(settings_name(i), "rename-command") != NULL,

@@ -1,0 +1,103 @@
+"""Nodes that see mock files of /proc and of their control group, in a private mount namespace."""
+import contextlib
+import pathlib
+import subprocess
+
+import pytest
+
+from harness import build, nodes, scope, web
+from harness.checks import check, expect
+from harness.client_loads import MB
+from harness.connection import Connection
+from harness.memory_limits import fill, restart
+from harness.replicas import await_log
+from harness.waits import await_fact
+
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
+
+MOUNTS = """mount --bind "$0" /sys/fs/cgroup; mount --bind "$0/cgroup" /proc/$$/cgroup
+            mount --bind "$0/meminfo" /proc/meminfo; exec "$@" """
+WARNING = "The data do not fit this node's memory limit"
+
+
+def describe(files, total=1024, available=900, swap=0, **group):
+    """Sizes are in MB."""
+    lines = {"MemTotal": total, "MemAvailable": available, "SwapTotal": swap, "SwapFree": swap}
+    (files / "meminfo").write_text("".join(f"{name}: {size << 10} kB\n" for name, size in lines.items()))
+    (files / "cgroup").write_text("0::/\n")
+    for name, size in group.items():
+        (files / f"memory.{name}").write_text(f"{size * MB}\n")
+
+
+@contextlib.contextmanager
+def mocked(*options, count=1, **sizes):
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("this user can't create namespaces")
+    files = pathlib.Path(scope.directory())
+    describe(files, **sizes)
+    cluster = web.cluster(build.SERVER, count, options)
+    for node in cluster.nodes:
+        node.command = ["unshare", "--mount", "sh", "-ec", MOUNTS, str(files), *node.command]
+    with cluster as members:
+        yield members, files
+
+
+def add_megabyte(number):
+    return ["SETRANGE", f"key{number}", MB - 1000, "x"]
+
+
+def add_megabytes(node, numbers):
+    for number in numbers:
+        expect(node.do(*add_megabyte(number)), MB - 999, "a write")
+
+
+def await_limit(node, megabytes):
+    with Connection(node) as client:
+        await_fact(lambda: client.info("raft_memory_limit_bytes") == str(megabytes * MB), "the limit in the log")
+
+
+def test_swap_admits_no_data():
+    with mocked(max=64, swap=64) as ((node,), _):
+        count = 0
+        for _ in range(2):
+            count += len(fill(Connection(node), add_megabyte, 1, count))
+            check(20 < count < 64, f"{count} MB were admitted")
+            restart([node])
+        check(WARNING not in node.log(), "a full node keeps the real limit")
+
+
+@pytest.mark.parametrize("count, options, sizes", [
+    (1, [], {"max": 64, "swap": 512}), (1, ["--maxmemory", "25%"], {"total": 200}),
+    pytest.param(3, [], {"high": 64}, marks=pytest.mark.long)])
+def test_larger_data_keep_the_legacy_limit(count, options, sizes):
+    with mocked(*options, count=count) as (members, files):
+        add_megabytes(members[0], range(60))
+        for first in 60, 65:
+            for node in members:
+                node.kill()
+            describe(files, **sizes)
+            restart(members)
+            add_megabytes(members[0], range(first, first + 5))
+            expect(members[0].do("SAVE"), "+OK", "the next start loads a snapshot")
+        for node in members:
+            await_log(node, "or set memory-limit")
+            await_fact(lambda node=node: WARNING in web.summary(node), "the status page warns")
+        nodes.await_ok(members[0], "FLUSHALL")
+        await_limit(members[0], min(sizes.values()))
+        await_fact(lambda: WARNING not in web.summary(members[0]), "the warning ends")
+
+
+def test_cache_evicts_down_to_the_real_limit():
+    with mocked("--maxmemory", "40%", "--maxmemory-policy", "allkeys-lru") as ((node,), files):
+        add_megabytes(node, range(60))
+        node.kill()
+        describe(files, total=64)
+        restart([node])
+        await_limit(node, 64)
+        await_fact(lambda: 0 < node.do("DBSIZE") < 26, "keys are evicted")
+
+
+@pytest.mark.parametrize("options", [[], ["--memory-limit", "2gb"]])
+def test_status_page_shows_what_the_machine_has(options):
+    with mocked(*options, available=300, swap=512) as ((node,), _):
+        expect(web.status(node)["node"]["free_memory_bytes"], 300 * MB, "the free memory")

@@ -43,7 +43,7 @@ static size_t block_size(uint32_t count, uint32_t width) {
 static void resize(struct integers **integers, uint32_t count, uint32_t width) {
     size_t size = block_size(count, width);
     if (size != block_size((*integers)->count, (*integers)->width))
-        *integers = memory_resize(*integers, size);
+        *integers = memory_resize(*integers, memory_for_element(size));
 }
 
 struct integers *integers_create(void) {
@@ -65,7 +65,8 @@ struct integers *integers_copy(const struct integers *integers) {
 
 struct integers *integers_adopt(void *allocation, uint32_t count, uint32_t width) {
     _Static_assert(sizeof(struct integers) == 8, "the header replaces the unused bytes");
-    struct integers *integers = memory_resize(allocation, block_size(count, width));
+    struct integers *integers =
+        memory_resize(allocation, memory_for_element(block_size(count, width)));
     *integers = (struct integers){count, width};
     return integers;
 }

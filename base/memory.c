@@ -26,6 +26,11 @@ __attribute__((weak)) void memory_note_element(size_t size) {
     (void)size;
 }
 
+__attribute__((weak)) void memory_note_document(size_t old_size, size_t size) {
+    (void)old_size;
+    (void)size;
+}
+
 void *memory_allocate(size_t size) {
     void *memory = malloc(size == 0 ? 1 : size);
     if (UNLIKELY(memory == NULL) && memory_reclaim()) memory = malloc(size == 0 ? 1 : size);

@@ -35,7 +35,11 @@ void memory_note_reserved(ptrdiff_t bytes);
  * its symbol is weak: the server replaces it to keep memory free for the reply that returns it. */
 enum { MEMORY_LARGE_ELEMENT_BYTES = 1 << 20 };
 void memory_note_element(size_t size);
-/* Wraps the size in the allocation of any block that may hold one. */
+/* Likewise for a value that is returned whole, but stored in many blocks. Its first old size and
+ * its last size are 0. */
+void memory_note_document(size_t old_size, size_t size);
+/* Wraps the size in the allocation of any block that may hold a large element. An array that is
+ * copied as it grows needs the same memory. */
 static inline size_t memory_for_element(size_t size) {
     if (UNLIKELY(size > MEMORY_LARGE_ELEMENT_BYTES)) memory_note_element(size);
     return size;

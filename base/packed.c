@@ -287,7 +287,8 @@ static size_t capacity_for(size_t size) {
 static void resize(struct packed **packed, size_t size) {
     CHECK(size <= PACKED_SIZE_MAX);
     size_t old_capacity = capacity_for((*packed)->size), capacity = capacity_for(size);
-    if (capacity != old_capacity) *packed = memory_resize_sized(*packed, old_capacity, capacity);
+    if (capacity != old_capacity)
+        *packed = memory_resize_sized(*packed, old_capacity, memory_for_element(capacity));
     (*packed)->size = (uint32_t)size;
 }
 
@@ -533,7 +534,7 @@ uint64_t packed_zip_digest(const struct packed *first, const struct packed *seco
 
 struct packed_filler packed_fill_begin(uint32_t size, uint32_t count) {
     CHECK(size >= HEADER_SIZE && size <= PACKED_SIZE_MAX);
-    struct packed *packed = memory_allocate_sized(capacity_for(size));
+    struct packed *packed = memory_allocate_sized(memory_for_element(capacity_for(size)));
     *packed = (struct packed){size, count};
     return (struct packed_filler){packed, HEADER_SIZE, 0};
 }

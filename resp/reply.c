@@ -13,7 +13,7 @@ bool reply_admits_slow(struct reply *reply, size_t size) {
         reply->guard != NULL ? reply->guard->grow(reply, size) : reply_is_within_limit(reply, size);
     if (fits)
         (void)buffer_reserve(reply->out, size);
-    else
+    else if (!reply->is_only_counted)
         reply_overflow(reply);
     return fits;
 }
@@ -118,7 +118,7 @@ static void append_error(struct reply *reply, struct bytes text) {
         text.size--;
 
     append_line(reply, '-', text);
-    if (reply->out == NULL) return;
+    if (reply->out == NULL || reply->is_only_counted) return;
     char *written = reply->out->data + reply->out->size - text.size - 2;
     for (size_t i = 0; i < text.size; i++) {
         if (is_line_end(written[i])) written[i] = ' ';

@@ -21,12 +21,20 @@ _Static_assert(PLAIN_MAX <= UINT16_MAX, "the size fits");
 
 struct large_document {
     uint16_t zero;
+    uint32_t noted_size; /* with memory_note_document() */
     struct json_tree tree;
 };
 
 /* NULL for plain text. */
 static struct json_tree *tree_of(const struct json_document *document) {
     return document->size > 0 ? NULL : &((struct large_document *)(uintptr_t)document)->tree;
+}
+
+static struct json_document *note_size(void *document, uint32_t size) {
+    struct large_document *large = document;
+    memory_note_document(large->noted_size, size);
+    large->noted_size = size;
+    return document;
 }
 
 static size_t block_size(size_t text_size) {
@@ -38,7 +46,7 @@ struct json_document *json_document_create(struct bytes text, uint64_t hash_seed
     if (text.size > PLAIN_MAX) {
         struct large_document *large = memory_allocate_zeroed(sizeof(*large));
         json_tree_init(&large->tree, text, hash_seed);
-        return (struct json_document *)large;
+        return note_size(large, (uint32_t)text.size);
     }
     struct json_document *document = memory_allocate_sized(block_size(text.size));
     document->size = (uint16_t)text.size;
@@ -50,7 +58,7 @@ struct json_document *json_document_of_tree(struct json_tree tree) {
     CHECK(tree.root->size > PLAIN_MAX);
     struct large_document *large = memory_allocate_zeroed(sizeof(*large));
     large->tree = tree;
-    return (struct json_document *)large;
+    return note_size(large, tree.root->size);
 }
 
 struct json_value json_document_root(const struct json_document *document) {
@@ -91,7 +99,7 @@ struct json_document *json_document_splice(struct json_document *document,
                                            struct json_splice splice) {
     if (tree_of(document) != NULL) {
         json_tree_splice(tree_of(document), splice);
-        return document;
+        return note_size(document, tree_of(document)->root->size);
     }
     size_t old_size = document->size, size = old_size - splice.removed + splice.text.size;
     size_t end = splice.offset + splice.removed;
@@ -117,7 +125,7 @@ static bool destroy_some(void *value, uint64_t *budget) {
         return true;
     }
     if (!json_tree_clear_some(tree_of(document), budget)) return false;
-    memory_release(document);
+    memory_release(note_size(document, 0));
     return true;
 }
 
@@ -130,7 +138,7 @@ static void *copy(const void *document) {
         return json_document_create(json_plain_text(json_document_root(document)), 0);
     struct large_document *large = memory_allocate_zeroed(sizeof(*large));
     json_tree_init_copy(&large->tree, tree_of(document));
-    return large;
+    return note_size(large, large->tree.root->size);
 }
 
 struct hasher {

@@ -161,7 +161,7 @@ static void index_names(struct json_node *node, uint32_t page_id, struct bytes l
 
 static void insert_page(struct json_tree *tree, struct json_node *node, struct json_spot *spot,
                         struct bytes text, struct json_node *child) {
-    struct json_page *page = memory_allocate(memory_for_element(sizeof(*page) + text.size));
+    struct json_page *page = memory_allocate(sizeof(*page) + text.size);
     *page = (struct json_page){.child = child, .size = (uint32_t)text.size};
     memcpy(page->text, text.data, text.size);
     tree->memory += page_memory(page);
@@ -436,8 +436,7 @@ static void splice_in_page(struct json_tree *tree, struct json_node *node, struc
         index_names(node, page->id, new, json_names_add);
     }
     uint32_t size = page->size - splice.removed + added, rest = page->size - at - splice.removed;
-    if (added > splice.removed)
-        page = memory_resize(page, memory_for_element(sizeof(*page) + size));
+    if (added > splice.removed) page = memory_resize(page, sizeof(*page) + size);
     if (added != splice.removed)
         memmove(page->text + at + added, page->text + at + splice.removed, rest);
     if (added < splice.removed) page = memory_resize(page, sizeof(*page) + size);

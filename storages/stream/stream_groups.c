@@ -10,12 +10,15 @@ enum { NOBODY = UINT32_MAX }; /* the consumer of a pending entry that is yet to 
 
 /* Keeps the room that a loader has reserved. */
 static void *grow_array(void *array, size_t size) {
-    return array != NULL && memory_usable_size(array) >= size ? array : memory_resize(array, size);
+    return array != NULL && memory_usable_size(array) >= size
+               ? array
+               : memory_resize(array, memory_for_element(size));
 }
 
 /* The size may come from a corrupt file, so a refusal is no error. */
 static void *reserve_array(void *array, size_t size) {
     void *reserved = memory_try_resize(array, size);
+    if (reserved != NULL && size <= UINT32_MAX) (void)memory_for_element(size);
     return reserved == NULL ? array : reserved;
 }
 

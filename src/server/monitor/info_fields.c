@@ -196,7 +196,8 @@ DEFINE_NUMBER(allocator_resident, facts->memory.resident)
 DEFINE_NUMBER(free_memory, server_spare_memory(facts->server) < 0
                                ? 0
                                : (uint64_t)server_spare_memory(facts->server))
-DEFINE_NUMBER(reserved_memory, memory_reserve(facts->server->process_memory))
+DEFINE_NUMBER(reserved_memory,
+              memory_reserve(facts->server->process_memory) + facts->server->delivery_reserve)
 DEFINE_NUMBER(total_system_memory, facts->server->process_memory)
 static struct storages *storages_of(const struct info_facts *facts) {
     return replica_storages(facts->server->replica);

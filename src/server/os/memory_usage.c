@@ -117,6 +117,14 @@ void memory_note_element(size_t size) {
     new_element_classes |= UINT64_C(1) << size_class_of(size);
 }
 
+static _Atomic int32_t document_counts[64]; /* by class */
+
+void memory_note_document(size_t old_size, size_t size) {
+    if (size > MEMORY_LARGE_ELEMENT_BYTES)
+        document_counts[size_class_of(memory_for_element(size))]++;
+    if (old_size > MEMORY_LARGE_ELEMENT_BYTES) document_counts[size_class_of(old_size)]--;
+}
+
 /* Nobody reports a deleted element. A class is forgotten when the allocator has no block of it. */
 uint64_t memory_largest_element(uint64_t size_max) {
     static uint64_t classes;
@@ -128,7 +136,7 @@ uint64_t memory_largest_element(uint64_t size_max) {
         (void)snprintf(name, sizeof(name), "stats.arenas.%d.lextents.%d.curlextents",
                        MALLCTL_ARENAS_ALL,
                        class - size_class_of(jemalloc_figure("arenas.lextent.0.size")));
-        if ((recent >> class & 1) != 0 || jemalloc_figure(name) > 0)
+        if ((recent >> class & 1) != 0 || document_counts[class] > 0 || jemalloc_figure(name) > 0)
             return (uint64_t)MEMORY_LARGE_ELEMENT_BYTES / 4 * (5 + (unsigned)class % 4)
                    << class / 4;
         classes &= ~(UINT64_C(1) << class);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 
@@ -191,9 +192,25 @@ uint64_t allowance_scratch_room(const struct command_call *call) {
     return scratch_room(&call->storages->meter);
 }
 
+/* Temporary memory may come from the delivery reserve, unless a script's heap has that. A third
+ * stays for the command's reply. */
+static uint64_t borrowed_room(const struct command_call *call) {
+    const struct meter *meter = &call->storages->meter;
+    bool is_read = call->only_reads || call->command->place != COMMAND_LOG;
+    uint64_t bytes = is_read ? meter->delivery_bytes : 0;
+    if (meter_limits_deliveries(meter)) {
+        bytes = delivery_room(meter, 0);
+        if (bytes > meter->gate.logged.delivery_bytes) bytes = meter->gate.logged.delivery_bytes;
+    }
+    uint64_t shared = delivery_share_of_reserve(meter->limit.process_bytes);
+    return call->in_script || bytes < shared ? 0 : (bytes - shared) / 3 * 2;
+}
+
 bool allowance_permits_copy(struct command_call *call, uint64_t bytes) {
     struct meter *meter = &call->storages->meter;
-    if (LIKELY(bytes <= ALLOWANCE_MINIMUM_BYTES) || bytes <= scratch_room(meter)) return true;
+    if (LIKELY(bytes <= ALLOWANCE_MINIMUM_BYTES) || bytes <= scratch_room(meter) ||
+        bytes - scratch_room(meter) <= borrowed_room(call))
+        return true;
     meter->has_refused = true;
     meter_reply_too_large(meter, true, "", call->reply);
     return false;

@@ -106,7 +106,6 @@ bool delivery_is_negligible(const struct meter *meter, uint64_t origin, uint64_t
 
 struct counter {
     struct reply_guard guard; /* first: the guard is cast to this struct */
-    struct growth_watch *watch;
     uint64_t bytes, room;
 };
 
@@ -115,14 +114,18 @@ static bool count_and_drop(struct reply *reply, size_t more) {
     struct counter *counter = (struct counter *)reply->guard;
     counter->bytes += reply->out->size;
     reply->out->size = 0;
-    if (counter->bytes + more > counter->room) return false;
-    growth_watch_reserve(counter->watch, reply->out, more > PIECE_BYTES ? more : PIECE_BYTES);
-    return true;
+    if (counter->bytes + more > counter->room) {
+        reply_overflow(reply);
+        return false;
+    }
+    if (more > PIECE_BYTES) counter->bytes += more;
+    (void)buffer_reserve(reply->out, PIECE_BYTES);
+    return more <= PIECE_BYTES;
 }
 
 uint64_t delivery_measure_read(const struct command_call *call, uint64_t room) {
     struct storages *storages = call->storages;
-    struct counter counter = {{count_and_drop}, &storages->meter.watch, 0, room};
+    struct counter counter = {{count_and_drop}, 0, room};
     struct buffer out = {0};
     struct reply reply = {.out = &out,
                           .protocol = call->reply->protocol,

@@ -88,7 +88,7 @@ struct item *item_create(struct bytes key, enum item_type type, unsigned flags, 
 }
 
 static char *external_copy(struct bytes value) {
-    char *copy = memory_allocate(value.size);
+    char *copy = memory_allocate(memory_for_element(value.size));
     memcpy(copy, value.data, value.size);
     return copy;
 }

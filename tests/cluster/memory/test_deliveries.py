@@ -165,6 +165,23 @@ def test_stopped_script_returns_its_pops(kind, pop):
                "a script that discards them runs")
 
 
+@pytest.mark.full
+@pytest.mark.parametrize("kind", TYPES)
+def test_reserve_follows_the_largest_element(kind):
+    with limited("rlimit", [NODE_MB], *OPTIONS) as members:
+        def reserve():
+            with Connection(members[0]) as client:
+                return int(client.info("mem_reserve"))
+        usual = reserve()
+        store(Connection(members[0]), kind, *SIZES["large"])
+        await_fact(lambda: reserve() > usual + 10 * MB, "the reserve grows")
+        check(isinstance(members[0].do("RAFT", "SNAPSHOT"), int), "a snapshot")
+        restart(members)
+        await_fact(lambda: reserve() > usual + 10 * MB, "also for a loaded element")
+        members[0].do("DEL", "k")
+        await_fact(lambda: reserve() == usual, "the reserve shrinks")
+
+
 def test_reads():
     with limited("rlimit", [NODE_MB]) as members:
         client = Connection(members[0])

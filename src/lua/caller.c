@@ -15,9 +15,9 @@
 #include "storages/core/acl/users.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/command/wait_arguments.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/compatibility.h"
 #include "storages/core/keyspace/costs.h"
-#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/keyspace.h"
 #include "storages/core/keyspace/script_clock.h"
 #include "storages/core/keyspace/storages.h"
@@ -762,7 +762,7 @@ static void add_delivery_room(struct caller *caller) {
     if (UNLIKELY(outer->in_group || outer->is_of_gateway ||
                  meter->gate.logged.exhausted_room < 0) &&
         !outer->only_reads) {
-        uint64_t left = delivery_room(meter, 0);
+        uint64_t left = meter_deliverable_bytes(meter);
         if (bytes > left) bytes = left;
         caller->host.reply_bytes_max = delivery_room(meter, outer->origin);
         caller->host.owes_reply = outer->owes_reply;

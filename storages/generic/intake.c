@@ -1,7 +1,7 @@
 /* intake.c: see intake.h. The intake may wrap around, so only its differences are compared. */
 #include "storages/generic/intake.h"
 
-#include "storages/core/keyspace/delivery.h"
+#include "storages/core/delivery/delivery.h"
 
 static int64_t larger(int64_t one, int64_t other) {
     return one > other ? one : other;

@@ -3,8 +3,8 @@
  * Each changes all matches of its kind, also with a legacy path. A JSONPath gives one result for
  * each match. A legacy path gives the last result, or an error if there is none. */
 #include "base/number.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/costs.h"
-#include "storages/core/keyspace/delivery.h"
 #include "storages/json/json_commit.h"
 #include "storages/json/json_members.h"
 #include "storages/json/json_number.h"

@@ -2,8 +2,8 @@
  *
  * Each write parses all its arguments, removes the due fields that it names, and only then looks at
  * the hash (map_access.h). A deadline that has already passed deletes the field, as HDEL does. */
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/changes.h"
-#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/map/field_arguments.h"
 #include "storages/map/map_effects.h"

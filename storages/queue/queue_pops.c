@@ -1,9 +1,9 @@
 /* queue_pops.c: the commands that take items from queues, and those that wait for them. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/changes.h"
-#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/trials/no_ops.h"

@@ -2,10 +2,10 @@
  */
 #include "base/hash.h"
 #include "storages/core/command/sample.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
-#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/prefetch.h"
 #include "storages/core/keyspace/scan.h"
 #include "storages/core/keyspace/waiters.h"

@@ -6,9 +6,9 @@
  * With CLAIM it also runs again when the next pending entry becomes idle enough. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/costs.h"
-#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/stream/stream.h"

@@ -1,12 +1,12 @@
 /* owed_reads.c: keeps a transaction such as LRANGE, LTRIM from removing data that it cannot return.
  *
- * A read before a write is a delivery (storages/core/keyspace/delivery.h). Its reply is built only
+ * A read before a write is a delivery (storages/core/delivery/delivery.h). Its reply is built only
  * on the client's node, so near the limit every node measures it. That happens before the
  * transaction starts, and again before the read, because the writes in between may have enlarged
  * it. */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/state/request_record.h"
-#include "storages/core/keyspace/delivery.h"
+#include "storages/core/delivery/delivery.h"
 
 static struct command_call call_of(struct apply *apply, const struct command_record *record,
                                    const struct command *command, struct reply *shape) {
@@ -14,17 +14,12 @@ static struct command_call call_of(struct apply *apply, const struct command_rec
     struct request request =
         request_of_record(command, record, replica_args(replica, record->count));
     *shape = (struct reply){.protocol = request.protocol};
-    return (struct command_call){.command = command,
-                                 .storages = replica->storages,
-                                 .args = request.args,
-                                 .count = request.count,
-                                 .db = request.db,
-                                 .reply = shape,
-                                 .now_ms = storages_now_ms(replica->storages),
-                                 .present_ms = storages_now_ms(replica->storages),
-                                 .seed = apply_seed(apply),
-                                 .user = record->user,
-                                 .registry = replica->config.registry};
+    struct command_call call;
+    enum run_check check = run_begin(
+        replica, RUN_MEASURED, (struct run_caller){.user = record->user}, &request, shape, &call);
+    CHECK(check == RUN_ALLOWED);
+    call.seed = apply_seed(apply);
+    return call;
 }
 
 /* The sum of the estimates or sizes of the reads, or more than `room`. Workers often rename a key

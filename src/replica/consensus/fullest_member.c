@@ -11,7 +11,7 @@
 #include "base/sort.h"
 #include "src/replica/consensus/consensus_internal.h"
 #include "storages/core/cluster/shard_state.h"
-#include "storages/core/keyspace/delivery.h"
+#include "storages/core/delivery/delivery.h"
 
 enum { REPORT_SIZE = 42, LAG_US = 1000 * 1000, TOLERANCE_MIN_BYTES = 256 << 10 };
 

@@ -6,7 +6,7 @@
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
-#include "storages/core/keyspace/delivery.h"
+#include "storages/core/delivery/delivery.h"
 
 /* --- taking a command ------------------------------------------------------------------------- */
 

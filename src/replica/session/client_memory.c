@@ -380,7 +380,7 @@ static bool grow_delivery(struct session *session, struct buffer *out, size_t mo
     if (out == &session->answer)
         session->memory.holds_pop = true;
     else
-        client_memory_owe_output(session, more);
+        session_owe_output(session, more);
     count(session);
     struct growth growth = plan_growth(session, out, more, true);
     growth_watch_expect(&storages_meter(replica->storages)->watch, growth.bytes);

@@ -7,7 +7,7 @@
  * session; a struct reply that points to it overflows at its next write.
  *
  * Unless the operator has set the limit, a read that does not fit gets an error instead, and a
- * client is spared until its deliveries are sent (storages/core/keyspace/delivery.h).
+ * client is spared until its deliveries are sent (storages/core/delivery/delivery.h).
  *
  * The cursors of FT.AGGREGATE belong to no client, but count in the total. They get at most half of
  * the limit, and a cursor that is larger than every client is deleted before a client is evicted.
@@ -46,12 +46,6 @@ static inline bool client_memory_reserve(struct session *session, struct buffer 
                                          size_t more) {
     return LIKELY(buffer->capacity - buffer->size >= more) ||
            client_memory_grow(session, buffer, more);
-}
-
-/* The output has a delivery, which ends `more` bytes after its present end. */
-static inline void client_memory_owe_output(struct session *session, size_t more) {
-    session->memory.owed_until =
-        session->output_bytes - session->output_sent + session->output.size + more;
 }
 
 /* Call if a reply with `is_read` has overflowed. Unless the client has to be disconnected, an error

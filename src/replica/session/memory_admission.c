@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
-#include "storages/core/keyspace/delivery.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/generic/intake.h"
 
 /* NULL: the record is no command. */

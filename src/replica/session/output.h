@@ -6,7 +6,7 @@
  * queued, because queued reads run together, whether or not the client takes their replies. */
 #pragma once
 
-#include "src/replica/session/client_memory.h"
+#include "src/replica/session/session_internal.h"
 
 /* The size that session->output may reach; 0: any. The driver's own sessions have no limit. */
 static inline size_t session_output_limit(const struct replica *replica,
@@ -39,10 +39,16 @@ static inline void session_end_reply(struct replica *replica, struct session *se
     if (UNLIKELY(reply->overflowed)) session_overflow(replica, session);
 }
 
-/* The same for the reply of a write, which may be a delivery. */
+/* The output has a delivery (client_memory.h), which ends `more` bytes after its present end. */
+static inline void session_owe_output(struct session *session, size_t more) {
+    session->memory.owed_until =
+        session->output_bytes - session->output_sent + session->output.size + more;
+}
+
+/* session_end_reply() for the reply of a write, which may be a delivery. */
 static inline void session_end_write_reply(struct replica *replica, struct session *session,
                                            const struct reply *reply) {
-    if (reply->owed_size > 0) client_memory_owe_output(session, 0);
+    if (reply->owed_size > 0) session_owe_output(session, 0);
     session_end_reply(replica, session, reply);
 }
 

@@ -12,6 +12,7 @@
 enum run_context {
     RUN_APPLY,       /* a committed record */
     RUN_CONDITIONS,  /* those of an EXEC, in the apply */
+    RUN_MEASURED,    /* a read of a transaction, for the size of its reply, in the apply */
     RUN_SOURCE,      /* a command of a followed Redis, in the apply */
     RUN_READ,        /* a read, or a trial (trials.c), outside the log */
     RUN_REMOTE_READ, /* the same for a gateway */
@@ -47,6 +48,8 @@ static const struct run_rules {
     [RUN_APPLY] = {VIEW_LOG, RUN_CHECK_LOADED},
     /* The slots of the whole transaction have been checked. */
     [RUN_CONDITIONS] = {VIEW_LOG, RUN_CHECK_LOADED | RUN_CHECK_SLOTS},
+    /* It has no effect and no reply. */
+    [RUN_MEASURED] = {VIEW_LOG, RUN_CHECK_ALL},
     /* The source has executed it already. source_run() stops following if it cannot. */
     [RUN_SOURCE] = {VIEW_LOG, RUN_CHECK_ALL},
     [RUN_READ] = {VIEW_NODE},

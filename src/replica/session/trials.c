@@ -5,6 +5,7 @@
  * outstanding, the state is current, and a due key sends it to the log. Without a lease, the state
  * is only a prediction. The command then stays in the query buffer until the node has applied a
  * read index, and is admitted again. */
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"

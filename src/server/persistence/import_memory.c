@@ -57,7 +57,8 @@ __attribute__((noreturn)) static void exit_for_limit(struct import_limit limit) 
 }
 
 static struct import_limit limit_of_system(struct system_memory system) {
-    return (struct import_limit){"the machine or control group", system.legacy.limit + system.legacy.swap};
+    return (struct import_limit){"the machine or control group",
+                                 system.legacy.limit + system.legacy.swap};
 }
 
 void memory_note_exhausted(void) {

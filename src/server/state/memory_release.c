@@ -213,19 +213,24 @@ static bool drop_lagging_replicas(struct server *server, uint64_t bytes) {
 
 /* An I/O thread's buffer may be twice the output that its client is charged for. So it also counts
  * among the other memory here. A full node must still serve the clients that delete keys, so
- * its connections and one large reply may take half of what is free. */
+ * its connections and one large reply may take half of what is free, or what the largest element
+ * needs. */
 static struct client_memory_limit limit_for_clients(struct server *server, uint64_t bytes) {
     enum { BYTES_PER_CONNECTION = 4 << 10 };
     struct memory_plan plan = process_memory_plan(server);
     uint64_t clients = difference(server->clients_memory, replica_owed_memory(server->replica));
     int64_t spare = server_spare_memory(server);
-    uint64_t half = difference(clients + (spare < 0 ? 0 : (uint64_t)spare), bytes) / 2;
+    uint64_t all = difference(clients + (spare < 0 ? 0 : (uint64_t)spare), bytes), half = all / 2;
+    uint64_t element =
+        smaller(server->delivery_reserve + delivery_share_of_reserve(plan.process_bytes),
+                difference(all, reserve_of(server) / 3));
     uint64_t least = plan.process_bytes / 64 + server->client_count * BYTES_PER_CONNECTION;
     struct client_memory_limit limit = client_memory_limit_of(
         &server->config, &plan, difference(server->footprint + bytes, clients),
         smaller(least, larger(half, BUFFER_MINIMUM_BYTES)));
     if (!limit.is_configured)
-        limit.largest_bytes = larger(limit.largest_bytes, difference(half, limit.total_bytes));
+        limit.largest_bytes =
+            larger(limit.largest_bytes, difference(larger(half, element), limit.total_bytes));
     /* `bytes` was rounded up by as much as a quarter. */
     limit.last_bytes = server->free_memory - (int64_t)(reserve_of(server) / 8 + bytes / 5 * 4);
     server->clients_memory_max = limit.total_bytes;

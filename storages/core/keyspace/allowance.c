@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "storages/core/keyspace/delivery.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 
@@ -199,7 +198,7 @@ static uint64_t borrowed_room(const struct command_call *call) {
     bool is_read = call->only_reads || call->command->place != COMMAND_LOG;
     uint64_t bytes = is_read ? meter->delivery_bytes : 0;
     if (meter_limits_deliveries(meter)) {
-        bytes = delivery_room(meter, 0);
+        bytes = meter_deliverable_bytes(meter);
         if (bytes > meter->gate.logged.delivery_bytes) bytes = meter->gate.logged.delivery_bytes;
     }
     uint64_t shared = delivery_share_of_reserve(meter->limit.process_bytes);

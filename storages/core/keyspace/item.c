@@ -243,7 +243,8 @@ struct item *item_take_text(struct item *item, char *block, size_t size) {
     unsigned flags = (item->flags | ITEM_WORD | ITEM_RAW) & ~(unsigned)ITEM_INTEGER;
     item = item_reshape(item, flags, 0);
     item_set_word(item, (uintptr_t)block);
-    store_u32(external_size(item), (uint32_t)memory_for_element(size));
+    store_u32(external_size(item), (uint32_t)size);
+    if (size > MEMORY_LARGE_ELEMENT_BYTES) memory_note_element(memory_usable_size(block));
     return item;
 }
 

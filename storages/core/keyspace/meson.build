@@ -5,7 +5,6 @@ storages_sources += files(
   'compatibility.c',
   'costs.c',
   'databases.c',
-  'delivery.c',
   'deadlines.c',
   'digest.c',
   'events.c',

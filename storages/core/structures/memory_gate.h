@@ -10,6 +10,10 @@ enum memory_state { MEMORY_OPEN, MEMORY_FULL, MEMORY_EXHAUSTED, MEMORY_UNREACHAB
 
 /* For work that cannot be refused, in a process with this limit. */
 uint64_t memory_reserve(uint64_t process_bytes);
+/* The part of it that deliveries may use (delivery.h). */
+static inline uint64_t delivery_share_of_reserve(uint64_t process_bytes) {
+    return memory_reserve(process_bytes) / 15 * 4;
+}
 /* The free memory below which such a process is in this state, which is full or exhausted. */
 int64_t memory_threshold(uint64_t process_bytes, enum memory_state state);
 enum memory_state memory_state_of(uint64_t process_bytes, int64_t free_bytes);

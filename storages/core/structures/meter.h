@@ -51,3 +51,19 @@ struct meter {
     uint64_t delivered_bytes; /* the sum of delivery_charge() */
     uint64_t delivery_bytes;  /* of this node's next gate, for scripts that run as reads */
 };
+
+static inline bool meter_limits_deliveries(const struct meter *meter) {
+    return meter->gate.logged.delivery_bytes != 0;
+}
+
+/* The memory that such a gate has left for deliveries. Its positive rooms and the intake are two
+ * thirds of the memory that they stand for. */
+static inline uint64_t meter_deliverable_bytes(const struct meter *meter) {
+    const struct memory_gate *gate = &meter->gate.logged;
+    int64_t used = allowance_clamp((int64_t)(meter->intake - gate->intake));
+    int64_t unsettled = meter->growth - meter->gate.settled_growth;
+    used = (used > 0 ? used : 0) + (unsettled > 0 ? unsettled : 0);
+    int64_t room = gate->exhausted_room < 0 ? gate->exhausted_room : gate->exhausted_room / 2 * 3;
+    room += (int64_t)gate->delivery_bytes - used / 2 * 3;
+    return room < 0 ? 0 : (uint64_t)room;
+}

@@ -57,10 +57,9 @@ def test_workers_drain_a_full_queue(library, size):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("library", [bullmq, sidekiq])
-@pytest.mark.parametrize("maxmemory", ["0", "70%"])
+@pytest.mark.parametrize("library, maxmemory", [(bullmq, "0"), (sidekiq, "0"), (sidekiq, "70%")])
 def test_jobs_of_all_sizes(library, maxmemory):
-    """Each node has a worker."""
+    """Each node has a worker. Above maxmemory, BullMQ's RPOPLPUSH is refused, as by Redis."""
     with limited("rlimit", [512] * 3, "--maxmemory", maxmemory) as members:
         output = produce(library(members.follower().address[1])[0], 1000, 100_000, 4 << 20, 10 << 20, 20 << 20, 20 << 20)
         added = numbers("ok", output)
@@ -74,6 +73,5 @@ def test_jobs_of_all_sizes(library, maxmemory):
             return "".join(worker.log() for worker in workers)
         await_fact(lambda: added <= numbers("done", logs()), "every acknowledged job is done")
         expect(numbers("done", logs()), added, "the refused jobs are not")
-        print(len(added), re.findall("^error.*", output, re.M), set(re.findall("^(?!done).+", logs(), re.M)))
         check("stopped" not in logs(), "no worker's script was stopped")
         expect([Connection(node).info("evicted_clients") for node in members], ["0"] * 3, "no worker was evicted")

@@ -82,14 +82,14 @@ def store(client, kind, count, size):
         for command in commands:
             await_fact(lambda command=command: "OOM" not in str(client.do(*command)), "a large element is accepted")
     else:
-        check("OOM" not in str(pipeline(client, commands)), "the elements are accepted")
+        expect([reply for reply in pipeline(client, commands) if "OOM" in str(reply)][:1], [], "refused elements")
 
 
 def run(client, commands, context):
     if context == "alone":
         return client.do(*commands[0])
     if context == "multi":
-        return pipeline(client, [["MULTI"], *commands, ["EXEC"]])[-1]
+        return pipeline(client, [["MULTI"], *commands, ["EXEC"]])
     ends = [sum(map(len, commands[:at + 1])) for at in range(len(commands))]
     calls = [f"redis.call(unpack(ARGV, {end - len(command) + 1}, {end}))" for command, end in zip(commands, ends)]
     return client.do("EVAL", f"return {{{', '.join(calls)}}}", 0, *(word for command in commands for word in command))

@@ -66,7 +66,7 @@ def test_capacity(kind, size, share):
 def test_pipelined_copies(kind, size):
     with limited(kind, [size]) as members:
         client = Connection(members[0])
-        client.do("SETRANGE", "large", size * MB // 12, "x")
+        client.do("SETRANGE", "large", size * MB // 12 - 1, "x")
         replies = pipeline(client, [["COPY", "large", f"copy:{n}"] for n in range(25)])
         check(all(reply == 1 or is_refusal(reply) for reply in replies), f"each copy is made or refused: {replies}")
         check(2 <= replies.count(1) < 12, f"{replies.count(1)} copies fit")

@@ -414,14 +414,15 @@ def test_one_large_reply():
 
 
 def test_refused_buffers():
-    """The system refuses a client's buffer before the limit for clients does."""
+    """The configured limit for clients is above what the process has."""
     with limited([400], "0", "--maxmemory-clients", "10gb") as members:
         client = Connection(members[0])
         client.do("SETRANGE", "k", 60 * MB - 1, "x")
         readers = [Connection(members[0]) for _ in range(10)]
         for reader in readers:
             reader.send("GET", "k")
-        await_fact(lambda: int(client.info("evicted_clients")) >= 4, "those that do not fit are evicted")
+        starts = [reader.file.read(4) for reader in readers]
+        check(starts.count(b"-OOM") >= 4 and set(starts) == {b"$629", b"-OOM"}, f"those that do not fit: {starts}")
         for reader in readers:
             reader.close()
 

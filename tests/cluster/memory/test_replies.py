@@ -71,11 +71,12 @@ def try_configured_limit(node, control):
 
 
 def try_implied_limit(node, control):
-    """At most 100 MB, by the limit of the process. A buffer that grows is copied."""
+    """At most 100 MB, by the limit of the process."""
     _, hard_limit = resource.prlimit(node.process.pid, resource.RLIMIT_DATA)
     resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (400 * MB, hard_limit))
     await_fact(lambda: control.info("raft_memory_limit_bytes") == str(400 * MB), "the node has read its limit")
-    expect_disconnection(node, MGET, 300)
+    with growing_at_most(node, 150, MGET), sending(node, MGET + "PING\r\n") as client:
+        expect([client.read()[:4], client.read()], ["-OOM", "+PONG"], "the read gets an error")
 
 
 def try_unread_pipeline(node, control, before, after):

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/replica/session/client_memory.h"
 #include "tests/unit/shards/remote_fixture.h"
 
 enum { MB = 1 << 20 };
@@ -250,12 +251,12 @@ static void expect_disconnection(struct client *client) {
     shard_box_run(&box, 20 * MS);
 }
 
-Test(replies, a_read_above_the_limit_ends_its_connection, .init = begin_with_least_limit) {
+Test(replies, a_read_above_the_limit_gets_an_error, .init = begin_with_least_limit) {
     create_string(B, "b", 5 * MB);
     struct client *client = connect_to(A, true);
     send_text(client, "MGET b b b b b\r\nEXISTS b\r\n");
-    expect_disconnection(client);
-    EXPECT(after(MS, client), "");
+    EXPECT(after(50 * MS, client), "-" REPLY_READ_TOO_LARGE " :1");
+    cr_expect_not(is_ending(client));
 }
 
 Test(replies, later_commands_run_and_lose_no_element, .init = begin_with_least_limit) {

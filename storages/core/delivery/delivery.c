@@ -1,5 +1,5 @@
 /* delivery.c: see delivery.h. */
-#include "storages/core/keyspace/delivery.h"
+#include "storages/core/delivery/delivery.h"
 
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
@@ -10,8 +10,7 @@ uint64_t delivery_reserve(uint64_t process_bytes, uint64_t element_bytes, bool h
     uint64_t needed =
         has_gateways ? element_bytes * 2 * DELIVERY_GATEWAY_COPIES : element_bytes / 2 * 5;
     uint64_t shared = delivery_share_of_reserve(process_bytes);
-    uint64_t cap = element_bytes + memory_reserve(process_bytes) / 2;
-    if (cap < process_bytes / 5) cap = process_bytes / 5;
+    uint64_t cap = element_bytes > process_bytes / 5 ? element_bytes : process_bytes / 5;
     if (needed <= shared) return 0;
     return needed - shared < cap ? needed - shared : cap;
 }
@@ -25,16 +24,9 @@ static uint64_t copies_for(uint64_t origin) {
     return origin_is_remote(origin) ? DELIVERY_GATEWAY_COPIES : 1;
 }
 
-/* The gate's positive rooms and the intake are two thirds of the memory that they stand for. */
 uint64_t delivery_room(const struct meter *meter, uint64_t origin) {
-    enum { GATEWAY_BYTES_MAX = 1200 << 20 };
-    const struct memory_gate *gate = &meter->gate.logged;
-    int64_t used = allowance_clamp((int64_t)(meter->intake - gate->intake));
-    int64_t unsettled = meter->growth - meter->gate.settled_growth;
-    used = (used > 0 ? used : 0) + (unsettled > 0 ? unsettled : 0);
-    int64_t room = gate->exhausted_room < 0 ? gate->exhausted_room : gate->exhausted_room / 2 * 3;
-    room += (int64_t)gate->delivery_bytes - used / 2 * 3;
-    uint64_t bytes = room < 0 ? 0 : (uint64_t)room / copies_for(origin);
+    enum { GATEWAY_BYTES_MAX = 1200 << 20 }; /* below what src/replica/remote/results.c keeps */
+    uint64_t bytes = meter_deliverable_bytes(meter) / copies_for(origin);
     if (origin_is_remote(origin) && bytes > GATEWAY_BYTES_MAX) bytes = GATEWAY_BYTES_MAX;
     bytes -= bytes / 64; /* mapping_round_up() */
     return bytes > ALLOWANCE_MINIMUM_BYTES ? bytes : ALLOWANCE_MINIMUM_BYTES;

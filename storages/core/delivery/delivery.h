@@ -12,11 +12,7 @@
  * pop. */
 enum { DELIVERY_GATEWAY_COPIES = 5 };
 
-/* The part of the general reserve that deliveries may use. */
-static inline uint64_t delivery_share_of_reserve(uint64_t process_bytes) {
-    return memory_reserve(process_bytes) / 15 * 4;
-}
-/* What a process keeps free in addition while it stores an element of this size. */
+/* What a process keeps free beyond memory_reserve() while it stores an element of this size. */
 uint64_t delivery_reserve(uint64_t process_bytes, uint64_t element_bytes, bool has_gateways);
 
 /* Whether the write may return what it removes or replaces. */
@@ -25,9 +21,6 @@ static inline bool command_delivers(const struct command *command) {
            strncmp(command->key_flags, "RW ACCESS", strlen("RW ACCESS")) == 0;
 }
 
-static inline bool meter_limits_deliveries(const struct meter *meter) {
-    return meter->gate.logged.delivery_bytes != 0;
-}
 bool delivery_is_limited(const struct command_call *call);
 
 /* These two require meter_limits_deliveries(). `origin` is that of the batch. */

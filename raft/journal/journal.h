@@ -268,13 +268,13 @@ bool journal_fetched(struct journal *journal, struct journal_fetched *fetched);
 
 /* A data entry is large if it exceeds fragment_size. With asks_for_memory, the recovery or a fetch
  * stops before it assembles one. The recovery asks only after journal_recovered() has returned all
- * entries that it can, so that the driver has applied them. */
+ * earlier entries, so that the driver has applied them, and never for a truncated entry. */
 struct journal_demand {
     size_t bytes;  /* 0: none */
     uint32_t node; /* of the fetch; 0 during the recovery */
 };
 struct journal_demand journal_demand(const struct journal *journal);
-/* Answers that demand. A fetch that is refused ends with ERROR_FULL. The recovery cannot be. */
+/* Answers that demand. If refused, a fetch ends with ERROR_FULL and the recovery returns a stub. */
 void journal_answer_demand(struct journal *journal, bool is_granted);
 
 /* Figures for INFO and tests. */

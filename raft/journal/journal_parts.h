@@ -292,6 +292,12 @@ struct journal_way {
     struct raft_position position;
 };
 
+struct held_entry {
+    struct entry entry;
+    struct log_place place; /* of its first record */
+    bool needs_body;        /* it is a stub, and is read again before it is returned */
+};
+
 struct journal_recovery {
     enum journal_phase phase;
     struct journal_request request;
@@ -307,12 +313,14 @@ struct journal_recovery {
 
     struct journal_reader reader;
     struct journal_pieces pieces;
-    size_t demand_bytes; /* of the large entry before which the reader has stopped */
-    bool is_granted;
     struct chunk *store;
 
+    /* For the body of the first held entry. */
+    struct journal_reader body_reader;
+    struct journal_pieces body;
+
     /* Entries read and not yet pulled: a ring; the first `sure` of them are never cut. */
-    struct entry *held;
+    struct held_entry *held;
     uint32_t held_head, held_count, held_capacity, sure_count;
     uint64_t sure_bytes;
     struct entry lent;
@@ -338,7 +346,7 @@ void recovery_vote_completed(struct journal *journal);
 void recovery_segment_completed(struct journal *journal, enum error error);
 void recovery_tick(struct journal *journal);
 size_t recovery_demand(const struct journal *journal);
-void recovery_grant(struct journal *journal);
+void recovery_answer_demand(struct journal *journal, bool is_granted);
 
 /* --- fetch ---------------------------------------------------------------------------------- */
 

@@ -118,7 +118,7 @@ static bool lacks_beginning(struct journal *journal) {
         chunk_release(recovery
                           ->held[(recovery->held_head + --recovery->held_count) &
                                  (recovery->held_capacity - 1)]
-                          .chunk);
+                          .entry.chunk);
     recovery->sure_count = 0;
     recovery->sure_bytes = 0;
     end_in_damage(journal);
@@ -489,14 +489,14 @@ static void judge_heads(struct journal *journal) {
 
 /* --- REPLAY --------------------------------------------------------------------------------- */
 
-static struct entry *held_at(struct journal_recovery *recovery, uint32_t at) {
+static struct held_entry *held_at(const struct journal_recovery *recovery, uint32_t at) {
     return &recovery->held[(recovery->held_head + at) & (recovery->held_capacity - 1)];
 }
 
-static void held_push(struct journal_recovery *recovery, struct entry entry) {
+static void held_push(struct journal_recovery *recovery, struct held_entry entry) {
     if (recovery->held_count == recovery->held_capacity) {
         uint32_t capacity = recovery->held_capacity == 0 ? 64 : recovery->held_capacity * 2;
-        struct entry *held = memory_allocate(capacity * sizeof(*held));
+        struct held_entry *held = memory_allocate(capacity * sizeof(*held));
         for (uint32_t i = 0; i < recovery->held_count; i++)
             held[i] = *held_at(recovery, i);
         memory_release(recovery->held);
@@ -510,7 +510,7 @@ static void held_push(struct journal_recovery *recovery, struct entry entry) {
 /* Entries up to this index are given out. */
 static void release_up_to(struct journal_recovery *recovery, uint64_t index) {
     while (recovery->sure_count < recovery->held_count) {
-        const struct entry *entry = held_at(recovery, recovery->sure_count);
+        const struct entry *entry = &held_at(recovery, recovery->sure_count)->entry;
         if (entry_index(entry->image) > index) return;
         recovery->sure_bytes += entry_size(entry->image);
         recovery->sure_count++;
@@ -582,7 +582,7 @@ static const char *replay_cut(struct journal *journal, const struct record *reco
     if (!is_before_start && (position.term != cut.term || position.hash != cut.hash))
         return "a truncation refers to an entry that is not in the log";
     while (recovery->held_count > 0) {
-        struct entry *entry = held_at(recovery, recovery->held_count - 1);
+        struct entry *entry = &held_at(recovery, recovery->held_count - 1)->entry;
         if (entry_index(entry->image) <= cut.after) break;
         chunk_release(entry->chunk);
         recovery->held_count--;
@@ -611,7 +611,9 @@ static const char *replay_image(struct journal *journal, const char *image,
         return "the entry breaks the hash chain";
     note_term(journal, position.term);
     log_shape_add(shape, shape->last_index + 1, position, place);
-    held_push(recovery, journal_store(&recovery->store, &recovery->pieces, image));
+    struct entry entry = journal_store(&recovery->store, &recovery->pieces, image);
+    bool needs_body = entry_is_stub(entry) && entry_index(image) > journal->config.stubs_up_to;
+    held_push(recovery, (struct held_entry){entry, place, needs_body});
     return NULL;
 }
 
@@ -620,17 +622,13 @@ static enum error image_error(struct bytes image) {
     return image.size < ENTRY_HEADER_SIZE ? ERROR_TRUNCATED : entry_validate(image);
 }
 
-static bool is_skimmed(const struct journal *journal, const struct record *record) {
-    return pieces_begin_large(journal, record) &&
-           entry_index(record->payload.data) <= journal->config.stubs_up_to;
-}
-
+/* A large entry may still turn out to be torn or truncated, so it is only verified here. */
 static const char *replay_piece(struct journal *journal, const struct record *record,
                                 struct log_place place) {
     struct journal_pieces *pieces = &journal->recovery.pieces;
     if (record->type == RECORD_FIRST)
         pieces_begin(pieces, record->payload, place,
-                     is_skimmed(journal, record) ? PIECES_SKIM : PIECES_GROW);
+                     pieces_begin_large(journal, record) ? PIECES_SKIM : PIECES_GROW);
     if (pieces->chunk == NULL) return "the first fragment of an entry is missing";
     if (!pieces_add(pieces, record->payload)) return "the fragments of an entry exceed its size";
     if (record->type != RECORD_LAST) return NULL;
@@ -699,26 +697,10 @@ static enum error check_body(const struct record *record) {
     return record->type == RECORD_ENTRY ? image_error(record->payload) : ERROR_NONE;
 }
 
-/* The entries before a large one may have freed the memory in which it was first received. */
-static bool stops_for_memory(struct journal *journal, const struct record *record) {
-    struct journal_recovery *recovery = &journal->recovery;
-    if (!journal->config.asks_for_memory || !pieces_begin_large(journal, record) ||
-        is_skimmed(journal, record))
-        return false;
-    if (recovery->is_granted) {
-        recovery->is_granted = false;
-        return false;
-    }
-    pieces_clear(&recovery->pieces);
-    recovery->demand_bytes = entry_size(record->payload.data);
-    reader_step_back(&recovery->reader, record);
-    return true;
-}
-
 static void replay(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     struct journal_reader *reader = &recovery->reader;
-    while (recovery->sure_bytes < SURE_BYTES_MAX && recovery->demand_bytes == 0) {
+    while (recovery->sure_bytes < SURE_BYTES_MAX) {
         struct record record;
         struct journal_reader_end end;
         enum journal_reader_status status = reader_next(journal, reader, &record, &end);
@@ -727,7 +709,6 @@ static void replay(struct journal *journal) {
             replay_ended(journal, end);
             return;
         }
-        if (stops_for_memory(journal, &record)) return;
         struct log_place place = {.segment = reader->segment,
                                   .offset = reader_offset(reader) - record.size,
                                   .number = record.number};
@@ -1039,6 +1020,59 @@ void journal_restart(struct journal *journal, const struct raft_position *positi
     }
 }
 
+/* --- the bodies of large entries ------------------------------------------------------------ */
+
+static bool awaits_body(const struct journal_recovery *recovery) {
+    return recovery->sure_count > 0 && held_at(recovery, 0)->needs_body;
+}
+
+/* These records were valid when they were skimmed, so an error means that the disk is unreliable.
+ */
+static void read_body(struct journal *journal) {
+    struct journal_recovery *recovery = &journal->recovery;
+    struct journal_reader *reader = &recovery->body_reader;
+    struct record record;
+    bool is_valid;
+    do {
+        struct journal_reader_end end;
+        enum journal_reader_status status = reader_next(journal, reader, &record, &end);
+        if (status == JOURNAL_READER_WAIT) return;
+        is_valid = status == JOURNAL_READER_RECORD &&
+                   (record.type == RECORD_MARK || record.type == RECORD_PAD ||
+                    pieces_add(&recovery->body, record.payload));
+    } while (is_valid && record.type != RECORD_LAST);
+    if (!is_valid || pieces_end(&recovery->body) != ERROR_NONE) {
+        refuse_file(journal, name_of(journal, reader->segment).name, ERROR_CHECKSUM);
+        return;
+    }
+    struct held_entry *held = held_at(recovery, 0);
+    chunk_release(held->entry.chunk);
+    held->entry = (struct entry){.chunk = chunk_hold(recovery->body.chunk),
+                                 .image = recovery->body.chunk->data};
+    held->needs_body = false;
+    pieces_clear(&recovery->body);
+    reader_clear(reader);
+}
+
+size_t recovery_demand(const struct journal *journal) {
+    const struct journal_recovery *recovery = &journal->recovery;
+    if (!awaits_body(recovery) || recovery->body.chunk != NULL || recovery->lent.chunk != NULL)
+        return 0;
+    return entry_size(held_at(recovery, 0)->entry.image);
+}
+
+void recovery_answer_demand(struct journal *journal, bool is_granted) {
+    struct journal_recovery *recovery = &journal->recovery;
+    CHECK(recovery_demand(journal) > 0);
+    struct held_entry *held = held_at(recovery, 0);
+    held->needs_body = is_granted;
+    if (!is_granted) return;
+    pieces_begin(&recovery->body, bytes_of(held->entry.image, ENTRY_HEADER_SIZE), held->place,
+                 PIECES_RESERVE);
+    reader_start(&recovery->body_reader, held->place);
+    read_body(journal);
+}
+
 /* --- the driver's side ---------------------------------------------------------------------- */
 
 void recovery_start(struct journal *journal) {
@@ -1048,26 +1082,39 @@ void recovery_start(struct journal *journal) {
 
 void recovery_clear(struct journal_recovery *recovery) {
     for (uint32_t i = 0; i < recovery->held_count; i++)
-        chunk_release(held_at(recovery, i)->chunk);
+        chunk_release(held_at(recovery, i)->entry.chunk);
     chunk_release(recovery->lent.chunk);
     chunk_release(recovery->store);
     memory_release(recovery->held);
     pieces_clear(&recovery->pieces);
     reader_clear(&recovery->reader);
+    pieces_clear(&recovery->body);
+    reader_clear(&recovery->body_reader);
     *recovery = (struct journal_recovery){0};
 }
 
 const struct disk_request *recovery_next_request(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     const struct disk_request *request = journal_take(&recovery->request);
+    if (request == NULL) request = journal_take(&recovery->body_reader.request);
     return request != NULL ? request : journal_take(&recovery->reader.request);
 }
 
-static void on_read(struct journal *journal, const struct disk_completion *completion) {
+static bool is_read_of(const struct journal_reader *reader,
+                       const struct disk_completion *completion) {
+    return reader->request.is_open && reader->request.call.number == completion->number;
+}
+
+static void on_read(struct journal *journal, struct journal_reader *reader,
+                    const struct disk_completion *completion) {
     struct journal_recovery *recovery = &journal->recovery;
-    enum error error = reader_completed(&recovery->reader, completion);
+    enum error error = reader_completed(reader, completion);
     if (error != ERROR_NONE) {
-        refuse_file(journal, recovery->reader.request.call.name, error);
+        refuse_file(journal, reader->request.call.name, error);
+        return;
+    }
+    if (reader == &recovery->body_reader) {
+        read_body(journal);
         return;
     }
     recovery->progress.done_bytes += completion->size;
@@ -1096,9 +1143,11 @@ static void on_completion(struct journal *journal, const struct disk_completion 
 
 void recovery_completed(struct journal *journal, const struct disk_completion *completion) {
     struct journal_recovery *recovery = &journal->recovery;
-    if (recovery->reader.request.is_open &&
-        recovery->reader.request.call.number == completion->number) {
-        on_read(journal, completion);
+    if (journal->state != JOURNAL_RECOVERING) return; /* Another request has failed meanwhile. */
+    if (is_read_of(&recovery->reader, completion)) {
+        on_read(journal, &recovery->reader, completion);
+    } else if (is_read_of(&recovery->body_reader, completion)) {
+        on_read(journal, &recovery->body_reader, completion);
     } else {
         CHECK(recovery->request.is_open && recovery->request.call.number == completion->number);
         recovery->request.is_open = false;
@@ -1120,8 +1169,11 @@ bool journal_recovered(struct journal *journal, struct entry *entry, bool *commi
     chunk_release(recovery->lent.chunk);
     recovery->lent = (struct entry){0};
     if (journal->state != JOURNAL_RECOVERING || recovery->sure_count == 0) return false;
+    if (!journal->config.asks_for_memory && recovery_demand(journal) > 0)
+        recovery_answer_demand(journal, true);
+    if (awaits_body(recovery)) return false;
 
-    recovery->lent = *held_at(recovery, 0);
+    recovery->lent = held_at(recovery, 0)->entry;
     recovery->held_head = (recovery->held_head + 1) & (recovery->held_capacity - 1);
     recovery->held_count--;
     recovery->sure_count--;
@@ -1135,18 +1187,6 @@ bool journal_recovered(struct journal *journal, struct entry *entry, bool *commi
     if (recovery->phase == JOURNAL_PHASE_DAMAGED && recovery->held_count == 0)
         journal->state = JOURNAL_DAMAGED;
     return true;
-}
-
-size_t recovery_demand(const struct journal *journal) {
-    const struct journal_recovery *recovery = &journal->recovery;
-    return recovery->sure_count == 0 && recovery->lent.chunk == NULL ? recovery->demand_bytes : 0;
-}
-
-void recovery_grant(struct journal *journal) {
-    CHECK(recovery_demand(journal) > 0);
-    journal->recovery.demand_bytes = 0;
-    journal->recovery.is_granted = true;
-    replay(journal);
 }
 
 struct journal_progress journal_progress(const struct journal *journal) {

@@ -74,8 +74,7 @@ void journal_answer_demand(struct journal *journal, bool is_granted) {
         fetches_answer_demand(journal, is_granted);
         return;
     }
-    CHECK(is_granted);
-    recovery_grant(journal);
+    recovery_answer_demand(journal, is_granted);
 }
 
 /* --- requests ------------------------------------------------------------------------------- */

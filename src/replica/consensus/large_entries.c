@@ -76,6 +76,10 @@ static bool may_fetch_for_peer(struct replica *replica, uint64_t bytes) {
 bool large_entries_answer_journal(struct replica *replica) {
     struct journal_demand demand = journal_demand(replica->journal);
     if (LIKELY(demand.bytes == 0)) return false;
+    if (demand.node == 0 && replica->snapshots.log_differs) { /* The recovery discards this log. */
+        journal_answer_demand(replica->journal, false);
+        return true;
+    }
     uint64_t bytes = allocated_for(demand.bytes);
     /* A replay has the state for which the entry was admitted. */
     bool replays = demand.node == 0 || demand.node == replica->config.raft.id;

@@ -65,11 +65,11 @@ static bool load_base(struct export_replay *replay) {
     return true;
 }
 
-/* The data of a full node leaves no room for the large entries that its snapshot covers. */
 static struct offline_log_report visit_log(struct export_replay *replay,
-                                           bool (*visit)(void *context, const char *image)) {
+                                           bool (*visit)(void *context, const char *image),
+                                           uint64_t stubs_up_to) {
     struct offline_log_visitor visitor = {
-        .visit = visit, .context = replay, .stubs_up_to = replay->snapshot.index};
+        .visit = visit, .context = replay, .stubs_up_to = stubs_up_to};
     return export_source_visit(replay->source, &replay->log, replay->snapshot.index, visitor);
 }
 
@@ -124,10 +124,20 @@ static void cut_off_end(struct export_replay *replay) {
     if (is_cut_short && replay->last_index > committed) replay->last_index = committed;
 }
 
+/* The snapshot's data may leave no room for a large entry, and only --skip needs its body yet. */
+static uint64_t last_index_before_skips(const struct export_replay *replay) {
+    uint64_t last = UINT64_MAX;
+    for (uint32_t i = 0; i < replay->options->skip_count; i++) {
+        uint64_t index = replay->options->skips[i].index;
+        if (index > replay->snapshot.index && index <= last) last = index - 1;
+    }
+    return last;
+}
+
 static bool inspect_log(struct export_replay *replay) {
     struct offline_log_report *report = &replay->report;
     replay->log = export_source_log(replay->source, replay->base);
-    *report = visit_log(replay, inspect_entry);
+    *report = visit_log(replay, inspect_entry, last_index_before_skips(replay));
     if (replay->last_index == 0) replay->last_index = report->start.index;
     compare_with_snapshot(replay, report->start);
     if (report->start.index > replay->snapshot.index) return fail_corrupt(replay);
@@ -250,7 +260,7 @@ bool export_replay_run(struct export_replay *replay) {
     crash_watch_apply(&(struct crash_apply){.marker = replay_marker(replay->replay),
                                             .registry = replay->config->registry});
     if (log_continues_snapshot(replay) && replay->last_index > replay->snapshot.index) {
-        struct offline_log_report report = visit_log(replay, apply_entry);
+        struct offline_log_report report = visit_log(replay, apply_entry, replay->snapshot.index);
         if (report.error != ERROR_NONE) replay->report = report;
     }
     if (replay->problem.size > 0) return false;

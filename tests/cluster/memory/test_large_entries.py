@@ -2,14 +2,15 @@
 or that hold other entries."""
 import concurrent.futures
 import signal
+import subprocess
 
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.client_loads import MB
-from harness.connection import Connection
-from harness.memory_limits import KINDS, fill, is_refusal, limited, pipeline, restart
+from harness.connection import Connection, request
+from harness.memory_limits import KINDS, fill, is_refusal, limited, pipeline, prefix, restart
 from harness.process import suspend
 from harness.waits import await_fact, wait_until
 
@@ -42,6 +43,13 @@ def lead(node, members):
     wait_until(lambda: members.leader() is node, "leadership is transferred", members)
 
 
+def restart_and_serve(members):
+    for node in members:
+        node.kill()
+        node.start()
+    nodes.wait_until_served(members)
+
+
 def await_while_running(node, fact, text):
     await_fact(lambda: node.process.poll() is not None or fact(), text)
     check(node.process.poll() is None, "the node still runs")
@@ -65,6 +73,52 @@ def test_start_of_a_full_node(kind, size, entry_mb, has_snapshot):
         expect(client.info("raft_first_index"), "1", "the log still has it")
         restart(members)
         expect(members[0].do("LLEN", "queue"), length, "the node has its data")
+
+
+def expect_export(node, size):
+    done = subprocess.run([*prefix("rlimit", size), build.SERVER, "--dir", node.directory, "--export",
+                           node.directory + ".rdb"], capture_output=True, check=False)
+    expect(done.returncode, 0, f"an export within {size} MB: {done.stderr[-300:]}")
+
+
+def test_truncated_entry_takes_no_memory():
+    size = 64
+    with nodes.Cluster(build.SERVER, 3, [*nodes.CALM, *WHOLE_LOG]) as members:
+        deposed = members.leader()
+        others = nodes.Members(node for node in members if node is not deposed)
+        client, observer = Connection(deposed), Connection(deposed)
+        text = request("SET", "large", b"v" * size * MB)
+        client.socket.sendall(text[:-2])
+        for node in others:
+            suspend(node)
+        client.socket.sendall(text[-2:])
+        await_fact(lambda: int(observer.info("raft_inflight_bytes")) > size * MB, "the entry is in the log")
+        await_fact(lambda: observer.info("raft_durable_index") == observer.info("raft_current_index"), "it is durable")
+        deposed.kill()
+        restart_and_serve(others)
+        restart_and_serve([deposed])
+        expect(deposed.do("SET", "small", "v"), "+OK", "another leader has replaced the entry")
+        index = int(Connection(deposed).info("raft_current_index"))
+        await_fact(lambda: int(Connection(deposed).info("raft_durable_index")) >= index, "that is durable")
+        deposed.kill()
+        deposed.command = [*prefix("rlimit", size), *deposed.command]
+        deposed.start()
+        await_while_running(deposed, lambda: deposed.ask("DBSIZE") == b":1\r\n", "the node starts")
+        deposed.kill()
+        expect_export(deposed, size)
+
+
+def test_export_of_a_large_entry_after_a_full_snapshot():
+    size = 128
+    with limited("rlimit", [size], *WHOLE_LOG) as members:
+        client = Connection(members[0])
+        fill_queue(client)
+        expect(client.ask("SAVE"), "+OK", "the snapshot leaves no room for the entry")
+        client.ask("DEL queue")
+        pass_through(client, 31)
+        members[0].kill()
+        expect_export(members[0], size - 12)
+        restart(members)
 
 
 @kinds

@@ -1457,6 +1457,41 @@ Test(journal, recovers_a_large_entry_as_a_stub_or_after_all_earlier_entries) {
     node_destroy(node);
 }
 
+Test(journal, recovery_demands_no_memory_for_a_truncated_entry) {
+    struct node *node = node_with_large_entries();
+    node_append(node, 1, 5000);
+    node_run(node);
+    node->config.stubs_up_to = 6;
+    expect_recovery(node, JOURNAL_READY, "esesse?e");
+    node_cut(node, 2, 6, 0);
+    node_run(node);
+    expect_recovery(node, JOURNAL_READY, "esesse");
+    node_destroy(node);
+}
+
+Test(journal, recovery_returns_a_stub_if_refused_and_verifies_a_body_again) {
+    struct node *node = node_with_large_entries();
+    node->config.asks_for_memory = true;
+    for (int is_granted = 0; is_granted <= 1; is_granted++) {
+        struct entry entry;
+        bool committed;
+        node_drop(node);
+        node_start(node);
+        while (journal_demand(node->journal).bytes == 0) {
+            node_run(node);
+            (void)journal_recovered(node->journal, &entry, &committed);
+        }
+        if (is_granted) simulated_disk_flip(node->disk, "log-0000000002", 2000, 4);
+        journal_answer_demand(node->journal, is_granted);
+        node_run(node);
+        if (is_granted)
+            cr_expect_eq(journal_state(node->journal), JOURNAL_REFUSED);
+        else
+            cr_expect(journal_recovered(node->journal, &entry, &committed) && entry_is_stub(entry));
+    }
+    node_destroy(node);
+}
+
 /* Answers each demand with `is_granted`, and counts them. */
 static uint32_t fetch_on_demand(struct node *node, struct raft_fetch fetch, bool is_granted,
                                 struct journal_fetched *fetched) {

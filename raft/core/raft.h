@@ -368,8 +368,10 @@ size_t raft_tail_memory(const struct raft *raft);
  * them is sent them from the disk. */
 void raft_shorten_tail(struct raft *raft, size_t bytes_max);
 /* Replaces the persisted data entries above this size with stubs (entry.h), also those that are not
- * applied or committed. Peers get them from the disk. Only for a driver that applies no bodies. */
+ * applied or committed. Peers get them from the disk. */
 void raft_drop_bodies(struct raft *raft, size_t size_max);
+/* Replaces a stub with its whole entry, and takes a reference to that entry's chunk. */
+void raft_restore_body(struct raft *raft, struct entry entry);
 /* Changes raft_config.window_bytes_max for the entries that are sent from now on. */
 void raft_set_window_bytes(struct raft *raft, size_t bytes_max);
 /* Leader whose own term's no-op is committed and whose lease covers `now_us` (a cluster of one:

@@ -169,16 +169,21 @@ void raft_log_drop(struct raft_log *log, uint64_t index, size_t bytes_max) {
         drop_first(log);
 }
 
+void raft_log_replace(struct raft_log *log, struct entry entry) {
+    struct entry *old = &log->entries[log->start + (entry_index(entry.image) - log->first_index)];
+    CHECK(entry_hash(old->image) == entry_hash(entry.image));
+    release_entry(log, *old);
+    add_entry(log, entry);
+    *old = entry;
+}
+
 void raft_log_drop_bodies(struct raft_log *log, uint64_t index, size_t size_max) {
     for (uint64_t at = log->first_index; at <= index; at++) {
-        struct entry *entry = &log->entries[log->start + (at - log->first_index)];
+        const struct entry *entry = raft_log_at(log, at);
         if (entry_type(entry->image) != ENTRY_DATA || entry_size(entry->image) <= size_max ||
             entry_is_stub(*entry))
             continue;
-        struct entry stub = entry_create_stub(entry->image);
-        release_entry(log, *entry);
-        add_entry(log, stub);
-        *entry = stub;
+        raft_log_replace(log, entry_create_stub(entry->image));
     }
 }
 

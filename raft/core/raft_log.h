@@ -66,6 +66,8 @@ void raft_log_cut_after(struct raft_log *log, uint64_t index);
 /* Drops entries from the front, none above `index`, while they have more than bytes_max or their
  * chunks exceed that by more than RAFT_LOG_SLACK_BYTES. */
 void raft_log_drop(struct raft_log *log, uint64_t index, size_t bytes_max);
+/* Exchanges an entry for its stub, or the reverse. Takes over the reference. */
+void raft_log_replace(struct raft_log *log, struct entry entry);
 /* Replaces the data entries up to `index` that are larger than size_max with stubs. */
 void raft_log_drop_bodies(struct raft_log *log, uint64_t index, size_t size_max);
 

@@ -85,6 +85,11 @@ void raft_drop_bodies(struct raft *raft, size_t size_max) {
     raft_log_drop_bodies(&raft->log, raft->persisted_index, size_max);
 }
 
+void raft_restore_body(struct raft *raft, struct entry entry) {
+    chunk_hold(entry.chunk);
+    raft_log_replace(&raft->log, entry);
+}
+
 void raft_set_window_bytes(struct raft *raft, size_t bytes_max) {
     raft->config.window_bytes_max = bytes_max;
 }

@@ -3,6 +3,7 @@
  *
  * Two things wait for the end of the event-loop iteration: sealing, so that its commands share one
  * entry, and, on a follower, applying what a packet committed. */
+#include "src/replica/consensus/held_writes.h"
 #include "src/replica/consensus/large_entries.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/shards/cuts.h"
@@ -85,8 +86,9 @@ static bool awaits_cut_file(const struct replica *replica) {
 static bool drain_committed(struct replica *replica, size_t *budget) {
     uint64_t commit = raft_commit_index(replica->raft);
     bool has_to_wait = *budget == 0 || replica->digests.verify_phase == VERIFY_DUE ||
-                       replica->is_held || replica->is_unloaded || replica->search.holds_apply ||
-                       !has_time_to_apply(replica) || awaits_cut_file(replica);
+                       replica->is_held || replica->is_unloaded || replica->reload->has_stubs ||
+                       replica->search.holds_apply || !has_time_to_apply(replica) ||
+                       awaits_cut_file(replica);
     if (replica->applied_index >= commit || has_to_wait) return false;
     uint64_t applied_before = replica->applied_index;
     replica_look_ahead(replica);
@@ -100,7 +102,9 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
         if (UNLIKELY(entry_is_of_kind(entry.image, REPLICA_ENTRY_SOURCE))) size *= SOURCE_WEIGHT;
         bool may_move = UNLIKELY(entry_is_of_kind(entry.image, REPLICA_ENTRY_SHARD));
         uint64_t moved_before = may_move ? moved_bytes(replica) : 0;
+        held_writes_begin_work(replica, entry_size(entry.image));
         replica_apply_entry(replica, entry.image);
+        held_writes_end_work(replica);
         if (may_move) size += (moved_bytes(replica) - moved_before) * MOVED_BYTES_WEIGHT;
         *budget = size < *budget ? *budget - size : 0;
         if (may_move && awaits_cut_file(replica)) break;

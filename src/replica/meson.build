@@ -22,6 +22,7 @@ replica_sources = files(
   'consensus/durability.c',
   'consensus/forward.c',
   'consensus/fullest_member.c',
+  'consensus/held_writes.c',
   'consensus/large_entries.c',
   'consensus/leader.c',
   'consensus/level.c',

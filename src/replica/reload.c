@@ -108,8 +108,42 @@ void replica_reload_read(struct replica *replica, const struct disk_completion *
         read_snapshot(replica);
 }
 
+/* The index of the first unapplied entry that lacks its body, or 0. */
+static uint64_t first_stub(const struct replica *replica) {
+    struct entry entry;
+    for (uint64_t index = replica->applied_index + 1; raft_entry_at(replica->raft, index, &entry);
+         index++)
+        if (entry_is_stub(entry)) return index;
+    return 0;
+}
+
+static bool fetch_body(struct replica *replica) {
+    struct reload *reload = replica->reload;
+    if (reload->phase != RELOAD_IDLE) return false;
+    struct raft_fetch fetch = {
+        .node = replica->config.raft.id, .from = first_stub(replica), .bytes_max = 1};
+    reload->has_stubs = fetch.from != 0;
+    if (!reload->has_stubs) return true;
+    reload->phase = RELOAD_BODY;
+    journal_fetch(replica->journal, &fetch);
+    return true;
+}
+
+static void restore_body(struct replica *replica, const struct journal_fetched *fetched) {
+    replica->reload->phase = RELOAD_IDLE;
+    if (first_stub(replica) != fetched->from) return; /* It was truncated meanwhile. */
+    if (fetched->error == ERROR_NONE)
+        raft_restore_body(replica->raft, fetched->entries[0]);
+    else
+        replica_fail(replica, "%s", journal_problem(replica->journal));
+}
+
 void replica_reload_fetched(struct replica *replica, const struct journal_fetched *fetched) {
     struct reload *reload = replica->reload;
+    if (reload->phase == RELOAD_BODY) {
+        restore_body(replica, fetched);
+        return;
+    }
     CHECK(reload->phase == RELOAD_FETCHING);
     reload->phase = RELOAD_LOG;
     const char *problem = fetched->error == ERROR_NONE ? NULL : error_text(fetched->error);
@@ -154,7 +188,9 @@ static bool is_wanted(const struct replica *replica) {
 }
 
 bool replica_reload_tend(struct replica *replica) {
-    if (LIKELY(!replica->is_unloaded) || replica->stopping) return false;
+    if (replica->stopping) return false;
+    if (LIKELY(!replica->is_unloaded))
+        return UNLIKELY(replica->reload->has_stubs) && fetch_body(replica);
     enum reload_phase before = replica->reload->phase;
     bool may_begin = is_wanted(replica) && replica->now.now_us >= replica->reload->retry_us &&
                      !storages_free_some(replica->storages, 0);

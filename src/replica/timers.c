@@ -143,12 +143,20 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
         replica_fail_old_reads(replica, replica->config.unsealed_wait_us);
 }
 
+/* See consensus/held_writes.h. */
+static void refuse_dropped_writes(struct replica *replica) {
+    if (replica->proposer.inflight_count > 0) return;
+    replica_fail_unsealed(replica);
+    proposer_end_drop(&replica->proposer);
+}
+
 void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
     if (UNLIKELY(replica->departing.count > 0)) replica_order_departures(replica);
     if (replica->state == REPLICA_RUNNING) {
         disk_watch_tend(replica);
         replica_follow_own_clock(replica);
+        if (UNLIKELY(replica->proposer.has_dropped)) refuse_dropped_writes(replica);
         contention_begin_retries(replica);
         if (replica->paused.count > 0) replica_resume_paused(replica);
         if (UNLIKELY(replica->remote != NULL)) gateway_tend(replica);
@@ -207,7 +215,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     }
     if (replica->state != REPLICA_RUNNING) return UINT64_MAX;
     if (UNLIKELY(replica->pre_votes->waiting != 0)) return 0;
-    bool can_apply = !replica->is_held && !replica->is_unloaded && !replica->halt.is_blocked;
+    bool can_apply = !replica->is_held && !replica->is_unloaded && !replica->halt.is_blocked &&
+                     !replica->reload->has_stubs;
     if (can_apply && replica->applied_index < raft_commit_index(replica->raft)) return 0;
     uint64_t seal = replica_seal_deadline_us(replica);
     if (seal == 0 || replica->more_to_free || replica->turn_was_long) return 0;
@@ -244,7 +253,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (replica->deferral.is_holding) soon = replica->ticked_us + 1000; /* for the next report */
     bool busy = replica->proposer.oldest != NULL || replica->proposer.open != NULL || is_asked ||
                 replica->proposer.origin == 0 || replica->paused.count > 0 ||
-                replica->halt.is_blocked;
+                replica->halt.is_blocked || replica->proposer.has_dropped;
     if (busy && soon < deadline) deadline = soon;
     uint64_t clock = replica_clock_deadline_us(replica);
     if (clock < deadline) deadline = clock;

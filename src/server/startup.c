@@ -161,6 +161,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.make_room = server_make_room;
     wanted.expect_room = server_expect_room;
     wanted.measure_room = server_measure_room;
+    wanted.dropped_writes = server_note_dropped_writes;
     wanted.search = search_setup(config);
     wanted.driver = server;
     wanted.admit = commands_admit;

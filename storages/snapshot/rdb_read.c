@@ -897,6 +897,7 @@ struct rdb_reader *rdb_reader_create(const struct rdb_read_options *options) {
     reader->options = *options;
     reader->storages = options->storages;
     reader->input.file_size = options->bytes_total;
+    reader->input.watch = options->watch;
     reader->loader =
         (struct rdb_loader){.input = &reader->input,
                             .storages = options->storages,

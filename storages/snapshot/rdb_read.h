@@ -53,6 +53,7 @@ struct rdb_read_options {
     /* With `drop`, optional: gets each search index that is left out; see index_refusal. */
     void (*drop_index)(void *context, struct bytes name, struct bytes problem);
     void *context;
+    struct growth_watch *watch; /* lent, and notified before strings are loaded; may be NULL */
 };
 
 struct rdb_reader; /* Opaque. */

@@ -119,33 +119,31 @@ void deferral_pass_eviction(struct replica *replica) {
 
 /* --- taking commands back --------------------------------------------------------------------- */
 
-/* Moves the records from `ordinal` on, which are `rest`, with their sessions. */
-static void take_records(struct batch *to, struct batch *from, uint32_t ordinal,
-                         struct bytes rest) {
-    for (; ordinal < from->count; ordinal++) {
-        struct bytes record = bytes_slice(rest, 0, load_u32(rest.data));
-        rest = bytes_slice(rest, record.size, SIZE_MAX);
-        if (load_u16(record.data + 4) == RECORD_ALLOWANCE) continue;
-        batch_append_copy(to, record, from->slots[ordinal].session);
-        from->slots[ordinal].session = NULL;
-    }
-    from->is_taken_back = true;
+/* The size of the open batch after take_back(). `own` is smaller than its entry if its commands
+ * were dropped. */
+static size_t size_taken_back(const struct proposer *proposer, const struct batch *own,
+                              size_t rest_size) {
+    size_t applied_size = own->lacks_groups ? 0 : own->body_size - rest_size;
+    return proposer->inflight_bytes - applied_size + proposer_open_bytes(proposer) +
+           COMMAND_RECORD_SIZE + sizeof(uint32_t) + GATED_ARGUMENT_SIZE;
 }
 
 /* The rest of the window is certain to be skipped, so all of it is taken back at once. */
 static void take_back(struct replica *replica, struct batch *own, uint32_t ordinal,
                       size_t rest_size) {
+    /* Making room for the copy may drop the commands, and so change its size. */
+    growth_watch_expect(&storages_meter(replica->storages)->watch,
+                        size_taken_back(&replica->proposer, own, rest_size));
+    size_t size = size_taken_back(&replica->proposer, own, rest_size);
     struct batch *later = proposer_take_open(&replica->proposer);
     struct batch *open = proposer_open_batch_apart(&replica->proposer, replica->now.now_us);
-    size_t size = replica->proposer.inflight_bytes - own->body_size + rest_size;
-    batch_reserve(open, size + (later == NULL ? 0 : later->body_size) + COMMAND_RECORD_SIZE +
-                            sizeof(uint32_t) + GATED_ARGUMENT_SIZE);
+    batch_reserve(open, size);
     deferral_open_batch(replica, open);
-    take_records(open, own, ordinal,
-                 bytes_slice(batch_body(own), own->body_size - rest_size, SIZE_MAX));
-    for (struct batch *batch = own->next; batch != NULL; batch = batch->next)
-        take_records(open, batch, 0, batch_body(batch));
-    if (later != NULL) take_records(open, later, 0, batch_body(later));
+    for (struct batch *batch = own; batch != NULL; batch = batch->next) {
+        batch_take_records(open, batch, batch == own ? ordinal : 0);
+        batch->is_taken_back = true;
+    }
+    if (later != NULL) batch_take_records(open, later, 0);
     batch_destroy(later);
     for (uint32_t i = 0; i < open->count; i++)
         if (open->slots[i].session != NULL)

@@ -58,7 +58,7 @@ bool replica_can_seal(const struct replica *replica) {
     if (UNLIKELY(storages_pause(replica->storages)->count != replica->pause_seen) &&
         replica->proposer.inflight_count > 0)
         return false;
-    return !replica->stopping &&
+    return !replica->stopping && !replica->proposer.has_dropped &&
            replica->proposer.inflight_count < replica->config.inflight_batches_max &&
            replica_obstacle(replica) == OBSTACLE_NONE &&
            !(replica->leading && replica_is_handing_over(replica));

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/consensus/held_writes.h"
 
 enum {
     /* An entry within this share of the room is no more than the entries of a lagging follower. */
@@ -61,7 +62,10 @@ enum large_packet replica_expect_large_packet(struct replica *replica, size_t by
         needed += largest_unapplied(replica);
     }
     make_room(replica, needed);
-    return needed <= measure_room(replica, needed) ? LARGE_PACKET_READ : LARGE_PACKET_WAIT;
+    uint64_t room = measure_room(replica, needed);
+    if (needed <= room) return LARGE_PACKET_READ;
+    held_writes_yield_to_packet(replica, needed - room);
+    return LARGE_PACKET_WAIT;
 }
 
 /* A data node can send a snapshot instead, but a witness cannot write one. So a witness must be

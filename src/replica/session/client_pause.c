@@ -126,10 +126,8 @@ void replica_postpone_batch(struct replica *replica, struct batch *batch) {
     for (uint32_t i = 0; i < batch->count; i++)
         if (batch->slots[i].session != NULL)
             reply_queue_unseal_one_write(&batch->slots[i].session->queue);
-    struct bytes body = batch_body(batch);
-    uint32_t first = skip_allowance(batch, &body);
-    move_records(proposer_postpone(&replica->proposer, false, replica->now.now_us), batch, first,
-                 &body, batch->count - first);
+    batch_take_records(proposer_postpone(&replica->proposer, false, replica->now.now_us), batch,
+                       batch->has_allowance);
 }
 
 static void drop_records(struct batch *batch, uint32_t at, struct bytes *body, uint32_t records) {

@@ -25,14 +25,15 @@ static void keep_farewells(struct replica *replica, const struct batch *batch) {
 void replica_fail_unsealed(struct replica *replica) {
     replica_release_postponed(replica); /* Their replies are refused along with the others. */
     if (replica->proposer.open == NULL) return;
-    bool no_room = replica_obstacle(replica) == OBSTACLE_NO_ROOM;
+    enum pending_kind reason =
+        replica->proposer.has_dropped ? PENDING_GIVEN_UP : PENDING_CLUSTERDOWN;
+    if (replica_obstacle(replica) == OBSTACLE_NO_ROOM) reason = PENDING_NO_ROOM;
     struct batch *batch = proposer_take_open(&replica->proposer);
     for (uint32_t i = 0; i < batch->count; i++) {
         struct session *session = batch->slots[i].session;
         if (session == NULL) continue;
         if (!session->closed) {
-            reply_queue_fail_unsealed(&session->queue,
-                                      no_room ? PENDING_NO_ROOM : PENDING_CLUSTERDOWN);
+            reply_queue_fail_unsealed(&session->queue, reason);
             session_pump(replica, session);
             session_end_subscriber(replica, session);
         }

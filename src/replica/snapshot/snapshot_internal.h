@@ -176,6 +176,9 @@ bool replica_may_unload(const struct replica *replica);
 /* Detaches the data, which is freed over the next turns. Unless the receiver then loads a snapshot,
  * the node reloads its own snapshot and log. */
 void replica_unload(struct replica *replica);
+/* Also frees the bodies of large entries. If the log is needed after all, reload.c reads them back.
+ */
+void replica_unload_entries(struct replica *replica);
 /* Gives an unloaded node this state, and takes ownership of it. Touches neither the log nor the
  * core, whose applied index must be the state's. */
 void replica_replace_state(struct replica *replica, struct applied_state state);

@@ -1,14 +1,18 @@
 /* snapshot_load.c: see snapshot_load.h. */
 #include "src/replica/snapshot/snapshot_load.h"
 
+#include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/storages.h"
 
 void snapshot_load_begin(struct snapshot_load *load, uint64_t size, uint64_t hash_seed,
                          const char cluster[JOURNAL_ID_SIZE]) {
     CHECK(load->storages == NULL);
     *load = (struct snapshot_load){.storages = storages_create(hash_seed), .size = size};
-    load->reader = rdb_reader_create(&(struct rdb_read_options){
-        .storages = load->storages, .mode = RDB_LITERAL, .bytes_total = size});
+    load->reader = rdb_reader_create(
+        &(struct rdb_read_options){.storages = load->storages,
+                                   .mode = RDB_LITERAL,
+                                   .bytes_total = size,
+                                   .watch = &storages_meter(load->storages)->watch});
     memcpy(load->cluster, cluster, sizeof(load->cluster));
 }
 

@@ -17,9 +17,11 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/replica/consensus/held_writes.h"
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/snapshot/snapshot_packets.h"
 #include "src/replica/snapshot/snapshot_skim.h"
+#include "storages/core/keyspace/allowance.h"
 
 enum {
     PATIENCE_ELECTIONS = 4,     /* before a part is asked for again, or after a failure all of it */
@@ -395,8 +397,11 @@ static const char *check_piece(struct replica *replica, struct bytes piece) {
 }
 
 /* The second pass. NULL, or what is wrong. */
-static const char *load_piece(struct snapshot_receiver *receiver, struct bytes piece) {
+static const char *load_piece(struct replica *replica, struct bytes piece) {
+    struct snapshot_receiver *receiver = replica->receiver;
+    held_writes_begin_work(replica, piece.size);
     const char *wrong = snapshot_load_feed(&receiver->load, piece);
+    held_writes_end_work(replica);
     return wrong != NULL || !receiver->load.has_head ? wrong : check_position(receiver);
 }
 
@@ -413,7 +418,7 @@ void replica_receiver_read(struct replica *replica, uint32_t slot,
     uint32_t at = slot - SLOT_LOAD;
     struct bytes piece = bytes_of(receiver->rooms[at], completion->size);
     uint64_t began_us = replica_work_clock_us(replica);
-    if (wrong == NULL) wrong = checks ? check_piece(replica, piece) : load_piece(receiver, piece);
+    if (wrong == NULL) wrong = checks ? check_piece(replica, piece) : load_piece(replica, piece);
     receiver->load_us += replica_work_clock_us(replica) - began_us;
     if (wrong != NULL) {
         replica_receiver_fail(replica, wrong);
@@ -487,9 +492,13 @@ static void tend_unloading(struct replica *replica) {
         if (!replica_snapshots_may_adopt(replica) || !replica_may_unload(replica)) return;
         replica_unload(replica);
         if (storages_free_some(replica->storages, 0)) return;
+        /* The install discards a log that lacks the snapshot's last entry. */
+        const struct raft_position *end = &receiver->file.position;
+        if (raft_term_at(replica->raft, end->index) != end->term) replica_unload_entries(replica);
     }
     snapshot_load_begin(&receiver->load, receiver->file.size, replica->config.hash_seed,
                         replica->config.cluster);
+    storages_meter(receiver->load.storages)->watch = storages_meter(replica->storages)->watch;
     begin_pass(replica, REPLICA_RECEIVE_LOADING);
 }
 

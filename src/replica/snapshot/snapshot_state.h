@@ -159,9 +159,11 @@ enum reload_phase {
     RELOAD_SNAPSHOT, /* a read of snapshot.rdb is open */
     RELOAD_LOG,      /* between two fetches of entries */
     RELOAD_FETCHING,
+    RELOAD_BODY, /* the data is back, and the body of an unapplied entry is being fetched */
 };
 struct reload {
     enum reload_phase phase;
+    bool has_stubs; /* unapplied entries may lack their bodies, so nothing is applied */
     struct snapshot_load load;
     char *room; /* that SLOT_RELOAD reads into */
     struct replay *replay;

@@ -26,6 +26,12 @@ void replica_unload(struct replica *replica) {
     raft_shorten_tail(replica->raft, 0);
 }
 
+void replica_unload_entries(struct replica *replica) {
+    CHECK(replica->is_unloaded);
+    raft_drop_bodies(replica->raft, CHUNK_SIZE);
+    replica->reload->has_stubs = true;
+}
+
 void replica_replace_state(struct replica *replica, struct applied_state state) {
     CHECK(replica->is_unloaded || replica->config.is_witness);
     struct storages *old = replica->storages;

@@ -355,3 +355,65 @@ void batch_give_up(struct batch *batch) {
     write_header(batch->instead->data, header.origin, batch->number, header.flags,
                  (struct bytes){0}, 0);
 }
+
+static const struct command_record cancelled = {.id = RECORD_CANCELLED};
+
+void batch_take_records(struct batch *to, struct batch *from, uint32_t ordinal) {
+    struct bytes rest = batch_body(from);
+    for (uint32_t i = 0; i < from->count; i++) {
+        struct command_record record;
+        CHECK(command_record_read(rest, &record) == ERROR_NONE);
+        bool lacks_group = from->lacks_groups && (record.flags & RECORD_GROUP) != 0;
+        if (i >= ordinal && record.id != RECORD_ALLOWANCE) {
+            if (lacks_group)
+                batch_append(to, &cancelled, NULL, from->slots[i].session);
+            else
+                batch_append_copy(to, bytes_slice(rest, 0, record.size), from->slots[i].session);
+            from->slots[i].session = NULL;
+        }
+        if (lacks_group) i += record.count;
+        rest = bytes_slice(rest, record.size, SIZE_MAX);
+    }
+}
+
+static bool is_kept(const struct command_record *record) {
+    return record->id == RECORD_ALLOWANCE || (record->flags & RECORD_OWED) != 0;
+}
+
+static size_t size_without_commands(struct bytes body) {
+    size_t size = 0;
+    for (struct command_record record; command_record_take(&body, &record);)
+        if ((record.flags & RECORD_IN_GROUP) == 0)
+            size += is_kept(&record) ? record.size : COMMAND_RECORD_SIZE;
+    return size;
+}
+
+/* The entry of a sealed batch may still be applied, so its slots must keep their ordinals. */
+size_t batch_drop_commands(struct batch *batch) {
+    if (batch == NULL || batch->count == 0) return 0;
+    struct bytes rest = batch_body(batch);
+    size_t size = size_without_commands(rest), dropped = rest.size - size;
+    if (dropped < size) return 0;
+    bool is_sealed = batch->number != 0;
+    struct chunk *chunk = chunk_create(ENTRY_HEADER_SIZE + size);
+    if (is_sealed) memcpy(chunk->data, batch->image, ENTRY_HEADER_SIZE);
+    char *at = chunk->data + ENTRY_HEADER_SIZE;
+    uint32_t count = 0;
+    struct command_record record;
+    for (uint32_t i = 0; command_record_take(&rest, &record); i++) {
+        if (record.flags & RECORD_IN_GROUP) continue;
+        if (is_kept(&record) || (is_sealed && (record.flags & RECORD_GROUP) != 0))
+            memcpy(at, record.sizes - COMMAND_RECORD_SIZE, record.size);
+        else
+            command_record_write(at, &cancelled, NULL);
+        at += load_u32(at);
+        if (!is_sealed) batch->slots[count++] = batch->slots[i];
+    }
+    if (!is_sealed) batch->count = count;
+    batch->lacks_groups = is_sealed;
+    chunk_release(batch->chunk);
+    batch->chunk = chunk;
+    batch->image = chunk->data;
+    batch->body_size = batch->body_capacity = size;
+    return dropped;
+}

@@ -125,6 +125,13 @@ char *command_record_write_head(char *at, const struct command_record *fields,
                                 const struct bytes *args);
 /* Reads the record at the front of `body`; validates sizes. */
 enum error command_record_read(struct bytes body, struct command_record *record) MUST_USE;
+/* Reads the record at the front of `rest`, and removes it there. False at the end, and at a
+ * malformed record. */
+static inline bool command_record_take(struct bytes *rest, struct command_record *record) {
+    if (command_record_read(*rest, record) != ERROR_NONE) return false;
+    *rest = bytes_slice(*rest, record->size, SIZE_MAX);
+    return true;
+}
 /* Its arguments into args[0 .. count - 1]. */
 void command_record_arguments(const struct command_record *record, struct bytes *args);
 /* Whether the record may be applied where it stands: a command of the log with arguments
@@ -172,6 +179,7 @@ struct batch {
     bool has_allowance;    /* its first record is RECORD_ALLOWANCE */
     bool is_taken_back;    /* its records were deferred and are in a later batch */
     bool is_apart;         /* batch_create_apart() */
+    bool lacks_groups;     /* batch_drop_commands(): the records inside groups have only slots */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */
 };
 
@@ -214,3 +222,10 @@ void batch_seal(struct batch *batch, uint64_t origin, uint64_t number, uint32_t 
                 uint64_t now_us);
 /* Makes `instead` of a sealed batch: what its origin sends under its number from now on. */
 void batch_give_up(struct batch *batch);
+/* Moves the records from `ordinal` on, except an allowance, with their sessions to an open batch.
+ */
+void batch_take_records(struct batch *to, struct batch *from, uint32_t ordinal);
+/* Replaces each command or transaction with an empty cancelled record, unless it is owed. Sessions
+ * keep their slots. The batch must not be sealed or sent afterwards. Returns the bytes by which the
+ * body has shrunk, and changes nothing if that would be less than half. `batch` may be NULL. */
+size_t batch_drop_commands(struct batch *batch);

@@ -103,3 +103,17 @@ void replica_clear_packets(struct replica *replica) {
     for (struct replica_packet *packet; (packet = replica_next_packet(replica)) != NULL;)
         replica_packet_destroy(packet);
 }
+
+void replica_discard_packets(struct replica *replica, uint8_t kind) {
+    replica->outgoing.packet_last = NULL;
+    for (struct replica_packet **at = &replica->outgoing.packet_first; *at != NULL;) {
+        struct replica_packet *packet = *at;
+        if ((uint8_t)packet->head.data[0] == kind) {
+            *at = packet->next;
+            replica_packet_destroy(packet);
+        } else {
+            replica->outgoing.packet_last = packet;
+            at = &packet->next;
+        }
+    }
+}

@@ -116,6 +116,7 @@ void proposer_seal(struct proposer *proposer, struct batch *batch, uint32_t flag
                    uint64_t now_us) {
     CHECK(proposer->origin != 0);
     CHECK(batch != proposer->open);
+    CHECK(!proposer->has_dropped);
     if (batch->chunk != proposer->chunk && !batch->is_apart &&
         batch->chunk->capacity <= CHUNK_REUSED_MAX) {
         chunk_release(proposer->chunk);
@@ -145,4 +146,21 @@ bool proposer_note_gap(struct proposer *proposer, uint64_t number, uint64_t now_
     proposer->gap_number = number;
     proposer->gap_noted_us = now_us;
     return true;
+}
+
+/* --- dropping commands ------------------------------------------------------------------------ */
+
+size_t proposer_drop_commands(struct proposer *proposer) {
+    size_t bytes = 0;
+    for (struct batch *batch = proposer->oldest; batch != NULL; batch = batch->next)
+        bytes += batch_drop_commands(batch);
+    proposer->inflight_bytes -= bytes;
+    bytes += batch_drop_commands(proposer->open) + batch_drop_commands(proposer->postponed);
+    proposer->has_dropped |= bytes > 0;
+    return bytes;
+}
+
+void proposer_end_drop(struct proposer *proposer) {
+    CHECK(proposer->inflight_count == 0);
+    proposer->has_dropped = false;
 }

@@ -25,6 +25,8 @@ struct proposer {
     uint32_t inflight_count;
     size_t inflight_bytes;             /* of their bodies */
     uint64_t gap_number, gap_noted_us; /* the last batch that the leader has missed */
+
+    bool has_dropped; /* commands are missing, so no batch may be sealed */
 };
 
 void proposer_init(struct proposer *proposer, uint64_t nonce);
@@ -79,3 +81,16 @@ struct batch *proposer_take_oldest(struct proposer *proposer);
 /* The leader lacks the batch with this number. It reports that for every later one, so this returns
  * true, for a resend, only now and then. */
 bool proposer_note_gap(struct proposer *proposer, uint64_t number, uint64_t now_us);
+
+/* --- dropping commands (consensus/held_writes.h) ---------------------------------------------- */
+
+static inline size_t proposer_held_bytes(const struct proposer *proposer) {
+    return proposer->inflight_bytes + proposer_open_bytes(proposer) +
+           (proposer->postponed == NULL ? 0 : proposer->postponed->body_size);
+}
+
+/* batch_drop_commands() for all batches. Returns the sum. */
+size_t proposer_drop_commands(struct proposer *proposer);
+/* Allows sealing again. Nothing may be in flight, and the unsealed commands must have been refused.
+ */
+void proposer_end_drop(struct proposer *proposer);

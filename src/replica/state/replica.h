@@ -262,6 +262,9 @@ struct replica_config {
     void (*expect_room)(void *driver, int64_t bytes); /* likewise */
     /* Measures how much a large entry of `bytes` may take now (large_entries.h). NULL: any. */
     uint64_t (*measure_room)(void *driver, uint64_t bytes);
+    /* Writes were dropped (held_writes.h), and the driver must release the large packets that it
+     * has not sent yet. It must not call the replica. Required with make_room or measure_room. */
+    void (*dropped_writes)(void *driver, size_t bytes);
     void *driver;
     /* redis.log() of a client's script; the level as Redis has it. NULL: nobody reads it. */
     void (*write_line)(const struct session *session, int level, struct bytes text);

@@ -440,6 +440,9 @@ struct replica {
     struct storages *early; /* of subscriptions.c, while the log is read; else NULL */
     const struct shard_member *successor; /* replica_redirect_clients(), or NULL */
 
+    /* Written by: consensus/held_writes.c */
+    bool may_drop_writes;
+
     /* Written by: events.c */
     uint64_t
         leader_busy_us; /* when the leader last put off an election by saying that it is busy */
@@ -609,6 +612,8 @@ void packet_add_span(struct replica_packet *packet, struct bytes span, struct ch
 /* Queues the held packets whose log writes are durable now. */
 void replica_release_held(struct replica *replica);
 void replica_clear_packets(struct replica *replica);
+/* Discards the packets of this kind that the driver has yet to fetch. */
+void replica_discard_packets(struct replica *replica, uint8_t kind);
 
 /* apply_marker.running */
 static inline void replica_mark_running(struct replica *replica, uint32_t running) {

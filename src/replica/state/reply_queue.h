@@ -14,7 +14,7 @@ enum pending_kind {
     PENDING_LOCAL,       /* an encoded command; runs when it is first in line */
     PENDING_REPLY,       /* a reply already written */
     PENDING_CLUSTERDOWN, /* was a write or read that was certainly not executed */
-    PENDING_GIVEN_UP,    /* was a write in whose place an empty batch was applied */
+    PENDING_GIVEN_UP,    /* was a write that was aborted, or dropped for lack of memory */
     PENDING_NO_ROOM,     /* was one of these, and the leader's disk had no room for it */
     PENDING_GATEWAY,     /* the gateway takes it to its shard, and has its reply */
 };

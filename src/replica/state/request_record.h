@@ -6,14 +6,6 @@
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
 
-/* Reads the record at the front of `rest`, and removes it there. False at the end, and at a
- * malformed record. */
-static inline bool command_record_take(struct bytes *rest, struct command_record *record) {
-    if (command_record_read(*rest, record) != ERROR_NONE) return false;
-    *rest = bytes_slice(*rest, record->size, SIZE_MAX);
-    return true;
-}
-
 /* `command` is the record's row. `args` needs room for record->count + 1 elements. The request
  * borrows that array and the record's bytes. */
 static inline struct request request_of_record(const struct command *command,

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "base/memory.h"
 #include "src/server/peer/peer_port.h"
@@ -317,6 +318,16 @@ void peers_flush(struct peers *peers) {
         if (peer->bulk.out.first != NULL) link_flush(&peer->bulk);
     }
     shard_links_flush(peers);
+}
+
+/* A frame may be partly written, so nothing else may follow it on that connection. */
+void peers_discard_large_queues(struct peers *peers) {
+    for (uint32_t i = 0; i < RAFT_NODES_MAX; i++) {
+        struct link *link = &peers->peer[i].bulk;
+        if (link->out.bytes <= CHUNK_SIZE) continue;
+        (void)shutdown(link->stream.fd, SHUT_RDWR);
+        frame_queue_clear(&link->out);
+    }
 }
 
 void peers_set_patience(struct peers *peers, uint32_t patience_ms) {

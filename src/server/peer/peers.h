@@ -125,6 +125,9 @@ void peers_set_members(struct peers *peers, const struct members *members, uint3
 void peers_send(struct peers *peers, struct replica_packet *packet);
 /* Writes what peers_send() gathered: once a turn. */
 void peers_flush(struct peers *peers);
+/* Frees the unsent packets of members' links that have more than a chunk queued. It calls no
+ * handler: those links fail in a later iteration, and connect again. */
+void peers_discard_large_queues(struct peers *peers);
 
 /* Of connections made from now on. */
 void peers_set_patience(struct peers *peers, uint32_t patience_ms);

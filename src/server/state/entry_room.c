@@ -2,6 +2,7 @@
 #include "src/server/state/entry_room.h"
 
 #include "src/server/os/memory_usage.h"
+#include "src/server/peer/peers.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
 #include "storages/core/structures/memory_gate.h"
@@ -21,4 +22,12 @@ uint64_t server_measure_room(void *driver, uint64_t bytes) {
     if (room / 3 >= bytes) return room;
     memory_give_back();
     return measure(driver);
+}
+
+void server_note_dropped_writes(void *driver, size_t bytes) {
+    struct server *server = driver;
+    if (server->peers != NULL) peers_discard_large_queues(server->peers);
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Aborting %zu MB of pending writes, because this node needs their memory to catch up",
+             bytes >> 20);
 }

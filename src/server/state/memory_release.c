@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "src/lua/runner.h"
+#include "src/replica/consensus/held_writes.h"
 #include "src/replica/state/free_memory.h"
 #include "src/server/os/fragmentation.h"
 #include "src/server/os/memory_usage.h"
@@ -242,6 +243,17 @@ static bool evict_clients(struct server *server, uint64_t bytes) {
     return replica_clients_memory(server->replica) < server->clients_memory;
 }
 
+/* The gate stops well above this threshold, unless the others did not know of these writes. Smaller
+ * writes fit in the reserve. */
+static bool drop_held_writes(struct server *server, uint64_t bytes) {
+    uint64_t reserve = reserve_of(server);
+    if (server->free_memory >= (int64_t)(bytes + reserve / 3) ||
+        !replica_drop_held_writes(server->replica, reserve / 4))
+        return false;
+    memory_give_back();
+    return true;
+}
+
 /* In ascending order of what is safe. */
 enum moment { IN_COMMAND, BETWEEN_COMMANDS, BETWEEN_ITERATIONS };
 
@@ -251,13 +263,20 @@ static const struct step {
     enum moment safe_from;
     uint32_t buffers; /* that it limits to no less than BUFFER_MINIMUM_BYTES */
 } steps[] = {
-    {free_deleted_values, IN_COMMAND, 0},         {shorten_tail, BETWEEN_COMMANDS, 1},
-    {limit_entries, BETWEEN_COMMANDS, 3},         {limit_shard_queues, BETWEEN_COMMANDS, 0},
-    {drop_compiled_scripts, BETWEEN_COMMANDS, 1}, {release_snapshot, IN_COMMAND, 0},
-    {defragment, BETWEEN_ITERATIONS, 0},          {flush_allocator_cache, BETWEEN_COMMANDS, 0},
-    {return_free_pages, IN_COMMAND, 1},           {limit_snapshot, IN_COMMAND, 1},
-    {drop_lagging_replicas, IN_COMMAND, 0},       {evict_clients, IN_COMMAND, 1},
+    {free_deleted_values, IN_COMMAND, 0},
+    {shorten_tail, BETWEEN_COMMANDS, 1},
+    {limit_entries, BETWEEN_COMMANDS, 3},
+    {limit_shard_queues, BETWEEN_COMMANDS, 0},
+    {drop_compiled_scripts, BETWEEN_COMMANDS, 1},
+    {release_snapshot, IN_COMMAND, 0},
+    {defragment, BETWEEN_ITERATIONS, 0},
+    {flush_allocator_cache, BETWEEN_COMMANDS, 0},
+    {return_free_pages, IN_COMMAND, 1},
+    {limit_snapshot, IN_COMMAND, 1},
+    {drop_lagging_replicas, IN_COMMAND, 0},
+    {evict_clients, IN_COMMAND, 1},
     {return_free_pages, IN_COMMAND, 0}, /* those of the clients */
+    {drop_held_writes, IN_COMMAND, 0},
 };
 
 uint64_t memory_release_minimums(void) {

@@ -115,6 +115,11 @@ bool rdb_look_string(struct rdb_look *look, struct rdb_string_head *head) {
     return true;
 }
 
+/* A small piece of a file can expand to much data. A limited input reports only what it permits. */
+static void announce(struct rdb_input *input, uint64_t bytes) {
+    if (input->watch != NULL && !input->is_limited) growth_watch_expect(input->watch, bytes);
+}
+
 /* The string whose bytes in the file these are. */
 static enum rdb_progress give_string(struct rdb_input *input, struct bytes bytes,
                                      struct buffer *owner, struct bytes *string) {
@@ -170,6 +175,7 @@ enum rdb_progress rdb_read_piece(struct rdb_input *input, struct bytes *piece) {
     size_t taken = at_hand.size - (input->unpacks && !input->is_corrupt ? rest.size : 0);
     input->at += taken;
     input->bytes_left -= taken;
+    if (!input->in_string) announce(input, piece->size);
     if (piece->size > 0 && !input->is_corrupt) return RDB_GO_ON;
     if (input->bytes_left > 0) return RDB_NEED_MORE;
     bool is_whole = !input->is_corrupt && input->unpacked_left == 0;
@@ -230,6 +236,7 @@ enum rdb_progress rdb_read_string_with(struct rdb_input *input, size_t spare,
         *string = bytes_of(input->number, number_print_i64(input->number, head->integer));
         return RDB_GO_ON;
     }
+    announce(input, head->is_compressed ? head->unpacked : head->size);
     bool unpacks = head->unpacked > RDB_LONG && !input->is_limited;
     if ((uint64_t)(input->end - input->at) >= head->size && !unpacks) {
         struct bytes bytes = bytes_of(input->at, head->size);

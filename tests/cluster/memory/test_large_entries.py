@@ -81,9 +81,11 @@ def expect_export(node, size):
     expect(done.returncode, 0, f"an export within {size} MB: {done.stderr[-300:]}")
 
 
+@pytest.mark.long
 def test_truncated_entry_takes_no_memory():
     size = 64
     with nodes.Cluster(build.SERVER, 3, [*nodes.CALM, *WHOLE_LOG]) as members:
+        nodes.avoid_elections(members)
         deposed = members.leader()
         others = nodes.Members(node for node in members if node is not deposed)
         client, observer = Connection(deposed), Connection(deposed)

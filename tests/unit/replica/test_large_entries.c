@@ -1,16 +1,29 @@
 /* Large entries on nodes with little free memory (src/replica/consensus/large_entries.h). */
 #include <criterion/criterion.h>
 
+#include "src/replica/consensus/held_writes.h"
 #include "src/replica/consensus/large_entries.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { SECOND_US = 1000 * 1000, LARGE = 5 * CHUNK_SIZE, ROOMY = 1 << 30 };
+
+static const struct command rows[] = {
+    {.id = 990, .name = "client", .arity = -2, .place = COMMAND_SESSION},
+    {.id = 991,
+     .name = "client|pause",
+     .run = pause_run,
+     .arity = -3,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE},
+};
+static const struct command_family family = {rows, COUNT_OF(rows)};
 
 static struct replica_box box;
 static uint32_t witness, leader, follower;
 static uint64_t rooms[BOX_NODES_MAX + 1];
 static uint32_t releases; /* calls of the driver */
+static size_t dropped_bytes;
 
 static uint64_t measure_room(void *driver, uint64_t bytes) {
     (void)bytes;
@@ -18,8 +31,14 @@ static uint64_t measure_room(void *driver, uint64_t bytes) {
 }
 
 static void make_room(void *driver, uint64_t bytes) {
-    (void)driver, (void)bytes;
+    const uint64_t *room = driver;
     releases++;
+    if (*room < bytes) (void)replica_drop_held_writes(box.replicas[room - rooms], LARGE / 2);
+}
+
+static void dropped_writes(void *driver, size_t bytes) {
+    (void)driver;
+    dropped_bytes += bytes;
 }
 
 static void expect_room(void *driver, int64_t bytes) {
@@ -32,6 +51,7 @@ static void configure(struct replica_config *config) {
     config->measure_room = measure_room;
     config->make_room = make_room;
     config->expect_room = expect_room;
+    config->dropped_writes = dropped_writes;
     config->driver = &rooms[config->raft.id];
 }
 
@@ -39,6 +59,7 @@ static void begin(void) {
     for (uint32_t node = 1; node <= BOX_NODES_MAX; node++)
         rooms[node] = ROOMY;
     replica_box_init(&box, 3);
+    command_registry_add(box.registry, &family);
     box.configure = configure;
     leader = replica_box_start(&box);
     follower = leader == 1 ? 2 : 1;
@@ -53,14 +74,18 @@ static void end(void) {
     replica_box_clear(&box);
 }
 
-static struct box_client *send_large(void) {
+static struct box_client *send_large_between(uint32_t node, const char *before, const char *after) {
     struct buffer text = {0};
-    buffer_append_format(&text, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%0*d\r\n%c", LARGE, LARGE, 0,
-                         0);
-    struct box_client *client = replica_box_client(&box, leader);
+    buffer_append_format(&text, "%s*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%0*d\r\n%s%c", before,
+                         LARGE, LARGE, 0, after, 0);
+    struct box_client *client = replica_box_client(&box, node);
     box_client_send(&box, client, text.data);
     buffer_clear(&text);
     return client;
+}
+
+static struct box_client *send_large(void) {
+    return send_large_between(leader, "", "");
 }
 
 static void write_large(void) {
@@ -162,5 +187,112 @@ Test(large_entries, a_witness_drops_the_bodies_that_it_has_stored, .init = begin
     replica_hold(box.replicas[witness], false);
     cr_assert(replica_box_settle(&box));
     replica_box_boot(&box, leader);
+    expect_caught_up(0);
+}
+
+/* --- writes that a node holds while it catches up (held_writes.h) ----------------------------- */
+
+#define QUEUED "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
+#define ABORTED "-CLUSTERDOWN the cluster did not take this write in time: not executed\r\n"
+
+static void expect_reply(uint32_t node, const char *request, const char *reply) {
+    struct box_client *client = replica_box_client(&box, node);
+    box_client_send(&box, client, request);
+    cr_expect(box_client_expect(&box, client, reply), "%s", request);
+    box_client_close(&box, client);
+}
+
+/* The follower has applied neither these two writes nor `earlier`, and is out of memory. */
+static struct box_client *hold_writes(const char *earlier) {
+    replica_hold(box.replicas[follower], true);
+    expect_reply(leader, earlier, "+OK\r\n");
+    rooms[follower] = 0;
+    return send_large_between(follower, "MULTI\r\nINCR n\r\n", "EXEC\r\nINCR n\r\n");
+}
+
+static void drop_writes(void) {
+    replica_box_run(&box, SECOND_US / 10);
+    replica_hold(box.replicas[follower], false);
+    replica_box_run(&box, SECOND_US / 10);
+    cr_expect_geq(dropped_bytes, LARGE);
+    cr_expect_lt(proposer_held_bytes(&box.replicas[follower]->proposer), CHUNK_SIZE);
+}
+
+static void expect_aborted(struct box_client *client) {
+    cr_expect(box_client_expect(&box, client, QUEUED ABORTED ABORTED));
+    box_client_send(&box, client, "DEL k n\r\n");
+    cr_expect(box_client_expect(&box, client, ":0\r\n"));
+    box_client_close(&box, client);
+    expect_caught_up(0);
+}
+
+Test(held_writes, that_are_in_the_log_get_their_replies, .init = begin, .fini = end) {
+    struct box_client *client = hold_writes("SET a 1\r\n");
+    drop_writes();
+    cr_expect(box_client_expect(&box, client, QUEUED "*2\r\n:1\r\n+OK\r\n:2\r\n"));
+    box_client_close(&box, client);
+    expect_caught_up(0);
+}
+
+Test(held_writes, that_the_leader_lacks_are_aborted, .init = begin, .fini = end) {
+    struct box_client *client = hold_writes("SET a 1\r\n");
+    box.starved[leader] = true;
+    drop_writes();
+    box.starved[leader] = false;
+    expect_aborted(client);
+}
+
+Test(held_writes, that_are_unsealed_are_refused, .init = begin, .fini = end) {
+    replica_peer_link(box.replicas[follower], leader, false, replica_box_moment(&box, follower));
+    struct box_client *client = hold_writes("SET a 1\r\n");
+    drop_writes();
+    cr_expect_eq(replica_statistics(box.replicas[follower])->batches_given_up, 0);
+    replica_peer_link(box.replicas[follower], leader, true, replica_box_moment(&box, follower));
+    expect_aborted(client);
+}
+
+Test(held_writes, that_are_deferred_are_refused, .init = begin, .fini = end) {
+    replica_report_memory(box.replicas[follower],
+                          &(struct replica_memory){-LARGE, ROOMY, .evicts = true});
+    struct box_client *client = hold_writes("SET a 1\r\n");
+    drop_writes();
+    cr_expect_eq(replica_statistics(box.replicas[follower])->batches_deferred, 1);
+    replica_report_memory(box.replicas[follower], NULL);
+    expect_aborted(client);
+}
+
+Test(held_writes, that_a_pause_returns_are_refused, .init = begin, .fini = end) {
+    struct box_client *client = hold_writes("CLIENT PAUSE 1000 WRITE\r\n");
+    drop_writes();
+    expect_aborted(client);
+}
+
+Test(held_writes, yield_to_a_packet_only_when_overdue, .init = begin, .fini = end) {
+    box.starved[leader] = true;
+    struct box_client *client =
+        send_large_between(follower, "MULTI\r\nINCR n\r\n", "EXEC\r\nINCR n\r\n");
+    replica_box_run(&box, SECOND_US);
+    rooms[follower] = LARGE / 2;
+    cr_expect_eq(expect_packet(follower), LARGE_PACKET_WAIT);
+    cr_expect_eq(dropped_bytes, 0);
+    replica_box_run(&box, 5 * SECOND_US);
+    replica_resend(box.replicas[follower], 0); /* The driver has not fetched this packet yet. */
+    cr_expect_eq(expect_packet(follower), LARGE_PACKET_WAIT);
+    cr_expect_geq(dropped_bytes, LARGE);
+    box.starved[leader] = false;
+    replica_box_run(&box, SECOND_US);
+    expect_aborted(client);
+}
+
+/* As after a received snapshot that could not be loaded. */
+Test(large_entries, a_reload_reads_unapplied_entries_back, .init = begin, .fini = end) {
+    struct replica *replica = box.replicas[follower];
+    replica_hold(replica, true);
+    write_large();
+    write_large();
+    replica_unload(replica);
+    replica_unload_entries(replica);
+    cr_expect_lt(raft_tail_bytes(replica->raft), CHUNK_SIZE);
+    replica_hold(replica, false);
     expect_caught_up(0);
 }

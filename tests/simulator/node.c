@@ -568,6 +568,7 @@ static void report_free_memory(struct world *world, struct node *node) {
         measurement.buffer_bytes = measurement.process_bytes / 2;
         measurement.is_releasing = true;
     }
+    measurement.delivery_reserve = (uint64_t)node->id << 10; /* It is not replicated. */
     replica_report_free_memory(node->replica, &measurement, node_moment(world, node));
 }
 

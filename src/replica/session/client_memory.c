@@ -268,28 +268,27 @@ static void enforce_limit(struct replica *replica) {
     }
 }
 
-/* The last resort, because the end of the process would drop every client's replies. */
-static void evict_spared(struct replica *replica) {
-    const struct client_memory *memory = &replica->client_memory;
-    while ((int64_t)memory->allocated_bytes > memory->ceiling_bytes) {
+void replica_evict_spared_clients(struct replica *replica, uint64_t bytes) {
+    for (uint64_t freed = 0; freed < bytes;) {
         struct session *largest = NULL;
-        size_t bytes = SPARED_BYTES;
+        size_t most = SPARED_BYTES;
         for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
             struct session *session = table_at(replica->sessions, i);
             const struct session_memory *own = &session->memory;
-            if (!own->is_counted || own->no_evict || own->allocated_bytes <= bytes) continue;
+            if (!own->is_counted || own->no_evict ||
+                own->allocated_bytes + own->expected_bytes <= most)
+                continue;
             largest = session;
-            bytes = own->allocated_bytes;
+            most = own->allocated_bytes + own->expected_bytes;
         }
         if (largest == NULL) return;
         evict(replica, largest);
+        freed += most;
     }
 }
 
-static void note_new_limit(struct replica *replica) {
-    struct client_memory *memory = &replica->client_memory;
-    memory->ceiling_bytes = (int64_t)memory->allocated_bytes + memory->limit.last_bytes;
-    uint64_t limit = memory->limit.total_bytes;
+static void limit_cursors(struct replica *replica) {
+    uint64_t limit = replica->client_memory.limit.total_bytes;
     cursors_set_limit(replica_cursors(replica), limit == 0 ? UINT64_MAX : limit / 2);
 }
 
@@ -303,7 +302,7 @@ static void report_growth(struct replica *replica, uint64_t claimed_bytes) {
     memory->reported_bytes = memory->grown_bytes;
     if (replica->config.clients_grew == NULL) return;
     replica->config.clients_grew(replica->config.driver, claimed_bytes, &memory->limit);
-    note_new_limit(replica);
+    limit_cursors(replica);
 }
 
 void client_memory_recount(struct session *session) {
@@ -383,13 +382,9 @@ static bool grow_delivery(struct session *session, struct buffer *out, size_t mo
         session_owe_output(session, more);
     count(session);
     struct growth growth = plan_growth(session, out, more, true);
+    session->memory.expected_bytes = growth.bytes;
     growth_watch_expect(&storages_meter(replica->storages)->watch, growth.bytes);
-    /* Only a delivery that the log has underestimated can find no room. */
-    bool is_fatal =
-        growth.bytes >= GROWTH_WATCH_STEP_BYTES && replica->client_memory.limit.last_bytes < 0;
-    if (is_fatal && session->memory.is_counted &&
-        (int64_t)replica->client_memory.allocated_bytes > replica->client_memory.ceiling_bytes)
-        evict(replica, session);
+    session->memory.expected_bytes = 0;
     return !session->memory.is_evicted && resize(session, out, growth);
 }
 
@@ -495,7 +490,6 @@ uint64_t replica_arriving_memory(const struct replica *replica) {
 
 void replica_set_client_memory_limit(struct replica *replica, struct client_memory_limit limit) {
     replica->client_memory.limit = limit;
-    note_new_limit(replica);
+    limit_cursors(replica);
     enforce_limit(replica);
-    if (limit.last_bytes < 0) evict_spared(replica);
 }

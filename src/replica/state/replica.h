@@ -147,8 +147,6 @@ struct client_memory_limit {
     uint64_t tracked_bytes; /* of the table of tracked keys, which clients share; 0: no limit */
     uint64_t
         largest_bytes; /* of the largest client's charge, which do not count toward the total */
-    /* What the process can still allocate before it ends; may be negative. 0: unknown. */
-    int64_t last_bytes;
 };
 
 /* For search indexes: storages/search/index/host.h. Any member may be NULL or 0. */
@@ -328,6 +326,8 @@ void replica_set_gateway_config(struct replica *replica, struct gateway_config c
 void replica_set_output_limits(struct replica *replica, struct replica_output_limits limits);
 /* Evicts clients at once if they are above it. A new replica has no limit. */
 void replica_set_client_memory_limit(struct replica *replica, struct client_memory_limit limit);
+/* Frees so much, even from large clients with deliveries. Only to keep the process from ending. */
+void replica_evict_spared_clients(struct replica *replica, uint64_t bytes);
 /* The bytes that one client holds now. */
 size_t replica_client_memory(const struct session *session);
 /* Those of all clients when they were last counted, without driver_memory(). */

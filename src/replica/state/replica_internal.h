@@ -205,7 +205,6 @@ struct client_memory {
     uint64_t allocated_bytes;              /* the part of the total that the replica holds */
     uint64_t arriving_bytes;               /* the part of that which is in chunks */
     uint64_t owed_bytes;                   /* in deliveries, and not in the total */
-    int64_t ceiling_bytes;                 /* of `allocated_bytes`, by limit.last_bytes */
     struct session **heap;
     uint32_t heap_count, heap_capacity;
     uint64_t grown_bytes;           /* the sum of all increases of charges */

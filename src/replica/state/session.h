@@ -63,6 +63,7 @@ struct session_memory {
     size_t waiter_bytes;                           /* of its command, while it is parked */
     size_t gateway_bytes;                          /* of its commands and replies in the gateway */
     size_t owed_bytes;                             /* in deliveries, and not in its charge */
+    size_t expected_bytes;                         /* that it is about to allocate for one */
     uint64_t owed_until; /* the `output_bytes` at which its deliveries have been sent */
     uint64_t recount_at; /* when input_bytes + output_bytes reaches this */
     uint32_t heap_index; /* if is_evictable */

@@ -232,8 +232,6 @@ static struct client_memory_limit limit_for_clients(struct server *server, uint6
     if (!limit.is_configured)
         limit.largest_bytes =
             larger(limit.largest_bytes, difference(larger(half, element), limit.total_bytes));
-    /* `bytes` was rounded up by as much as a quarter. */
-    limit.last_bytes = server->free_memory - (int64_t)(reserve_of(server) / 8 + bytes / 5 * 4);
     server->clients_memory_max = limit.total_bytes;
     return limit;
 }
@@ -252,6 +250,15 @@ static bool drop_held_writes(struct server *server, uint64_t bytes) {
         return false;
     memory_give_back();
     return true;
+}
+
+/* The end of the process would drop every client's replies. `bytes` was rounded up by as much as a
+ * quarter. */
+static bool evict_spared_clients(struct server *server, uint64_t bytes) {
+    int64_t missing = (int64_t)(reserve_of(server) / 8 + bytes / 5 * 4) - server->free_memory;
+    if (missing <= 0) return false;
+    replica_evict_spared_clients(server->replica, (uint64_t)missing);
+    return replica_clients_memory(server->replica) < server->clients_memory;
 }
 
 /* In ascending order of what is safe. */
@@ -277,6 +284,7 @@ static const struct step {
     {evict_clients, IN_COMMAND, 1},
     {return_free_pages, IN_COMMAND, 0}, /* those of the clients */
     {drop_held_writes, IN_COMMAND, 0},
+    {evict_spared_clients, IN_COMMAND, 0},
 };
 
 uint64_t memory_release_minimums(void) {

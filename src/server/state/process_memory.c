@@ -7,6 +7,7 @@
 #include "src/replica/state/free_memory.h"
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/state/output_limits.h"
 #include "src/server/state/server_state.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/allowance.h"
@@ -35,6 +36,9 @@ void process_memory_read_limit(struct server *server) {
     }
     server->data_limit = memory_data_limit();
     server->process_memory = smaller(system->limit, server->data_limit);
+    if (server->replica != NULL)
+        replica_set_output_limits(server->replica,
+                                  output_limits_of(&server->config, server->process_memory));
 }
 
 static bool may_evict_any_key(const struct server *server) {

@@ -87,8 +87,14 @@ struct item *item_create(struct bytes key, enum item_type type, unsigned flags, 
     return item;
 }
 
+static void set_external_size(struct item *item, size_t size) {
+    store_u32(external_size(item), (uint32_t)size);
+    if (size > MEMORY_LARGE_ELEMENT_BYTES)
+        memory_note_element(memory_usable_size(external_text(item)));
+}
+
 static char *external_copy(struct bytes value) {
-    char *copy = memory_allocate(memory_for_element(value.size));
+    char *copy = memory_allocate(value.size);
     memcpy(copy, value.data, value.size);
     return copy;
 }
@@ -120,7 +126,7 @@ struct item *item_create_external(struct bytes key, char *block, size_t size, un
     CHECK(size > ITEM_INLINE_MAX && size <= ITEM_VALUE_MAX);
     struct item *item =
         item_create(key, ITEM_RECORD, flags | ITEM_WORD, (uintptr_t)block, (struct bytes){0});
-    store_u32(external_size(item), (uint32_t)size);
+    set_external_size(item, size);
     return item;
 }
 
@@ -243,8 +249,7 @@ struct item *item_take_text(struct item *item, char *block, size_t size) {
     unsigned flags = (item->flags | ITEM_WORD | ITEM_RAW) & ~(unsigned)ITEM_INTEGER;
     item = item_reshape(item, flags, 0);
     item_set_word(item, (uintptr_t)block);
-    store_u32(external_size(item), (uint32_t)size);
-    if (size > MEMORY_LARGE_ELEMENT_BYTES) memory_note_element(memory_usable_size(block));
+    set_external_size(item, size);
     return item;
 }
 

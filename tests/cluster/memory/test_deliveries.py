@@ -69,7 +69,7 @@ def fill_up(client):
 
 def make_room(client):
     pipeline(client, [["SELECT", 1], ["DEL", "ballast"], ["SELECT", 0]])
-    await_fact(lambda: int(client.info("raft_memory_headroom_bytes")) > 20 * MB, "the ballast is freed")
+    await_fact(lambda: int(client.info("mem_free")) > 44 * MB, "the ballast is freed")
 
 
 def store(client, kind, count, size):

@@ -104,7 +104,7 @@ def test_follower_is_too_small(load, is_streaming):
 def test_replica_of_an_exhausted_node():
     with limited("rlimit", [SMALL]) as (node,):
         client = Connection(node)
-        client.do("SETRANGE", "large", 12 * MB, "x")
+        client.do("SETRANGE", "large", 8 * MB - 1, "x")
         value = os.urandom(1000)
         length = 10 * len(fill(client, lambda _: ["RPUSH", "queue", *[value] * 10], 50))
         exhaust(client, "rest")

@@ -457,7 +457,7 @@ def test_unreadable_request(start, options):
 def runs_after_replies(node, client, entry):
     """False if the node's periodic measurement has come between the replies and the entry. The log then has less
     room, and rightly refuses the entry."""
-    await_fact(lambda: int(client.info("raft_memory_room_bytes")) > 180 * MB, "the log has room")
+    await_fact(lambda: int(client.info("raft_memory_room_bytes")) > 160 * MB, "the log has room")
     evicted = int(client.info("evicted_clients"))
     with contextlib.ExitStack() as stack:
         readers = [stack.enter_context(Connection(node)) for _ in range(14)]

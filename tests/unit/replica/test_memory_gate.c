@@ -12,6 +12,8 @@ enum { MS = 1000, MB = 1 << 20 };
 /* Free memory of the small member, whose reserve is 26 MB. */
 enum { SMALL_MB = 256, LARGE_MB = 512, OPEN = 100 * MB, FULL = 25 * MB, EXHAUSTED = 17 * MB };
 
+enum { NEARLY_NONE = 23 * MB / 2 };
+
 static struct replica_box box;
 static uint32_t leader, small, other;
 
@@ -76,6 +78,9 @@ static bool answers(struct box_client *client, const char *requests, int64_t fre
 
 #define SCRIPT(text) "EVAL \"" text "\" 0\r\n"
 #define QUEUED "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
+#define WITHHELD                                                                                   \
+    "-OOM command not executed, because an earlier reply of its transaction did not fit into "     \
+    "memory.\r\n"
 #define DISCARDED "-EXECABORT Transaction discarded because of: !"
 
 static const struct {
@@ -109,6 +114,75 @@ Test(memory_gate, refuses_by_the_state_of_the_fullest_member) {
                   "case %zu", i);
         end(client);
     }
+}
+
+/* Returns a client of a cluster whose small member has about 1 MB left for deliveries. */
+static struct box_client *begin_with_large_list(void) {
+    struct box_client *client = begin(OPEN);
+    cr_assert(answers(
+        client,
+        SCRIPT(
+            "for i = 1, 4 do redis.call('RPUSH', 'q', string.rep('v', 4e5)) end") "SETRANGE s "
+                                                                                  "1999999 x\r\n",
+        OPEN, "$-1\r\n:2000000\r\n"));
+    for (uint32_t node = 1; node <= 3; node++)
+        replica_report_process(
+            box.replicas[node],
+            &(struct replica_process){(uint64_t)(node == small ? SMALL_MB : LARGE_MB) * MB,
+                                      node == small ? OPEN : 2 * OPEN},
+            replica_box_moment(&box, node));
+    report(NEARLY_NONE);
+    return client;
+}
+
+/* "%s" stands for the error of a reply that is too large. */
+static const struct {
+    const char *requests, *replies;
+} undeliverable_cases[] = {
+    {"LPOP q 4\r\n", "-%s"},
+    {"GETDEL s\r\n", "-%s"},
+    {"MULTI\r\nLRANGE q 0 -1\r\nDEL q\r\nEXEC\r\n",
+     QUEUED "-EXECABORT Transaction discarded because of: %s"},
+    {"WATCH q\r\nMULTI\r\nMGET s\r\nDEL s\r\nEXEC\r\n",
+     "+OK\r\n" QUEUED "-EXECABORT Transaction discarded because of: %s"},
+    {"MULTI\r\nLPOP q 4\r\nDEL q\r\nEXEC\r\n", QUEUED "*2\r\n-%s" WITHHELD},
+    /* The list is not in that database when the transaction starts. */
+    {"SWAPDB 0 1\r\nMULTI\r\nSWAPDB 0 1\r\nLRANGE q 0 -1\r\nDEL q\r\nEXEC\r\n",
+     "+OK\r\n" QUEUED "+QUEUED\r\n*3\r\n+OK\r\n-%s" WITHHELD},
+    {"MULTI\r\nLLEN q\r\nDEL list\r\nEXEC\r\n", QUEUED "*2\r\n:4\r\n:1\r\n"},
+};
+
+Test(memory_gate, removes_nothing_that_it_cannot_return) {
+    for (size_t i = 0; i < COUNT_OF(undeliverable_cases); i++) {
+        struct box_client *client = begin_with_large_list();
+        char error[200], replies[500];
+        (void)snprintf(error, sizeof(error),
+                       "OOM command not allowed when its result would exceed the memory limit of "
+                       "node %u (256 MB).\r\n",
+                       small);
+        (void)snprintf(replies, sizeof(replies), undeliverable_cases[i].replies, error);
+        cr_expect(answers(client, undeliverable_cases[i].requests, NEARLY_NONE, replies),
+                  "case %zu", i);
+        cr_expect(answers(client, "LLEN q\r\nEXISTS s\r\n", NEARLY_NONE, ":4\r\n:1\r\n"),
+                  "case %zu", i);
+        end(client);
+    }
+}
+
+Test(memory_gate, is_never_exhausted_by_a_new_delivery_reserve) {
+    struct box_client *client = begin(OPEN);
+    const struct {
+        int64_t free_mb;
+        enum memory_state state;
+    } steps[] = {{40, MEMORY_FULL}, {70, MEMORY_FULL}, {77, MEMORY_OPEN}, {66, MEMORY_EXHAUSTED}};
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        report_one(small,
+                   (struct free_memory_measurement){(uint64_t)SMALL_MB * MB, steps[i].free_mb * MB,
+                                                    .delivery_reserve = 50ULL * MB});
+        cr_expect_eq(replica_fullest_member(box.replicas[small])->state, steps[i].state, "step %zu",
+                     i);
+    }
+    end(client);
 }
 
 Test(memory_gate, keeps_hopeless_commands_out_of_the_log) {

@@ -45,6 +45,7 @@ static const struct {
 } contexts[] = {
     {RUN_APPLY, PERMISSIONS | MODULE | SLOTS},
     {RUN_CONDITIONS, PERMISSIONS | MODULE},
+    {RUN_MEASURED, 0},
     {RUN_SOURCE, 0},
     {RUN_READ, LOADED | PERMISSIONS | MODULE | SLOTS, true, true},
     {RUN_REMOTE_READ, LOADED | PERMISSIONS | MODULE | SLOTS, true, true},

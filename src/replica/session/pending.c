@@ -190,12 +190,15 @@ static void write_reply(struct replica *replica, struct session *session,
     session_mark_dirty(replica, session);
 }
 
-/* Returns false if the queue is empty or its first entry has to wait. */
-static bool answer_first(struct replica *replica, struct session *session, bool is_before_write) {
+static inline bool may_answer_first(const struct session *session) {
     if (session->queue.count == 0) return false;
     enum pending_kind kind = reply_queue_first(&session->queue)->kind;
-    if (kind == PENDING_WRITE || kind == PENDING_PARKED) return false; /* The apply answers them. */
+    return kind != PENDING_WRITE && kind != PENDING_PARKED; /* The apply answers them. */
+}
 
+/* Requires may_answer_first(). Returns false if the entry has to wait. */
+static bool answer_first(struct replica *replica, struct session *session, bool is_before_write) {
+    enum pending_kind kind = reply_queue_first(&session->queue)->kind;
     /* A copy, because the command may grow or clear the queue. */
     struct pending first = *reply_queue_first(&session->queue);
     size_t before = session->output.size;
@@ -214,12 +217,12 @@ static bool answer_first(struct replica *replica, struct session *session, bool 
 }
 
 void session_pump(struct replica *replica, struct session *session) {
-    while (!session->closed && answer_first(replica, session, false)) {
+    while (!session->closed && may_answer_first(session) && answer_first(replica, session, false)) {
     }
 }
 
 void session_pump_to_write(struct replica *replica, struct session *session) {
-    while (answer_first(replica, session, true)) {
+    while (may_answer_first(session) && answer_first(replica, session, true)) {
     }
     CHECK(reply_queue_first(&session->queue)->kind == PENDING_WRITE);
 }

@@ -18,6 +18,7 @@ uint64_t delivery_reserve(uint64_t process_bytes, uint64_t element_bytes, bool h
 /* Whether the write may return what it removes or replaces. */
 static inline bool command_delivers(const struct command *command) {
     return (command->flags & COMMAND_WRITE) != 0 && command->key_flags != NULL &&
+           command->key_flags[1] == 'W' &&
            strncmp(command->key_flags, "RW ACCESS", strlen("RW ACCESS")) == 0;
 }
 

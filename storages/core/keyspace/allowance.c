@@ -158,7 +158,9 @@ void meter_run_measured(struct command_call *call) {
         command->run(call);
         return;
     }
-    int64_t growth = command_names_one_key(command) ? run_on_one_key(call) : run_on_keys(call);
+    bool has_one_key =
+        command_names_one_key(command) || (call->count == 2 && command->keys.first == 1);
+    int64_t growth = has_one_key ? run_on_one_key(call) : run_on_keys(call);
     storages->meter.growth += growth;
     storages->meter.gate.turnover += (uint64_t)llabs(growth);
     if (growth <= 0) return;

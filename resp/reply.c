@@ -284,16 +284,21 @@ size_t reply_deferred_open(const struct reply *reply) {
     return reply->out == NULL ? 0 : reply->out->size;
 }
 
-static void insert_aggregate(struct reply *reply, size_t mark, struct aggregate header) {
-    if (!reply_admits(reply, HEADER_MAX)) return;
+void reply_deferred_raw(struct reply *reply, size_t mark, struct bytes encoded) {
+    if (!reply_admits(reply, encoded.size)) return;
     struct buffer *out = reply->out;
     if (reply->is_only_counted) mark = out->size;
     CHECK(mark <= out->size);
+    memmove(out->data + mark + encoded.size, out->data + mark, out->size - mark);
+    memcpy(out->data + mark, encoded.data, encoded.size);
+    out->size += encoded.size;
+}
+
+static void insert_aggregate(struct reply *reply, size_t mark, struct aggregate header) {
+    if (!reply_admits(reply, HEADER_MAX)) return;
     char text[HEADER_MAX];
     size_t size = (size_t)(print_header(text, header.type, header.count) - text);
-    memmove(out->data + mark + size, out->data + mark, out->size - mark);
-    memcpy(out->data + mark, text, size);
-    out->size += size;
+    reply_deferred_raw(reply, mark, bytes_of(text, size));
 }
 
 void reply_deferred_array(struct reply *reply, size_t mark, uint64_t count) {

@@ -153,3 +153,4 @@ size_t reply_deferred_open(const struct reply *reply);
 void reply_deferred_array(struct reply *reply, size_t mark, uint64_t count);
 void reply_deferred_map(struct reply *reply, size_t mark, uint64_t pairs);
 void reply_deferred_set(struct reply *reply, size_t mark, uint64_t count);
+void reply_deferred_raw(struct reply *reply, size_t mark, struct bytes encoded);

@@ -512,8 +512,9 @@ static void check_messages(struct caller *caller) {
     uint64_t copies = MESSAGE_COPIES * (own + earlier);
     room.bytes += caller->delivery_bytes;
     if (UNLIKELY(caller->host.can_undo)) { /* The journal has what the pops have freed. */
-        room.bytes = caller->pops.first_room;
-        copies += pop_journal_overhead(&caller->pops, storages);
+        int64_t left =
+            (int64_t)caller->room_before_pops - pop_journal_growth(&caller->pops, storages);
+        if (left < (int64_t)room.bytes) room.bytes = left < 0 ? 0 : (uint64_t)left;
     }
     room.bytes = room.bytes > copies ? room.bytes - copies : 0;
     caller->host.room = room;
@@ -528,40 +529,13 @@ static void tidy_after_write(struct storages *storages, const struct bytes *args
     storages_limit_holes(storages);
 }
 
-static void forget_pops(struct caller *caller) {
-    buffer_clear(&caller->pops.undos);
-    caller->host.can_undo = false;
-}
-
 /* Like allowance_run_in_script(), for a pop or for a write after one. */
-static __attribute__((noinline)) bool run_journaled(struct caller *caller,
-                                                    struct command_call *call) {
-    enum { DISCARDING_FACTOR = 16 };
-    struct storages *storages = call->storages;
-    struct meter *meter = storages_meter(storages);
-    struct pop_journal *pops = &caller->pops;
-    /* A script whose heap is much smaller than the journal discards what it pops. And a command
-     * that stores the elements needs the journal's memory. */
-    uint64_t held = caller->host.memory_used;
-    if (pops->undos.size > DISCARDING_FACTOR * held ||
-        pop_journal_overhead(pops, storages) > held ||
-        !(call->command->flags & COMMAND_NEVER_GROWS))
-        forget_pops(caller);
-    size_t start = pops->undos.size;
-    if (start == 0) {
-        pops->first_growth = meter->growth;
-        pops->first_room = caller->host.room.bytes;
-    }
-    if (meter->gate.turnover >= GROWTH_WATCH_STEP_BYTES) intake_expect_room(meter);
-    uint64_t digest = storages_rolling_digest(storages);
-    call->undo = &pops->undos;
-    bool goes_on = allowance_run_in_script(call);
-    if (pops->undos.size > start) {
-        pop_journal_add(pops, start, call->db);
-        caller->host.can_undo = true;
-    } else if (storages_rolling_digest(storages) != digest) {
-        forget_pops(caller);
-    }
+static bool run_journaled(struct caller *caller, struct command_call *call) {
+    pop_journal_review(&caller->pops, call, caller->host.memory_used);
+    if (caller->pops.undos.size == 0)
+        caller->room_before_pops = caller_room(call->storages).bytes + caller->delivery_bytes;
+    bool goes_on = pop_journal_run(&caller->pops, call);
+    caller->host.can_undo = caller->pops.undos.size > 0;
     return goes_on;
 }
 
@@ -784,7 +758,7 @@ void caller_end(struct caller *caller, const struct engine_run *run) {
     meter->gate.has_withheld |= run->lacked_room && outer->owes_reply &&
                                 (!caller->host.has_changed || caller->host.can_undo);
     if (run->lacked_room || caller->exceeds_member) pop_journal_undo(&caller->pops, outer);
-    forget_pops(caller);
+    buffer_clear(&caller->pops.undos);
 }
 
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only) {

@@ -2,11 +2,11 @@
  * called on. */
 #pragma once
 
-#include "src/lua/pop_journal.h"
 #include "src/lua/vm/engine.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/command/command.h"
 #include "storages/core/scripts/script_watch.h"
+#include "storages/generic/pop_journal.h"
 
 struct caller {
     struct engine_host host;
@@ -35,6 +35,7 @@ struct caller {
     uint32_t calls, errors;  /* errors: that commands have answered, or why they were refused */
     uint64_t delivery_bytes; /* of its room: those that its keys must not take (delivery.h) */
     struct pop_journal pops;
+    uint64_t room_before_pops;
 
     /* A program in the log has reached a search query, and so its replicated part has
      * ended. Only its client's node continues it, as a read. These values are of that moment. */

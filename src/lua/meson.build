@@ -50,7 +50,6 @@ engine_sources = files(
   'lib/library_base.c',
   'lib/library_redis.c',
   'loading.c',
-  'pop_journal.c',
   'probe.c',
   'runner.c',
   'sandbox.c',

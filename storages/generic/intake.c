@@ -96,6 +96,9 @@ static bool may_find_more_room(const struct meter *meter) {
 
 static enum unit_admission decide(struct meter *meter, const struct intake_demand *demand) {
     const struct memory_gate *gate = &meter->gate.logged;
+    if (UNLIKELY(meter->gate.gateway_bytes > 0) && (demand->delivers || demand->has_script) &&
+        meter->gate.gateway_bytes > gateway_room_bytes(gate->sender_class) / 4)
+        return ADMISSION_DEFER;
     if (demand->delivers && meter_limits_deliveries(meter) && may_find_more_room(meter))
         return ADMISSION_DEFER;
     if (demand->limit == MEMORY_UNREACHABLE) {

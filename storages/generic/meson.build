@@ -12,6 +12,7 @@ storages_sources += files(
   'keys.c',
   'object_encoding.c',
   'pause_commands.c',
+  'pop_journal.c',
   'replaced_values.c',
   'restore_effect.c',
   'settings_commands.c',

@@ -4,6 +4,7 @@
  * the hash (map_access.h). A deadline that has already passed deletes the field, as HDEL does. */
 #include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/map/field_arguments.h"
 #include "storages/map/map_effects.h"
@@ -270,6 +271,20 @@ static void run_hsetex(struct command_call *call) {
     reply_integer(call->reply, is_allowed);
 }
 
+/* A field that would come back without its expiry is better gone. */
+static void undo_deletions(const struct map_write *write, struct field_list fields) {
+    if (write->call->undo == NULL || write->map == NULL || map_has_deadlines(write->map)) return;
+    undo_add(write->call, BYTES("hsetnx"));
+    undo_add(write->call, write->call->args[1]);
+    for (uint32_t i = 0; i < fields.count; i++) {
+        struct bytes value;
+        char scratch[NUMBER_TEXT_MAX];
+        if (!map_get(write->map, field_list_at(fields, i), &value, scratch)) continue;
+        undo_add(write->call, field_list_at(fields, i));
+        undo_add(write->call, value);
+    }
+}
+
 static void run_hgetdel(struct command_call *call) {
     struct map_write write;
     struct field_request request;
@@ -278,6 +293,7 @@ static void run_hgetdel(struct command_call *call) {
     if (!begin_write(&write, &request)) return;
     bool is_allowed = has_expected_values(&write, request.expected);
     if (is_allowed && !may_deliver(&write, &request)) return;
+    if (is_allowed) undo_deletions(&write, request.fields);
     reply_array(call->reply, request.fields.count);
     for (uint32_t i = 0; i < request.fields.count; i++) {
         struct bytes field = field_list_at(request.fields, i);

@@ -16,6 +16,7 @@
 #include "storages/core/keyspace/expiry.h"
 #include "storages/core/keyspace/prefetch.h"
 #include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/trials/no_ops.h"
 #include "storages/record/set_options.h"
@@ -183,6 +184,10 @@ static void run_getdel(struct command_call *call) {
         !allowance_permits_pop(call, keyspace_logical_size(call->storages, item)))
         return;
     if (!deliver_record(call, item)) return;
+    char scratch[RECORD_SCRATCH_SIZE];
+    undo_add(call, BYTES("setnx"));
+    undo_add(call, call->args[1]);
+    undo_add(call, record_bytes(item, scratch));
     keyspace_delete_item(call, item);
     keyspace_changed(call, call->args[1], "del", 0);
     record_effect(call, call->args[1]);

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/state.h"
@@ -202,6 +203,15 @@ int64_t stream_estimate_read(const struct command_call *call, const struct strea
 void stream_reply_id(struct reply *reply, struct stream_id id) {
     char text[STREAM_ID_TEXT_MAX];
     reply_bulk(reply, stream_print_id(text, id));
+}
+
+bool stream_deliver_entry(struct command_call *call, const struct stream_entry *entry) {
+    char scratch[NUMBER_TEXT_MAX];
+    uint64_t bytes = STREAM_ID_TEXT_MAX;
+    struct stream_values values = stream_entry_values(entry);
+    for (struct packed_value value; stream_values_next(&values, &value);)
+        bytes += packed_value_bytes(&value, scratch).size;
+    return delivery_take(call, bytes, 2 * (uint64_t)entry->names);
 }
 
 void stream_reply_entry(struct reply *reply, const struct stream_entry *entry) {

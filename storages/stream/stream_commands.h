@@ -10,6 +10,9 @@
 
 struct stream_limits stream_limits_for(struct storages *storages);
 
+/* delivery_take() for an entry that a consumer group hands out. */
+bool stream_deliver_entry(struct command_call *call, const struct stream_entry *entry) MUST_USE;
+
 /* Replies with the error, and returns false. */
 static inline bool stream_refuse(struct command_call *call, const char *text) {
     reply_error(call->reply, text);

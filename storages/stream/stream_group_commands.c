@@ -536,6 +536,8 @@ static void claim_idle(struct command_call *call, struct xautoclaim *wanted) {
             stream_collect_id(call, &claim->dropped, id);
             count -= 1;
         } else if (is_idle(call, claim, pending)) {
+            if (!claim->only_ids && !stream_deliver_entry(call, &entry) && wanted->replied > 0)
+                return;
             take(call, claim, &entry);
             wanted->replied += 1;
             count -= 1;
@@ -550,7 +552,7 @@ static void claim_idle(struct command_call *call, struct xautoclaim *wanted) {
 static void run_xautoclaim(struct command_call *call) {
     struct xautoclaim wanted = {.claim = {.delivered_ms = call->now_ms, .deliveries = -1},
                                 .count = 100};
-    struct buffer entries = {0};
+    struct buffer head = {0};
     stream_note_lookup(call, 1);
     if (!parse_xautoclaim(call, &wanted)) return;
     wanted.claim.group = stream_open_group(call, &wanted.claim.stream);
@@ -558,17 +560,14 @@ static void run_xautoclaim(struct command_call *call) {
     begin_claim(call, &wanted.claim);
 
     /* The ID to go on with stands in front of the entries that lead to it. */
-    struct reply *reply = call->reply, first = *reply;
-    if (first.out != NULL) first.out = &entries;
-    call->reply = &first;
+    struct reply *reply = call->reply, front = {.out = &head, .protocol = reply->protocol};
+    size_t mark = reply_deferred_open(reply);
     claim_idle(call, &wanted);
-    call->reply = reply;
     emit_claim(call, &wanted.claim);
-    if (first.overflowed) reply_overflow(reply);
-    reply_array(reply, 3);
-    stream_reply_id(reply, wanted.next);
-    reply_array(reply, wanted.replied);
-    reply_raw(reply, buffer_bytes(&entries));
+    reply_array(&front, 3);
+    stream_reply_id(&front, wanted.next);
+    reply_array(&front, wanted.replied);
+    reply_deferred_raw(reply, mark, buffer_bytes(&head));
     reply_array(reply, wanted.deleted.size / sizeof(struct stream_id));
     for (size_t at = 0; at < wanted.deleted.size; at += sizeof(struct stream_id)) {
         struct stream_id id;
@@ -577,7 +576,7 @@ static void run_xautoclaim(struct command_call *call) {
     }
     keyspace_changed_within(call, call->args[1], "",
                             hash_chain(wanted.claim.group->pending.size, wanted.replied));
-    buffer_clear(&entries);
+    buffer_clear(&head);
     buffer_clear(&wanted.deleted);
 }
 

@@ -284,16 +284,6 @@ static bool take_room(struct command_call *call, struct reading *reading,
     return has_room;
 }
 
-/* Whether the entry fits into the reply. With NOACK, the group will not offer it again. */
-static bool deliver_entry(struct command_call *call, const struct stream_entry *entry) {
-    char scratch[NUMBER_TEXT_MAX];
-    uint64_t bytes = STREAM_ID_TEXT_MAX;
-    struct stream_values values = stream_entry_values(entry);
-    for (struct packed_value value; stream_values_next(&values, &value);)
-        bytes += packed_value_bytes(&value, scratch).size;
-    return delivery_take(call, bytes, 2 * (uint64_t)entry->names);
-}
-
 /* With CLAIM, an entry comes with its idle time and its earlier deliveries. */
 static void reply_claimed_entry(struct command_call *call, const struct stream_entry *entry,
                                 const struct stream_pending *pending) {
@@ -325,6 +315,7 @@ static uint64_t reply_claims(struct command_call *call, struct reading *reading,
     struct buffer ids = {0};
     for (bool has_room = true; has_room && replied < count; replied++) {
         const struct stream_entry *entry = &entries[replied];
+        if (!stream_deliver_entry(call, entry) && replied > 0) break;
         has_room = call->serves == NULL || take_room(call, reading, entry);
         work_add(call->storages, 4ULL * COST_PENDING);
         reply_claimed_entry(call, entry, stream_pending_find(source->group, entry->id));
@@ -345,7 +336,7 @@ static uint64_t reply_news(struct command_call *call, struct reading *reading,
     bool has_room;
     struct buffer ids = {0};
     if (!source->has_entry || (replied > 0 && replied == (uint64_t)reading->count)) return replied;
-    if (!deliver_entry(call, &source->walk.entry) && replied > 0) return replied;
+    if (replied > 0 && !stream_deliver_entry(call, &source->walk.entry)) return replied;
     do {
         has_room = take_room(call, reading, &source->walk.entry);
         struct stream_id id = source->walk.entry.id;
@@ -362,7 +353,7 @@ static uint64_t reply_news(struct command_call *call, struct reading *reading,
         }
         replied += 1;
     } while (replied != (uint64_t)reading->count && has_room && stream_walk_next(&source->walk) &&
-             deliver_entry(call, &source->walk.entry));
+             stream_deliver_entry(call, &source->walk.entry));
     emit_deliveries(call, source, consumer, true, &ids);
     stream_effect_position(call, source->key, source->group);
     stream_note_claimable(call, source->key);
@@ -390,6 +381,7 @@ static uint64_t reply_history(struct command_call *call, const struct reading *r
             reply_null_array(call->reply);
             continue;
         }
+        if (!stream_deliver_entry(call, &entry) && replied > 0) break;
         stream_reply_entry(call->reply, &entry);
         /* It has this consumer already, so the tree that is being walked does not change. */
         stream_count_delivery(call, stream_pending_give(source->group, consumer, id, call->now_ms));
@@ -453,6 +445,14 @@ static uint32_t reply_sources(struct command_call *call, struct reading *reading
         if (!has_something(call, reading, &sources[i])) {
             note_attempt(call, reading, &sources[i]);
             continue;
+        }
+        /* With NOACK, the group would never offer a new entry again. */
+        bool begins_with_news =
+            reading->by_group && sources[i].is_news && reading->search.found.size == 0;
+        if (begins_with_news && !stream_deliver_entry(call, &sources[i].walk.entry)) {
+            if (replied > 0) break;
+            delivery_refuse(storages_meter(call->storages), call->reply);
+            return 1;
         }
         reply_source(call, reading, &sources[i]);
         replied += 1;

@@ -40,7 +40,9 @@ struct apply {
     struct apply_marker *marker;
     struct meter *meter;
     struct entry_header header;
-    struct batch *own; /* the in-flight batch, if this node proposed the entry */
+    struct batch *own;     /* the in-flight batch, if this node proposed the entry */
+    size_t reply_start;    /* in the output of the current unit's client */
+    int64_t growth_before; /* the meter's then */
     bool has_allowance;
     bool has_skips; /* the log has a decision to skip a command of this entry */
 

@@ -4,6 +4,7 @@
  * on the client's node, so near the limit every node measures it. That happens before the
  * transaction starts, and again before the read, because the writes in between may have enlarged
  * it. */
+#include "base/hash.h"
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/delivery/delivery.h"
@@ -23,12 +24,13 @@ static struct command_call call_of(struct apply *apply, const struct command_rec
 }
 
 /* The sum of the estimates or sizes of the reads, or more than `room`. Workers often rename a key
- * before they read and delete it, so the last new name stands for the old one. */
+ * before they read and delete it, so the last new name stands for the old one. A key that may have
+ * shrunk by then is left to the second check. */
 static uint64_t add_reads(struct apply *apply, struct bytes records, uint32_t count, uint64_t room,
                           bool measures) {
     const struct command_registry *registry = apply->replica->config.registry;
     struct bytes old_name = {0}, new_name = {0};
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, shrunk_keys = 0;
     for (struct command_record record;
          count-- > 0 && bytes <= room && command_record_take(&records, &record);) {
         const struct command *command = command_by_id(registry, record.id);
@@ -40,7 +42,13 @@ static uint64_t add_reads(struct apply *apply, struct bytes records, uint32_t co
             old_name = call.args[1];
             new_name = call.args[2];
         }
-        if (!delivery_covers_read(&call)) continue;
+        uint64_t key_bit = command->keys.first == 1 ? 1ULL << hash_bytes(call.args[1], 0) % 64 : 0;
+        if (!delivery_covers_read(&call)) {
+            if ((command->flags & COMMAND_NEVER_GROWS) != 0 || command->growth == GROWTH_COPIES)
+                shrunk_keys |= key_bit;
+            continue;
+        }
+        if (measures && (shrunk_keys & key_bit) != 0) continue;
         if (new_name.size > 0 && command->keys.first == 1 && bytes_equal(call.args[1], new_name))
             replica_args(apply->replica, record.count)[1] = old_name;
         bytes +=
@@ -78,6 +86,9 @@ bool owed_reads_admit(struct apply *apply, const struct command_record *record,
     if (!transaction_owes_reply(transaction)) return true;
     struct reply shape;
     struct command_call call = call_of(apply, record, command, &shape);
+    /* The result of a search query is node-local, so it can only be given all the room. */
+    if (command->flags & COMMAND_READS_INDEX)
+        reply_owe(&transaction->reply, delivery_room(meter, apply->header.origin));
     if (!delivery_covers_read(&call)) return true;
     uint64_t origin = apply->header.origin, bytes = delivery_estimate_read(&call);
     if (transaction->measures_reads || !delivery_is_negligible(meter, origin, bytes)) {

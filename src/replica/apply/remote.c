@@ -32,7 +32,9 @@ static bool grow_reply(struct reply *reply, size_t more) {
         size_t limit = results_delivery_limit(remote->replica);
         if (limit > remote->reply_bytes_left) remote->reply_bytes_left = limit;
     }
-    remote->is_too_large |= size > remote->reply_bytes_left;
+    const struct memory_gate *gate = &storages_meter(remote->replica->storages)->gate.logged;
+    remote->is_too_large |=
+        size > remote->reply_bytes_left || size > gateway_room_bytes(gate->sender_class) / 4 * 5;
     if (!remote->is_too_large)
         growth_watch_reserve(&storages_meter(remote->replica->storages)->watch, reply->out, more);
     return !remote->is_too_large;

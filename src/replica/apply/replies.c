@@ -1,5 +1,6 @@
 /* replies.c: connects a record of this node's own batch with the client that waits for it. */
 #include "src/replica/apply/apply_internal.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/tracking.h"
 
@@ -18,6 +19,8 @@ static struct session *take_session(struct apply *apply) {
     session_pump_to_write(apply->replica, session);
     apply->is_tracked = session->tracking != 0 && reply_queue_first(&session->queue)->is_tracked;
     apply->name_case = session_pop_write(apply->replica, session);
+    apply->reply_start = session->output.size;
+    apply->growth_before = apply->meter->growth;
     return session;
 }
 
@@ -38,7 +41,10 @@ struct session *apply_begin_reply(struct apply *apply, const struct command_reco
 void apply_end_reply(struct apply *apply, struct session *session, struct reply *reply) {
     struct replica *replica = apply->replica;
     replica->statistics.error_replies += reply->errors;
-    session_end_write_reply(replica, session, reply);
+    if (reply->owed_size > 0)
+        client_memory_end_delivery(session, apply->reply_start,
+                                   apply->meter->growth - apply->growth_before);
+    session_end_reply(replica, session, reply);
     session_mark_dirty(replica, session);
     if (session->queue.count > 0) apply->began_ns = 0; /* Queued commands may run now. */
     session_pump(replica, session);

@@ -4,6 +4,7 @@
  * hold, no node runs any of its commands. */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/consensus/contention.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/slot_checks.h"
@@ -187,7 +188,10 @@ void transaction_end(struct apply *apply) {
     struct session *session = transaction->session;
     if (session == NULL) return;
     replica->statistics.error_replies += transaction->reply.errors;
-    session_end_write_reply(replica, session, &transaction->reply);
+    if (transaction->reply.owed_size > 0)
+        client_memory_end_delivery(session, apply->reply_start,
+                                   apply->meter->growth - apply->growth_before);
+    session_end_reply(replica, session, &transaction->reply);
     observe_exec(apply);
     session->group_cases.size = 0;
     buffer_trim(&session->group_cases);

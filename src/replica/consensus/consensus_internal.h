@@ -149,7 +149,8 @@ void deferral_open_batch(struct replica *replica, struct batch *batch);
 /* Fills that record in, just before the batch is sealed. */
 void deferral_seal_batch(struct replica *replica, struct batch *batch);
 /* The same for a remote origin's batch. `retries`: some of its commands were deferred before. */
-void deferral_seal_remote_batch(struct replica *replica, struct batch *batch, bool retries);
+void deferral_seal_remote_batch(struct replica *replica, struct batch *batch, bool retries,
+                                uint8_t sender_class);
 /* With `is_holding`: whether the open batch may be sealed now. */
 bool deferral_may_retry(const struct replica *replica);
 /* With `is_holding`, at the end of a turn: lets RAFT EVICT overtake the commands that wait. */

@@ -177,6 +177,8 @@ static bool is_final(const struct free_memory_report *report, uint64_t index) {
 
 bool replica_fullest_is_confirmed(const struct replica *replica, uint64_t index) {
     const struct fullest_member *fullest = &replica->free_memory.fullest;
+    /* Until then its figure assumes the worst about the replies that it holds. */
+    if (index < replica->free_memory.delivered_index) index = replica->free_memory.delivered_index;
     if (fullest->is_estimate) return is_final(own_report(replica), index);
     return own_report(replica)->index >= index &&
            is_final(&replica->free_memory.reports[fullest->node], index);
@@ -201,6 +203,8 @@ void fullest_member_send_report(struct replica *replica, uint32_t to) {
     buffer_append_u64(&packet->head, own->index);
     buffer_append_byte(&packet->head, (char)own->is_releasing);
     buffer_append_byte(&packet->head, (char)own->evicts);
+    if (replica->leading && storages_level(replica->storages) >= LEVEL_OF_DELIVERIES)
+        buffer_append_byte(&packet->head, (char)replica->free_memory.waiter_class);
     replica_send(replica, packet, 0);
 }
 
@@ -219,7 +223,7 @@ static void update_offset(struct replica *replica, uint32_t node) {
 
 enum error fullest_member_receive_report(struct replica *replica, uint32_t from,
                                          struct bytes body) {
-    if (body.size != REPORT_SIZE) return ERROR_MALFORMED;
+    if (body.size != REPORT_SIZE && body.size != REPORT_SIZE + 1) return ERROR_MALFORMED;
     struct free_memory_report report = {.process_bytes = load_u64(body.data),
                                         .free_bytes = (int64_t)load_u64(body.data + 8),
                                         .host_shortfall = load_u64(body.data + 16),
@@ -229,6 +233,8 @@ enum error fullest_member_receive_report(struct replica *replica, uint32_t from,
                                         .evicts = body.data[41] != 0};
     if (!is_valid(&report)) return ERROR_MALFORMED;
     replica->free_memory.reports[from] = report;
+    if (body.size > REPORT_SIZE && !replica->leading)
+        replica->free_memory.waiter_class = (uint8_t)body.data[REPORT_SIZE];
     if (!has_gate(replica)) return ERROR_NONE;
     update_offset(replica, from);
     find_fullest(replica);
@@ -251,7 +257,6 @@ static bool has_news(const struct replica *replica) {
 
 /* The regular clock report repeats it. */
 static void announce(struct replica *replica) {
-    if (!has_news(replica)) return;
     replica->free_memory.announced = *own_report(replica);
     const struct members *members = raft_members(replica->raft);
     for (uint32_t i = 0; i < members->count; i++)
@@ -277,6 +282,7 @@ static void note_deliveries(struct replica *replica, struct free_memory_report *
                                (int64_t)memory->buffer_bytes);
     borrowed = smaller(larger(borrowed, 0), memory->kept_reserve);
     report->free_bytes += borrowed;
+    memory->owed_bytes = clients->owed_bytes;
     memory->buffer_bytes -= (uint64_t)borrowed;
 
     uint64_t delivered = storages_meter(replica->storages)->delivered_bytes;
@@ -309,7 +315,7 @@ void replica_report_free_memory(struct replica *replica,
     note_deliveries(replica, &report);
     CHECK(is_valid(&report));
     memory->reports[replica->config.raft.id] = report;
-    announce(replica);
+    if (has_news(replica)) announce(replica);
     if (!has_gate(replica)) return;
     advance_lag_index(replica);
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
@@ -340,7 +346,8 @@ struct memory_gate fullest_member_gate(const struct replica *replica) {
                                 .full_room =
                                     intake_within(smaller(full_bytes, fullest->exhausted_bytes)),
                                 .exhausted_room = intake_within(fullest->exhausted_bytes),
-                                .delivery_bytes = delivery_bytes_of(replica, fullest)};
+                                .delivery_bytes = delivery_bytes_of(replica, fullest),
+                                .waiter_class = replica->free_memory.waiter_class};
 }
 
 int64_t fullest_member_room(const struct replica *replica) {
@@ -352,6 +359,24 @@ int64_t fullest_member_room(const struct replica *replica) {
 uint64_t fullest_member_own_free(const struct replica *replica) {
     const struct free_memory_report *own = own_report(replica);
     return own->process_bytes == 0 ? UINT64_MAX : (uint64_t)larger(own->free_bytes, 0);
+}
+
+/* A reply is in a frame that grows, in its unit, and in its client's output. */
+uint8_t fullest_member_own_gateway_class(const struct replica *replica) {
+    enum { COPIES = 4 };
+    const struct free_memory_report *own = own_report(replica);
+    if (own->process_bytes == 0) return 0;
+    int64_t unmeasured =
+        (int64_t)(replica->client_memory.owed_bytes - replica->free_memory.owed_bytes);
+    int64_t bytes = own->free_bytes - larger(unmeasured, 0);
+    bytes -= smaller(bytes, memory_threshold(own->process_bytes, MEMORY_EXHAUSTED)) / 2;
+    return gateway_room_class((uint64_t)larger(bytes, 0) / COPIES);
+}
+
+void fullest_member_note_gateways(struct replica *replica, uint8_t least_class) {
+    if (least_class == replica->free_memory.waiter_class) return;
+    replica->free_memory.waiter_class = least_class;
+    announce(replica);
 }
 
 bool fullest_member_awaits_release(const struct replica *replica) {

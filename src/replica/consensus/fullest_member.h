@@ -15,6 +15,10 @@ struct memory_gate fullest_member_gate(const struct replica *replica);
 int64_t fullest_member_room(const struct replica *replica);
 /* This node's own free memory at its last measurement; UINT64_MAX if that is unknown. */
 uint64_t fullest_member_own_free(const struct replica *replica);
+/* The gateway_room_class() of this node. */
+uint8_t fullest_member_own_gateway_class(const struct replica *replica);
+/* The leader notes the least one of the gateways that it serves, and tells the other members. */
+void fullest_member_note_gateways(struct replica *replica, uint8_t least_class);
 /* Whether that member or this node is still releasing memory. False without a gate in the log. */
 bool fullest_member_awaits_release(const struct replica *replica);
 /* Whether commands that were deferred at `index` may be proposed again, to run or be refused. */

@@ -127,13 +127,18 @@ static void observe(struct replica *replica, struct session *session, const stru
     observe_record(replica, session, &first, name_case, extent);
 }
 
-static bool may_deliver(const struct replica *replica, const struct unit *unit) {
+/* Only the shard knows what a script or a transaction has removed. */
+enum unit_removal { REMOVES_NOTHING, MAY_REMOVE, REMOVES_REPLY };
+
+static enum unit_removal removal_of(const struct replica *replica, const struct unit *unit) {
     struct bytes records = unit->records;
     struct command_record first;
-    if (!unit->is_logged || !command_record_take(&records, &first)) return false;
+    if (!unit->is_logged || !command_record_take(&records, &first)) return REMOVES_NOTHING;
     const struct command *command = command_by_id(replica->config.registry, first.id);
-    return command == NULL || command_delivers(command) ||
-           (command->flags & (COMMAND_SCRIPTED | COMMAND_BLOCKING)) != 0;
+    if (command == NULL) return MAY_REMOVE;
+    if (command_delivers(command))
+        return command->flags & COMMAND_NEVER_GROWS ? REMOVES_REPLY : MAY_REMOVE;
+    return command->flags & (COMMAND_SCRIPTED | COMMAND_BLOCKING) ? MAY_REMOVE : REMOVES_NOTHING;
 }
 
 bool client_answer(struct replica *replica, struct session *session, const struct pending *first) {
@@ -146,13 +151,17 @@ bool client_answer(struct replica *replica, struct session *session, const struc
 
     struct reply reply = session_begin_reply(replica, session, session->protocol, first->silent);
     struct reply_extent before = reply_extent(&reply);
-    if (may_deliver(replica, unit)) reply_owe(&reply, unit->reply.size);
+    enum unit_removal removal = removal_of(replica, unit);
+    if (removal != REMOVES_NOTHING) reply_owe(&reply, unit->reply.size);
     reply.is_read = !unit->is_logged;
     write_reply(replica, session, unit, &reply);
     if (UNLIKELY(reply.overflowed)) client_memory_refuse_read(session, &reply, before.bytes);
     if (UNLIKELY(unit->outcome == OUTCOME_TOO_LARGE)) reply_overflow(&reply);
     struct reply_extent added = reply_since(&reply, before);
-    session_end_write_reply(replica, session, &reply);
+    if (reply.owed_size > 0)
+        client_memory_end_delivery(session, before.bytes,
+                                   removal == REMOVES_REPLY ? -(int64_t)unit->reply.size : 0);
+    session_end_reply(replica, session, &reply);
     session_mark_dirty(replica, session);
     if (UNLIKELY(session->tracking != 0))
         caches_end_unit(replica, session, unit, first->is_tracked);

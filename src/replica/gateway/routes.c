@@ -3,6 +3,7 @@
  * Writes are sealed into a numbered batch only while the leader answers. A sealed batch is repeated
  * until its results arrive, and nothing else shows what became of it. Reads may simply fail. */
 #include "base/memory.h"
+#include "src/replica/consensus/fullest_member.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/remote/all_keys.h"
@@ -198,6 +199,7 @@ void route_send(struct replica *replica, struct route *route, enum remote_type t
         .number = flight == NULL ? 0 : flight->number,
     };
     if (route->writes.first != NULL || route->is_kept) request.flags |= REQUEST_WANTS_ORIGIN;
+    request.flags |= (uint8_t)(fullest_member_own_gateway_class(replica) << REQUEST_ROOM_SHIFT);
     if (flight != NULL) request.catalog = flight->catalog;
     route->unacknowledged_bytes = 0;
     struct remote_message message = remote_begin_message(replica, &route->contact);

@@ -64,7 +64,8 @@ static bool append_units(struct replica *replica, const struct remote_origin *or
             unit_reader_return(&reader, &unit);
         append_returned(batch, &unit, &returned);
     }
-    deferral_seal_remote_batch(replica, batch, (request->flags & REQUEST_RETRIES) != 0);
+    deferral_seal_remote_batch(replica, batch, (request->flags & REQUEST_RETRIES) != 0,
+                               origin->room_class);
     return !reader.is_malformed;
 }
 

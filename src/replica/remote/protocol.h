@@ -19,6 +19,8 @@ enum remote_request_flag {
     REQUEST_WANTS_ORIGIN = 1 << 0,
     REQUEST_RETRIES = 1 << 1, /* some commands were returned for lack of memory */
 };
+/* The other bits have the gateway's gateway_room_class(). Older versions send 0 and ignore it. */
+enum { REQUEST_ROOM_SHIFT = 2 };
 
 struct remote_request {
     uint8_t type;

@@ -84,6 +84,12 @@ static bool only_reads(const struct replica *replica, const struct request *requ
             !command_may_block(command, request->args, request->count));
 }
 
+static size_t read_limit_of(const struct reading *reading) {
+    uint64_t gateway = gateway_room_bytes(reading->reader.request->flags >> REQUEST_ROOM_SHIFT);
+    size_t own = results_read_limit(reading->replica);
+    return gateway < own ? gateway : own;
+}
+
 /* Returns false, and writes nothing, if the unit has to go through the log. */
 static bool answer(struct reading *reading, const struct remote_unit *unit, bool has_valid_slots) {
     struct replica *replica = reading->replica;
@@ -99,7 +105,7 @@ static bool answer(struct reading *reading, const struct remote_unit *unit, bool
     size_t mark = result_begin(out, RESULT_REPLY);
     struct reply reply = {.out = out,
                           .protocol = request.protocol,
-                          .limit_bytes = out->size + results_read_limit(replica)};
+                          .limit_bytes = out->size + read_limit_of(reading)};
     bool is_answered =
         only_reads(replica, &request) && run(reading, unit, &request, has_valid_slots, &reply);
     request_args_clear(&args);
@@ -135,7 +141,7 @@ static bool run_reads(struct replica *replica, const struct remote_peer *from,
     buffer_append_u64(message.out, request->number);
     buffer_append_u64(message.out, replica->applied_index);
     struct remote_unit unit;
-    size_t bytes_max = results_read_limit(replica) / 2;
+    size_t bytes_max = read_limit_of(&reading) / 2;
     if (bytes_max > RESULTS_BYTES) bytes_max = RESULTS_BYTES;
     while (message.out->size < bytes_max && unit_reader_next(replica, &reading.reader, &unit)) {
         if (unit.first.id == RECORD_GUARD)

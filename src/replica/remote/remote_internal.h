@@ -24,6 +24,7 @@ struct remote_origin {
     bool is_heard; /* in this term; until then `peer` is not known */
     uint64_t heard_us, echo_us, acknowledged_us;
     uint32_t rewinds;
+    uint8_t room_class; /* of its last request */
     bool owes_status, is_closing;
     bool was_throttled; /* a batch was dropped because of the write rate */
     bool has_turn;      /* its next batch is accepted whatever the rate */

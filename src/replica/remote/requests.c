@@ -1,5 +1,6 @@
 /* requests.c: the leader's contact with gateways. It opens their origins, sends their results, and
  * notices when they fall silent. */
+#include "src/replica/consensus/fullest_member.h"
 #include "src/replica/remote/remote_internal.h"
 #include "storages/core/keyspace/waiters.h"
 
@@ -90,6 +91,7 @@ static void note_request(struct replica *replica, struct remote_origin *origin,
     origin->is_heard = true;
     origin->heard_us = replica->now.now_us;
     origin->peer = *from;
+    origin->room_class = request->flags >> REQUEST_ROOM_SHIFT;
     if (request->sent_us > origin->echo_us) origin->echo_us = request->sent_us;
     origin->unlogged_bytes += results_acknowledge(replica, origin, request->received);
     if (is_first || request->rewinds > origin->rewinds) {
@@ -265,6 +267,7 @@ void remote_tend(struct replica *replica) {
     remote->due_us = UINT64_MAX;
     const struct waiters *waiters = storages_waiters(replica->storages);
     bool differs = false;
+    uint8_t least_class = 0;
     for (uint32_t i = 0; i < replica->origins.count && replica->leading; i++) {
         const struct origin *open = &replica->origins.at[i];
         if (!origin_is_remote(open->id)) continue;
@@ -273,10 +276,13 @@ void remote_tend(struct replica *replica) {
         struct remote_origin *origin = led_origin(replica, open);
         excuse_stall(replica, origin, late_us);
         tend_origin(replica, open, origin);
+        if (gateway_room_bytes(origin->room_class) < gateway_room_bytes(least_class))
+            least_class = origin->room_class;
         bool is_skipped = waiters_is_silent(waiters, open->id);
         differs |=
             is_heard(replica, origin) ? is_skipped : !is_skipped && waiters_count(waiters) > 0;
     }
+    if (replica->leading) fullest_member_note_gateways(replica, least_class);
     if (differs && remote->heard_index <= replica->applied_index) log_who_is_heard(replica);
 }
 

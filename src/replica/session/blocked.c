@@ -83,7 +83,8 @@ void replica_answer_parked(struct replica *replica, const struct letter *letter)
     const struct pending *pending = reply_queue_first(&session->queue);
     struct reply reply = session_begin_reply(replica, session, session->protocol, pending->silent);
     write_answer(replica, session, letter->text, &reply);
-    session_end_write_reply(replica, session, &reply);
+    if (reply.owed_size > 0) client_memory_end_delivery(session, session->output.size, 0);
+    session_end_reply(replica, session, &reply);
     note_answer(replica, session, reply.errors);
     session_pop_parked(replica, session);
     session_mark_dirty(replica, session);

@@ -126,8 +126,15 @@ static void set_owed(struct session_memory *own, size_t bytes) {
 
 /* The bytes at the front of the output buffer that end with a delivery. */
 static size_t owed_output(const struct session *session) {
+    if (session->memory.has_excess) return 0;
     uint64_t front = session->output_bytes - session->output_sent;
     return session->memory.owed_until > front ? session->memory.owed_until - front : 0;
+}
+
+/* A delivery ends `more` bytes after the present end of the output. */
+static void owe_output(struct session *session, size_t more) {
+    session->memory.owed_until =
+        session->output_bytes - session->output_sent + session->output.size + more;
 }
 
 static bool has_unsent_delivery(const struct session *session) {
@@ -141,6 +148,7 @@ static bool is_spared(const struct session *session, size_t charge) {
     const struct session_memory *own = &session->memory;
     if (own->replica->client_memory.limit.is_configured)
         return own->holds_pop && own->claimed_bytes == 0;
+    if (own->has_excess) return false;
     if (own->claimed_bytes > 0 &&
         (own->claims_for_read || charge > SPARED_BYTES + own->owed_bytes / 32))
         return false;
@@ -160,6 +168,7 @@ static void count(struct session *session) {
     struct session_memory *own = &session->memory;
     if (own->is_evicted) set_allocated(own, session_bytes(session), arriving_bytes(session));
     if (!own->is_counted) return;
+    if (own->has_excess) own->has_excess = has_unsent_delivery(session);
     set_allocated(own, session_bytes(session), arriving_bytes(session));
     set_owed(own, owed_memory(session));
     size_t charge =
@@ -379,7 +388,7 @@ static bool grow_delivery(struct session *session, struct buffer *out, size_t mo
     if (out == &session->answer)
         session->memory.holds_pop = true;
     else
-        session_owe_output(session, more);
+        owe_output(session, more);
     count(session);
     struct growth growth = plan_growth(session, out, more, true);
     session->memory.expected_bytes = growth.bytes;
@@ -392,7 +401,7 @@ static bool grow_delivery(struct session *session, struct buffer *out, size_t mo
 static bool may_exceed_limit(const struct session *session, const struct reply *reply,
                              size_t size) {
     size_t owed = reply->owed_size > owed_output(session) ? reply->owed_size : owed_output(session);
-    return owed > 0 && size <= owed + SPARED_BYTES;
+    return !session->memory.has_excess && owed > 0 && size <= owed + SPARED_BYTES;
 }
 
 static bool grow_reply(struct reply *reply, size_t more) {
@@ -417,12 +426,34 @@ static bool grow_reply(struct reply *reply, size_t more) {
     bool is_owed = reply->owed_size > 0 &&
                    out->size + more <= reply->owed_size + SMALL_CLIENT_BYTES &&
                    (out == &session->output || out == &session->answer);
-    if (is_owed && is_default) return grow_delivery(session, out, more);
+    if (is_owed && is_default && !own->has_excess) return grow_delivery(session, out, more);
     struct growth growth = plan_growth(session, out, more, true);
     own->claims_for_read = is_read && is_default;
     bool is_granted = client_memory_claim(session, growth.bytes) && !own->was_refused;
     own->claims_for_read = false;
     return is_granted && resize(session, out, growth);
+}
+
+/* GETEX and many scripts return data that stays stored. A client that piles up such replies must
+ * not fill the node, so it is spared only as much as a full node has room for. */
+void client_memory_end_delivery(struct session *session, size_t start, int64_t growth) {
+    enum { REPLY_BYTES_PER_FREED_BYTE = 4 };
+    struct session_memory *own = &session->memory;
+    const struct free_memory *members = &own->replica->free_memory;
+    owe_output(session, 0);
+    if (LIKELY(session->output.size <= SMALL_CLIENT_BYTES)) {
+        own->surplus_bytes = 0;
+        own->has_excess = false;
+        return;
+    }
+    size_t earlier = start > session->output_sent ? start - session->output_sent : 0;
+    int64_t surplus = (int64_t)(own->surplus_bytes < earlier ? own->surplus_bytes : earlier) +
+                      (int64_t)(session->output.size - start);
+    if (growth < 0) surplus += REPLY_BYTES_PER_FREED_BYTE * growth;
+    own->surplus_bytes = surplus < 0 ? 0 : (uint64_t)surplus;
+    own->has_excess = surplus > SPARED_BYTES + members->kept_reserve +
+                                    (int64_t)memory_reserve(members->fullest.process_bytes);
+    count(session);
 }
 
 void client_memory_refuse_read(struct session *session, struct reply *reply, size_t mark) {

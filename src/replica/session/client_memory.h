@@ -48,6 +48,10 @@ static inline bool client_memory_reserve(struct session *session, struct buffer 
            client_memory_grow(session, buffer, more);
 }
 
+/* After a reply with `owed_size`, which begins at this offset of the output. Its command or
+ * transaction has added `growth` to the data. */
+void client_memory_end_delivery(struct session *session, size_t start, int64_t growth);
+
 /* Call if a reply with `is_read` has overflowed. Unless the client has to be disconnected, an error
  * replaces the output from `mark` on, and the reply can continue. */
 void client_memory_refuse_read(struct session *session, struct reply *reply, size_t mark);

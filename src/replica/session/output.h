@@ -39,19 +39,6 @@ static inline void session_end_reply(struct replica *replica, struct session *se
     if (UNLIKELY(reply->overflowed)) session_overflow(replica, session);
 }
 
-/* The output has a delivery (client_memory.h), which ends `more` bytes after its present end. */
-static inline void session_owe_output(struct session *session, size_t more) {
-    session->memory.owed_until =
-        session->output_bytes - session->output_sent + session->output.size + more;
-}
-
-/* session_end_reply() for the reply of a write, which may be a delivery. */
-static inline void session_end_write_reply(struct replica *replica, struct session *session,
-                                           const struct reply *reply) {
-    if (reply->owed_size > 0) session_owe_output(session, 0);
-    session_end_reply(replica, session, reply);
-}
-
 /* --- the read window -------------------------------------------------------------------------- */
 
 static inline bool read_window_is_full(const struct session *session) {

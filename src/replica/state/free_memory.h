@@ -78,10 +78,11 @@ struct free_memory {
     /* By member: how much more it had free than this node, buffers aside, with the same data. */
     int64_t offsets[RAFT_NODES_MAX + 1];
     struct free_memory_report announced; /* this node's, at the last large change */
-    uint64_t buffer_bytes;               /* of this node's last measurement */
+    uint64_t buffer_bytes, owed_bytes;   /* of this node's last measurement */
     /* A member lags if it has not reached `lag_index`, which this node applied a while ago. */
     uint64_t lag_index, next_lag_index, next_lag_us;
     struct fullest_member fullest;
+    uint8_t waiter_class; /* as in struct memory_gate, by the leader's last report */
     /* The delivery reserve that the data call for, and the part of it that has been set aside. */
     int64_t wanted_reserve, kept_reserve;
     /* When the meter's delivered_bytes had last risen by much: that sum, the index and the time. */

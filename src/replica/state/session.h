@@ -64,11 +64,13 @@ struct session_memory {
     size_t gateway_bytes;                          /* of its commands and replies in the gateway */
     size_t owed_bytes;                             /* in deliveries, and not in its charge */
     size_t expected_bytes;                         /* that it is about to allocate for one */
-    uint64_t owed_until; /* the `output_bytes` at which its deliveries have been sent */
-    uint64_t recount_at; /* when input_bytes + output_bytes reaches this */
-    uint32_t heap_index; /* if is_evictable */
+    uint64_t surplus_bytes; /* of its unsent deliveries, beyond what their commands have freed */
+    uint64_t owed_until;    /* the `output_bytes` at which its deliveries have been sent */
+    uint64_t recount_at;    /* when input_bytes + output_bytes reaches this */
+    uint32_t heap_index;    /* if is_evictable */
     bool is_counted, is_evictable, is_evicted;
     bool is_parsing;
+    bool has_excess; /* of that surplus, so it is an ordinary client until it has read those */
     bool claims_for_read, was_refused; /* such a claim is refused instead of evicting it */
     bool holds_pop;                    /* client_memory_expect_pop() */
     bool no_evict; /* CLIENT NO-EVICT; the driver sets it and calls replica_client_recount() */

@@ -3,16 +3,23 @@
 
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/waiters.h"
 
-/* A script holds the element in its heap and in a reply, and both round the size up. The cap still
- * leaves room for one reply. */
+static uint64_t at_most(uint64_t bytes, uint64_t max) {
+    return bytes < max ? bytes : max;
+}
+
+/* A script holds the element in its heap and in a reply, and both round the size up. One that
+ * decodes and encodes it has more copies. The cap still leaves room for one reply. */
 uint64_t delivery_reserve(uint64_t process_bytes, uint64_t element_bytes, bool has_gateways) {
     uint64_t needed =
         has_gateways ? element_bytes * 2 * DELIVERY_GATEWAY_COPIES : element_bytes / 2 * 5;
+    uint64_t for_decoding = at_most(8 * element_bytes, process_bytes / 12);
+    if (needed < for_decoding) needed = for_decoding;
     uint64_t shared = delivery_share_of_reserve(process_bytes);
     uint64_t cap = element_bytes > process_bytes / 5 ? element_bytes : process_bytes / 5;
     if (needed <= shared) return 0;
-    return needed - shared < cap ? needed - shared : cap;
+    return at_most(needed - shared, cap);
 }
 
 /* A client's reads may run between the commands of an entry, on its own node only. */
@@ -24,12 +31,20 @@ static uint64_t copies_for(uint64_t origin) {
     return origin_is_remote(origin) ? DELIVERY_GATEWAY_COPIES : 1;
 }
 
-uint64_t delivery_room(const struct meter *meter, uint64_t origin) {
-    enum { GATEWAY_BYTES_MAX = 1200 << 20 }; /* below what src/replica/remote/results.c keeps */
-    uint64_t bytes = meter_deliverable_bytes(meter) / copies_for(origin);
-    if (origin_is_remote(origin) && bytes > GATEWAY_BYTES_MAX) bytes = GATEWAY_BYTES_MAX;
+static uint64_t room_for(const struct meter *meter, uint64_t origin, uint8_t gateway_class) {
+    enum { RESULT_BYTES_MAX = 1200 << 20 }; /* below what src/replica/remote/results.c keeps */
+    uint64_t bytes = meter_deliverable_bytes(meter);
+    if (origin_is_remote(origin)) {
+        uint64_t gateway = gateway_room_bytes(gateway_class);
+        gateway -= at_most(meter->gate.gateway_bytes, gateway);
+        bytes = at_most(bytes / DELIVERY_GATEWAY_COPIES, at_most(gateway, RESULT_BYTES_MAX));
+    }
     bytes -= bytes / 64; /* mapping_round_up() */
     return bytes > ALLOWANCE_MINIMUM_BYTES ? bytes : ALLOWANCE_MINIMUM_BYTES;
+}
+
+uint64_t delivery_room(const struct meter *meter, uint64_t origin) {
+    return room_for(meter, origin, meter->gate.logged.sender_class);
 }
 
 void delivery_charge(struct meter *meter, uint64_t origin, uint64_t bytes) {
@@ -37,10 +52,11 @@ void delivery_charge(struct meter *meter, uint64_t origin, uint64_t bytes) {
     meter->intake += intake;
     meter->gate.unmeasured_ceiling -= (int64_t)intake;
     meter->delivered_bytes += bytes;
+    if (origin_is_remote(origin)) meter->gate.gateway_bytes += bytes;
 }
 
 bool delivery_take(struct command_call *call, uint64_t bytes, uint64_t count) {
-    enum { FRAMING_BYTES = 12, LUA_VALUE_BYTES = 24, HEADER_BYTES = 64 };
+    enum { FRAMING_BYTES = 12, LUA_VALUE_BYTES = 24, HEADER_BYTES = 64, AMPLE_BYTES = 52 << 20 };
     if (!delivery_is_limited(call)) return true;
     struct meter *meter = &call->storages->meter;
     bytes += HEADER_BYTES + count * FRAMING_BYTES;
@@ -48,8 +64,14 @@ bool delivery_take(struct command_call *call, uint64_t bytes, uint64_t count) {
     if (call->in_script)
         return !reply_is_discarded(call->reply) &&
                reply_is_within_limit(call->reply, bytes + count * LUA_VALUE_BYTES);
-    if (origin_is_remote(call->origin) && call->command->blocks_on != 0) bytes *= 2;
-    if (bytes > delivery_room(meter, call->origin)) return false;
+    const struct memory_gate *gate = &meter->gate.logged;
+    uint64_t room = room_for(meter, call->origin,
+                             call->serves != NULL ? gate->waiter_class : gate->sender_class);
+    /* Its undo goes along. With ample memory, the results may take a larger share of it. */
+    if (origin_is_remote(call->origin) && call->command->blocks_on != 0 &&
+        waiters_command_pops(call->command))
+        bytes += room > AMPLE_BYTES && bytes < 10ULL * AMPLE_BYTES ? bytes / 5 * 2 : bytes;
+    if (bytes > room) return false;
     delivery_charge(meter, call->origin, bytes);
     reply_owe(call->reply, bytes);
     return true;
@@ -72,13 +94,23 @@ bool delivery_covers_read(const struct command_call *call) {
     const struct command *command = call->command;
     const uint64_t special =
         COMMAND_NOSCRIPT | COMMAND_READS_INDEX | COMMAND_SCRIPTED | COMMAND_PUBSUB;
-    return command->key_flags != NULL && (command->flags & special) == 0 && !command->is_of_node &&
+    return (command->key_flags != NULL || command->module == MODULE_TIME_SERIES) &&
+           (command->flags & special) == 0 && !command->is_of_node &&
            command_place_of(command, call->storages, call->args, call->count) == COMMAND_READ;
+}
+
+/* By labels, or by the patterns of SORT. */
+static bool reads_unnamed_keys(const struct command_call *call) {
+    bool sorts = strncmp(call->command->name, "sort", strlen("sort")) == 0;
+    for (uint32_t i = 2; sorts && i < call->count; i++)
+        if (command_option(call, i, "get")) return true;
+    return call->command->key_flags == NULL;
 }
 
 uint64_t delivery_estimate_read(const struct command_call *call) {
     enum { EXPANSION = 8 }; /* of packed numbers */
     if (call->db >= storages_database_count(call->storages)) return 0;
+    if (reads_unnamed_keys(call)) return (uint64_t)ALLOWANCE_BYTES_MAX;
     struct buffer positions = {0};
     (void)command_key_positions(call->command, call->args, call->count, &positions);
     __int128 bytes = 0;

@@ -21,6 +21,20 @@ enum memory_state memory_state_of(uint64_t process_bytes, int64_t free_bytes) {
     return free_bytes < memory_threshold(process_bytes, MEMORY_FULL) ? MEMORY_FULL : MEMORY_OPEN;
 }
 
+enum { ROOM_SHIFT_MIN = 14 };
+
+uint8_t gateway_room_class(uint64_t bytes) {
+    if (bytes < gateway_room_bytes(1)) return 1;
+    int shift = 61 - __builtin_clzll(bytes);
+    int class = 4 * (shift - ROOM_SHIFT_MIN) + (int)(bytes >> shift) - 4;
+    return class < GATEWAY_ROOM_CLASSES ? (uint8_t) class : 0;
+}
+
+uint64_t gateway_room_bytes(uint8_t class) {
+    if (class == 0 || class >= GATEWAY_ROOM_CLASSES) return (uint64_t)ALLOWANCE_BYTES_MAX;
+    return (uint64_t)(4 + class % 4) << (ROOM_SHIFT_MIN + class / 4);
+}
+
 void memory_gate_write(const struct memory_gate *gate, char out[static MEMORY_GATE_SIZE]) {
     store_u64(out, gate->process_bytes);
     store_u64(out + 8, gate->intake);
@@ -28,7 +42,9 @@ void memory_gate_write(const struct memory_gate *gate, char out[static MEMORY_GA
     store_u64(out + 24, (uint64_t)gate->exhausted_room);
     out[32] = (char)gate->node;
     out[33] = (char)gate->is_retry;
-    store_u64(out + MEMORY_GATE_OLD_SIZE, gate->delivery_bytes);
+    store_u64(out + 34, gate->delivery_bytes);
+    out[42] = (char)gate->sender_class;
+    out[43] = (char)gate->waiter_class;
 }
 
 bool memory_gate_read(struct memory_gate *gate, struct bytes saved) {
@@ -39,8 +55,11 @@ bool memory_gate_read(struct memory_gate *gate, struct bytes saved) {
                                  .exhausted_room = (int64_t)load_u64(saved.data + 24),
                                  .node = (uint8_t)saved.data[32],
                                  .is_retry = saved.data[33] != 0};
-    if (saved.size == MEMORY_GATE_SIZE)
-        gate->delivery_bytes = load_u64(saved.data + MEMORY_GATE_OLD_SIZE);
+    if (saved.size == MEMORY_GATE_SIZE) {
+        gate->delivery_bytes = load_u64(saved.data + 34);
+        gate->sender_class = (uint8_t)saved.data[42];
+        gate->waiter_class = (uint8_t)saved.data[43];
+    }
     return gate->node != 0 && gate->delivery_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX &&
            gate->process_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX &&
            allowance_is_in_range(gate->full_room) && allowance_is_in_range(gate->exhausted_room) &&

@@ -31,9 +31,18 @@ struct memory_gate {
     /* From LEVEL_OF_DELIVERIES on, and then not 0: the memory beyond `exhausted_room` that only
      * replies may use (delivery.h). */
     uint64_t delivery_bytes;
+    /* Likewise, the gateway_room_class() of the batch's gateway, and the least one of all gateways.
+     */
+    uint8_t sender_class, waiter_class;
 };
 
-enum { MEMORY_GATE_SIZE = 42, MEMORY_GATE_OLD_SIZE = 34 }; /* without `delivery_bytes` */
+/* The largest reply that a gateway can take, rounded down to one of four classes for each doubling.
+ * Class 0 sets no limit. */
+enum { GATEWAY_ROOM_CLASSES = 64 };
+uint8_t gateway_room_class(uint64_t bytes);
+uint64_t gateway_room_bytes(uint8_t class);
+
+enum { MEMORY_GATE_SIZE = 44, MEMORY_GATE_OLD_SIZE = 34 }; /* before LEVEL_OF_DELIVERIES */
 void memory_gate_write(const struct memory_gate *gate, char out[static MEMORY_GATE_SIZE]);
 /* False if the bytes are malformed. */
 bool memory_gate_read(struct memory_gate *gate, struct bytes saved) MUST_USE;

@@ -19,10 +19,11 @@ struct gate_progress {
         settled_growth;       /* when the batch began, and when the intake was current */
     uint64_t unmeasured_flag; /* of intake_admit_unmeasured(); 0 under maxmemory */
     int64_t unmeasured_ceiling;
-    int64_t unit_limit;   /* of the running command or transaction */
-    int64_t accepted_gap; /* to the member's limit, as a retry has confirmed it */
-    uint64_t turnover;    /* bytes added and deleted since the last call of watch.expect_room */
-    bool may_refuse;      /* false after a flush, which frees an unknown amount */
+    int64_t unit_limit;     /* of the running command or transaction */
+    int64_t accepted_gap;   /* to the member's limit, as a retry has confirmed it */
+    uint64_t turnover;      /* bytes added and deleted since the last call of watch.expect_room */
+    uint64_t gateway_bytes; /* delivered to gateways in this batch */
+    bool may_refuse;        /* false after a flush, which frees an unknown amount */
     bool is_exhausted; /* the running command has started on an exhausted member, and may block */
     bool is_full;      /* the running script has started on a full member */
     bool has_withheld; /* a reply of the running unit did not fit (delivery.h) */

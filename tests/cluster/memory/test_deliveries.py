@@ -148,7 +148,9 @@ def test_usual_forms(kind, form, sizes, context):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("kind, pop", [("list", "LPOP"), ("set", "SPOP"), ("sorted_set", "ZPOPMIN")])
+@pytest.mark.parametrize("kind, pop", [
+    ("list", "'LPOP', 'k') redis.call('INCR', 'n'"), ("set", "'SPOP', 'k'"), ("sorted_set", "'ZPOPMIN', 'k'"),
+    ("hash", "'HGETDEL', 'k', 'FIELDS', 1, i - 1")], ids=["list", "set", "sorted_set", "hash"])
 def test_stopped_script_returns_its_pops(kind, pop):
     count, size = SIZES["small"]
     with limited("rlimit", [NODE_MB], "--enable-debug-command", "yes") as members:
@@ -156,12 +158,12 @@ def test_stopped_script_returns_its_pops(kind, pop):
         store(client, kind, count, size)
         before = client.ask("DEBUG DIGEST-VALUE k")
         fill_up(client)
-        reply = client.do("EVAL", f"local t = {{}} for i = 1, {count} do t[i] = redis.call('{pop}', 'k') end return t", 0)
+        reply = client.do("EVAL", f"local t = {{}} for i = 1, {count} do t[i] = redis.call({pop}) end return t", 0)
         check("its last pops were undone" in reply, str(reply)[:200])
         restart(members)
         client = Connection(members[0])
         expect(client.ask("DEBUG DIGEST-VALUE k"), before, "the key")
-        expect(client.do("EVAL", f"for i = 1, {count} do redis.call('{pop}', 'k') end return redis.call('DBSIZE')", 0), 0,
+        expect(client.do("EVAL", f"for i = 1, {count} do redis.call({pop}) end return redis.call('EXISTS', 'k')", 0), 0,
                "a script that discards them runs")
 
 
@@ -192,7 +194,7 @@ def test_reads():
         exhaust(client, "ballast")
         for words in (["LINDEX", "k", 0], ["EVAL_RO", "return redis.call('LINDEX', 'k', 0)", 0]):
             expect(numbers_in(client.do(*words), 7 * MB), {0}, f"{words[0]} reads an accepted element")
-        everything = ["LRANGE", "ballast", 0, -1]
+        everything = ["LRANGE", "k", 0, -1]
         check(client.do(*everything).startswith("-OOM"), "a read that cannot fit gets an error")
         for first in (["LLEN", "none"], ["DEL", "none"]):
             reply = run(client, [first, everything, ["LLEN", "k"]], "multi")
@@ -215,3 +217,44 @@ def test_slow_workers(options):
             await_fact(lambda left=left: client.ask("LLEN k") == left, "a job is taken")
         client.ask("LRANGE ballast 0 -1")
         expect(numbers_in([worker.read() for worker in workers], size), set(range(count)), "the jobs")
+
+
+def test_special_replies():
+    with limited("rlimit", [NODE_MB]) as (node,):
+        client = Connection(node)
+        store(client, "stream", 20, MB)
+        pipeline(client, [["XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "k", ">"]] * 20)
+        pipeline(client, [["SET", "value", b"v" * 100_000, "EX", 1000], ["RPUSH", "names", *["value"] * 300]])
+        fill_up(client)
+        for line in ("XREADGROUP GROUP g c STREAMS k 0", "XAUTOCLAIM k g c 0 0"):
+            check(0 < len(numbers_in(client.ask(line), MB)) < 20, f"{line} returns the entries that fit")
+        reply = run(client, ["SORT_RO names BY nosort GET *".split(), ["DEL", "names"]], "multi")[-1]
+        check(reply.startswith("-EXECABORT"), f"SORT reads keys that it does not name: {reply}")
+        reply = run(client, [["XTRIM", "k", "MAXLEN", 0], ["XRANGE", "k", "-", "+"], ["DEL", "k"]], "multi")[-1]
+        expect(reply, [20, [], 1], "a read of a key that has shrunk")
+        check("undone" in client.do("EVAL", "return string.rep(redis.call('GETDEL', 'value'), 1000)", 0), "a script")
+        check(client.ask("TTL value") > 0, "the value is back with its expiry")
+
+
+def test_blocked_groups():
+    """A group advances only if its client gets the entry."""
+    with limited("rlimit", [NODE_MB]) as (node,), contextlib.ExitStack() as stack:
+        client, workers = Connection(node), [stack.enter_context(Connection(node)) for _ in range(30)]
+        for number, worker in enumerate(workers):
+            client.ask(f"XGROUP CREATE k {number} 0 MKSTREAM")
+            worker.send(*f"XREADGROUP GROUP {number} c BLOCK 0 NOACK STREAMS k >".split())
+        await_fact(lambda: client.info("blocked_clients") == "30", "all workers wait")
+        client.do("XADD", "k", "1-1", "f", value_of(0, 4 * MB))
+        served = sum(isinstance(worker.read(), list) for worker in workers)
+        check(0 < served == str(client.ask("XINFO GROUPS k")).count("1-1"), f"{served} groups have advanced")
+
+
+def test_stalled_client_does_not_fill_the_node():
+    """Its replies have data that stays stored."""
+    with limited("rlimit", [NODE_MB]) as (node,), Connection(node) as stalled:
+        client = Connection(node)
+        client.do("SET", "k", b"v" * 500_000)
+        stalled.ask("CLIENT SETNAME stalled")
+        stalled.socket.sendall(request("GETEX", "k", "EX", 1000) * 300)
+        await_fact(lambda: "stalled" not in client.ask("CLIENT LIST"), "it is disconnected")
+        await_fact(lambda: client.ask("SET other 1") == "+OK", "writes go on")

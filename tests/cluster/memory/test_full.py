@@ -195,7 +195,8 @@ def test_copies_of_large_values():
         expect(pipeline(client, [["EVAL", script, 0, f"{n}:", "v" * 1000] for n in range(60)]), [1] * 60, "a large set")
         fill_queue(client)
         expect(client.ask("LTRIM queue 2000 -1"), "+OK", "a little room is made")
-        for line in ("LMOVE jobs active LEFT LEFT", "SORT jobs ALPHA STORE copy", "ZRANGESTORE copy scores 0 -1"):
+        expect(len(client.ask("LMOVE jobs jobs LEFT LEFT")), 36 * MB, "a move has the delivery reserve")
+        for line in ("SORT jobs ALPHA STORE copy", "ZRANGESTORE copy scores 0 -1"):
             check(is_refusal(client.ask(line)), f"{line} is refused")
         expect(pipeline(client, [["DEL", "queue", "scores"], ["SORT", "jobs", "ALPHA", "STORE", "copy"]]), [2, 1],
                "with room it runs")

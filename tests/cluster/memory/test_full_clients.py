@@ -39,16 +39,15 @@ def test_blocked_clients_of_a_larger_node():
     ("ZADD key 1", "BZPOPMIN key 0", "ZCARD key"), ("SADD key", "SPOP key", "SCARD key"),
     ("SET key", "GETDEL key", "EXISTS key")], ids=lambda line: line.split()[0])
 def test_popped_element_is_not_lost(add, pop, count):
-    """It is returned, or it stays."""
     with limited("rlimit", [128]) as (node,):
         client = Connection(node)
-        for size, fits in (3 * MB, True), (24 * MB, False):
+        for size in 3 * MB, 24 * MB:
             client.ask("FLUSHALL")
             await_fact(lambda size=size: client.do(*add.split(), b"v" * size) in (1, "+OK"), "the element is added")
             fill_strings(client)
             reply = client.ask(pop)
-            check(len(str(reply)) >= size if fits else is_refusal(reply), f"{size} bytes: {str(reply)[:200]}")
-            expect(client.ask(count), 0 if fits else 1, "the key")
+            check(len(str(reply)) >= size, f"{size} bytes: {str(reply)[:200]}")
+            expect(client.ask(count), 0, "the key")
 
 
 def test_idle_connections_lock_nobody_out():

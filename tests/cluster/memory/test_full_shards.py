@@ -219,3 +219,19 @@ def test_target_fills_up_while_a_slot_is_staged():
         if shards.await_jobs(source)[0]["state"] != "success":
             await_fact(lambda: outcome(source, target, SLOT) == "success", "the slot moves when there is room")
         expect(target.do("STRLEN", "{b}"), 20 * MB, "the value")
+
+
+@pytest.mark.full
+def test_full_gateway_loses_no_job():
+    """The queue's shard has room for the reply, but the client's node does not."""
+    with limited_shards([SMALL], [LARGE]) as ((gateway,), (owner,)):
+        producer, client = Connection(owner), Connection(gateway.standalone)
+        fill_queue(Connection(gateway), "{b}ballast")
+        client.send("BLPOP", "{a}jobs", 0)
+        await_fact(lambda: Connection(gateway).info("blocked_clients") == "1", "a worker waits")
+        expect(producer.do("RPUSH", "{a}jobs", b"v" * 20 * MB, b"v" * (MB // 2)), 2, "a large job and a smaller one")
+        replies = [client.read(), *map(client.ask, ["LPOP {a}jobs", "BLPOP {a}jobs 0", "LINDEX {a}jobs 0"]),
+                   client.do("EVAL", "return redis.call('LPOP', KEYS[1])", 1, "{a}jobs"),
+                   pipeline(client, [["MULTI"], ["LRANGE", "{a}jobs", 0, -1], ["DEL", "{a}jobs"], ["EXEC"]])[-1]]
+        check(all("OOM" in reply for reply in replies), f"the large job is refused: {replies}")
+        expect([len(client.ask("RPOP {a}jobs")), len(producer.ask("LPOP {a}jobs"))], [MB // 2, 20 * MB], "the jobs")

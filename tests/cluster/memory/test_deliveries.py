@@ -197,7 +197,7 @@ def test_reads():
         everything = ["LRANGE", "k", 0, -1]
         check(client.do(*everything).startswith("-OOM"), "a read that cannot fit gets an error")
         for first in (["LLEN", "none"], ["DEL", "none"]):
-            reply = run(client, [first, everything, ["LLEN", "k"]], "multi")
+            reply = run(client, [first, everything, ["LLEN", "k"]], "multi")[-1]
             expect([reply[0], reply[1][:4], reply[2]], [0, "-OOM", 3], "so it does in a transaction")
         expect(numbers_in(pipeline(client, [["LPOP", "k"]] * 3), 7 * MB), {0, 1, 2}, "a pipeline of pops")
 

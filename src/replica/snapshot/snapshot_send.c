@@ -304,10 +304,14 @@ void replica_sender_clear(struct replica *replica) {
 
 /* A node that is fetching a replaced snapshot is offered that one. Otherwise it would request the
  * newest one after a restart, and again just after the install. A file that the log no longer
- * continues is of no use to it. */
+ * continues, or that it has installed already, is of no use to it. */
 void replica_sender_choose_offer(const struct replica *replica, struct raft_message *offer) {
     const struct sent_file *sent = &replica->sender->files[offer->to];
     if (!sent->is_replaced || sent->file.position.index < raft_base_index(replica->raft)) return;
+    struct raft_peer_status peers[RAFT_NODES_MAX];
+    uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        if (peers[i].id == offer->to && peers[i].match_index >= sent->file.position.index) return;
     offer->as.snapshot.index = sent->file.position.index;
     offer->as.snapshot.last_term = sent->file.position.term;
     offer->as.snapshot.hash = sent->file.position.hash;

@@ -317,6 +317,21 @@ Test(catch_up, a_restarted_receiver_continues_with_the_replaced_file, .init = be
     expect_one_transfer(NEW);
 }
 
+Test(catch_up, an_installed_file_is_not_offered_again, .init = begin) {
+    add_node(NEW, LINK_RATE);
+    RUN_UNTIL(kept_files(leader) == 1, 2);
+    struct replica *sender = box.replicas[leader];
+    const struct sent_file kept = sender->sender->files[NEW];
+    struct raft_message offer = {.to = NEW};
+    replica_sender_choose_offer(sender, &offer);
+    cr_expect_eq(offer.as.snapshot.index, kept.file.position.index);
+    offer = (struct raft_message){.to = leader % 3 + 1};
+    sender->sender->files[offer.to] = kept;
+    replica_sender_choose_offer(sender, &offer);
+    cr_expect_eq(offer.as.snapshot.index, 0);
+    sender->sender->files[offer.to] = (struct sent_file){0};
+}
+
 /* --- and released ----------------------------------------------------------------------------- */
 
 static void begin_keeping(void) {

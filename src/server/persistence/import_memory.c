@@ -56,9 +56,12 @@ __attribute__((noreturn)) static void exit_for_limit(struct import_limit limit) 
     _exit(1);
 }
 
+/* With memory-limit, a node may use swap. */
 static struct import_limit limit_of_system(struct system_memory system) {
     return (struct import_limit){"the machine or control group",
-                                 system.legacy.limit + system.legacy.swap};
+                                 import_watch.configured_bytes == 0
+                                     ? system.limit
+                                     : system.legacy.limit + system.legacy.swap};
 }
 
 void memory_note_exhausted(void) {
@@ -73,7 +76,8 @@ static struct import_limit reached_limit(struct system_memory system) {
         memory_monitor_pages(import_watch.server->memory_monitor).anonymous + system.swapped;
     if (import_watch.configured_bytes != 0 && used > import_watch.configured_bytes)
         return (struct import_limit){"memory-limit", import_watch.configured_bytes};
-    used += used / BYTES_PER_PAGE_TABLE_BYTE + system.legacy.others + KERNEL_MARGIN_BYTES;
+    used += used / BYTES_PER_PAGE_TABLE_BYTE + KERNEL_MARGIN_BYTES;
+    used += import_watch.configured_bytes == 0 ? system.others : system.legacy.others;
     struct import_limit limit = limit_of_system(system);
     return used > limit.bytes ? limit : (struct import_limit){0};
 }

@@ -2,6 +2,7 @@
 #include "src/server/state/process_memory.h"
 
 #include "base/chunk.h"
+#include "base/memory.h"
 #include "src/lua/runner.h"
 #include "src/replica/search/search.h"
 #include "src/replica/state/free_memory.h"
@@ -9,6 +10,8 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/server_state.h"
+#include "storages/core/cluster/shard_state.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/key_usage.h"
@@ -75,6 +78,10 @@ static bool fits_real_limit(const struct server *server, const struct system_mem
         return false;
     if (used > system->host_total / 2 && system->host_available + releasable < reserve)
         return false;
+    uint64_t element = memory_largest_element(system->limit / 4);
+    if (element > MEMORY_LARGE_ELEMENT_BYTES)
+        reserve += delivery_reserve(system->limit, memory_round_up(element),
+                                    storages_shards(replica_storages(server->replica)) != NULL);
     return used + system->others + reserve <= system->limit;
 }
 
@@ -82,9 +89,12 @@ static bool fits_real_limit(const struct server *server, const struct system_mem
  * real one gains nothing by a restart. The log's limit is unknown while a snapshot loads. */
 static bool needs_legacy_limit(const struct server *server, const struct system_memory *system) {
     if (CONFIG_NUMBER(&server->config, MEMORY_LIMIT) != 0 || config_is_witness(&server->config) ||
-        server->founded_now || replica_state(server->replica) == REPLICA_FOUNDING ||
+        (server->founded_now && server->identity.joined_index == 0) ||
+        replica_state(server->replica) == REPLICA_FOUNDING ||
         smaller(system->legacy.limit + system->legacy.swap, server->data_limit) <= system->limit)
         return false;
+    /* A joining node has yet to see the data. */
+    if (server->founded_now && !server->startup->has_served) return true;
     uint64_t logged = storages_meter(replica_storages(server->replica))->limit.process_bytes;
     if (!server->has_chosen_limit && logged != 0) {
         if (logged <= system->limit) return false;

@@ -8,7 +8,7 @@ import pytest
 from harness import build, nodes, scope, web
 from harness.checks import check, expect
 from harness.client_loads import MB
-from harness.connection import Connection
+from harness.connection import Connection, request
 from harness.memory_limits import fill, restart
 from harness.replicas import await_log
 from harness.waits import await_fact
@@ -29,8 +29,7 @@ def describe(files, total=1024, available=900, swap=0, **group):
         (files / f"memory.{name}").write_text(f"{size * MB}\n")
 
 
-@contextlib.contextmanager
-def mocked(*options, count=1, **sizes):
+def mocked_cluster(*options, count=1, **sizes):
     if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("this user can't create namespaces")
     files = pathlib.Path(scope.directory())
@@ -38,6 +37,12 @@ def mocked(*options, count=1, **sizes):
     cluster = web.cluster(build.SERVER, count, options)
     for node in cluster.nodes:
         node.command = ["unshare", "--mount", "sh", "-ec", MOUNTS, str(files), *node.command]
+    return cluster, files
+
+
+@contextlib.contextmanager
+def mocked(*options, **sizes):
+    cluster, files = mocked_cluster(*options, **sizes)
     with cluster as members:
         yield members, files
 
@@ -85,6 +90,38 @@ def test_larger_data_keep_the_legacy_limit(count, options, sizes):
         nodes.await_ok(members[0], "FLUSHALL")
         await_limit(members[0], min(sizes.values()))
         await_fact(lambda: WARNING not in web.summary(members[0]), "the warning ends")
+
+
+def test_large_value_counts_with_its_reserve():
+    with mocked() as ((node,), files):
+        expect(node.do("SETRANGE", "large", 15 * MB - 1, "x"), 15 * MB, "a large value")
+        add_megabytes(node, range(70))
+        node.kill()
+        describe(files, max=128, swap=512)
+        restart([node])
+        await_log(node, WARNING)
+        add_megabytes(node, range(70, 75))
+
+
+def test_joining_node_stops_no_writes():
+    with mocked(count=2) as ((first, _), _):
+        add_megabytes(first, range(70))
+        (second,) = mocked_cluster("--join", "{}:{}".format(*first.address), max=64, swap=512)[0].nodes
+        second.start()
+        await_log(second, WARNING)
+        add_megabytes(second, range(70, 75))
+        second.kill()
+
+
+@pytest.mark.parametrize("sizes", [{"max": 64, "swap": 512}, {"total": 64}])
+def test_import_obeys_the_real_limit(sizes):
+    (node,) = mocked_cluster("--appendonly", "yes", **sizes)[0].nodes
+    pathlib.Path(node.directory).mkdir()
+    commands = b"".join(request(*add_megabyte(number)) for number in range(100))
+    pathlib.Path(node.directory, "appendonly.aof").write_bytes(commands)
+    node.start()
+    await_fact(lambda: node.process.poll() == 1, "the import ends")
+    check("do not fit in this node's 64 MB" in node.log(), node.log())
 
 
 def test_cache_evicts_down_to_the_real_limit():

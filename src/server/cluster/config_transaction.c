@@ -15,6 +15,7 @@ struct config_transaction {
     bool is_released;
     struct config before, after; /* the node's, without and with its part */
     config_transaction_undo *undo;
+    struct buffer limit;        /* the value of maxmemory, if it is still to be submitted */
     struct buffer reply;        /* a line of RESP, with a zero byte instead of its end */
     enum session_ending ending; /* of the client's connection after that reply */
 };
@@ -23,14 +24,27 @@ static void destroy(void *context) {
     struct config_transaction *transaction = context;
     config_clear(&transaction->before);
     config_clear(&transaction->after);
+    buffer_clear(&transaction->limit);
     buffer_clear(&transaction->reply);
     memory_release(transaction);
 }
 
 static void note_reply(void *context, struct bytes reply) {
     struct config_transaction *transaction = context;
-    buffer_append_bytes(&transaction->reply, reply);
-    buffer_append_byte(&transaction->reply, '\0');
+    if (transaction->reply.size == 0 || submission_has_failed(reply)) {
+        transaction->reply.size = 0;
+        buffer_append_bytes(&transaction->reply, reply);
+        buffer_append_byte(&transaction->reply, '\0');
+    }
+    if (transaction->limit.size > 0 && !submission_has_failed(reply)) {
+        const struct bytes args[] = {BYTES("raft"), BYTES("set"), BYTES("maxmemory"),
+                                     buffer_bytes(&transaction->limit)};
+        transaction->submission =
+            server_submit(transaction->server, args, COUNT_OF(args), note_reply, transaction);
+        transaction->limit.size = 0;
+        if (transaction->is_released) submission_on_abandon(transaction->submission, destroy);
+        return;
+    }
     transaction->ending = submission_ending(transaction->submission);
     if (submission_has_failed(reply))
         transaction->undo(transaction->server, &transaction->before, &transaction->after);
@@ -62,7 +76,8 @@ static void release_transaction(struct task *task) {
 }
 
 void config_transaction_begin(struct server *server, struct command_call *call,
-                              const struct config *before, config_transaction_undo *undo) {
+                              const struct config *before, config_transaction_undo *undo,
+                              bool sets_limit_last) {
     struct config_transaction *transaction = memory_allocate_zeroed(sizeof(*transaction));
     transaction->task = (struct task){.poll = poll_transaction, .release = release_transaction};
     transaction->server = server;
@@ -71,8 +86,15 @@ void config_transaction_begin(struct server *server, struct command_call *call,
     config_copy(&transaction->before, before);
     config_init(&transaction->after);
     config_copy(&transaction->after, &server->config);
+    enum { WITH_ONE_PAIR = 4 };
+    uint32_t count = call->instead_count;
+    if (sets_limit_last && count > WITH_ONE_PAIR) {
+        count -= 2;
+        CHECK(bytes_equal(call->instead_args[count], BYTES("maxmemory")));
+        buffer_append_bytes(&transaction->limit, call->instead_args[count + 1]);
+    }
     transaction->submission =
-        server_submit(server, call->instead_args, call->instead_count, note_reply, transaction);
+        server_submit(server, call->instead_args, count, note_reply, transaction);
     call->instead = NULL;
     task_start(call, &transaction->task);
 }

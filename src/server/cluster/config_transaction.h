@@ -12,6 +12,10 @@
 typedef void config_transaction_undo(struct server *server, const struct config *before,
                                      const struct config *after);
 /* The call has changed this node's config, which was `before`, and has named the log's part as its
- * substitute. This submits that part instead, and makes the call wait for its reply. */
+ * substitute. This submits that part instead, and makes the call wait for its reply.
+ *
+ * With `sets_limit_last`, the last pair is maxmemory, and is submitted after the others have taken
+ * effect. In a shard, a lower limit would otherwise evict by the old policy. */
 void config_transaction_begin(struct server *server, struct command_call *call,
-                              const struct config *before, config_transaction_undo *undo);
+                              const struct config *before, config_transaction_undo *undo,
+                              bool sets_limit_last);

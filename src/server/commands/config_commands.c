@@ -20,6 +20,7 @@
 #include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/cluster/shard_state.h"
 #include "storages/core/command/module_table.h"
 #include "storages/generic/settings_commands.h"
 
@@ -336,10 +337,15 @@ static void defer_maxmemory(struct command_call *call, const struct config *want
     server_look_at_memory(server);
     evictor_report(server->evictor);
     if (identity_known(&server->identity).count > 1 && !can_share_maxmemory(call))
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "maxmemory was changed on this node only. The others follow when this node can "
-                 "write and all members support feature level %d",
-                 LEVEL_OF_GROUP_MAXMEMORY);
+        log_line(&server->log, LOG_LEVEL_WARNING, "maxmemory was changed on this node only. %s",
+                 storages_level(call->storages) >= LEVEL_OF_GROUP_MAXMEMORY
+                     ? "The others follow when this node can write"
+                     : "Repeat the command when all members run 0.23 or later");
+}
+
+static bool lowers_maxmemory(const struct config *before, const struct config *wanted) {
+    int64_t from = config_maxmemory(before), to = config_maxmemory(wanted);
+    return to != 0 && (from == 0 || to < from);
 }
 
 static void try_set(struct file_work *tls_files, struct command_call *call);
@@ -358,6 +364,8 @@ static void change(struct command_call *call, const struct config *wanted, bool 
     enum config_id wrong = 0;
     config_init(&before);
     config_copy(&before, &server->config);
+    bool sets_limit_last = storages_shards(call->storages) != NULL && logs_maxmemory(call) &&
+                           lowers_maxmemory(&before, wanted);
     if (!server_reconfigure(server, wanted, tls_files, &wrong, &error)) {
         refuse_set(call, bytes_of_text(config_rows[wrong].name), buffer_bytes(&error));
     } else {
@@ -367,7 +375,7 @@ static void change(struct command_call *call, const struct config *wanted, bool 
     /* The rest of a pipeline waits for maxmemory, which is checked before a write enters the log.
      */
     if (call->instead != NULL && (is_mixed || sets_maxmemory(call)) && !call->in_group)
-        config_transaction_begin(server, call, &before, server_undo);
+        config_transaction_begin(server, call, &before, server_undo, sets_limit_last);
     buffer_clear(&error);
     config_clear(&before);
 }

@@ -69,6 +69,8 @@ struct script_names {
 
 struct deferred_maxmemory {
     bool is_authorized, is_replaying;
+    bool stays_local; /* An older member may have got a later value, of which the log knows nothing.
+                       */
     uint64_t edits, user_changes; /* the counts at the command, or at the end of the replay */
 };
 

@@ -162,11 +162,13 @@ static struct config_item *item_of(const struct step *step, struct removal remov
     return config_record_find(&step->startup->record, removal.rows->item);
 }
 
-/* The default user is loosened only by members that have had the line and dropped it. */
+/* Only members whose own line has changed loosen the default user, or give up the value of CONFIG
+ * SET maxmemory. Otherwise one restored file would be enough. */
 static bool agrees(const struct step *step, struct removal removal) {
-    uint64_t value = removal.rows->value;
-    return (removal.rows->item != hash_bytes(ITEM_DEFAULT_USER, 0) ||
-            has_dropped(step->startup, removal)) &&
+    uint64_t item = removal.rows->item, value = removal.rows->value;
+    bool needs_drop =
+        item == hash_bytes(ITEM_DEFAULT_USER, 0) || item == hash_bytes(ITEM_MAXMEMORY, 0);
+    return (!needs_drop || has_dropped(step->startup, removal)) &&
            edit_removal_value(step, item_of(step, removal), edit_removal_parts(value)) == value;
 }
 
@@ -392,7 +394,7 @@ static void report_removal(const struct step *step, const struct config_item *it
     struct removal_texts texts = removal_print(step, item, value, !report->logs);
     struct buffer line = texts.line, remedy = texts.remedy;
     const char *advice = bytes_equal(buffer_bytes(&item->name), ITEM_MAXMEMORY)
-                             ? "Use the same line"
+                             ? "Make the same edit"
                              : "Restore the line where it is missing, or remove it";
     if (report->logs)
         step_log(step, LOG_LEVEL_WARNING,

@@ -104,6 +104,17 @@ def test_edit_needs_all_data_nodes():
         expect(members[0].do("DBSIZE"), 20, "no old or single line has evicted keys")
 
 
+def test_one_reverted_file():
+    with nodes.Cluster(build.SERVER, 3, [*CACHE, "--maxmemory", "10mb"]) as members:
+        follower = members.follower()
+        set_limit(follower, "900mb")
+        for line in "900mb", "10mb":
+            restart([follower], "--maxmemory", line)
+        for node in members:
+            await_log(node, "removal of the value of CONFIG SET maxmemory waits for")
+        await_limit(members, 900)
+
+
 def test_files_of_a_single_node():
     cluster = nodes.Cluster(build.SERVER, 1)
     config = pathlib.Path(cluster.root, "hamok.conf")
@@ -189,7 +200,11 @@ def test_older_member():
         await_limit(members[1:], 0)
         del members[2].command[-2:]
         restart(members[2:])
-        await_limit(members, 900)
+        await_fact(lambda: members[0].log().count("All members support") == 2, "the upgrade ends")
+        add_megabytes(members[0], 3)
+        await_limit(members[1:], 0)
+        set_limit(members[1], "901mb")
+        await_limit(members, 901)
 
 
 def test_each_shard_has_its_own():
@@ -201,3 +216,13 @@ def test_each_shard_has_its_own():
         await_fact(lambda: second[0].do("CONFIG", "GET", "maxmemory-samples")[1] == "8", "the shared setting")
         await_limit(first, 901)
         await_limit(second, 900)
+
+
+def test_shard_changes_limit_and_policy_together():
+    with shards.Shards(build.SERVER, [1, 1], CACHE, spread=True) as (_, (node,)):
+        for number in range(20):
+            node.do("SETRANGE", f"{shards.tag_in(9000, 9100)}{number}", MB, "x")
+        for megabytes, policy in (5, "noeviction"), (900, "allkeys-lru"):
+            set_limit(node, megabytes * MB, "maxmemory-policy", policy)
+            await_limit([node], megabytes)
+            expect(node.do("DBSIZE"), 20, "the keys")

@@ -102,6 +102,9 @@ void apply_remote_batch(struct apply *apply, struct ahead *ahead, struct bytes b
 bool apply_remote_accepts(const struct apply *apply, const struct command_record *record);
 /* These require apply->remote. The reply of the current unit. */
 struct reply apply_remote_reply(const struct apply *apply, uint8_t protocol);
+/* Replaces the reply of a transaction's read, which began at `mark`, with an error if it is too
+ * large. The other replies may hold removed data. */
+void apply_remote_end_read(struct apply *apply, struct reply *reply, size_t mark);
 /* The gateway adds the reply of a node-local command at this point. */
 void apply_remote_cut_reply(struct apply *apply);
 void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct bytes undo);
@@ -159,6 +162,7 @@ uint64_t transaction_name_case(const struct apply *apply);
 
 /* The reply of one command: a part of the transaction's reply, or a confirmation of its own. */
 struct transaction_reply {
+    bool is_result; /* It is built for a gateway. */
     struct reply *reply;
     struct reply confirmation;
     size_t output_before;

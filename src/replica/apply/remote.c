@@ -6,6 +6,7 @@
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/apply/lookahead.h"
 #include "src/replica/remote/listening.h"
+#include "src/replica/session/client_memory.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/waiters.h"
 
@@ -24,6 +25,14 @@ struct apply_remote {
 
 /* --- for the features of the apply ------------------------------------------------------------ */
 
+enum { KEPT_BYTES = 64 << 10 }; /* of the reply buffer */
+
+static bool exceeds_limits(const struct apply_remote *remote, size_t size) {
+    const struct memory_gate *gate = &storages_meter(remote->replica->storages)->gate.logged;
+    return size > remote->reply_bytes_left ||
+           (size > KEPT_BYTES && size > gateway_room_bytes(gate->sender_class) / 4 * 5);
+}
+
 /* A delivery was admitted with all its copies, so it may take more than other replies. */
 static bool grow_reply(struct reply *reply, size_t more) {
     struct apply_remote *remote = (struct apply_remote *)reply->guard;
@@ -32,9 +41,7 @@ static bool grow_reply(struct reply *reply, size_t more) {
         size_t limit = results_delivery_limit(remote->replica);
         if (limit > remote->reply_bytes_left) remote->reply_bytes_left = limit;
     }
-    const struct memory_gate *gate = &storages_meter(remote->replica->storages)->gate.logged;
-    remote->is_too_large |=
-        size > remote->reply_bytes_left || size > gateway_room_bytes(gate->sender_class) / 4 * 5;
+    remote->is_too_large |= exceeds_limits(remote, size);
     if (!remote->is_too_large)
         growth_watch_reserve(&storages_meter(remote->replica->storages)->watch, reply->out, more);
     return !remote->is_too_large;
@@ -47,15 +54,26 @@ struct reply apply_remote_reply(const struct apply *apply, uint8_t protocol) {
                           .guard = &apply->remote->guard};
 }
 
+/* The final size decides, because the buffer's capacity may differ between the nodes. */
+void apply_remote_end_read(struct apply *apply, struct reply *reply, size_t mark) {
+    struct buffer *out = &apply->replica->remote->reply;
+    if (!meter_limits_deliveries(apply->meter) ||
+        (!reply->overflowed && !exceeds_limits(apply->remote, out->size)))
+        return;
+    out->size = mark;
+    reply->out = out;
+    reply->overflowed = apply->remote->is_too_large = false;
+    reply_error(reply, REPLY_READ_TOO_LARGE);
+}
+
 static void add(const struct apply *apply, enum result_kind kind, struct bytes body) {
     results_add(apply->replica, apply->remote->origin, kind, body);
 }
 
 static void add_reply(const struct apply *apply, enum result_kind kind) {
-    enum { KEPT_BYTES = 64 << 10 };
     struct apply_remote *remote = apply->remote;
     struct buffer *reply = &apply->replica->remote->reply;
-    remote->is_too_large |= reply->size > remote->reply_bytes_left;
+    remote->is_too_large |= exceeds_limits(remote, reply->size);
     if (remote->is_too_large || kind == RESULT_BLOCKED) reply->size = 0;
     remote->reply_bytes_left -= reply->size;
     add(apply, kind == RESULT_REPLY && remote->is_too_large ? RESULT_TOO_LARGE : kind,

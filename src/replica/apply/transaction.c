@@ -139,6 +139,8 @@ void transaction_begin_reply(struct apply *apply, const struct command_record *r
     transaction->reply.protocol = protocol_of(transaction, record);
     part->reply = &transaction->reply;
     part->reply->is_read = command->place == COMMAND_READ;
+    part->is_result = apply->remote != NULL && part->reply->out != NULL;
+    if (part->is_result) part->output_before = part->reply->out->size;
     bool is_silent = transaction->reply.out == NULL && session != NULL;
     if (!is_silent || (command->flags & COMMAND_SUBSCRIBES) == 0) return;
     part->output_before = session->output.size;
@@ -150,6 +152,8 @@ void transaction_begin_reply(struct apply *apply, const struct command_record *r
 /* An error in place of a confirmation is counted, but not sent. */
 void transaction_end_reply(struct apply *apply, struct transaction_reply *part) {
     struct apply_transaction *transaction = &apply->transaction;
+    if (part->is_result && part->reply->is_read)
+        apply_remote_end_read(apply, part->reply, part->output_before);
     transaction->reply.is_read = false;
     if (part->reply != &part->confirmation) return;
     if (part->reply->errors > 0) session_rewind_output(transaction->session, part->output_before);

@@ -68,14 +68,18 @@ def test_small_process(directory):
     with open(os.open(limited, os.O_WRONLY | os.O_CREAT, 0o700), "w", encoding="utf-8") as file:
         file.write(f'#!/bin/sh\nexec prlimit --data={256 * MIB} "{build.SERVER}" "$@"\n')
     with sharded(limited) as (first, _), Connection(first[0].standalone) as client:
+        check(is_disconnected_by(first[0], [("SET", OWN, "x" * 80 * MIB)]), "a large request")
+        expect(client.ask(f"TYPE {OWN}"), "+none", "it has not run")
         for tag in OWN, OTHER:
             client.do("SADD", tag, "x" * MIB)
             read = ("SRANDMEMBER", tag, -180)
-            check(is_disconnected_by(first[0], [read]), "a large read")
-            check(is_disconnected_by(first[0], [("MULTI",), read, ("EXEC",)]), "a large read in the log")
+            check(client.do(*read).startswith("-OOM"), "a large read")
+            client.do("RPUSH", tag + "jobs", "job")
+            for large in read, ("EVAL", "return redis.call('SRANDMEMBER', KEYS[1], -60)", 1, tag):
+                commands = [("MULTI",), ("LMOVE", *[tag + "jobs"] * 2, "LEFT", "LEFT"), large, ("EXEC",)]
+                job, error = [client.do(*command) for command in commands][-1]
+                expect([job, error[0]], ["job", "-"], "a large read in the log")
             expect(client.ask(f"SCARD {tag}"), 1, "the shard still serves")
-        check(is_disconnected_by(first[0], [("SET", OWN, "x" * 80 * MIB)]), "a large request")
-        expect(client.ask(f"TYPE {OWN}"), "+set", "it has not run")
 
 
 @pytest.mark.long

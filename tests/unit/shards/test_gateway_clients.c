@@ -269,6 +269,7 @@ Test(gateway, counts_the_copies_of_a_request_only_against_the_default_memory_lim
     EXPECT(next(client), "+OK");
     limit.is_configured = false;
     replica_set_client_memory_limit(gateway, limit);
+    client = connect_to(A, true); /* The fixture never reports the first one's reply as sent. */
     send_set(client, "b", (size_t)101 * KIB);
     EXPECT(after(20 * MS, client), "");
     cr_expect(is_ending(client));

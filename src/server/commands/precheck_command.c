@@ -95,7 +95,8 @@ static void print_refusing_nodes(const struct server *server, struct buffer *out
 }
 
 static void run_precheck(struct command_call *call) {
-    const struct server *server = call_server(call);
+    struct server *server = call_server(call);
+    observer_describe_breakage(server, server->breakage, sizeof(server->breakage));
     const struct precheck *precheck = observer_precheck(server->observer);
     struct report report = {.call = call};
     print_obstacles(&report);

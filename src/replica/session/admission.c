@@ -82,6 +82,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
         verdict = check_driver(replica, session, command);
     if (passes(verdict)) verdict = check_permissions(replica, session, request);
     if (passes(verdict)) verdict = check_driver(replica, session, command);
+    if (passes(verdict)) verdict = check_driver_login(replica, session, request);
     if (passes(verdict)) verdict = check_script_memory(replica, session, command);
     if (passes(verdict)) verdict = check_free_memory(replica, session, request);
     if (passes(verdict)) verdict = check_subscriber(replica, session, command);

@@ -54,3 +54,12 @@ static inline struct verdict check_request_size(struct replica *replica, struct 
         return verdict_run();
     return check_large_request(replica, session, request);
 }
+
+static inline struct verdict check_driver_login(const struct replica *replica,
+                                                struct session *session,
+                                                const struct request *request) {
+    if (LIKELY((request->command->flags & COMMAND_LOGS_IN) == 0) ||
+        replica->config.admit_login == NULL)
+        return verdict_run();
+    return replica->config.admit_login(session, request->command, request->args, request->count);
+}

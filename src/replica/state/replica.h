@@ -233,6 +233,9 @@ struct replica_config {
 
     /* The driver's admission check (session/admission.c). NULL: it admits every command. */
     struct verdict (*admit)(struct session *session, const struct command *command);
+    /* The same for AUTH and HELLO, with their arguments. May be NULL. */
+    struct verdict (*admit_login)(struct session *session, const struct command *command,
+                                  const struct bytes *args, uint32_t count);
     /* Measures memory again before REASON_OUT_OF_MEMORY reaches a client. May be NULL. */
     void (*look_at_memory)(const struct session *session);
     /* Measures the process before a large request is admitted. NULL: all are admitted. */

@@ -41,12 +41,15 @@ bool commands_turn_is_long(void *driver, const struct session *session);
 extern const char commands_still_loading[];
 /* What CLUSTER replies instead of LOADING. */
 extern const char commands_cluster_loading[];
-/* Whether the command that the session has just parsed is an AUTH or HELLO that the node can
+/* Whether the command is an AUTH or HELLO that the node can
  * neither accept nor reject before it has applied more of the log. */
-bool commands_login_is_undecided(struct session *session, const struct command *command);
+bool commands_login_is_undecided(struct session *session, const struct command *command,
+                                 const struct bytes *args, uint32_t count);
 extern const char commands_master_down[];
 /* Replica's admission (replica_config.admit): NOAUTH, OOM, DEBUG's lock. */
 struct verdict commands_admit(struct session *session, const struct command *command);
+struct verdict commands_admit_login(struct session *session, const struct command *command,
+                                    const struct bytes *args, uint32_t count);
 /* A Redis replica may send only replication commands. False: it is being disconnected. */
 bool commands_admit_from_replica(struct client *client, const struct command *command);
 /* Its "OOM" is to be of now (replica_config.look_at_memory). */

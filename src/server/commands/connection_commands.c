@@ -236,14 +236,13 @@ static bool read_hello(struct command_call *call, struct hello_words *hello) {
     return true;
 }
 
-bool commands_login_is_undecided(struct session *session, const struct command *command) {
+bool commands_login_is_undecided(struct session *session, const struct command *command,
+                                 const struct bytes *args, uint32_t count) {
     const struct server *server = session->server;
     if (session->in_multi || (command->flags & COMMAND_NO_AUTH) == 0) return false;
     struct reply nowhere = {.protocol = session->protocol};
-    struct command_call call = {.args = session->parser.args,
-                                .count = session->parser.count,
-                                .reply = &nowhere,
-                                .session = session};
+    struct command_call call = {
+        .args = args, .count = count, .reply = &nowhere, .session = session};
     struct hello_words login = {.user = call.count == 3 ? call.args[1] : BYTES("default"),
                                 .password = call.args[call.count - 1]};
     if (command->run != run_auth && (!read_hello(&call, &login) || !login.has_auth)) return false;

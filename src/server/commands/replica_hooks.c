@@ -54,6 +54,15 @@ static bool may_keep_waiting(const struct session *session) {
     return clock_us() - session->last_active_us < limit_us;
 }
 
+/* Redis never answers a login with -LOADING, and client libraries give up after it. */
+struct verdict commands_admit_login(struct session *session, const struct command *command,
+                                    const struct bytes *args, uint32_t count) {
+    bool waits = session->owner != NULL &&
+                 commands_login_is_undecided(session, command, args, count) &&
+                 may_keep_waiting(session);
+    return waits ? verdict_wait(REASON_STARTUP) : verdict_run();
+}
+
 static struct verdict admit_at_startup(const struct session *session,
                                        const struct command *command) {
     const struct server *server = session->server;
@@ -151,13 +160,8 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (client != NULL && UNLIKELY(client->is_replica) &&
         !commands_admit_from_replica(client, command))
         return not_allowed("ERR Replica can't interact with the keyspace");
-    if (UNLIKELY((command->flags & (COMMAND_SUBSTITUTE | COMMAND_LOGS_IN)) != 0) &&
-        client != NULL) {
-        if (command->flags & COMMAND_SUBSTITUTE) return not_allowed(refuse_substitute(command));
-        /* Redis never answers a login with -LOADING, and client libraries give up after it. */
-        if (commands_login_is_undecided(session, command) && may_keep_waiting(session))
-            return verdict_wait(REASON_STARTUP);
-    }
+    if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
+        return not_allowed(refuse_substitute(command));
     if (UNLIKELY(command->id == COMMANDS_ID_CLUSTER)) {
         struct verdict verdict = admit_cluster_command(session);
         if (verdict.kind != VERDICT_RUN) return verdict;

@@ -1,6 +1,7 @@
 """Clients cannot exhaust a node's memory. A full cache runs in a limited process, and clients that
-read nothing make it hold far more than that limit. The node must disconnect them and keep its keys."""
+read nothing make it hold far more than that limit. The node must refuse or disconnect them, and keep its keys."""
 import contextlib
+import re
 
 import pytest
 
@@ -30,15 +31,20 @@ def fill(control):
     expect(replies, {"+OK"}, "the cache is filled")
 
 
+def turned_away(control):
+    """Clients that were disconnected, and replies that were replaced with -OOM."""
+    refusals = re.search(r"errorstat_OOM:count=(\d+)", control.ask("INFO errorstats"))
+    return number(control, "evicted_clients") + (int(refusals[1]) if refusals else 0)
+
+
 def try_loads(node, loads, scale):
     control = Connection(node)
     expect(control.ask("CLIENT NO-EVICT ON"), "+OK", "the control connection stays")
     crowd = Crowd(node, control, scale)
     for load in loads:
-        evicted, keys = number(control, "evicted_clients"), control.ask("DBSIZE")
+        before, keys = turned_away(control), control.ask("DBSIZE")
         load(crowd)
-        await_fact(lambda: number(control, "evicted_clients") > evicted,
-                   f"{load.__name__}: clients are evicted")
+        await_fact(lambda: turned_away(control) > before, f"{load.__name__}: clients are refused or evicted")
         if load in LOCAL_LOADS:
             expect(control.ask("SET small 1"), "+OK", f"{load.__name__}: the cache accepts writes")
             check(control.ask("DBSIZE") > keys * 0.85, f"{load.__name__}: the keys stay")

@@ -230,6 +230,8 @@ static void move(struct command_call *call, enum queue_end from, enum queue_end 
         struct buffer copy = {0};
         buffer_append_bytes(&copy, item);
         queue_drop(source.queue, from, 1);
+        /* An open snapshot may have kept the original. */
+        growth_watch_expect(&storages_meter(call->storages)->watch, copy.size);
         push_moved(call, &target, to, buffer_bytes(&copy));
         buffer_clear(&copy);
     } else {

@@ -132,6 +132,7 @@ static bool release_snapshot(struct server *server, uint64_t bytes) {
         !server_view_keeps_much(server, view_measure_memory(storages_of(server))))
         return false;
     view_release_deleted(storages_of(server));
+    process_memory_measure(server); /* Long elements are freed at once. */
     return free_deleted_values(server, bytes);
 }
 

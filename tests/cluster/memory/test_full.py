@@ -192,10 +192,12 @@ def test_copies_of_large_values():
         client = Connection(members[0])
         expect(client.do("RPUSH", "jobs", b"v" * 36 * MB), 1, "a large job")
         script = "for i = 1, 1000 do redis.call('ZADD', 'scores', i, ARGV[1] .. i .. ARGV[2]) end return 1"
-        expect(pipeline(client, [["EVAL", script, 0, f"{n}:", "v" * 1000] for n in range(60)]), [1] * 60, "a large set")
+        expect(pipeline(client, [["EVAL", script, 0, f"{n}:", "v" * 1000] for n in range(50)]), [1] * 50, "a large set")
         fill_queue(client)
         expect(client.ask("LTRIM queue 2000 -1"), "+OK", "a little room is made")
-        expect(len(client.ask("LMOVE jobs jobs LEFT LEFT")), 36 * MB, "a move has the delivery reserve")
+        for keys in "jobs jobs", "jobs active", "active jobs":
+            client.ask("BGSAVE")
+            expect(len(client.ask(f"LMOVE {keys} LEFT LEFT")), 36 * MB, "a move has the delivery reserve")
         for line in ("SORT jobs ALPHA STORE copy", "ZRANGESTORE copy scores 0 -1"):
             check(is_refusal(client.ask(line)), f"{line} is refused")
         expect(pipeline(client, [["DEL", "queue", "scores"], ["SORT", "jobs", "ALPHA", "STORE", "copy"]]), [2, 1],

@@ -63,13 +63,15 @@ def limited(limits_mb, maxmemory, *options):
 
 
 def fill(client):
-    """Adds keys until maxmemory is reached."""
+    """Adds keys until maxmemory is reached. With a string of 90 MB, its delivery reserve is reached first."""
     script = ("local value = string.rep('x', 1000) "
               "for i = 1, 2000 do redis.call('SET', 'fill:' .. ARGV[1] .. ':' .. i, value) end return 1")
     number = int(client.do("DBSIZE"))
     while client.do("EVAL", script, 0, number) == 1:
         number += 1
-    expect(client.ask("SET k 1")[:len(FULL)], FULL, "the node is full")
+    errors = (FULL, "-OOM command not allowed when the memory of") if client.ask("STRLEN large") > 80 * MB else FULL
+    reply = client.ask("SET k 1")
+    check(reply.startswith(errors), f"the node is full: {reply}")
 
 
 def empty(client):

@@ -53,7 +53,7 @@ def await_goal(group):
 
 @pytest.mark.parametrize("policy", ["volatile-lru", "allkeys-random"])
 def test_drain(policy):
-    with cache(policy, 0.75) as (small, large):
+    with cache(policy, 0.6) as (small, large):
         def is_refused():
             reply = small.do("CLUSTER", "DRAIN", shard_id(large))
             if reply == "+OK":  # The logged figures were older than the limit.

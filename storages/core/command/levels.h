@@ -95,5 +95,8 @@ enum storages_level {
     LEVEL_OF_USER_KILLS = 23,      /* CLIENT KILL USER reaches all nodes */
     LEVEL_OF_SCRIPT_NAMES = 23,    /* scripts follow rename-command */
     LEVEL_OF_DELIVERIES = 23,      /* replies with removed data count against the memory gate */
+    LEVEL_OF_SCRIPT_SCOPE = 23,    /* standalone-strict-scripts auto refuses KEYS in a script */
+    LEVEL_OF_POPULATE = 23,        /* DEBUG POPULATE */
+    LEVEL_OF_SEEN_CONSUMERS = 23,  /* where the version is 8, consumers and lag follow Redis 8 */
     LEVEL_NEWEST = LEVEL_OF_AGREED_REMOVALS,
 };

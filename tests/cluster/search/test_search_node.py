@@ -312,6 +312,7 @@ def test_skipped_keys_during_an_upgrade(cluster):
     with Connection(cluster[0]) as client:
         client.ask("HSET k:old t a")
         expect(client.ask("FT.CREATE i PREFIX 1 k: SKIPINITIALSCAN SCHEMA t TAG"), "+OK", "the index")
+        wait_until(lambda: "index has SKIPINITIALSCAN, but" in cluster[0].log(), "the warning", cluster)
         for line in ("FT.DROPINDEX i DD", "FT.DROP i"):
             check("use FT.DROPINDEX without DD" in client.ask(line), f"{line} is refused")
         expect([client.ask("FT.DROPINDEX i"), client.ask("EXISTS k:old")], ["+OK", 1], "without DD")

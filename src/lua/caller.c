@@ -385,13 +385,24 @@ static bool writes_undeclared_frozen(const struct caller *caller,
     ": declare a key, and give all keys its hash tag, as in {app}.a and {app}.b, or use a "        \
     "database above 0"
 
+/* INFO without a section stays allowed, because scripts read the version from it. */
+static bool asks_for_keyspace(const struct caller *caller, const struct slot_request *request) {
+    if (strcmp(request->command->name, "info") != 0 ||
+        !command_has_level(caller->outer, LEVEL_OF_SCRIPT_SCOPE))
+        return false;
+    for (uint32_t i = 1; i < request->count; i++)
+        if (bytes_equal_ignoring_case(request->args[i], BYTES("keyspace"))) return true;
+    return false;
+}
+
 /* After a write, a refusal would leave a part of the script's writes, so its reply tells instead.
  */
 static bool refuses_all_keys(struct caller *caller, const struct slot_request *request) {
-    if (LIKELY(!caller->is_strict) || request->command->key_flags != NULL) return false;
+    if (LIKELY(!caller->guards_all_keys) || request->command->key_flags != NULL) return false;
     const struct bytes *key = first_declared_key(caller);
     if (key != NULL) work_add(caller->outer->storages, cost_of_slots(key->size));
-    if (!slot_rules_needs_all_keys(request, key)) return false;
+    if (!slot_rules_needs_all_keys(request, key) && !asks_for_keyspace(caller, request))
+        return false;
     caller->is_incomplete |= caller->has_written;
     return !caller->has_written;
 }

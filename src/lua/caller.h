@@ -20,9 +20,10 @@ struct caller {
     bool may_take_memory;  /* although there is none left (allow-oom) */
     bool keeps_slot;       /* in cluster mode: all its keys must be in `scope` */
     bool keeps_slot_until_write;
-    bool is_strict;     /* standalone-strict-scripts applies */
-    bool is_incomplete; /* after a write, a command for all keys has reached one shard only */
-    bool missed_key;    /* after a write, it was refused a key of another shard */
+    bool is_strict;       /* standalone-strict-scripts applies */
+    bool guards_all_keys; /* its rule for commands such as KEYS applies */
+    bool is_incomplete;   /* after a write, a command for all keys has reached one shard only */
+    bool missed_key;      /* after a write, it was refused a key of another shard */
     struct slot_scope scope;
     struct running_script script; /* runner.c sets what stays the same during the run */
     bool is_killed;

@@ -165,9 +165,13 @@ static struct run_result run_program(struct command_call *call,
                                             .count = call->count,
                                             .user = call->user,
                                             .is_function = program->is_library};
-    caller.is_strict =
-        UNLIKELY(call->is_of_gateway) &&
-        slot_rules_are_strict(storages_settings(call->storages), storages_shards(call->storages));
+    if (UNLIKELY(call->is_of_gateway)) {
+        const struct storages_settings *settings = storages_settings(call->storages);
+        const struct shard_state *shards = storages_shards(call->storages);
+        caller.is_strict = slot_rules_are_strict(settings, shards);
+        caller.guards_all_keys =
+            slot_rules_guard_all_keys(settings, shards, storages_level(call->storages));
+    }
     caller.keeps_slot_until_write = !shebang->is_there;
     if (is_cluster && (shebang->is_there || caller.is_strict) &&
         (shebang->flags & SHEBANG_ALLOW_CROSS_SLOT_KEYS) == 0)

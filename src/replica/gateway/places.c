@@ -52,8 +52,9 @@ static struct finding watched_place(const struct session *session) {
  * gateway sends. */
 static bool is_strict_script(const struct replica *replica, const struct command *command) {
     return (command->flags & COMMAND_SCRIPTED) != 0 &&
-           slot_rules_are_strict(storages_settings(replica->storages),
-                                 storages_shards(replica->storages));
+           slot_rules_guard_all_keys(storages_settings(replica->storages),
+                                     storages_shards(replica->storages),
+                                     storages_level(replica->storages));
 }
 
 static struct finding place_of_queued(struct replica *replica, const struct request *request,

@@ -83,6 +83,15 @@ static inline bool slot_rules_are_strict(const struct storages_settings *setting
     return settings->strict_scripts == STRICT_SCRIPTS_YES && !shard_state_is_whole(shards);
 }
 
+/* Whether it refuses their commands for all keys. That is the only rule of `auto`, because the
+ * others refuse scripts that return correct results. */
+static inline bool slot_rules_guard_all_keys(const struct storages_settings *settings,
+                                             const struct shard_state *shards, uint32_t level) {
+    if (settings->strict_scripts != STRICT_SCRIPTS_AUTO)
+        return slot_rules_are_strict(settings, shards);
+    return level >= LEVEL_OF_SCRIPT_SCOPE && !shard_state_is_whole(shards);
+}
+
 /* Whether the command concerns the keys of all shards, like KEYS or FLUSHALL. A pattern that
  * confines it to the slot of `key` makes it local; `key` may be NULL. */
 bool slot_rules_needs_all_keys(const struct slot_request *request, const struct bytes *key);

@@ -4,6 +4,7 @@ import pytest
 from harness import build, shards
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.replicas import await_log
 from harness.waits import await_fact
 
 HERE, THERE, NEAR = shards.tag_in(0, 99), shards.tag_in(16000, 16383), shards.tag_in(100, 199)
@@ -11,6 +12,7 @@ PURGE = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('DEL', 
 # Like Dramatiq's: it declares a namespace, and derives its keys from that.
 FETCH = "redis.call('ZADD', ARGV[1], 1, 'worker') return redis.call('LPOP', ARGV[2])"
 ONE_SHARD = "-ERR Command '{}' in script would reach only one shard"
+PUBLISH_WARNING = "PUBLISH reaches the subscribers of all shards, but its reply"
 OTHER_SLOT = "-ERR Script attempted to access keys that do not hash to the same slot: declare a key"
 
 
@@ -34,7 +36,7 @@ def client(groups):
 
 @pytest.mark.smoke
 @pytest.mark.parametrize("call", ["'KEYS', '*'", "'SCAN', 0", "'SCAN', 0, 'MATCH', 'a*'", "'DBSIZE'", "'RANDOMKEY'",
-                                  "'FLUSHDB'", "'FLUSHALL'"])
+                                  "'FLUSHDB'", "'FLUSHALL'", "'INFO', 'server', 'keyspace'"])
 def test_all_keys_are_refused(client, call):
     script, wanted = f"return redis.call({call})", ONE_SHARD.format(call.split("'")[1].lower())
     commands = [["EVAL", script, 0], ["EVAL", script, 1, key(THERE)]]
@@ -50,6 +52,7 @@ def test_all_keys_are_refused(client, call):
 
 def test_what_stays_allowed(client, groups):
     expect(client.do("EVAL", "return 1", 0), 1, "a script without any key")
+    check("redis_version" in client.do("EVAL", "return redis.call('INFO')", 0), "INFO without a section")
     expect(client.do("EVAL", PURGE, 1, key(THERE), key(THERE, "*")), 1, "a pattern in the declared slot")
     expect(client.ask("DBSIZE"), 1, "it has deleted its key")
     crossing = "#!lua flags=allow-cross-slot-keys\nreturn redis.call('GET', ARGV[1])"
@@ -85,8 +88,19 @@ def test_setting(client, groups):
     expect(client.ask("CONFIG SET standalone-strict-scripts no"), "+OK", "CONFIG SET")
     try:
         expect(client.do("EVAL", "return redis.call('DBSIZE')", 1, key(THERE)), 1, "it applies to all shards")
+        expect(client.ask("CONFIG SET standalone-strict-scripts auto"), "+OK", "as in a cluster sharded before 0.22")
+        for words in (["EVAL", PURGE, 0, "*"], ["EVAL", PURGE, 1, key(THERE), "*"]):
+            check(client.do(*words).startswith(ONE_SHARD.format("keys")), "an incomplete result is refused")
+        expect(client.do("EVAL", FETCH, 1, key(HERE), key(NEAR, "beats"), key(NEAR, "jobs")), None,
+               "a script with several slots of one shard still runs")
     finally:
         client.ask("CONFIG SET standalone-strict-scripts yes")
+
+
+def test_count_of_publish_is_reported(client, groups):
+    check(PUBLISH_WARNING not in groups[0][0].log(), "no warning without a PUBLISH")
+    expect(client.ask("PUBLISH news released"), 0, "PUBLISH")
+    await_log(groups[0][0], PUBLISH_WARNING)
 
 
 @pytest.mark.parametrize("remedy", ["CONFIG RESETSTAT", "CONFIG SET cluster-precheck-enforce no"])

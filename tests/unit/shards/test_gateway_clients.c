@@ -124,7 +124,7 @@ Test(gateway, forwards_a_command_that_holds_its_client) {
 }
 
 Test(gateway, finds_a_script_without_keys_on_another_shard_when_scripts_are_not_strict) {
-    set_setting(A, "standalone-strict-scripts", 0);
+    set_setting(A, "standalone-strict-scripts", STRICT_SCRIPTS_NO);
     shard_box_run(&box, SECOND);
     EXPECT(ask(client, "EVAL return(7) 1 b\r\nEVAL return(8) 1 b\r\n"), ":7 :8");
     EXPECT(ask(client, "EVALSHA bc70ae583496ef68242126e5f723b4224435af02 0\r\n"), ":7");

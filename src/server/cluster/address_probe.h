@@ -1,12 +1,10 @@
-/* address_probe.h: connects to an address on a worker thread and returns the UUID of the node that
- * answers.
+/* address_probe.h: connects to an address and returns the UUID of the node that answers.
  *
  * A node has several addresses, and names for them that not every machine knows alike. So whether
  * two of them mean the same node is not judged by their text, nor by what a name resolves to here,
  * but by the uuid that answers, which has proved to know the raft-secret. It is asked as a node
  * that founds asks: a node that waits to be let in answers too, in every version of the protocol.
- *
- * Ownership: the loop's, but for what a thread has with it on its way. */
+ */
 #pragma once
 
 #include "src/server/peer/founding.h"

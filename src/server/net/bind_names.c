@@ -46,7 +46,7 @@ const char *bind_names_host(const char *word) {
 static void start(struct bind_name *name, int family) {
     if (family == AF_INET) name->began_us = clock_us();
     name->family = family;
-    name->lookup = name_lookup_start(name->host, 0, family);
+    name->lookup = name_lookup_start(&(struct name_request){.host = name->host, .family = family});
 }
 
 /* IPv4 is tried first: clients of localhost often use 127.0.0.1, although ::1 may be listed first.

@@ -52,7 +52,8 @@ static struct host *entry_of(struct host_table *table, const char *name) {
 const struct addrinfo *host_table_find(struct host_table *table, const char *host) {
     struct host *entry = entry_of(table, host);
     const struct addrinfo *found = NULL;
-    if (entry->lookup == NULL) entry->lookup = name_lookup_start(host, ANY_PORT, AF_UNSPEC);
+    if (entry->lookup == NULL)
+        entry->lookup = name_lookup_start(&(struct name_request){.host = host, .port = ANY_PORT});
     if (name_lookup_is_done(entry->lookup))
         (void)name_lookup_result(entry->lookup, &found);
     else

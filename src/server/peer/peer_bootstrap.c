@@ -184,7 +184,6 @@ static void set_join_link(struct peers *peers, uint32_t position, bool is_wanted
     struct link *link = &peers->peer[position].bulk;
     if (is_wanted == (link->purpose == LINK_JOIN)) return;
     link_reset(link);
-    peers->generation[position * 2 + 1]++;
     link_init(link, peers, is_wanted ? LINK_JOIN : LINK_BULK, position);
     if (!is_wanted) return;
     if (!peers->guest->has_found_cluster)
@@ -344,6 +343,10 @@ static void log_waiting_to_bootstrap(struct peers *peers) {
                  guest->claimant);
     }
     complain(peers, &guest->missing, text);
+}
+
+const char *peers_waiting_reason(const struct peers *peers) {
+    return peers->guest->missing.text;
 }
 
 void guest_look(struct peers *peers) {

@@ -1,7 +1,7 @@
 /* peer_links.c: one connection between two nodes: dialling, accepting, encrypting, reading,
  * writing, and its end.
  *
- * The dialler's goes CLOSED -> RESOLVING -> CONNECTING -> HELLO -> PROOF -> READY; the acceptor's
+ * The dialler's goes CLOSED -> CONNECTING -> HELLO -> PROOF -> READY; the acceptor's
  * HELLO -> PROOF -> READY. With TLS both are GREETING before HELLO, while the TLS worker has the
  * socket. */
 #include <errno.h>
@@ -14,11 +14,10 @@
 
 #include "base/memory.h"
 #include "src/server/config/config.h"
-#include "src/server/net/sockets.h"
+#include "src/server/net/connector.h"
 #include "src/server/net/tls_worker.h"
 #include "src/server/os/clock.h"
 #include "src/server/peer/peers_internal.h"
-#include "src/server/peer/resolver.h"
 #include "src/server/peer/watchdog.h"
 
 enum {
@@ -34,7 +33,6 @@ static const double handshake_seconds = 3;
 static const double memory_poll_seconds = 0.002;
 static const double backoff_first = 0.02, backoff_max = 1.0;
 static const uint64_t frame_size_max = 2ull << 30;
-static const uint64_t shard_ticket_bit = 1ull << 63; /* in the resolver's tickets */
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
@@ -87,7 +85,7 @@ void link_ready(struct link *link) {
     if (!link->accepted) {
         struct peer *peer = peer_of(link);
         link->backoff = backoff_first;
-        link->attempts--; /* the address that was good is tried first again */
+        link->next_address--; /* the address that was good is tried first again */
         peer->status.connects++;
         peer->status.protocol = link->protocol;
         peer->problem[0] = '\0';
@@ -105,6 +103,7 @@ void link_reset(struct link *link) {
     ev_io_stop(loop, &link->reader);
     ev_io_stop(loop, &link->writer);
     ev_timer_stop(loop, &link->timer);
+    connector_cancel(&link->connector);
     if (link_is_watched(link)) {
         watchdog_close_line(link->peers->config.watchdog, link->position + 1);
     }
@@ -153,7 +152,6 @@ void link_close(struct link *link) {
     }
     if (link->purpose == LINK_FOUNDING) guest_forget_answer(peers, link->position);
     if (was_ready) tell_up_or_down(peers, link->position);
-    peers->generation[link->position * 2 + (link == &peers->peer[link->position].bulk)]++;
     if (!peers->peer[link->position].used) return; /* forgotten */
     ev_timer_set(&link->timer, link->backoff, 0);
     ev_timer_start(peers->config.loop, &link->timer);
@@ -415,31 +413,46 @@ static void note_address(struct link *link) {
         snprintf(link->address, sizeof(link->address), "?");
 }
 
-static void link_begin_handshake(struct link *link) {
+static void limit_handshake(struct link *link) {
     struct ev_loop *loop = link->peers->config.loop;
-    link->state = LINK_HELLO;
-    entropy_fill(link->nonce, HANDSHAKE_NONCE_SIZE);
-    ev_io_start(loop, &link->reader);
+    ev_now_update(loop); /* This iteration may have been long. */
     ev_timer_stop(loop, &link->timer);
     ev_timer_set(&link->timer, handshake_seconds, 0);
     ev_timer_start(loop, &link->timer);
 }
 
-static void on_connected(struct link *link) {
-    int error = 0;
-    socklen_t size = sizeof(error);
-    if (getsockopt(link->stream.fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0 || error != 0) {
-        peer_of(link)->status.connect_errors++;
-        note_problem(link, "can't connect: %s", strerror(error));
+static void link_begin_handshake(struct link *link) {
+    link->state = LINK_HELLO;
+    entropy_fill(link->nonce, HANDSHAKE_NONCE_SIZE);
+    ev_io_start(link->peers->config.loop, &link->reader);
+    limit_handshake(link);
+}
+
+static void note_connect_error(struct link *link, const struct connect_result *result) {
+    peer_of(link)->status.connect_errors++;
+    if (result->status == CONNECT_UNRESOLVED)
+        note_problem(link, "its name does not resolve");
+    else if (result->status == CONNECT_TIMED_OUT)
+        note_problem(link, "unreachable: the connection timed out");
+    else
+        note_problem(link, "can't connect: %s", result->reason);
+}
+
+static void on_connected(void *owner, const struct connect_result *result) {
+    struct link *link = owner;
+    link->next_address = result->position + 1; /* Another node may answer at this one. */
+    if (result->status != CONNECT_DONE) {
+        note_connect_error(link, result);
         link_close(link);
         return;
     }
-    ev_io_stop(link->peers->config.loop, &link->writer);
+    link_open(link, result->stream);
     set_socket_options(link->peers, link->stream.fd);
     note_address(link);
     const struct tls_context *context = contexts_of(link->peers)->dialling;
     if (context != NULL) {
         const char *host = peer_of(link)->status.host;
+        limit_handshake(link);
         greet(link, tls_dial(context, link->stream.fd, host));
         return;
     }
@@ -449,12 +462,7 @@ static void on_connected(struct link *link) {
 
 static void on_writable(struct ev_loop *loop, ev_io *watcher, int events) {
     (void)loop, (void)events;
-    struct link *link = watcher->data;
-    if (link->state == LINK_CONNECTING) {
-        on_connected(link);
-    } else {
-        link_flush(link);
-    }
+    link_flush(watcher->data);
 }
 
 static void link_open(struct link *link, struct stream stream) {
@@ -463,69 +471,20 @@ static void link_open(struct link *link, struct stream stream) {
     ev_io_set(&link->writer, stream.fd, EV_WRITE);
 }
 
-static void link_connect(struct link *link, const struct sockaddr_storage *address,
-                         socklen_t size) {
-    int fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        note_problem(link, "can't connect: %s", strerror(errno));
-        link_close(link);
-        return;
-    }
-    const char *source = CONFIG_STRING(link->peers->config.directives, BIND_SOURCE_ADDR);
-    if (!sockets_set_source(fd, address->ss_family, source))
-        note_problem(link, "can't connect from bind-source-addr %s: %s", source, strerror(errno));
-    link_open(link, (struct stream){.fd = fd});
-    link->state = LINK_CONNECTING;
-    if (connect(fd, (const struct sockaddr *)address, size) < 0 && errno != EINPROGRESS) {
-        peer_of(link)->status.connect_errors++;
-        note_problem(link, "can't connect: %s", strerror(errno));
-        link_close(link);
-        return;
-    }
-    ev_io_start(link->peers->config.loop, &link->writer);
-    ev_timer_stop(link->peers->config.loop, &link->timer);
-    ev_timer_set(&link->timer, handshake_seconds, 0);
-    ev_timer_start(link->peers->config.loop, &link->timer);
-}
-
-/* An answer is for the attempt that has asked: by the link's key and generation. */
-static uint64_t ticket_of(const struct link *link) {
-    const struct peers *peers = link->peers;
-    if (link->purpose == LINK_SHARD) return shard_ticket_bit | link->greeting;
-    uint32_t is_bulk = link == &peers->peer[link->position].bulk;
-    uint64_t key = link->position * 2 + is_bulk;
-    return peers->generation[key] << 8 | key;
-}
-
-static struct link *link_of_ticket(struct peers *peers, uint64_t ticket) {
-    if ((ticket & shard_ticket_bit) != 0)
-        return shard_link_of_ticket(peers, ticket & ~shard_ticket_bit);
-    struct peer *peer = &peers->peer[(ticket & 255) / 2];
-    return ticket % 2 == 1 ? &peer->bulk : &peer->control;
-}
-
-static void on_resolved(void *context, uint64_t ticket, const struct sockaddr_storage *address,
-                        socklen_t size) {
-    struct link *link = link_of_ticket(context, ticket);
-    if (link == NULL || link->state != LINK_RESOLVING || ticket_of(link) != ticket) return;
-    if (address != NULL) {
-        link_connect(link, address, size);
-        return;
-    }
-    peer_of(link)->status.connect_errors++;
-    note_problem(link, "its name does not resolve");
-    link_close(link);
-}
-
+/* TLS is left to the worker, because a node may dial hundreds of others at once. */
 void link_dial(struct link *link) {
-    struct peers *peers = link->peers;
+    const struct peers_config *config = &link->peers->config;
     const struct peer_status *status = &peer_of(link)->status;
-    struct founding_address address = {.port = status->port};
-    memcpy(address.host, status->host, sizeof(address.host));
-    link->state = LINK_RESOLVING;
-    if (link->purpose == LINK_SHARD) link->greeting = ++peers->greetings;
-    if (!resolver_ask(peers->resolver, ticket_of(link), &address, link->attempts++))
-        link_close(link);
+    struct connect_request request = {.loop = config->loop,
+                                      .host = status->host,
+                                      .port = (uint16_t)(status->port + PEER_PORT_OFFSET),
+                                      .source = CONFIG_STRING(config->directives, BIND_SOURCE_ADDR),
+                                      .first = link->next_address,
+                                      .timeout_seconds = handshake_seconds,
+                                      .done = on_connected,
+                                      .context = link};
+    link->state = LINK_CONNECTING;
+    connector_start(&link->connector, &request);
 }
 
 static void on_timer(struct ev_loop *loop, ev_timer *watcher, int events) {
@@ -539,11 +498,7 @@ static void on_timer(struct ev_loop *loop, ev_timer *watcher, int events) {
     } else if (link->state == LINK_READY && is_guest(link) && !link->accepted) {
         ask_as_guest(link);
     } else {
-        if (!link->accepted) {
-            note_problem(link, link->state == LINK_CONNECTING
-                                   ? "unreachable: the connection timed out"
-                                   : "does not respond");
-        }
+        if (!link->accepted) note_problem(link, "does not respond");
         link_close(link); /* it took too long */
     }
 }
@@ -578,14 +533,4 @@ void link_accept(struct peers *peers, int fd) {
     link_open(link, (struct stream){.fd = fd});
     note_address(link);
     link_begin_handshake(link);
-}
-
-void links_begin(struct peers *peers) {
-    peers->resolver = resolver_create(
-        peers->config.loop, &(struct resolver_handlers){.context = peers, .done = on_resolved});
-}
-
-void links_end(struct peers *peers) {
-    tls_worker_destroy(peers->worker);
-    resolver_destroy(peers->resolver);
 }

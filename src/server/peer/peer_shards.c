@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/server/net/connector.h"
 #include "src/server/os/clock.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers_internal.h"
@@ -258,8 +259,7 @@ static struct destination *add_destination(struct peers *peers,
 struct link *shard_link_of_ticket(const struct peers *peers, uint64_t ticket) {
     for (uint32_t i = 0; i < peers->destination_count; i++) {
         struct link *link = link_of(peers->destinations[i]);
-        bool waits = link->state == LINK_RESOLVING || link->state == LINK_GREETING;
-        if (waits && link->greeting == ticket) return link;
+        if (link->state == LINK_GREETING && link->greeting == ticket) return link;
     }
     return NULL;
 }
@@ -356,12 +356,13 @@ struct shard_link_status peers_shard_status(const struct peers *peers,
                                             const struct shard_address *to) {
     const struct destination *destination = find_destination(peers, to);
     if (destination == NULL) return (struct shard_link_status){.problem = "has not been contacted"};
-    uint8_t state = destination->peer.control.state;
-    struct shard_link_status status = {.is_connected = state == LINK_READY,
+    const struct link *link = &destination->peer.control;
+    struct shard_link_status status = {.is_connected = link->state == LINK_READY,
                                        .is_refused = destination->is_refused,
                                        .problem = destination->peer.problem};
     if (status.is_connected || status.problem[0] != '\0') return status;
-    status.problem = state == LINK_RESOLVING ? "its name has not resolved yet" : "does not respond";
+    status.problem = connector_is_resolving(link->connector) ? "its name has not resolved yet"
+                                                             : "does not respond";
     return status;
 }
 

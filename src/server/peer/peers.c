@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include "base/memory.h"
+#include "src/server/net/tls_worker.h"
 #include "src/server/peer/peer_port.h"
 #include "src/server/peer/peers_internal.h"
 
@@ -56,8 +57,6 @@ static void drop_peer(struct peers *peers, uint32_t position) {
     link_reset(&peer->control);
     link_reset(&peer->bulk);
     peer->control.state = peer->bulk.state = LINK_CLOSED;
-    for (uint32_t key = position * 2; key < position * 2 + 2; key++)
-        peers->generation[key]++;
     if (peers->founded) tell_up_or_down(peers, position);
     peer->used = false;
 }
@@ -226,7 +225,6 @@ struct peers *peers_create(const struct peers_config *config,
     peers->config.secret.data = peers->secret;
     peers_limit_shard_queues(
         peers, (struct shard_queue_limits){SHARD_QUEUE_BYTES_MAX, SHARD_QUEUES_BYTES_MAX});
-    links_begin(peers);
     peers->port = peer_port_open(
         config->loop, config->listeners, config->listener_count,
         &(struct peer_port_handlers){.context = peers, .taken = on_taken, .failed = on_not_taken});
@@ -283,7 +281,7 @@ void peers_destroy(struct peers *peers) {
     release_gone(peers);
     peer_port_close(peers->port);
     ev_timer_stop(peers->config.loop, &peers->look);
-    links_end(peers);
+    tls_worker_destroy(peers->worker);
     guest_destroy(peers);
     memory_release(peers->secret);
     memory_release(peers);

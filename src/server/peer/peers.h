@@ -117,6 +117,8 @@ void peers_destroy(struct peers *peers); /* NULL is allowed. */
 /* The identity is durable: from now on packets flow. */
 void peers_founded(struct peers *peers);
 bool peers_are_founded(const struct peers *peers);
+/* Why this node has no cluster yet, as it was last logged; empty at first. Lent. */
+const char *peers_waiting_reason(const struct peers *peers);
 /* Dials those who are members now (and those of `leaving`, bits 1 << id, who are told that they are
  * none any more), forgets the others. `index`: of the committed configuration. */
 void peers_set_members(struct peers *peers, const struct members *members, uint32_t leaving,

@@ -11,7 +11,6 @@
 enum link_purpose { LINK_CONTROL = 1, LINK_BULK, LINK_FOUNDING, LINK_JOIN, LINK_SHARD };
 enum link_state {
     LINK_CLOSED,
-    LINK_RESOLVING,
     LINK_CONNECTING,
     LINK_GREETING,
     LINK_HELLO,
@@ -28,7 +27,8 @@ struct link {
     uint32_t protocol;    /* the version agreed upon */
     uint32_t position;    /* dialler: of the other node in the list; acceptor: id of the member */
     struct stream stream; /* fd -1: none, or the TLS worker has it */
-    uint64_t greeting;    /* its ticket; for a LINK_SHARD also the resolver's */
+    uint64_t greeting;    /* its ticket */
+    struct connector *connector;     /* while LINK_CONNECTING */
     struct destination *destination; /* a dialled LINK_SHARD has this in place of a position */
     uint64_t used_us;                /* LINK_SHARD: when data last arrived or was queued */
     /* The other end's IP address, kept because a socket that was reset no longer reports it. */
@@ -36,7 +36,7 @@ struct link {
     ev_io reader, writer;
     ev_timer timer; /* CLOSED: back-off; handshake: its bound; FOUNDING: the next question */
     double backoff;
-    uint32_t attempts; /* to connect: a name may have several addresses */
+    uint32_t next_address; /* to try first, of those that the name has */
     char nonce[HANDSHAKE_NONCE_SIZE], other_nonce[HANDSHAKE_NONCE_SIZE];
     char other_uuid[IDENTITY_ID_SIZE]; /* acceptor: the dialler's */
     bool is_outsider;                  /* acceptor: no member any more, and to be told so */
@@ -97,8 +97,6 @@ struct peers {
     struct peer_port *port;
     struct tls_worker *worker; /* NULL: no link was encrypted yet */
     uint64_t greetings;
-    struct resolver *resolver;
-    uint64_t generation[RAFT_NODES_MAX * 2];
     struct destination *destinations[SHARD_CONNECTIONS_MAX];
     uint32_t destination_count;
     struct shard_queue_limits shard_queue_limits;
@@ -144,10 +142,6 @@ void complain_of_accepted(struct link *link, const char *problem);
 void complain_of_handshake(struct link *link, const char *failure);
 
 /* --- peer_links.c: one connection ------------------------------------------------------------- */
-
-/* What all links share: names become addresses, and connections encrypted, by threads. */
-void links_begin(struct peers *peers);
-void links_end(struct peers *peers);
 
 void link_init(struct link *link, struct peers *peers, enum link_purpose purpose,
                uint32_t position);
@@ -212,7 +206,7 @@ bool shard_link_introduce(struct link *link);
 bool shard_link_take_frame(struct link *link, const struct frame *frame);
 /* For a dialled link that link_close() has reset. */
 void shard_link_closed(struct link *link, bool was_ready);
-/* The dialled link that waits for the resolver or the TLS worker, or NULL. */
+/* The dialled link that waits for the TLS worker, or NULL. */
 struct link *shard_link_of_ticket(const struct peers *peers, uint64_t ticket);
 void shard_links_flush(struct peers *peers);
 /* Once a second. */

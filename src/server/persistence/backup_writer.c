@@ -17,10 +17,10 @@
 #include "src/server/disk/own_files.h"
 #include "src/server/disk/paced_writer.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_job.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/shrink.h"
-#include "src/server/os/thread.h"
 
 enum { NAP_NS = 10 * 1000 * 1000 };
 
@@ -32,9 +32,7 @@ struct backup_writer {
     struct server *server;
     void (*ended)(void *context, enum error error, uint64_t saved_s);
     void *context;
-    struct ev_async watcher;
-    pthread_t thread;
-    bool is_busy, has_thread;
+    struct file_job job;
     _Atomic bool gives_up, is_cancelled;
 
     /* The thread's while it is busy. */
@@ -184,7 +182,8 @@ static bool write_dump(struct backup_writer *backup) {
     return false;
 }
 
-static void tell_failure(struct backup_writer *backup) {
+static void tell_failure(void *context) {
+    struct backup_writer *backup = context;
     const char *why = strerror(errno);
     backup->error = errno == ENOSPC || errno == EDQUOT ? ERROR_DISK_FULL : ERROR_IO;
     if (errno == ECANCELED) {
@@ -200,32 +199,25 @@ static void tell_failure(struct backup_writer *backup) {
              backup->server->directory, backup->name, why);
 }
 
-static void *run(void *argument) {
-    struct backup_writer *backup = argument;
+static void run(void *context) {
+    struct backup_writer *backup = context;
     memory_mark_thread_transient();
     if (!write_dump(backup)) tell_failure(backup);
-    ev_async_send(backup->server->loop, &backup->watcher);
-    return NULL;
 }
 
 /* --- the loop ------------------------------------------------------------------------------------
  */
 
-static void on_ended(struct ev_loop *loop, struct ev_async *watcher, int events) {
-    (void)loop;
-    (void)events;
-    struct backup_writer *backup = watcher->data;
-    if (backup->has_thread) pthread_join(backup->thread, NULL);
-    backup->is_busy = backup->has_thread = false;
+static void on_ended(void *context) {
+    struct backup_writer *backup = context;
     memory_release(backup->name);
     backup->name = NULL;
-    backup->ended(backup->context, backup->error, backup->saved_s);
+    if (backup->ended != NULL) backup->ended(backup->context, backup->error, backup->saved_s);
 }
 
 void backup_writer_begin(struct backup_writer *backup, uint64_t after_s) {
     const char *name = CONFIG_STRING(&backup->server->config, DBFILENAME);
-    CHECK(!backup->is_busy);
-    backup->is_busy = true;
+    CHECK(!backup->job.is_running);
     atomic_store(&backup->gives_up, false);
     atomic_store(&backup->is_cancelled, false);
     backup->after_s = after_s;
@@ -236,10 +228,7 @@ void backup_writer_begin(struct backup_writer *backup, uint64_t after_s) {
     /* Another one each time: a start goes on removing what it has found for a while. */
     snprintf(backup->temporary, sizeof(backup->temporary), "snapshot-dump%llx.tmp",
              (unsigned long long)wall_clock_ms());
-    backup->has_thread = thread_start(&backup->thread, "hamok-dump", run, backup);
-    if (backup->has_thread) return;
-    tell_failure(backup);
-    ev_async_send(backup->server->loop, &backup->watcher);
+    file_job_start(&backup->job, backup->server->loop);
 }
 
 void backup_writer_cancel(struct backup_writer *backup) {
@@ -248,7 +237,7 @@ void backup_writer_cancel(struct backup_writer *backup) {
 }
 
 bool backup_writer_is_busy(const struct backup_writer *backup) {
-    return backup->is_busy;
+    return backup->job.is_running;
 }
 
 uint64_t backup_writer_present_s(const struct server *server) {
@@ -269,17 +258,18 @@ struct backup_writer *backup_writer_create(struct server *server,
     backup->server = server;
     backup->ended = ended;
     backup->context = context;
-    ev_async_init(&backup->watcher, on_ended);
-    backup->watcher.data = backup;
-    ev_async_start(server->loop, &backup->watcher);
+    backup->job = (struct file_job){.work = run,
+                                    .fail = tell_failure,
+                                    .done = on_ended,
+                                    .context = backup,
+                                    .name = "hamok-dump"};
     return backup;
 }
 
 void backup_writer_destroy(struct backup_writer *backup) {
     if (backup == NULL) return;
     atomic_store(&backup->gives_up, true);
-    if (backup->has_thread) pthread_join(backup->thread, NULL);
-    ev_async_stop(backup->server->loop, &backup->watcher);
-    memory_release(backup->name);
+    backup->ended = NULL;
+    file_job_finish(&backup->job);
     memory_release(backup);
 }

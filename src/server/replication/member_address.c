@@ -1,25 +1,19 @@
 /* member_address.c: see member_address.h. */
 #include "src/server/replication/member_address.h"
 
-#include <errno.h>
-#include <poll.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "base/memory.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/config/client_ports.h"
-#include "src/server/net/name_lookup.h"
-#include "src/server/net/sockets.h"
+#include "src/server/net/connector.h"
 #include "src/server/replication/source.h"
 
 /* A member that has just started accepts connections before its profile arrives. */
 static const uint64_t profile_wait_us = 1000 * 1000, connect_wait_us = 2000 * 1000;
 
 struct address_check {
-    struct name_lookup *lookup;
-    const struct addrinfo *trying; /* lent by `lookup`; NULL until that is done */
-    int fd;                        /* connects to it; -1: not yet */
+    struct connector *connector; /* NULL: it has finished */
     bool is_accepted;
     uint64_t began_us;
 };
@@ -67,55 +61,42 @@ enum address_owner member_address_owner(const struct server *server,
                                                                      : ADDRESS_OF_OTHER;
 }
 
-static struct address_check *begin_check(struct source_address address) {
+static void on_connected(void *context, const struct connect_result *result) {
+    struct address_check *check = context;
+    check->is_accepted = result->status == CONNECT_DONE;
+    if (check->is_accepted) close(result->stream.fd);
+}
+
+static struct address_check *begin_check(const struct server *server,
+                                         struct source_address address) {
     char host[SOURCE_HOST_MAX + 1];
     (void)snprintf(host, sizeof(host), "%.*s", (int)address.host.size, address.host.data);
     struct address_check *check = memory_allocate(sizeof(*check));
-    *check = (struct address_check){.lookup = name_lookup_start(host, address.port, AF_UNSPEC),
-                                    .fd = -1,
-                                    .began_us = clock_us()};
+    *check = (struct address_check){.began_us = clock_us()};
+    struct connect_request request = {.loop = server->loop,
+                                      .host = host,
+                                      .port = address.port,
+                                      .source = CONFIG_STRING(&server->config, BIND_SOURCE_ADDR),
+                                      .done = on_connected,
+                                      .context = check};
+    connector_start(&check->connector, &request);
     return check;
 }
 
-/* False if the connection to check->trying has failed. */
-static bool keep_connecting(const struct server *server, struct address_check *check) {
-    const struct addrinfo *to = check->trying;
-    if (check->fd < 0) {
-        check->fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-        if (check->fd < 0) return false;
-        (void)sockets_set_source(check->fd, to->ai_family,
-                                 CONFIG_STRING(&server->config, BIND_SOURCE_ADDR));
-        if (connect(check->fd, to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS)
-            return false;
-    }
-    struct pollfd polled = {.fd = check->fd, .events = POLLOUT};
-    (void)poll(&polled, 1, 0);
-    check->is_accepted = polled.revents == POLLOUT;
-    return (polled.revents & ~POLLOUT) == 0;
-}
-
-static enum address_owner continue_check(const struct server *server, struct address_check *check) {
+static enum address_owner continue_check(const struct address_check *check) {
     uint64_t waited_us = clock_us() - check->began_us;
-    if (check->trying == NULL && name_lookup_is_done(check->lookup) &&
-        name_lookup_result(check->lookup, &check->trying) != 0)
-        return ADDRESS_IS_SILENT;
-    while (check->trying != NULL && !check->is_accepted && !keep_connecting(server, check)) {
-        if (check->fd >= 0) close(check->fd);
-        check->fd = -1;
-        check->trying = check->trying->ai_next;
-        if (check->trying == NULL) return ADDRESS_IS_SILENT;
-    }
     if (check->is_accepted)
         return waited_us < profile_wait_us ? ADDRESS_IN_DOUBT : ADDRESS_OF_OTHER;
-    return waited_us < connect_wait_us ? ADDRESS_IN_DOUBT : ADDRESS_IS_SILENT;
+    return check->connector != NULL && waited_us < connect_wait_us ? ADDRESS_IN_DOUBT
+                                                                   : ADDRESS_IS_SILENT;
 }
 
 enum address_owner member_address_check(const struct server *server, struct source_address address,
                                         struct address_check **check) {
     enum address_owner owner = member_address_owner(server, address);
     if (owner == ADDRESS_IN_DOUBT) {
-        if (*check == NULL) *check = begin_check(address);
-        owner = continue_check(server, *check);
+        if (*check == NULL) *check = begin_check(server, address);
+        owner = continue_check(*check);
     }
     if (owner != ADDRESS_IN_DOUBT) member_address_end_check(check);
     return owner;
@@ -123,8 +104,7 @@ enum address_owner member_address_check(const struct server *server, struct sour
 
 void member_address_end_check(struct address_check **check) {
     if (*check == NULL) return;
-    if ((*check)->fd >= 0) close((*check)->fd);
-    name_lookup_release((*check)->lookup);
+    connector_cancel(&(*check)->connector);
     memory_release(*check);
     *check = NULL;
 }

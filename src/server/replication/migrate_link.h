@@ -1,6 +1,6 @@
-/* migrate_link.h: carries requests to another server and brings its answers back, off the loop.
+/* migrate_link.h: carries requests to another server and brings its answers back.
  *
- * One errand is one connection and one thread, which waits for names, sockets and the other side.
+ * One errand is one connection, which the event loop serves without ever waiting for it.
  * Answers are counted by their lines: only requests whose answers are single lines may be sent. The
  * request may have a first part, and goes on only if no answer to that is an error. */
 #pragma once
@@ -30,7 +30,7 @@ struct migrate_link_errand {
 struct migrate_link; /* Opaque. */
 
 /* `returned` is called once, on the loop. The link is the caller's, to be destroyed then or
- * before: that gives the errand up. NULL: there is no thread. */
+ * before: that gives the errand up. */
 struct migrate_link *migrate_link_send(struct ev_loop *loop, struct migrate_link_errand *errand,
                                        void (*returned)(void *context), void *context);
 void migrate_link_destroy(struct migrate_link *link); /* NULL is allowed. */

@@ -236,9 +236,6 @@ static void send_keys(struct migration *migration) {
     errand.answers = migration->preludes + count;
     migration->phase = PHASE_SENDING;
     migration->link = migrate_link_send(migration->server->loop, &errand, step_soon, migration);
-    if (migration->link != NULL) return;
-    buffer_clear(&errand.request);
-    end_with(migration, "-IOERR error or timeout connecting to the client");
 }
 
 /* --- what the other side says -------------------------------------------------------------------

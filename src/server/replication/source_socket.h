@@ -1,8 +1,7 @@
 /* source_socket.h: the socket behind one connection of a source link
  * (replica/source/source_link.h).
  *
- * It resolves the source's name off the loop, connects to each address in turn, and uses TLS if
- * tls-replication is on. Timeouts and retries are the link's. */
+ * It uses TLS if tls-replication is on. Timeouts and retries are the link's. */
 #pragma once
 
 #include "src/replica/source/source_link.h"

@@ -39,6 +39,7 @@
 #include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/import.h"
@@ -389,6 +390,7 @@ void server_close(struct server *server) {
     graph_files_destroy(server->graph_files);
     import_destroy(server->import);
     marker_file_close(server);
+    if (is_clean) aof_import_close(server);
     last_run_close(server, is_clean, is_dump_current);
     if (server->disk != NULL) disk_close(server->disk);
     history_destroy(server->history);
@@ -404,9 +406,9 @@ void server_close(struct server *server) {
     acl_log_destroy(server->acl_log);
     elections_destroy(server->elections);
     login_log_destroy(server->login_log);
+    startup_driver_close(server);
     if (server->loop != NULL) ev_loop_destroy(server->loop);
     event_loop_destroy(server->event_loop);
-    startup_driver_close(server);
     bootstrap_close(server);
     log_arguments_destroy(server->user_arguments);
     shard_log_destroy(server->shard_log);

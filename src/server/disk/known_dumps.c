@@ -147,10 +147,12 @@ void known_dumps_note_taken(const char *name) {
 }
 
 bool known_dumps_keep(const char *name, struct buffer *kept) {
+    bool is_taken = known_dumps_judge(name) == DUMP_TAKEN;
     for (unsigned i = 1; i < KEPT_MAX; i++) {
         struct stat status;
         kept->size = 0;
         buffer_append_format(kept, "%s.kept-%u%c", name, i, 0);
+        if (is_taken && known_dumps_judge(kept->data) == DUMP_TAKEN) return true;
         if (linkat(AT_FDCWD, name, AT_FDCWD, kept->data, 0) == 0) return true;
         if (errno == EEXIST) continue;
         /* Not every file system has hard links, and not every file may have one. */

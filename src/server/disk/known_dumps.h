@@ -40,5 +40,6 @@ void known_dumps_note_renamed(const char *name);
 void known_dumps_note_taken(const char *name);
 
 /* Gives a file another name that is free, "NAME.kept-1" and so on. The old one may still be there
- * too, for something else to take its place. */
+ * too, for something else to take its place. The imported dump is kept only once, however often it
+ * comes back. */
 bool known_dumps_keep(const char *name, struct buffer *kept) MUST_USE;

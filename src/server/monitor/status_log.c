@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "src/replica/state/free_memory.h"
 #include "src/server/monitor/catch_up_log.h"
+#include "src/server/persistence/restore.h"
 
 static const uint64_t progress_every_us = 1000 * 1000;
 
@@ -31,12 +32,24 @@ static const char *mend_of_log(const struct server *server) {
     if (is_shared)
         return "this node stopped participating and modified no files. Replace the node; the "
                "cluster stays available while it has a quorum";
-    return "this node stopped participating and modified no files. Restore a backup, or choose "
-           "another --dir to start empty";
+    return "no file was modified";
+}
+
+/* Like other start-up errors, it also goes to standard error. A daemon's is its log file. */
+static void log_failed_start(const struct server *server, const char *trouble, const char *mend) {
+    struct buffer text = {0};
+    buffer_append_format(&text, "Can't start from %s: %s", server->directory, trouble);
+    if (mend != NULL) buffer_append_format(&text, ": %s", mend);
+    buffer_append_format(&text, ". ");
+    restore_describe_step(server, &text);
+    log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
+    if (server->log.path != NULL && server->report < 0)
+        fprintf(stderr, "hamok-server: %.*s\n", (int)text.size, text.data);
+    buffer_clear(&text);
 }
 
 /* A disk that failed, a log of others or of the future and a file that could not be read end the
- * process; a damaged one keeps it from taking part. */
+ * process. So does any failed start of a single node. A member only stops participating. */
 bool status_log_trouble(const struct server *server, const char *trouble) {
     const char *mend = mend_of_log(server);
     if (journal_state(replica_journal(server->replica)) == JOURNAL_FAILED) {
@@ -48,6 +61,11 @@ bool status_log_trouble(const struct server *server, const char *trouble) {
     }
     if (replica_role_is_rejected(server->replica)) {
         log_line(&server->log, LOG_LEVEL_WARNING, "This node can't be a witness: %s", trouble);
+        return true;
+    }
+    bool has_run = server->log.role != 'X';
+    if (!has_run && identity_known(&server->identity).count == 1) {
+        log_failed_start(server, trouble, mend);
         return true;
     }
     if (mend == NULL) {

@@ -8,10 +8,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "src/server/os/durable_file.h"
+#include "src/server/os/text_file.h"
 #include "src/server/state/server_state.h"
 #include "storages/snapshot/aof_read.h"
 
 static const char manifest_end[] = ".manifest";
+
+/* Redis prints it as the name of a missing file, or of an unknown command. Stubs are recognized by
+ * their contents, so the text must stay. */
+#define NOTICE                                                                                     \
+    "OUTDATED AOF: Hamok has later writes. Run SHUTDOWN SAVE on Hamok, and start Redis with "      \
+    "appendonly no. For the old data, remove " AOF_RETIRED_SUFFIX " from the name of that file"
+static const char manifest_stub[] = "file \"" NOTICE "\" seq 1 type b\n";
+static const char file_stub[] = "*1\r\n$163\r\n" NOTICE "\r\n";
+_Static_assert(sizeof(NOTICE) - 1 == 163, "the length in file_stub");
 
 static bool is_manifest(const char *name) {
     size_t size = strlen(name), end = sizeof(manifest_end) - 1;
@@ -37,6 +48,25 @@ static bool is_filled_file(const char *name) {
     return S_ISREG(status.st_mode) && status.st_size > 0;
 }
 
+static struct bytes stub_of(const char *path) {
+    return bytes_of_text(is_manifest(path) ? manifest_stub : file_stub);
+}
+
+static bool is_stub(const char *path) {
+    struct stat status;
+    if (stat(path, &status) != 0 || (size_t)status.st_size != stub_of(path).size) return false;
+    struct buffer text = {0};
+    bool is_equal = text_file_read(path, &text) && bytes_equal(buffer_bytes(&text), stub_of(path));
+    buffer_clear(&text);
+    return is_equal;
+}
+
+static void name_manifest(const struct config *config, char *name, size_t size) {
+    if ((size_t)snprintf(name, size, "%s/%s%s", CONFIG_STRING(config, APPENDDIRNAME),
+                         CONFIG_STRING(config, APPENDFILENAME), manifest_end) >= size)
+        name[0] = '\0';
+}
+
 bool aof_import_choose(struct server *server, struct buffer *error) {
     const struct config *config = &server->config;
     const char *folder = CONFIG_STRING(config, APPENDDIRNAME);
@@ -45,7 +75,7 @@ bool aof_import_choose(struct server *server, struct buffer *error) {
     char *name = server->redis_log_name;
     size_t size = sizeof(server->redis_log_name);
     server->redis_log = NULL;
-    if ((size_t)snprintf(name, size, "%s/%s%s", folder, file, manifest_end) >= size) name[0] = '\0';
+    name_manifest(config, name, size);
     if (!is_filled_file(name)) {
         if (folder[0] != '\0' && has_files(folder)) {
             buffer_append_format(error,
@@ -67,8 +97,69 @@ bool aof_import_choose(struct server *server, struct buffer *error) {
         return false;
     }
     if (is_said && !CONFIG_IS_ON(config, APPENDONLY) && has_dump) return true;
+    if (is_stub(name)) {
+        buffer_append_format(error,
+                             "%s/%s is outdated, because a Hamok node has imported it: start from "
+                             "that node's latest %s with appendonly no, or for the old data rename "
+                             "%s" AOF_RETIRED_SUFFIX " to %s",
+                             server->directory, name, dump, name, name);
+        return false;
+    }
     server->redis_log = name;
     return true;
+}
+
+/* --- retiring it ------------------------------------------------------------------------------ */
+
+/* Redis 7 moves a single file into its directory before it reads it. */
+bool aof_import_is_retired(const struct server *server) {
+    char name[sizeof(server->redis_log_name)];
+    name_manifest(&server->config, name, sizeof(name));
+    if (!is_filled_file(name)) return is_stub(CONFIG_STRING(&server->config, APPENDFILENAME));
+    if (is_stub(name)) return true;
+    name[strlen(name) - strlen(manifest_end)] = '\0';
+    return is_stub(name);
+}
+
+static bool is_link(const char *path) {
+    struct stat status;
+    return lstat(path, &status) == 0 && S_ISLNK(status.st_mode);
+}
+
+/* With a hard link, the name is never missing. */
+static bool put_stub(const char *name, const char *retired) {
+    bool is_linked = link(name, retired) == 0;
+    if (!is_linked && !file_move(name, retired)) return false;
+    if (text_file_replace(name, stub_of(name), 0644)) return true;
+    int reason = errno;
+    (void)!file_move(retired, name);
+    errno = reason;
+    return false;
+}
+
+void aof_import_retire(const struct server *server) {
+    const char *name = server->redis_log;
+    /* The files behind a symbolic link are not this directory's. */
+    if (is_link(name) || is_link(CONFIG_STRING(&server->config, APPENDDIRNAME))) return;
+    char retired[sizeof(server->redis_log_name) + sizeof(AOF_RETIRED_SUFFIX)];
+    snprintf(retired, sizeof(retired), "%s" AOF_RETIRED_SUFFIX, name);
+    if (put_stub(name, retired))
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Renamed %s to %s, and left a file in its place that Redis refuses to load", name,
+                 retired);
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING, "Can't mark %s/%s as outdated: %s",
+                 server->directory, name, strerror(errno));
+}
+
+void aof_import_close(const struct server *server) {
+    const char *name = server->redis_log;
+    if (name == NULL || identity_known(&server->identity).count > 1 ||
+        replica_statistics(server->replica)->commands_changing > 0 || !is_stub(name))
+        return;
+    char retired[sizeof(server->redis_log_name) + sizeof(AOF_RETIRED_SUFFIX)];
+    snprintf(retired, sizeof(retired), "%s" AOF_RETIRED_SUFFIX, name);
+    (void)!file_move(retired, name); /* Otherwise the stub names this step. */
 }
 
 /* --- its parts -------------------------------------------------------------------------------- */

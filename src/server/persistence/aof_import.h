@@ -1,8 +1,15 @@
 /* aof_import.h: the append-only files of a Redis in a directory that is nobody's yet: whether they
- * are the first state (import.h), and what they consist of. */
+ * are the first state (import.h), and what they consist of.
+ *
+ * An imported AOF is never updated. So that no server loads it by mistake, it is *retired*: its
+ * manifest, or the single file of an older Redis, gets the suffix AOF_RETIRED_SUFFIX, and a stub
+ * takes its name. Redis and Valkey refuse to load the stub, and print the remedy that it contains.
+ * Without any AOF they would start empty. */
 #pragma once
 
 #include "base/buffer.h"
+
+#define AOF_RETIRED_SUFFIX ".imported"
 
 struct server;
 
@@ -15,3 +22,10 @@ bool aof_import_choose(struct server *server, struct buffer *error) MUST_USE;
  * with what is wrong. */
 bool aof_import_parts(const char *name, struct buffer *parts, uint64_t *size,
                       struct buffer *wrong) MUST_USE;
+
+/* When the first snapshot holds the data of server->redis_log. A failure is only logged. */
+void aof_import_retire(const struct server *server);
+/* After a clean shutdown: undoes that if this run has imported the AOF, and it is still current. */
+void aof_import_close(const struct server *server);
+/* Whether a Redis would meet a stub in the data directory. */
+bool aof_import_is_retired(const struct server *server);

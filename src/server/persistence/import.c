@@ -253,8 +253,7 @@ static bool conflicts_with_cluster_mode(struct import *import) {
 
 /* For the files of Redis and Valkey. True if it has failed. A restore never follows. */
 static bool continue_as_replica(struct import *import) {
-    if (strcmp(import->name, RESTORE_UNDER_WAY) == 0 || restore_is_wanted(import->server))
-        return false;
+    if (restore_is_pending(import->server)) return false;
     last_run_note_import(import->server);
     import->failed = !former_role_follow(import->server, import->storages, import->error);
     return import->failed;
@@ -525,6 +524,7 @@ static bool fail_writing(struct import *import) {
 static bool finish_writing(struct import *import) {
     if (!durable_file_commit(&import->snapshot, SNAPSHOT_NAME)) return fail_writing(import);
     restore_finish(import->server);
+    if (import->log_reader != NULL) aof_import_retire(import->server);
     return true;
 }
 

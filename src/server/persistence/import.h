@@ -6,7 +6,7 @@
  * identity names the digest of that state, and the state is written as a snapshot that ends at
  * index 1 (import_write), behind which the log begins. Clients are answered -LOADING meanwhile. The
  * file itself is left as it is, and is of no concern any more once the node has a vote and a log,
- * until a save wants its name (backup_writer.h).
+ * until a save wants its name (backup_writer.h). An AOF is retired (aof_import.h).
  *
  * Equal files give equal states on every node: keys that have expired are kept, and the log expires
  * them. */

@@ -11,6 +11,7 @@
 #include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/last_run.h"
 
 #define FOLDER "before-restore"
@@ -23,6 +24,10 @@ static const char *dump_name(const struct server *server) {
 /* Under that name this server itself would write, and read it again at each start. */
 bool restore_is_wanted(const struct server *server) {
     return strcmp(dump_name(server), RESTORE_NAME) != 0 && file_exists(RESTORE_NAME);
+}
+
+bool restore_is_pending(const struct server *server) {
+    return restore_is_wanted(server) || file_exists(RESTORE_UNDER_WAY);
 }
 
 /* --- moving --------------------------------------------------------------------------------------
@@ -52,6 +57,20 @@ static void append_time(struct buffer *text, const char *name) {
     if (stat(name, &status) != 0 || localtime_r(&status.st_mtim.tv_sec, &local) == NULL) return;
     strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S", &local);
     buffer_append_format(text, " (of %s)", date);
+}
+
+void restore_describe_step(const struct server *server, struct buffer *text) {
+    const char *dump = dump_name(server);
+    if (own_files_have(dump) || !file_exists(dump)) {
+        buffer_append_format(text, "To restore a backup, copy it to");
+    } else {
+        buffer_append_format(text, "To restore %s/%s", server->directory, dump);
+        append_time(text, dump);
+        buffer_append_format(text, " without any later writes, rename it to");
+    }
+    buffer_append_format(
+        text, " %s/" RESTORE_NAME " and restart; the current files are kept in a subdirectory",
+        server->directory);
 }
 
 /* A file that is new since the last run is an error, and any other is a warning. */
@@ -86,14 +105,15 @@ static bool check_unloaded_files(const struct server *server, struct buffer *err
     bool is_state = own_files_have(dump);
     bool has_dump = !is_state && file_exists(dump);
     bool is_foreign = has_dump && known_dumps_judge_strictly(dump) == DUMP_FOREIGN;
-    if (is_foreign &&
-        !accept_unloaded(server, dump, "rename it to", last_run_has_new_dump(server), error))
-        return false;
+    bool is_new =
+        is_foreign && known_dumps_judge(dump) != DUMP_TAKEN && last_run_has_new_dump(server);
+    if (is_foreign && !accept_unloaded(server, dump, "rename it to", is_new, error)) return false;
     if (has_dump && !is_foreign && identity_known(&server->identity).count == 1)
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "Starting from the Raft log, and not from %s. To go back to that dump, for "
                  "example after a FLUSHALL, rename it to " RESTORE_NAME " and restart",
                  dump);
+    if (aof_import_is_retired(server)) return true;
     const char *const logs[] = {CONFIG_STRING(config, APPENDDIRNAME),
                                 CONFIG_STRING(config, APPENDFILENAME)};
     for (size_t i = 0; i < COUNT_OF(logs); i++)

@@ -4,7 +4,8 @@
  * The usual way with a Redis is to put it in as dump.rdb. That can't be taken for a wish here,
  * since such a file lies there all the time, and the log is newer: a start that finds one which it
  * does not know says that it is not loaded, and names this way. If the file was put there
- * while the node was stopped (last_run.h), start-up fails with that message.
+ * while the node was stopped (last_run.h), start-up fails with that message, unless the node has
+ * imported this very file: an init container may copy its seed in before every start.
  *
  * The dump is read whole before anything changes (import.h). Then all that made a node of the
  * directory moves into a folder of its own, and the directory is a new one that begins with data.
@@ -19,6 +20,10 @@
 
 /* Somebody has put such a file there. */
 bool restore_is_wanted(const struct server *server);
+/* The same, or an interrupted start has begun to restore one. */
+bool restore_is_pending(const struct server *server);
+/* Appends the step by which a single node that cannot read its files goes back to a dump. */
+void restore_describe_step(const struct server *server, struct buffer *text);
 /* Before anything else of the directory is used: what an interrupted start had moved comes back. */
 bool restore_mend(const struct server *server, struct buffer *error) MUST_USE;
 /* The directory is a node's. *begins_anew: a dump takes its place. False: it can't, with the reason

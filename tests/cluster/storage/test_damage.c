@@ -240,7 +240,8 @@ Test(damage, a_node_that_is_alone_has_nobody_to_supply_it) {
     node_await_log(cluster, 0, "is corrupt at offset ");
     node_await_log(cluster, 0, "there is no other node to recover from");
     node_await_log(cluster, 0, "keep the intact data with hamok-server --recover");
-    expect_refusal(cluster, 0);
+    int status = node_await_exit(cluster, 0);
+    cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 1);
     cluster_destroy(cluster);
 }
 

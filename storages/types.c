@@ -11,6 +11,7 @@
 #include "storages/generic/eviction.h"
 #include "storages/generic/feed_commands.h"
 #include "storages/generic/keys.h"
+#include "storages/generic/populate.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/sort_commands.h"
 #include "storages/generic/user_commands.h"
@@ -122,6 +123,7 @@ static const struct command_family *const families[] = {
     &document_family,
     &user_family, /* after its container */
     &edit_family,
+    &populate_family,
 };
 /* clang-format on */
 

@@ -13,6 +13,7 @@ storages_sources += files(
   'object_encoding.c',
   'pause_commands.c',
   'pop_journal.c',
+  'populate.c',
   'replaced_values.c',
   'restore_effect.c',
   'settings_commands.c',

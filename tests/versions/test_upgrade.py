@@ -25,7 +25,8 @@ FAR_S = 33177117420  # the year 3021
 DUMP_OF_1 = b"\x00\xc0\x01\n\x00&x\xe7\xb6\xd1\x01\x11\xfc"
 # However slow the machine is, a write waits for its leader. Who was away finds the log cut.
 OPTIONS = ("--raft-unsealed-timeout", "60000", "--raft-give-up-timeout", "60000",
-           "--raft-sealed-timeout", "90000", "--shutdown-timeout", "60", "--raft-log-retain", "0")
+           "--raft-sealed-timeout", "90000", "--shutdown-timeout", "60", "--raft-log-retain", "0",
+           "--enable-debug-command", "local")
 
 # Commands that a released version does not know, by the level that they came with, each with its
 # reply: ((words), reply). They are refused until all nodes know them. Who writes and is not in
@@ -184,6 +185,8 @@ NEWER = {4: (
     (("TS.DECRBY", "raw", 1, "TIMESTAMP", 14), 14),
     (("TS.DEL", "raw", 1, 1), 1),
     (("TS.DELETERULE", "raw", "sums"), b"OK"),
+), 23: (
+    (("RAFT", "POPULATE", 2, "populated"), b"OK"),
 )}
 WORKER_RULES = ("~*", "+@read", "+@write", "-@dangerous")
 # Rules that have no effect from level 17 to 21, and must be stored there as those releases store them.

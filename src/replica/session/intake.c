@@ -19,6 +19,7 @@
 #include "src/replica/session/speculation.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/structures/settings.h"
+#include "storages/generic/populate.h"
 
 static bool take_command(struct replica *replica, struct session *session);
 static bool route(struct replica *replica, struct session *session, const struct request *request);
@@ -115,8 +116,12 @@ void session_take_in(struct replica *replica, struct session *session) {
 struct request session_parsed_request(const struct session *session,
                                       const struct request_parser *parser) {
     struct reply nowhere = {.protocol = session->protocol};
+    const struct command *command =
+        command_resolve(session->names, parser->args, parser->count, &nowhere);
+    if (command != NULL && UNLIKELY(command->place == COMMAND_LOCAL))
+        command = populate_resolve(command, parser->args, parser->count);
     return (struct request){
-        .command = command_resolve(session->names, parser->args, parser->count, &nowhere),
+        .command = command,
         .args = parser->args,
         .count = parser->count,
         .db = session->db,

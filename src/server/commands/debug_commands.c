@@ -1,5 +1,5 @@
-/* debug_commands.c: the subcommands of DEBUG that people and client libraries' tests use. None
- * touches the keyspace: what one node does alone must not. */
+/* debug_commands.c: the subcommands of DEBUG that people and client libraries' tests use. They are
+ * node-local, so none changes the keyspace. POPULATE is in storages/generic/populate.h. */
 #include <stdint.h>
 #include <stdio.h>
 #include <time.h>
@@ -266,6 +266,9 @@ static void run_help(struct command_call *call) {
         "    Show where the value stands, its encoding, its size in a file, and its last use.",
         "PAUSE-CRON <0|1>",
         "    Changes nothing: there is no periodic job that could wait.",
+        "POPULATE <count> [<prefix>] [<size>]",
+        "    Create the string keys <prefix>:0 and so on, unless they exist, on all nodes. The",
+        "    default prefix is 'key'. Values are cut or padded to <size> bytes.",
         "PROTOCOL <type>",
         "    Reply with a test value of the specified type. <type> can be: string,",
         "    integer, double, null, array, set, map, attrib, push, verbatim, true,",

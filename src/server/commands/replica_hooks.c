@@ -15,6 +15,7 @@
 #include "src/server/state/memory_release.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/generic/populate.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/user_commands.h"
 #include "storages/shards/shard_commands.h"
@@ -148,7 +149,8 @@ struct verdict commands_admit(struct session *session, const struct command *com
         struct verdict verdict = anonymous_gate_check(session, command);
         if (verdict.kind != VERDICT_RUN) return verdict;
     }
-    bool is_debug = command->id == COMMANDS_ID_DEBUG || command->id == COMMANDS_ID_RAFT_CRASH;
+    bool is_debug = command->id == COMMANDS_ID_DEBUG || command->id == COMMANDS_ID_RAFT_CRASH ||
+                    command->id == COMMAND_ID_RAFT_POPULATE;
     /* The replica refuses whatever else the checks below concern (witness_checks.h). */
     if (is_witness && command->id != COMMANDS_ID_DEBUG) return verdict_run();
     if (UNLIKELY(is_debug) && !is_debug_allowed(session))

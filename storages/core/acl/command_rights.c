@@ -170,7 +170,7 @@ static void note_substitutes(struct rights *rights) {
     } rows[] = {{"raft|set", "config|set"},      {"raft|user", "acl|setuser"},
                 {"raft|password", "config|set"}, {"raft|replicaof", "replicaof"},
                 {"raft|slaveof", "slaveof"},     {"raft|users", "acl|load"},
-                {"raft|edit", "acl|load"}};
+                {"raft|edit", "acl|load"},       {"raft|populate", "debug"}};
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         uint16_t number = rights_find(rights, bytes_of_text(rows[i].name));
         if (number != 0)

@@ -154,7 +154,8 @@ void meter_run_measured(struct command_call *call) {
         return;
     }
     if (UNLIKELY(command->key_flags == NULL)) {
-        note_flush(&storages->meter);
+        /* DEBUG POPULATE frees nothing, and the commands that it calls are measured. */
+        if (command->growth != GROWTH_UNPACKS) note_flush(&storages->meter);
         command->run(call);
         return;
     }

@@ -12,7 +12,7 @@ from harness.waits import await_fact
 
 pytestmark = [pytest.mark.no_sanitizers]
 
-OPTIONS = ["--enabled-modules", "all"]
+OPTIONS = ["--enabled-modules", "all", "--enable-debug-command", "local"]
 WORDS = {"{v}": "v" * 200, "{large}": "v" * 20000}
 
 # Every write, with the commands that prepare each repetition. `#` is its number. The first of a command's forms makes
@@ -52,6 +52,7 @@ json.numincrby json $.n 1; json.nummultby json $.n 1; json.numpowby json $.n 1
 ft.create i#{v} prefix 1 none schema f text; ft.alter index schema add f# tag; ft.aliasadd a#{v} index
 ft.aliasupdate a#{v} index; ft.synupdate index g t#{v}; function load {library}
 script load {script}; eval {write} 0 # | eval {expire} 0 #; acl setuser u#{v} on; subscribe c#{v}
+raft populate 100 k# 999
 """
 REMOVALS = """
 del s#; unlink s#; getdel s#; delex s#; delifeq s# 1; persist s#; hdel fields #; hgetdel fields fields 1 #

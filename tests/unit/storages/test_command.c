@@ -466,6 +466,7 @@ static const struct {
     {655, "command|getkeys"},
     {656, "command|getkeysandflags"},
     {657, "command|help"},
+    {664, "raft|populate"},
     {665, "raft|edit"},
     {666, "raft|shards"},
     {667, "raft|handover"},

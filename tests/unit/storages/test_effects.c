@@ -32,6 +32,8 @@ static const struct effect_case string_cases[] = {
     {"getex k persist", "PERSIST k"},
     {"getex k pxat 1", "DEL k"},
     {"setnx k 1", as_given},
+    {"raft populate 2 p 7", "MULTI; setnx p:0 value:0; setnx p:1 value:1; EXEC"},
+    {"raft populate 2 p", ""},
     {"incr k", as_given},
     {"decr k", as_given},
     {"incrby k 2", as_given},

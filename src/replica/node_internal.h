@@ -12,6 +12,7 @@ struct open_operation {
     struct replica_operation operation;
     uint64_t sent_us;
     uint32_t sent_to; /* 0: to nobody yet */
+    bool is_refused;  /* `sent_to` has replied that it is not the leader */
     bool answered;
     struct replica_answer answer;
 };

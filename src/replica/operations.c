@@ -99,6 +99,7 @@ static void send_operation(struct replica *replica, struct open_operation *open)
     const struct replica_operation *operation = &open->operation;
     open->sent_us = replica->now.now_us;
     open->sent_to = replica->known_leader;
+    open->is_refused = false;
     if (replica->leading) {
         struct replica_answer answer = carry_out(replica, operation);
         note_answer(open, &answer);
@@ -124,7 +125,7 @@ static void send_operation(struct replica *replica, struct open_operation *open)
 
 /* Leadership has gone to another node: asked once more it might be handed on. */
 static bool has_come_about(const struct replica *replica, const struct open_operation *open) {
-    return open->operation.kind == REPLICA_TRANSFER && open->sent_to != 0 &&
+    return open->operation.kind == REPLICA_TRANSFER && open->sent_to != 0 && !open->is_refused &&
            open->sent_to != replica->known_leader;
 }
 
@@ -174,7 +175,7 @@ enum error replica_receive_answer(struct replica *replica, uint32_t from, struct
     if (open == NULL || open->answered || open->sent_to != from) return ERROR_NONE;
     /* It has lost its leadership meanwhile: the next one is asked. */
     if (answer.refusal == RAFT_REFUSED_NOT_LEADER)
-        open->sent_to = 0;
+        open->is_refused = true;
     else
         note_answer(open, &answer);
     return ERROR_NONE;

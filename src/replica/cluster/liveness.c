@@ -19,14 +19,15 @@
 /* A leader is in touch with each node once a heartbeat. */
 enum { SILENT_HEARTBEATS = 3, HEARD_SIZE = 4, RELEASE_SIZE = 8 };
 
-/* Within this time, as bits 1 << id; it counts from the beginning of this leader's term, for nodes
- * of which nothing was heard since, too, if they are `trusted`. */
+/* As bits 1 << id. Unless it is `trusted`, a node must have stored an entry of this term. By then
+ * it has forwarded the disconnects that waited for the election. */
 static uint32_t nodes_heard(const struct replica *replica, uint64_t bound_us, bool trusted) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
     uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
     uint32_t heard = 1u << replica->config.raft.id;
     for (uint32_t i = 0; i < count; i++)
-        if ((peers[i].is_heard || trusted) &&
+        if ((trusted ||
+             raft_term_at(replica->raft, peers[i].match_index) == replica->leading_term) &&
             replica->now.now_us - peers[i].last_contact_us <= bound_us)
             heard |= 1u << peers[i].id;
     return heard;

@@ -56,6 +56,8 @@ void replica_seal(struct replica *replica);
 void replica_seal_batch(struct replica *replica, struct batch *batch);
 /* Sends all batches of the window from this number on to the leader (or proposes them). */
 void replica_resend(struct replica *replica, uint64_t from_number);
+/* Resends all batches, without the blocking commands of clients that have disconnected. */
+void replica_resend_to_new_leader(struct replica *replica);
 void replica_ask_for_origin(struct replica *replica);
 /* Leader: leadership is about to change hands. What were proposed now, by whomever, would put off
  * the moment at which the next leader has everything; once that is told to campaign, it would lose

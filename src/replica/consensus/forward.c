@@ -9,7 +9,10 @@
  * A batch without an outcome for long is given up: from then on an empty one is sent under its
  * number. Two contents then exist for one number, but every log holds a number of an origin once,
  * so whichever is applied decides for good. All batches behind it are given up with it: a client's
- * later writes shall not take effect without its earlier ones. */
+ * later writes shall not take effect without its earlier ones.
+ *
+ * For a new leader, the blocking commands of clients that have left are cancelled in the same way:
+ * either content of the batch may be applied. */
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/state/request_record.h"
 
@@ -94,6 +97,9 @@ static uint64_t open_batch_free_us(const struct replica *replica) {
         return throttled_us;
     /* At earlier levels CLIENT PAUSE can reorder batches that are in flight together. */
     if (storages_level(replica->storages) < LEVEL_OF_PAUSE_ORDER) return UINT64_MAX;
+    /* Its disconnects must reach the new leader before this node's first acknowledgement does
+     * (cluster/liveness.c). */
+    if (UNLIKELY(replica->proposer.open->awaited_leader)) return throttled_us;
     struct pacing_window window = {.count = replica->proposer.inflight_count,
                                    .oldest_sealed_us = replica->proposer.oldest->sealed_us,
                                    .newest_sealed_us = replica->proposer.newest->sealed_us,
@@ -267,6 +273,32 @@ void replica_resend(struct replica *replica, uint64_t from_number) {
         if (replica->proposer.oldest == NULL || replica->known_leader == 0) break;
         if (replica->proposer.oldest->number > number) next = replica->proposer.oldest;
     }
+}
+
+/* A client that has closed only its sending side may still read. It is disconnected only if it
+ * waits for no other reply. Speculative commands need the outcome of the command before them. */
+static bool is_abandoned_wait(void *context, const struct batch *batch, uint32_t ordinal,
+                              const struct command_record *record) {
+    const struct replica *replica = context;
+    struct session *session = batch->slots[ordinal].session;
+    if (session == NULL || (record->flags & RECORD_IN_GROUP) != 0) return false;
+    const struct command *command = command_by_id(replica->config.registry, record->id);
+    bool is_last = ordinal + 1 == batch->count || batch->slots[ordinal + 1].session != session;
+    if (command == NULL || command->blocks_on == 0 || !is_last) return false;
+    if (session->closed) return true;
+    bool has_left = session->departure != DEPARTURE_NONE && session->queue.count == 1 &&
+                    session->queue.waiting > 0;
+    if (has_left) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+    return has_left;
+}
+
+void replica_resend_to_new_leader(struct replica *replica) {
+    if (replica->proposer.open != NULL) replica->proposer.open->awaited_leader = true;
+    /* A full node has no memory for the copy of a large batch. */
+    for (struct batch *batch = replica->proposer.oldest; batch != NULL; batch = batch->next)
+        if (batch->instead == NULL && batch->body_size <= CHUNK_SIZE)
+            batch_cancel_sealed(batch, is_abandoned_wait, replica);
+    replica_resend(replica, 0);
 }
 
 void replica_ask_for_origin(struct replica *replica) {

@@ -72,7 +72,7 @@ void replica_note_leadership(struct replica *replica) {
     replica->reads.asked_us = 0;
     replica->tick_asked_us = 0;
     replica->disk_full->leader_full_until_us = 0;
-    if (leader != 0) replica_resend(replica, 0);
+    if (leader != 0) replica_resend_to_new_leader(replica);
 }
 
 static void note_change(struct replica *replica, const struct raft_change *change) {
@@ -84,10 +84,8 @@ static void note_change(struct replica *replica, const struct raft_change *chang
 }
 
 static void note_granted(struct replica *replica, const struct raft_read *read) {
-    if (!read->granted) {
-        replica->reads.asked_us = 0; /* ask again soon */
-        return;
-    }
+    /* The same node would refuse again, so the next request waits for its timer or a new leader. */
+    if (!read->granted) return;
     if (replica->reads.granted_count == replica->reads.granted_capacity) {
         replica->reads.granted_capacity =
             replica->reads.granted_capacity == 0 ? 16 : replica->reads.granted_capacity * 2;

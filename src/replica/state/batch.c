@@ -356,6 +356,36 @@ void batch_give_up(struct batch *batch) {
                  (struct bytes){0}, 0);
 }
 
+void batch_cancel_sealed(struct batch *batch,
+                         bool (*cancels)(void *context, const struct batch *batch, uint32_t ordinal,
+                                         const struct command_record *record),
+                         void *context) {
+    CHECK(batch->number > 0 && batch->instead == NULL);
+    size_t size = ENTRY_HEADER_SIZE + batch->body_size;
+    struct chunk *copy = NULL;
+    struct bytes rest = batch_body(batch);
+    struct command_record record;
+    for (uint32_t i = 0; command_record_take(&rest, &record); i++) {
+        if (!cancels(context, batch, i, &record)) continue;
+        if (copy == NULL) {
+            copy = chunk_create(size);
+            copy->used = size;
+            memcpy(copy->data, batch->image, size);
+        }
+        store_u16(copy->data + size - rest.size - record.size + 4, RECORD_CANCELLED);
+    }
+    if (copy == NULL) return;
+    chunk_release(batch->chunk);
+    batch->chunk = copy;
+    batch->image = copy->data;
+    batch->body_capacity = batch->body_size;
+    batch->header_used = false;
+    struct entry_header header;
+    entry_header_read(batch->image, &header);
+    write_header(batch->image, header.origin, batch->number, header.flags, batch_body(batch),
+                 batch->count);
+}
+
 static const struct command_record cancelled = {.id = RECORD_CANCELLED};
 
 void batch_take_records(struct batch *to, struct batch *from, uint32_t ordinal) {

@@ -6,7 +6,7 @@
  *
  *   offset  size  field
  *        0     4  size of the record
- *        4     2  command id; 0: cancelled (its client went away before the batch was sealed)
+ *        4     2  command id; 0: cancelled, because its client has disconnected
  *        6     1  db
  *        7     1  flags: protocol (2 or 3) | enum command_record_flag
  *        8     8  client
@@ -179,6 +179,7 @@ struct batch {
     bool has_allowance;    /* its first record is RECORD_ALLOWANCE */
     bool is_taken_back;    /* its records were deferred and are in a later batch */
     bool is_apart;         /* batch_create_apart() */
+    bool awaited_leader;   /* it was open during an election */
     bool lacks_groups;     /* batch_drop_commands(): the records inside groups have only slots */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */
 };
@@ -222,6 +223,13 @@ void batch_seal(struct batch *batch, uint64_t origin, uint64_t number, uint32_t 
                 uint64_t now_us);
 /* Makes `instead` of a sealed batch: what its origin sends under its number from now on. */
 void batch_give_up(struct batch *batch);
+/* Cancels the records of a sealed batch for which `cancels` returns true. If there is one, the
+ * batch gets a new image, because logs and packets may share the old one. Sessions keep their
+ * slots. */
+void batch_cancel_sealed(struct batch *batch,
+                         bool (*cancels)(void *context, const struct batch *batch, uint32_t ordinal,
+                                         const struct command_record *record),
+                         void *context);
 /* Moves the records from `ordinal` on, except an allowance, with their sessions to an open batch.
  */
 void batch_take_records(struct batch *to, struct batch *from, uint32_t ordinal);

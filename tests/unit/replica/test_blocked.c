@@ -442,6 +442,53 @@ Test(parked, a_departure_precedes_later_commands_at_every_stage, .init = begin, 
     }
 }
 
+/* The push waits for the same election, on either node, and may be appended first. */
+static void depart_during_an_election(const char *wait, const char *push, const char *take,
+                                      uint32_t variant) {
+    bool is_parked = variant & 1, is_closed = variant & 2, has_write_in_flight = variant & 4;
+    begin();
+    if (variant & 8) {
+        struct box_client *other = waiting;
+        waiting = pushing;
+        pushing = other;
+    }
+    exchange(pushing, "XGROUP CREATE s g $ MKSTREAM\r\n", "+OK\r\n");
+    struct box_client *worker = replica_box_client(&box, waiting->node);
+    if (is_parked) block(worker, wait);
+    replica_box_kill(&box, leader);
+    if (!is_parked) box_client_send(&box, worker, wait);
+    if (has_write_in_flight) box_client_send(&box, waiting, "SET other 1\r\n");
+    replica_box_run(&box, 20L * 1000);
+    replica_turn_end(box.replicas[waiting->node], replica_box_moment(&box, waiting->node));
+    depart(worker, DEPARTURE_INPUT_ENDED);
+    if (is_closed) box_client_close(&box, worker);
+    box_client_send(&box, pushing, push);
+    replica_turn_end(box.replicas[pushing->node], replica_box_moment(&box, pushing->node));
+    replica_box_run(&box, 2000L * 1000);
+
+    if (has_write_in_flight) exchange(waiting, "", "+OK\r\n");
+    box_client_send(&box, waiting, take);
+    replica_box_run(&box, 100L * 1000);
+    cr_expect(memmem(waiting->replies.data, waiting->replies.size, "job", 3) != NULL,
+              "variant %u of %s", variant, wait);
+    cr_expect_eq(waiters_on(waiting->node), 0);
+    if (!is_closed) {
+        cr_expect_eq(worker->replies.size, 0);
+        cr_expect(is_parked || session_may_end(worker->session));
+        box_client_close(&box, worker);
+    }
+    end();
+}
+
+Test(parked, a_client_that_departs_during_an_election_takes_nothing) {
+    for (uint32_t variant = 0; variant < 16; variant++) {
+        depart_during_an_election(MOVE, "RPUSH k job\r\n", "LPOP k\r\n", variant);
+        depart_during_an_election("XREADGROUP GROUP g gone BLOCK 0 STREAMS s >\r\n",
+                                  "XADD s * job 1\r\n", "XREADGROUP GROUP g live STREAMS s >\r\n",
+                                  variant);
+    }
+}
+
 Test(parked, a_half_closed_client_pops_but_does_not_wait, .init = begin, .fini = end) {
     depart(waiting, DEPARTURE_HUNG_UP);
     exchange(waiting, "RPUSH k x\r\nBLPOP k 0\r\nLLEN k\r\n" MOVE, ":1\r\n" TOOK_X ":0\r\n");

@@ -197,8 +197,9 @@
     DIRECTIVE(MASTERAUTH_FILE,                                                                     \
         "A file that contains masterauth. It is read at start-up, without one trailing newline.")  \
     DIRECTIVE(REPLICA_PRIORITY,                                                                    \
-        "The priority that a Redis Sentinel reads from INFO while the cluster has a complete copy "\
-        "of its source. With 0, it never promotes this node.")                                     \
+        "With 0, this node leads only while no other can. Other values are only shown, in INFO "   \
+        "and on the Sentinel ports. A Redis Sentinel reads it while the cluster has a complete "   \
+        "copy of its source, and never promotes a node with 0.")                                   \
     SECTION("TLS")                                                                                 \
     DIRECTIVE(TLS_PORT,                                                                            \
         "The TCP port for TLS clients, or 0 for none. If port is 0, the peer port is this port + " \
@@ -442,8 +443,9 @@
     DIRECTIVE(APPENDONLY,                                                                          \
         "The Raft log is always enabled. An explicit yes makes appendfsync take effect.")          \
     DIRECTIVE(APPENDFSYNC,                                                                         \
-        "When writes are synced to disk. It applies only to a single node with an explicit "       \
-        "appendonly yes. Otherwise every write is synced before its reply.")                       \
+        "When writes are synced to disk. It applies only to a single node that was started with "  \
+        "an explicit appendonly yes. Otherwise every write is synced before its reply. INFO's "    \
+        "aof_fsync_policy shows which is the case.")                                               \
     DIRECTIVE(RAFT_FSYNC,                                                                          \
         "If no, replies wait for no sync. A power failure then loses acknowledged writes, and "    \
         "the node must be replaced as if its disk were empty.")                                    \
@@ -495,8 +497,9 @@
     DIRECTIVE(REPL_TIMEOUT,                                                                        \
         "A replication connection is closed after this many seconds without progress.")            \
     DIRECTIVE(MIN_REPLICAS_TO_WRITE,                                                               \
-        "With fewer replicas, this node warns in its log and on its status page. Writes still "    \
-        "need only a majority. Reachable members count, and so do its own Redis replicas.")        \
+        "With fewer replicas, this node warns in its log and on its status page. Reachable "       \
+        "members count, and so do its own Redis replicas. It refuses writes only if CONFIG SET "   \
+        "has set a value that would not be met even with all members up.")                         \
     DIRECTIVE(MIN_REPLICAS_MAX_LAG,                                                                \
         "A Redis replica counts for min-replicas-to-write for this many seconds after its last "   \
         "acknowledgement. 0 turns min-replicas-to-write off.")                                     \

@@ -148,6 +148,8 @@ static bool write_server_page(const char *path) {
     put_paragraph("Every configuration directive is also a command-line option: two dashes and its "
                   "name, followed by its values. Options override the configuration file. See "
                   "hamok.conf(5) for the directives.");
+    put_paragraph("If it is started as redis-server or valkey-server, --version prints a line in "
+                  "that program's format, with the Redis version that a new cluster reports.");
     put_section("Offline tools");
     put_item("--check-config",
              "Check the configuration and the files that it names, and exit with status 0 or 1. "
@@ -349,7 +351,7 @@ static void write_conf_page(void) {
         "the suffix kb, mb or gb.\n");
     put_paragraph("include FILE reads another file, or all files that match a pattern.");
     put_paragraph(
-        "CONFIG GET shows the values in effect, and CONFIG REWRITE writes them to the file.");
+        "CONFIG GET shows the current values, and CONFIG REWRITE writes them to the file.");
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         if (lines[i].title != NULL)
             put_section(lines[i].title);

@@ -31,10 +31,23 @@
 #include "src/server/server.h"
 #include "src/server/startup_check.h"
 #include "src/server/state/startup_report.h"
+#include "storages/core/keyspace/compatibility.h"
 
+/* Whether the program was started through a link with this name. */
+static bool is_called(const char *name) {
+    return strcmp(program_invocation_short_name, name) == 0;
+}
+
+/* Tools that run redis-server parse its line. The version is the one that a new cluster reports. */
 static int print_version(void) {
-    printf("Hamok server v=%s redis=%s malloc=%s bits=64 commit=%s\n", HAMOK_VERSION, REDIS_VERSION,
-           memory_allocator(), version_commit());
+    const char *reported = compatibility_version(true).text;
+    if (is_called("redis-server") || is_called("valkey-server"))
+        printf("%s server v=%s sha=00000000:0 malloc=%s bits=64 build=%s hamok=%s\n",
+               is_called("redis-server") ? "Redis" : "Valkey", reported, memory_allocator(),
+               version_commit(), HAMOK_VERSION);
+    else
+        printf("Hamok server v=%s redis=%s malloc=%s bits=64 commit=%s\n", HAMOK_VERSION, reported,
+               memory_allocator(), version_commit());
     return 0;
 }
 
@@ -76,12 +89,14 @@ static int print_help(void) {
 
 /* Options of redis-server that are programs of their own. */
 static const char *refused_option(const char *option) {
-    if (strcmp(option, "--sentinel") == 0)
+    if (strcmp(option, "--sentinel") == 0 || is_called("redis-sentinel") ||
+        is_called("valkey-sentinel"))
         return "--sentinel is not supported: set --sentinel-port on each node of the cluster "
                "instead";
     if (strcmp(option, "--test-memory") == 0)
         return "--test-memory is not supported: use memtest86+ or memtester";
-    if (strcmp(option, "--check-system") == 0) return "--check-system is not supported";
+    if (strcmp(option, "--check-system") == 0)
+        return "--check-system is not supported: use --check-config to check a node's setup";
     return NULL;
 }
 
@@ -165,7 +180,8 @@ static bool check_disk_timeout(const struct config *config, struct buffer *error
 /* What would be refused if it said anything but what is so, says just that. */
 static bool is_without_effect(const struct config *config, enum config_id id) {
     bool is_so = (config_rows[id].flags & CONFIG_REFUSED) != 0;
-    return config_rows[id].note != NULL && config->values[id].given && !is_so;
+    return config_rows[id].note != NULL && config->values[id].given && !is_so &&
+           !config_is_unenforced(config, id);
 }
 
 /* Directives that were given and change nothing: one line a reason, each named once. */
@@ -173,6 +189,9 @@ static void log_directives_without_effect(const struct server *server) {
     bool told[CONFIG_ROW_COUNT] = {false};
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const char *note = config_rows[id].note;
+        if (config_is_unenforced(&server->config, id))
+            log_line(&server->log, LOG_LEVEL_WARNING, "Without effect: %s (%s)",
+                     config_rows[id].name, note);
         if (told[id] || !is_without_effect(&server->config, id)) continue;
         struct buffer names = {0};
         for (enum config_id other = id; other < CONFIG_ROW_COUNT; other++) {
@@ -333,7 +352,7 @@ int main(int count, char **arguments) {
     if (convert_dump_is_requested(count - 1, arguments + 1))
         return convert_dump_main(count - 1, arguments + 1);
     if (export_is_requested(count - 1, arguments + 1)) return export_main(count - 1, arguments + 1);
-    for (int i = 1; i < count; i++) {
+    for (int i = 0; i < count; i++) {
         const char *refused = refused_option(arguments[i]);
         if (refused == NULL) continue;
         fprintf(stderr, "hamok-server: %s\n", refused);

@@ -92,7 +92,8 @@ def test_metadata(engine):
     check(image.size <= SIZE_MAX, f"the image is small enough: {image.size / 1e6:.1f} MB")
     expect([list(image.config[name]) for name in ("Volumes", "ExposedPorts")], [["/data"], ["6379/tcp"]], "metadata")
     expect(image.user("redis"), REDIS, "the user")
-    for program, text in (("redis-server", "Hamok"), ("valkey-server", "Hamok"), ("redis-cli", "valkey-cli"),
+    for program, text in (("hamok-server", "Hamok"), ("redis-server", "Redis server v="),
+                          ("valkey-server", "Valkey server v="), ("redis-cli", "valkey-cli"),
                           ("valkey-cli", "valkey-cli"), ("redis-benchmark", "valkey-benchmark"), ("bash", "GNU bash")):
         container = engine.run(program, "--version")
         check(container.wait() == 0 and container.log().startswith(text), f"{program}: {container.log()}")

@@ -149,7 +149,7 @@ static const char *why_locked(const struct command_call *call, enum config_id id
         return "this node is a witness: change cluster settings on a data node";
     if (id == CONFIG_REQUIREPASS_ROW && is_on_witness(call) && has_configured_default(call))
         return "this witness has its default user from user or aclfile: edit that, and restart it";
-    bool may_try = (row->flags & (CONFIG_MUTABLE | CONFIG_FIXED | CONFIG_PROTECTED)) != 0;
+    bool may_try = (row->flags & (CONFIG_MUTABLE | CONFIG_PROTECTED)) != 0;
     return may_try ? NULL : "can't set immutable config";
 }
 
@@ -213,24 +213,21 @@ static bool take_pairs(struct command_call *call, struct config *wanted) {
     return done;
 }
 
-static bool is_fixed_at_start(const struct config *config, enum config_id id) {
-    if (id == CONFIG_APPENDFSYNC_ROW) return !config->takes_appendfsync;
-    return (config_rows[id].flags & CONFIG_AT_START) != 0;
-}
-
 static const char *why_without_effect(const struct config *config, const struct config *wanted,
                                       enum config_id id) {
+    int64_t number = wanted->values[id].number;
     if ((config_rows[id].flags & CONFIG_REFUSED) != 0) return NULL; /* what it says is so */
-    if (!is_fixed_at_start(config, id)) return config_rows[id].note;
-    if (config_is_equal(config, wanted, id)) return NULL;
-    if (id == CONFIG_IO_THREADS_ROW) return "it applies only at start-up";
-    return "only a single node that was started with appendonly yes may sync less often than "
-           "before each reply";
+    if (id == CONFIG_APPENDONLY_ROW && number == 0) return CONFIG_NOTE_LOG;
+    if (id == CONFIG_APPENDFSYNC_ROW && !config->takes_appendfsync &&
+        number != config_sync_in_effect(config))
+        return "it applies only to a single node that was started with appendonly yes";
+    if (id == CONFIG_IO_THREADS_ROW && !config_is_equal(config, wanted, id))
+        return "it applies at the next start, after CONFIG REWRITE";
+    return config_rows[id].note;
 }
 
-/* What is accepted although it changes nothing is said in the log, and not shown as if it counted.
- */
-static void note_without_effect(struct command_call *call, struct config *wanted) {
+/* Such a value is stored, because configuration tools repeat CONFIG SET until they read it back. */
+static void note_without_effect(struct command_call *call, const struct config *wanted) {
     struct server *server = call_server(call);
     for (uint32_t i = 2; i + 1 < call->count; i += 2) {
         enum config_id id = config_find(call->args[i]);
@@ -239,10 +236,10 @@ static void note_without_effect(struct command_call *call, struct config *wanted
         struct bytes value = config_rows[id].flags & CONFIG_SECRET
                                  ? BYTES("...")
                                  : bytes_slice(call->args[i + 1], 0, 128);
-        log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: CONFIG SET %s %.*s (%s)",
-                 config_rows[id].name, (int)value.size, value.data, why);
-        if (is_fixed_at_start(&server->config, id))
-            wanted->values[id].number = server->config.values[id].number;
+        log_line(&server->log,
+                 config_is_unenforced(wanted, id) ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
+                 "Without effect: CONFIG SET %s %.*s (%s)", config_rows[id].name, (int)value.size,
+                 value.data, why);
     }
 }
 

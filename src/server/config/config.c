@@ -68,7 +68,7 @@ CONFIG_CHOICES(append_sync) = {{"everysec", CONFIG_SYNC_EACH_SECOND},
                                {NULL, 0}};
 CONFIG_CHOICES(sanitize) = {{"no", 0}, {"yes", 1}, {"clients", 2}, {NULL, 0}};
 CONFIG_CHOICES(diskless_load) = {{"disabled", 0}, {"on-empty-db", 1},       {"swapdb", 2},
-                                 {"flushdb", 3},  {"flush-before-load", 3}, {NULL, 0}};
+                                 {"flushdb", 3},  {"flush-before-load", 4}, {NULL, 0}};
 CONFIG_CHOICES(endpoint) = {{"ip", 0}, {"hostname", 1}, {"unknown-endpoint", 2}, {NULL, 0}};
 CONFIG_CHOICES(rebalance) = {
     {"manual", REBALANCE_MANUAL}, {"on-join", REBALANCE_ON_JOIN}, {NULL, 0}};
@@ -455,6 +455,8 @@ static void replace_text(struct config *config, enum config_id id, struct bytes 
 void config_copy_value(struct config *to, const struct config *from, enum config_id id) {
     to->values[id].number = from->values[id].number;
     to->values[id].given = from->values[id].given;
+    to->values[id].is_from_client = from->values[id].is_from_client;
+    to->values[id].implied = from->values[id].implied;
     to->values[id].cut = from->values[id].cut;
     to->values[id].percent = from->values[id].percent;
     /* Texts that do not change stay where they are: the log's file name is lent out. */
@@ -753,14 +755,8 @@ static bool parse_text(const struct config *config, enum config_id id, enum conf
     return wrong == NULL || refuse(error, wrong);
 }
 
-/* The last word on rows whose value is not for the taking. True: keep the default. */
-static bool stays_standard(enum config_id id, bool differs, struct buffer *error) {
-    const struct config_row *row = &config_rows[id];
-    if (!differs) return false;
-    bool refused = (row->flags & CONFIG_REFUSED) != 0;
-    if (refused)
-        buffer_append_bytes(error, bytes_of_text(row->note != NULL ? row->note : CONFIG_NOTE_LOG));
-    return refused || (row->flags & CONFIG_FIXED) != 0;
+static bool is_refused(enum config_id id) {
+    return (config_rows[id].flags & CONFIG_REFUSED) != 0;
 }
 
 enum { MEMORY_LIMIT_MIN_BYTES = 32 << 20 };
@@ -791,11 +787,10 @@ static bool assign_number(struct config *config, enum config_id id, struct bytes
         return refuse(error, "argument must be 0 or at least 32mb");
     if (row->standard != NULL)
         CHECK(parse_number(row, bytes_of_text(row->standard), &standard, error));
-    bool stays = stays_standard(id, number != standard, error);
-    if (error->size > 0) return false;
+    if (is_refused(id) && number != standard) return refuse(error, row->note);
     int64_t asked;
     config->values[id].cut = number_parse_i64(argument, &asked) && is_cut(row, asked);
-    config->values[id].number = stays ? standard : number;
+    config->values[id].number = number;
     config->values[id].percent = 0;
     uint8_t percent = config->values[CONFIG_MAXMEMORY_ROW].percent;
     return id != CONFIG_MEMORY_LIMIT_ROW || percent == 0 ||
@@ -836,10 +831,10 @@ static bool assign_text(struct config *config, enum config_id id, enum config_so
         taken = append_user(config, buffer_bytes(&text), error);
     } else if (taken) {
         struct bytes standard = bytes_of_text(config_rows[id].standard);
-        bool differs = !bytes_equal(buffer_bytes(&text), standard);
-        bool stays = stays_standard(id, differs, error);
-        taken = error->size == 0;
-        if (taken) replace_text(config, id, stays ? standard : buffer_bytes(&text));
+        if (is_refused(id) && !bytes_equal(buffer_bytes(&text), standard))
+            taken = refuse(error, config_rows[id].note);
+        else
+            replace_text(config, id, buffer_bytes(&text));
     }
     buffer_clear(&text);
     return taken;
@@ -859,9 +854,11 @@ static bool assign_list_text(struct config *config, enum config_id id, enum conf
 }
 
 /* What follows from a value that was taken. */
-static void settle_value(struct config *config, enum config_id id) {
+static void settle_value(struct config *config, enum config_id id, enum config_source source) {
     struct config_value *value = &config->values[id];
     value->given = true;
+    value->implied = false;
+    value->is_from_client = source == CONFIG_FROM_CLIENT;
     if (id == CONFIG_HZ_ROW) /* out of its range it is clamped, as Redis does */
         value->number = value->number < 1 ? 1 : value->number > 500 ? 500 : value->number;
 }
@@ -896,7 +893,7 @@ bool config_assign(struct config *config, enum config_id id, enum config_source 
         taken = assign_modules(config, id, arguments, count, error);
     else
         taken = assign_number(config, id, arguments[0], error);
-    if (taken) settle_value(config, id);
+    if (taken) settle_value(config, id, source);
     /* Of a secret and the name of its file, the later line wins. */
     enum config_id file_id = config_secret_file(config, id);
     if (taken && source == CONFIG_FROM_FILE && file_id != CONFIG_ROW_COUNT)
@@ -1006,6 +1003,10 @@ bool config_is_standard(const struct config *config, enum config_id id) {
     return equal;
 }
 
+bool config_is_unenforced(const struct config *config, enum config_id id) {
+    return (config_rows[id].flags & CONFIG_RESTRICTS) != 0 && !config_is_standard(config, id);
+}
+
 bool config_encrypts_links(const struct config *config) {
     return CONFIG_IS_ON(config, TLS_CLUSTER) || CONFIG_IS_ON(config, TLS_REPLICATION);
 }
@@ -1052,10 +1053,17 @@ int64_t config_maxmemory(const struct config *config) {
 
 void config_settle(struct config *config, bool alone) {
     bool chosen = CONFIG_IS_GIVEN(config, APPENDONLY) && CONFIG_IS_ON(config, APPENDONLY);
-    CONFIG_NUMBER(config, APPENDONLY) = 1;
     config->takes_appendfsync = alone && chosen && CONFIG_IS_ON(config, RAFT_FSYNC);
-    if (!config->takes_appendfsync) CONFIG_NUMBER(config, APPENDFSYNC) = CONFIG_SYNC_ALWAYS;
-    if (!CONFIG_IS_ON(config, RAFT_FSYNC)) CONFIG_NUMBER(config, APPENDFSYNC) = CONFIG_SYNC_NEVER;
+    /* CONFIG GET must not promise more than is in effect. */
+    if (!CONFIG_IS_ON(config, RAFT_FSYNC) &&
+        CONFIG_NUMBER(config, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
+        CONFIG_NUMBER(config, APPENDFSYNC) = CONFIG_SYNC_NEVER;
+}
+
+enum config_sync config_sync_in_effect(const struct config *config) {
+    if (!CONFIG_IS_ON(config, RAFT_FSYNC)) return CONFIG_SYNC_NEVER;
+    return config->takes_appendfsync ? (enum config_sync)CONFIG_NUMBER(config, APPENDFSYNC)
+                                     : CONFIG_SYNC_ALWAYS;
 }
 
 struct config_output_limit config_output_limit(const struct config *config,

@@ -30,11 +30,11 @@ enum config_kind {
 enum config_flag {
     CONFIG_MUTABLE = 1 << 0,   /* CONFIG SET may change it */
     CONFIG_CLUSTER = 1 << 1,   /* one value for the cluster, stored in the Raft log */
-    CONFIG_FIXED = 1 << 2,     /* any valid value is accepted in a file, the default is in force */
+    CONFIG_RESTRICTS = 1 << 2, /* other values than the default promise what is not enforced */
     CONFIG_REFUSED = 1 << 3,   /* any other value than the default ends the start: see note */
     CONFIG_PROTECTED = 1 << 4, /* CONFIG SET only with enable-protected-configs */
     CONFIG_SECRET = 1 << 5,    /* never logged */
-    CONFIG_AT_START = 1 << 7,  /* CONFIG SET accepts, logs and keeps what was chosen at start */
+    CONFIG_AT_START = 1 << 7,  /* CONFIG SET stores the value, but only a start reads it */
     CONFIG_HIDDEN = 1 << 8,    /* CONFIG GET shows it by its whole name, not by a pattern */
     CONFIG_FILE_ONLY = 1 << 9, /* a file may have the line; CONFIG GET and SET know of none */
     CONFIG_CUT = 1 << 10, /* who asks for more than the maximum gets the maximum, and is told */
@@ -86,9 +86,11 @@ struct config_value {
     int64_t number;
     char *text; /* TEXT and LIST; owned */
     size_t size;
-    bool given;     /* by a file or an argument, not only by default */
-    bool cut;       /* more was asked for (CONFIG_CUT) */
-    bool overrides; /* an earlier line had `overridden`; these two are not copied */
+    bool given;          /* by a file or an argument, not only by default */
+    bool is_from_client; /* CONFIG SET has assigned it */
+    bool implied;        /* `given` only as the consequence of a rename-command line */
+    bool cut;            /* more was asked for (CONFIG_CUT) */
+    bool overrides;      /* an earlier line had `overridden`; these two are not copied */
     int64_t overridden;
     uint8_t percent; /* maxmemory: `number` is this share of config.system_memory; 0: it is not */
 };
@@ -157,6 +159,8 @@ void config_print_number(enum config_id id, int64_t number, struct buffer *out);
 /* The default as a file would give it, such as "512mb". */
 void config_print_default(enum config_id id, struct buffer *out);
 bool config_is_standard(const struct config *config, enum config_id id);
+/* Whether the value promises a restriction that is not enforced, which deserves a warning. */
+bool config_is_unenforced(const struct config *config, enum config_id id);
 bool config_is_equal(const struct config *a, const struct config *b, enum config_id id);
 /* Connections that this node dials to others are encrypted. Redis tells two kinds of them apart. */
 bool config_encrypts_links(const struct config *config);
@@ -177,10 +181,12 @@ uint64_t config_system_memory(const struct config *config);
 /* By which other nodes know this one: `port`, or `tls-port` where that is the only one. */
 int64_t config_own_port(const struct config *config);
 
-/* After all files and arguments: what they say together. The log is always on; appendfsync counts
- * on a node that is alone, and only beside an explicit "appendonly yes": who never chose the
- * append-only file must not lose acknowledged writes by its default. */
+/* After all files and arguments, and when a second member joins. The log is always on. appendfsync
+ * applies only to a single node that was started with an explicit "appendonly yes", because the
+ * stock file's "everysec" must not lose acknowledged writes. */
 void config_settle(struct config *config, bool alone);
+/* When writes are synced. `appendfsync` may promise less. Not for a copy of the node's config. */
+enum config_sync config_sync_in_effect(const struct config *config);
 
 /* client-output-buffer-limit, by class. Bytes and seconds; 0: no limit. */
 enum config_client_class { CONFIG_CLASS_NORMAL, CONFIG_CLASS_REPLICA, CONFIG_CLASS_PUBSUB };

@@ -22,7 +22,7 @@ enum config_line config_read_line(struct config *config, struct bytes line,
 bool config_line_has_comment(struct bytes line);
 
 /* CONFIG REWRITE: `old` with the lines of changed directives replaced, comments and unknown lines
- * kept, and what is neither in it nor at its default added at the end. A secret from `environment`,
+ * kept, and the other values that somebody has set added at the end. A value from `environment`,
  * which may be NULL, is not added, because the line would override a later change there. */
 void config_rewrite(const struct config *config, const struct config *environment, struct bytes old,
                     struct buffer *out);

@@ -20,18 +20,18 @@
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_ACCEPTING, CONFIG_INTEGER_OF(1, 1000))            \
     X(MAX_NEW_TLS_CONNECTIONS_PER_CYCLE, "max-new-tls-connections-per-cycle", NULL, "1",           \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_ACCEPTING, CONFIG_INTEGER_OF(1, 1000))            \
-    X(MPTCP, "mptcp", NULL, "no", CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_TRANSPORT,              \
+    X(MPTCP, "mptcp", NULL, "no", CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_TRANSPORT,            \
       CONFIG_YES_NO)                                                                               \
     X(REPL_MPTCP, "repl-mptcp", NULL, "no",                                                        \
-      CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_TRANSPORT, CONFIG_YES_NO)                           \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_TRANSPORT, CONFIG_YES_NO)                         \
     X(RDMA_PORT, "rdma-port", NULL, "0", CONFIG_NEWER | CONFIG_REFUSED,                            \
       "RDMA is not supported: remove it, and connect over TCP", CONFIG_INTEGER_OF(0, 65535))       \
-    X(RDMA_BIND, "rdma-bind", NULL, "", CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_TRANSPORT,        \
+    X(RDMA_BIND, "rdma-bind", NULL, "", CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_TRANSPORT,      \
       CONFIG_LIST_OF(bind))                                                                        \
     X(RDMA_RX_SIZE, "rdma-rx-size", NULL, "1048576",                                               \
-      CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_TRANSPORT, CONFIG_MEMORY_OF(0, INT64_MAX))          \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_TRANSPORT, CONFIG_MEMORY_OF(0, INT64_MAX))        \
     X(RDMA_COMPLETION_VECTOR, "rdma-completion-vector", NULL, "-1",                                \
-      CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_TRANSPORT, CONFIG_INTEGER_OF(-1, INT32_MAX))        \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_TRANSPORT, CONFIG_INTEGER_OF(-1, INT32_MAX))      \
     X(TLS_AUTO_RELOAD_INTERVAL, "tls-auto-reload-interval", NULL, "0",                             \
       CONFIG_NEWER | CONFIG_MUTABLE, "changed certificate files are always reloaded",              \
       CONFIG_INTEGER_OF(0, INT32_MAX))                                                             \
@@ -41,14 +41,14 @@
       CONFIG_NEWER | CONFIG_MUTABLE, "the server always identifies itself as Redis",               \
       CONFIG_YES_NO)                                                                               \
     X(EVENTS_PER_IO_THREAD, "events-per-io-thread", NULL, "",                                      \
-      CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_THREADS, CONFIG_ANY_TEXT)                       \
+      CONFIG_FILE_ONLY, CONFIG_NOTE_THREADS, CONFIG_ANY_TEXT)                                      \
     /* server log and slow log */                                                                  \
     X(LOG_FORMAT, "log-format", NULL, "legacy",                                                    \
-      CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_LOG_FORMAT, CONFIG_CHOICE_OF(log_format))           \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_LOG_FORMAT, CONFIG_CHOICE_OF(log_format))         \
     X(LOG_TIMESTAMP_FORMAT, "log-timestamp-format", NULL, "legacy",                                \
-      CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_LOG_FORMAT, CONFIG_CHOICE_OF(timestamp_format))     \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_LOG_FORMAT, CONFIG_CHOICE_OF(timestamp_format))   \
     X(HIDE_USER_DATA_FROM_LOG, "hide-user-data-from-log", NULL, "no",                              \
-      CONFIG_NEWER | CONFIG_FIXED,                                                                 \
+      CONFIG_NEWER | CONFIG_MUTABLE | CONFIG_RESTRICTS,                                            \
       "the server log contains no values, but it may name users, and the key at which "            \
       "an import fails", CONFIG_YES_NO)                                                            \
     X(SLOWLOG_ENTRY_MAX_ARGC, "slowlog-entry-max-argc", NULL, "32",                                \
@@ -57,12 +57,12 @@
       CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, INT64_MAX))                        \
     /* keyspace */                                                                                 \
     X(LOCALE_COLLATE, "locale-collate", NULL, "",                                                  \
-      CONFIG_NEWER | CONFIG_FIXED, "strings are compared byte by byte, so that all nodes agree",   \
+      CONFIG_NEWER | CONFIG_MUTABLE, "strings are compared byte by byte, so that all nodes agree", \
       CONFIG_ANY_TEXT)                                                                             \
-    X(HASH_SEED, "hash-seed", NULL, "", CONFIG_NEWER | CONFIG_FIXED,                               \
+    X(HASH_SEED, "hash-seed", NULL, "", CONFIG_NEWER | CONFIG_MUTABLE,                             \
       "SCAN returns the same order on all nodes without a seed", CONFIG_ANY_TEXT)                  \
     X(IMPORT_MODE, "import-mode", NULL, "no",                                                      \
-      CONFIG_NEWER | CONFIG_REFUSED,                                                               \
+      CONFIG_NEWER | CONFIG_MUTABLE | CONFIG_REFUSED,                                              \
       "expiry and eviction cannot be suspended: remove it, and import a dump instead",             \
       CONFIG_YES_NO)                                                                               \
     X(LOOKAHEAD, "lookahead", NULL, "16",                                                          \
@@ -70,7 +70,7 @@
     X(PREFETCH_BATCH_MAX_SIZE, "prefetch-batch-max-size", NULL, "16",                              \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_PREFETCH, CONFIG_INTEGER_OF(0, 128))              \
     X(KEY_MEMORY_HISTOGRAMS, "key-memory-histograms", NULL, "no",                                  \
-      CONFIG_NEWER | CONFIG_FIXED, "INFO has no histograms of key sizes", CONFIG_YES_NO)           \
+      CONFIG_NEWER | CONFIG_MUTABLE, "INFO has no histograms of key sizes", CONFIG_YES_NO)         \
     X(ACTIVE_DEFRAG_CYCLE_US, "active-defrag-cycle-us", NULL, "500",                               \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_DEFRAGMENTATION, CONFIG_INTEGER_OF(0, 100000))    \
     X(ARRAY_SLICE_SIZE, "array-slice-size", NULL, "4096",                                          \
@@ -85,7 +85,7 @@
     SETTING(RDB_VERSION_CHECK, NULL, NULL,                                                         \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_CHOICE_OF(version_check))                              \
     X(AOF_LOAD_CORRUPT_TAIL_MAX_SIZE, "aof-load-corrupt-tail-max-size", NULL, "0",                 \
-      CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_IMPORT, CONFIG_INTEGER_OF(0, INT64_MAX))            \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_IMPORT, CONFIG_INTEGER_OF(0, INT64_MAX))          \
     /* replication */                                                                              \
     X(DUAL_CHANNEL_REPLICATION_ENABLED, "dual-channel-replication-enabled", NULL, "no",            \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                       \

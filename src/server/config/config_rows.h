@@ -84,9 +84,9 @@
     X(BIND_SOURCE_ADDR, "bind-source-addr", NULL, "",                                              \
       CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
     X(GOPHER_ENABLED, "gopher-enabled", NULL, "",                                                  \
-      CONFIG_FIXED | CONFIG_FILE_ONLY, "Gopher is not supported, as in Redis 7.0", CONFIG_ANY_TEXT)\
+      CONFIG_FILE_ONLY, "Gopher is not supported, as in Redis 7.0", CONFIG_ANY_TEXT)               \
     X(SOCKET_MARK_ID, "socket-mark-id", NULL, "0",                                                 \
-      0, CONFIG_NOTE_SYSTEM, CONFIG_INTEGER_OF(0, UINT32_MAX))                                     \
+      CONFIG_RESTRICTS, CONFIG_NOTE_SYSTEM, CONFIG_INTEGER_OF(0, UINT32_MAX))                      \
     X(MAXMEMORY_CLIENTS, "maxmemory-clients", NULL, "0",                                           \
       CONFIG_MUTABLE, NULL, CONFIG_PERCENT)                                                        \
     /* process */                                                                                  \
@@ -136,7 +136,7 @@
     X(IO_THREADS, "io-threads", NULL, "1",                                                         \
       CONFIG_MUTABLE | CONFIG_AT_START, NULL, CONFIG_INTEGER_OF(1, IO_THREADS_MAX))                \
     X(IO_THREADS_DO_READS, "io-threads-do-reads", NULL, "no",                                      \
-      CONFIG_FIXED, CONFIG_NOTE_THREADS, CONFIG_YES_NO)                                            \
+      CONFIG_MUTABLE, CONFIG_NOTE_THREADS, CONFIG_YES_NO)                                          \
     /* access */                                                                                   \
     X(REQUIREPASS, "requirepass", NULL, "", CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT) \
     X(REQUIREPASS_FILE, "requirepass-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
@@ -170,9 +170,9 @@
     SETTING(LIST_MAX_LISTPACK_SIZE, "list-max-ziplist-size", NULL,                                 \
       CONFIG_MUTABLE, CONFIG_AS_INTEGER)                                                           \
     X(LIST_MAX_ZIPLIST_ENTRIES, "list-max-ziplist-entries", NULL, "",                              \
-      CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_PACKED_LISTS, CONFIG_ANY_TEXT)                  \
+      CONFIG_FILE_ONLY, CONFIG_NOTE_PACKED_LISTS, CONFIG_ANY_TEXT)                                 \
     X(LIST_MAX_ZIPLIST_VALUE, "list-max-ziplist-value", NULL, "",                                  \
-      CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_PACKED_LISTS, CONFIG_ANY_TEXT)                  \
+      CONFIG_FILE_ONLY, CONFIG_NOTE_PACKED_LISTS, CONFIG_ANY_TEXT)                                 \
     SETTING(SET_MAX_INTSET_ENTRIES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
     SETTING(SET_MAX_LISTPACK_ENTRIES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)               \
     SETTING(SET_MAX_LISTPACK_VALUE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
@@ -181,7 +181,7 @@
     SETTING(ZSET_MAX_LISTPACK_VALUE, "zset-max-ziplist-value", NULL,                               \
       CONFIG_MUTABLE, CONFIG_AS_MEMORY)                                                            \
     X(LIST_COMPRESS_DEPTH, "list-compress-depth", NULL, "0",                                       \
-      CONFIG_FIXED, CONFIG_NOTE_COMPRESSION, CONFIG_INTEGER_OF(0, INT32_MAX))                      \
+      CONFIG_MUTABLE, CONFIG_NOTE_COMPRESSION, CONFIG_INTEGER_OF(0, INT32_MAX))                    \
     SETTING(HLL_SPARSE_MAX_BYTES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)                    \
     SETTING(STREAM_NODE_MAX_BYTES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)                   \
     SETTING(STREAM_NODE_MAX_ENTRIES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
@@ -208,7 +208,7 @@
     SETTING(TS_ENCODING, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(series_encoding))            \
     SETTING(TS_IGNORE_MAX_TIME_DIFF, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
     SETTING(TS_IGNORE_MAX_VAL_DIFF, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_REAL)                    \
-    X(TS_COMPACTION_POLICY, "ts-compaction-policy", NULL, "", CONFIG_MUTABLE | CONFIG_REFUSED,    \
+    X(TS_COMPACTION_POLICY, "ts-compaction-policy", NULL, "", CONFIG_MUTABLE | CONFIG_REFUSED,     \
       "default compaction rules are not supported: remove it, and use TS.CREATERULE",              \
       CONFIG_ANY_TEXT)                                                                             \
     X(ACTIVEREHASHING, "activerehashing", NULL, "yes",                                             \
@@ -248,7 +248,7 @@
     X(BUSY_REPLY_THRESHOLD, "busy-reply-threshold", "lua-time-limit", "5000",                      \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
     X(LUA_REPLICATE_COMMANDS, "lua-replicate-commands", NULL, "",                                  \
-      CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_SCRIPTS, CONFIG_ANY_TEXT)                       \
+      CONFIG_FILE_ONLY, CONFIG_NOTE_SCRIPTS, CONFIG_ANY_TEXT)                                      \
     X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", "lua-enable-insecure-api", "no",     \
       CONFIG_HIDDEN, CONFIG_NOTE_SCRIPTS, CONFIG_YES_NO)                                           \
     X(SLOWLOG_LOG_SLOWER_THAN, "slowlog-log-slower-than", "commandlog-execution-slower-than",      \
@@ -330,13 +330,13 @@
       CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
     X(MASTERAUTH_FILE, "masterauth-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                      \
     X(REPLICA_READ_ONLY, "replica-read-only", "slave-read-only", "no",                             \
-      CONFIG_FIXED, "every node accepts writes", CONFIG_YES_NO)                                    \
+      CONFIG_MUTABLE | CONFIG_RESTRICTS, "every node accepts writes", CONFIG_YES_NO)               \
     X(REPLICA_SERVE_STALE_DATA, "replica-serve-stale-data", "slave-serve-stale-data", "yes",       \
       CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(REPLICA_PRIORITY, "replica-priority", "slave-priority", "100",                               \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(REPLICA_ANNOUNCED, "replica-announced", NULL, "yes",                                         \
-      CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
+      CONFIG_MUTABLE | CONFIG_RESTRICTS, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                   \
     X(REPLICA_ANNOUNCE_IP, "replica-announce-ip", "slave-announce-ip", "",                         \
       CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
     X(REPLICA_ANNOUNCE_PORT, "replica-announce-port", "slave-announce-port", "0",                  \
@@ -344,7 +344,7 @@
     X(REPLICA_IGNORE_MAXMEMORY, "replica-ignore-maxmemory", "slave-ignore-maxmemory", "yes",       \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPLICA_IGNORE_DISK_WRITE_ERRORS, "replica-ignore-disk-write-errors", NULL, "no",            \
-      CONFIG_FIXED, "a failed write to the Raft log is never ignored", CONFIG_YES_NO)              \
+      CONFIG_MUTABLE, "a failed write to the Raft log is never ignored", CONFIG_YES_NO)            \
     X(REPLICA_LAZY_FLUSH, "replica-lazy-flush", "slave-lazy-flush", "no",                          \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPL_TIMEOUT, "repl-timeout", NULL, "60",                                                    \
@@ -386,7 +386,7 @@
     X(CLUSTER_NODE_TIMEOUT, "cluster-node-timeout", NULL, "15000",                                 \
       CONFIG_MUTABLE, "raft-election-timeout detects failures", CONFIG_INTEGER_OF(0, INT64_MAX))   \
     X(CLUSTER_PORT, "cluster-port", NULL, "0",                                                     \
-      CONFIG_FIXED, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))                              \
+      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))                            \
     X(CLUSTER_ANNOUNCE_IP, "cluster-announce-ip", NULL, "",                                        \
       CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
     X(CLUSTER_ANNOUNCE_HOSTNAME, "cluster-announce-hostname", NULL, "",                            \
@@ -404,14 +404,14 @@
     X(CLUSTER_ALLOW_READS_WHEN_DOWN, "cluster-allow-reads-when-down", NULL, "no",                  \
       CONFIG_MUTABLE, "raft-read-mode local allows reads without a leader", CONFIG_YES_NO)         \
     X(CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN, "cluster-allow-pubsubshard-when-down", NULL, "yes",     \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_YES_NO)                                          \
+      CONFIG_MUTABLE | CONFIG_RESTRICTS, CONFIG_NOTE_CLUSTER, CONFIG_YES_NO)                       \
     X(CLUSTER_ALLOW_REPLICA_MIGRATION, "cluster-allow-replica-migration", NULL, "yes",             \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_YES_NO)                                          \
     X(CLUSTER_MIGRATION_BARRIER, "cluster-migration-barrier", NULL, "1",                           \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, INT32_MAX))                        \
     X(CLUSTER_REPLICA_NO_FAILOVER, "cluster-replica-no-failover", "cluster-slave-no-failover",     \
-      "no",                                                                                        \
-      CONFIG_MUTABLE, "raft-priority 0 keeps a node from leading", CONFIG_YES_NO)                  \
+      "no", CONFIG_MUTABLE | CONFIG_RESTRICTS,                                                     \
+      "raft-priority 0 keeps a node from leading", CONFIG_YES_NO)                                  \
     X(CLUSTER_REPLICA_VALIDITY_FACTOR, "cluster-replica-validity-factor",                          \
       "cluster-slave-validity-factor", "10",                                                       \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, INT32_MAX))                        \

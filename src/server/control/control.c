@@ -6,7 +6,6 @@
 #include "src/server/acl/auth_cache.h"
 #include "src/server/client/appearance.h"
 #include "src/server/client/client.h"
-#include "src/server/client/io_setup.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/profiles.h"
@@ -14,6 +13,7 @@
 #include "src/server/config/daemon.h"
 #include "src/server/control/startup_driver.h"
 #include "src/server/http/http.h"
+#include "src/server/io_threads/io_threads.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
@@ -72,7 +72,8 @@ static bool apply_listen(struct server *server, const struct config *wanted, str
 }
 
 static uint64_t extra_descriptors(const struct server *server, const struct config *config) {
-    return http_descriptors(config) + io_setup_descriptors(config) + server->shard_port.descriptors;
+    uint64_t of_threads = (uint64_t)io_threads_count(server->io_threads) * IO_THREAD_DESCRIPTORS;
+    return http_descriptors(config) + of_threads + server->shard_port.descriptors;
 }
 
 void server_reserve_shard_descriptors(struct server *server) {
@@ -305,8 +306,8 @@ static enum config_id new_invalid_host(const struct server *server, const struct
 }
 
 enum journal_sync server_sync_mode(const struct config *config) {
-    return CONFIG_NUMBER(config, APPENDFSYNC) == CONFIG_SYNC_ALWAYS ? JOURNAL_SYNC_ALWAYS
-                                                                    : JOURNAL_SYNC_EVERYSEC;
+    return config_sync_in_effect(config) == CONFIG_SYNC_ALWAYS ? JOURNAL_SYNC_ALWAYS
+                                                               : JOURNAL_SYNC_EVERYSEC;
 }
 
 /* All hooks of directives that differ between the config and `wanted`; undone in reverse order when
@@ -337,7 +338,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted,
         server_look_at_memory(server);
         evictor_report(server->evictor);
         server_tell_unfit(server);
-        replica_set_sync(server->replica, server_sync_mode(wanted));
+        replica_set_sync(server->replica, server_sync_mode(&server->config));
         return true;
     }
     credentials_clear(&contexts);

@@ -477,6 +477,10 @@ DEFINE_NUMBER(snapshot_memory, saver_progress(facts->server->saver).memory)
 /* Clients conclude from it that they may send WAITAOF with numlocal. */
 DEFINE_NUMBER(aof_enabled, CONFIG_IS_ON(facts->config, RAFT_FSYNC))
 
+static void print_fsync_policy(const struct info_facts *facts, struct buffer *out) {
+    config_print_number(CONFIG_APPENDFSYNC_ROW, config_sync_in_effect(facts->config), out);
+}
+
 static const struct info_field persistence_fields[] = {
     NUMBER("loading", is_loading),
     LINES(print_loading),
@@ -497,6 +501,7 @@ static const struct info_field persistence_fields[] = {
     NUMBER("snapshot_bytes", snapshot_bytes),
     NUMBER("snapshot_log_bytes", snapshot_log_bytes),
     NUMBER("aof_enabled", aof_enabled),
+    TEXT("aof_fsync_policy", print_fsync_policy),
     NUMBER("aof_rewrite_in_progress", rewrite_in_progress),
     NUMBER("aof_rewrite_scheduled", rewrite_scheduled),
     CONSTANT("aof_last_bgrewrite_status", "ok", "none has failed"),
@@ -698,7 +703,9 @@ DEFINE_NUMBER(master_port,
                   : appearance_member_port(facts->server, facts->client, facts->leader))
 
 /* Redis's word for it: 0 is never promoted. */
-DEFINE_NUMBER(slave_priority, CONFIG_NUMBER(facts->config, RAFT_PRIORITY) == 0 ? 0 : 100)
+DEFINE_NUMBER(slave_priority, CONFIG_NUMBER(facts->config, RAFT_PRIORITY) == 0
+                                  ? 0
+                                  : CONFIG_NUMBER(facts->config, REPLICA_PRIORITY))
 
 static const struct info_field follower_fields[] = {
     CONSTANT("role", "slave", "of a node that does not lead"),

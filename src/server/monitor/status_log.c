@@ -157,7 +157,7 @@ void status_log_slow_syncs(struct status_log *logged, const struct server *serve
     logged->has_rated_syncs = true;
     uint64_t median_us = disk_sync_us(server->disk, 50);
     if (median_us < SLOW_US || !is_configured_as_cache(&server->config) ||
-        CONFIG_NUMBER(&server->config, APPENDFSYNC) != CONFIG_SYNC_ALWAYS ||
+        config_sync_in_effect(&server->config) != CONFIG_SYNC_ALWAYS ||
         identity_known(&server->identity).count > 1)
         return;
     log_line(

@@ -111,7 +111,8 @@ def test_shown(node, admin):
     expect(admin.info("io_threaded_reads_processed"), "5", "reads")
     expect(admin.info("io_threaded_writes_processed"), "6", "writes")
     expect(admin.ask("CONFIG SET io-threads 8 io-threads-do-reads yes"), "+OK", "CONFIG SET")
-    expect(admin.ask("CONFIG GET io-threads"), ["io-threads", "3"], "the value in force")
+    expect(admin.ask("CONFIG GET io-threads"), ["io-threads", "8"], "the value for the next start")
+    expect([admin.info(f"io_thread_{number}") is None for number in (2, 3)], [False, True], "the threads that run")
     check("Without effect: CONFIG SET io-threads 8" in node.log(), "CONFIG SET is logged")
     for client in clients:
         client.close()

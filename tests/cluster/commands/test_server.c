@@ -351,12 +351,8 @@ Test(server, takes_debians_redis_conf_as_it_is, .fini = end) {
     cr_expect_not_null(strstr(text, "Without effect: appendonly no"), "%s", text);
     cr_expect_not_null(strstr(text, "Without effect: appendfsync"), "%s", text);
     redisContext *context = client();
-    redisReply *reply = redisCommand(context, "CONFIG GET append*");
-    bool always = false;
-    for (size_t i = 0; i + 1 < reply->elements; i += 2)
-        always |= strcmp(reply->element[i]->str, "appendfsync") == 0 &&
-                  strcmp(reply->element[i + 1]->str, "always") == 0;
-    cr_expect(always, "what is in force is shown");
+    redisReply *reply = redisCommand(context, "INFO persistence");
+    cr_expect_not_null(strstr(reply->str, "aof_fsync_policy:always"), "what is in force is shown");
     freeReplyObject(reply);
     redisFree(context);
 }
@@ -1287,14 +1283,14 @@ Test(server, keeps_the_clusters_settings_in_the_log, .fini = end) {
 Test(server, says_which_directives_it_accepts_without_effect, .fini = end) {
     begin(NULL);
     static const struct {
-        const char *name, *value, *shown;
+        const char *name, *value;
     } cases[] = {
-        {"appendonly", "no", "yes"},
-        {"appendfsync", "everysec", "always"},
-        {"replica-read-only", "yes", "no"},
-        {"list-compress-depth", "2", "0"},
-        {"repl-diskless-sync-max-replicas", "2", "2"},
-        {"stop-writes-on-bgsave-error", "no", "no"},
+        {"appendonly", "no"},
+        {"appendfsync", "everysec"},
+        {"replica-read-only", "yes"},
+        {"list-compress-depth", "2"},
+        {"repl-diskless-sync-max-replicas", "2"},
+        {"stop-writes-on-bgsave-error", "no"},
     };
     redisContext *context = client();
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
@@ -1303,7 +1299,7 @@ Test(server, says_which_directives_it_accepts_without_effect, .fini = end) {
             redisCommand(context, "CONFIG SET %s %s", cases[i].name, cases[i].value);
         cr_expect_str_eq(reply->str, "OK", "%s", cases[i].name);
         freeReplyObject(reply);
-        expect_config(cases[i].name, cases[i].shown);
+        expect_config(cases[i].name, cases[i].value);
         snprintf(line, sizeof(line), "Without effect: CONFIG SET %s %s (", cases[i].name,
                  cases[i].value);
         node_await_log(cluster, 0, line);

@@ -25,7 +25,7 @@ def test_appendfsync_changes_at_run_time():
         values = ["everysec", "always", "no"]
         for value in values:
             expect(client.do("CONFIG", "SET", "appendfsync", value), "+OK", value)
-            expect(client.ask("CONFIG GET appendfsync")[1], value, "the value in effect")
+            expect(client.info("aof_fsync_policy"), value, "the value in effect")
             expect(syncs_for_writes(client) >= WRITES, value == "always", f"with {value}, each write is synced")
             expect(client.ask("WAITAOF 1 0 0"), [1, 0], "the writes are synced on request")
         client.do("INCR", "counter")
@@ -40,8 +40,33 @@ def test_other_nodes_keep_syncing(count, options):
     with nodes.Cluster(build.SERVER, count, options) as members:
         client = Connection(members.leader())
         expect(client.ask("CONFIG SET appendfsync everysec"), "+OK", "it is accepted")
-        expect(client.ask("CONFIG GET appendfsync")[1], "always", "but without effect")
+        expect(client.ask("CONFIG SET appendonly yes"), "+OK", "and so is this")
+        expect(client.ask("CONFIG GET appendfsync")[1], "everysec", "it is stored")
+        expect(client.info("aof_fsync_policy"), "always", "but without effect")
         check(syncs_for_writes(client) > WRITES // 4, "writes are synced")
+
+
+@pytest.mark.parametrize("lines, command, shown", [
+    ("appendonly no\nappendfsync everysec\n", "appendonly yes", ["yes", "everysec"]),
+    ("", "appendonly yes appendfsync no", ["yes", "no"]),
+    ("appendonly yes\nappendfsync everysec\n", "appendonly no", ["no", "everysec"]),
+    ("appendonly yes\nraft-fsync no\n", "timeout 0", ["yes", "always"]),
+], ids=["stock-file", "empty-file", "turned-off", "raft-fsync"])
+def test_rewrite_does_not_weaken_the_next_start(directory, lines, command, shown):
+    path = directory / "redis.conf"
+    path.write_text(lines)
+    cluster = nodes.Cluster(build.SERVER, 1)
+    cluster.nodes[0].command.insert(1, str(path))
+    with cluster as (node,):
+        expect([node.do(*line.split()) for line in (f"CONFIG SET {command}", "CONFIG REWRITE")], ["+OK"] * 2, command)
+        node.kill()
+        node.command += ["--raft-fsync", "yes"]
+        node.start()
+        nodes.wait_until_served([node])
+        client = Connection(node)
+        expect(client.ask("CONFIG GET appendonly appendfsync")[1::2], shown, "the stored values")
+        expect(client.info("aof_fsync_policy"), "always", "the policy")
+        check(syncs_for_writes(client) >= WRITES, "each write is synced")
 
 
 @pytest.fixture(name="slow_disk")

@@ -40,7 +40,7 @@ Test(config, has_rows_that_can_be_found_by_name_and_alias) {
         const struct config_row *row = &config_rows[id];
         cr_expect_eq(config_find(bytes_of_text(row->name)), id, "%s", row->name);
         if (row->alias != NULL) cr_expect_eq(config_find(bytes_of_text(row->alias)), id);
-        bool silent = (row->flags & (CONFIG_FIXED | CONFIG_REFUSED)) != 0;
+        bool silent = (row->flags & (CONFIG_RESTRICTS | CONFIG_REFUSED)) != 0;
         cr_expect(!silent || row->note != NULL, "%s says why", row->name);
     }
     cr_expect_eq(config_find(BYTES("no-such-directive")), CONFIG_ROW_COUNT);
@@ -134,7 +134,7 @@ Test(config, reads_the_values_of_a_file, .init = begin, .fini = end) {
          "normal 0 0 0 slave 268435456 67108864 60 pubsub 1048576 2048 3"},
         {"client-output-buffer-limit normal 1 2 3\nclient-output-buffer-limit replica 4 5 6",
          "client-output-buffer-limit", "normal 1 2 3 slave 4 5 6 pubsub 1048576 2048 3"},
-        {"slave-read-only yes", "replica-read-only", "no"},
+        {"slave-read-only yes", "replica-read-only", "yes"},
         {"hash-max-ziplist-entries 7", "hash-max-listpack-entries", "7"},
         {"maxmemory-policy allkeys-lru", "maxmemory-policy", "allkeys-lru"},
         {"activedefrag yes", "activedefrag", "yes"},
@@ -367,8 +367,7 @@ Test(config, syncs_always_unless_the_append_only_file_was_chosen) {
         begin();
         cr_expect_str_eq(read_text(cases[i].text, &error), "");
         config_settle(&config, cases[i].alone);
-        cr_expect_eq(CONFIG_NUMBER(&config, APPENDFSYNC), cases[i].sync, "%s", cases[i].text);
-        cr_expect(CONFIG_IS_ON(&config, APPENDONLY));
+        cr_expect_eq(config_sync_in_effect(&config), cases[i].sync, "%s", cases[i].text);
         end();
     }
     buffer_clear(&error);

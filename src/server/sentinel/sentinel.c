@@ -79,6 +79,7 @@ void sentinel_close(struct server *server) {
     if (server->sentinel == NULL) return;
     sentinel_listeners_close(server);
     sentinel_clients_close(server);
+    sentinel_forget_failover(server);
     ev_timer_stop(server->loop, &server->sentinel->wake_timer);
     memory_release(server->sentinel);
     server->sentinel = NULL;
@@ -121,7 +122,7 @@ static void refresh(struct server *server) {
         for (struct sentinel_client *client = sentinel->clients; client != NULL;
              client = client->next)
             notify(sentinel, client, &changes);
-    if (sentinel->failover.client != NULL) sentinel_client_mark_ready(sentinel->failover.client);
+    sentinel_tend_failover(server);
 
     bool takes_writes =
         sentinel->tracker.state == SENTINEL_MASTER_UP && sentinel->tracker.master_id != 0;
@@ -152,7 +153,7 @@ void sentinel_tend(struct server *server) {
     refresh(server);
     sentinel_clients_serve(server);
     if (sentinel_tracker_is_waiting(&sentinel->tracker) || sentinel->first_ready != NULL ||
-        sentinel->failover.client != NULL || sentinel->service.paused_until_us != 0)
+        sentinel->failover.step != FAILOVER_NONE || sentinel->service.paused_until_us != 0)
         ev_timer_again(server->loop, &sentinel->wake_timer);
     else
         ev_timer_stop(server->loop, &sentinel->wake_timer);

@@ -6,6 +6,7 @@
 #include "src/server/monitor/login_log.h"
 #include "src/server/sentinel/sentinel_internal.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/cluster/cut_state.h"
 
 static const char still_loading[] = "LOADING Redis is loading the dataset in memory";
 
@@ -119,22 +120,30 @@ const char *sentinel_authorize_command(struct sentinel_session *session, const c
 }
 
 void sentinel_forget_failover(struct server *server) {
-    replica_operation_forget(server->replica, server->sentinel->failover.operation);
-    server->sentinel->failover = (struct sentinel_failover){0};
+    struct sentinel_failover *failover = &server->sentinel->failover;
+    if (failover->step == FAILOVER_NONE) return;
+    replica_operation_forget(server->replica, failover->operation);
+    own_command_cancel(&failover->unpause);
+    *failover = (struct sentinel_failover){0};
+}
+
+static uint64_t step_deadline_us(const struct server *server) {
+    enum { PATIENCE_ELECTIONS = 10 };
+    return clock_us() + PATIENCE_ELECTIONS * replica_timing(server->replica).election_us;
 }
 
 static void begin_failover(struct server *server, struct sentinel_client *client) {
-    enum { PATIENCE_ELECTIONS = 10 };
     struct replica_operation transfer = {.kind = REPLICA_TRANSFER};
-    uint64_t patience_us = PATIENCE_ELECTIONS * replica_timing(server->replica).election_us;
     server->sentinel->failover = (struct sentinel_failover){
+        .step = FAILOVER_TRANSFERS,
         .client = client,
         .operation = replica_operate(server->replica, &transfer),
-        .deadline_us = clock_us() + patience_us,
+        .deadline_us = step_deadline_us(server),
+        .may_unpause = sentinel_authorize_command(&client->session, "client|unpause") == NULL,
     };
 }
 
-static const char *failover_outcome(const struct server *server) {
+static const char *transfer_outcome(const struct server *server) {
     const struct sentinel *sentinel = server->sentinel;
     struct replica_answer answer;
     if (replica_operation_answered(server->replica, sentinel->failover.operation, &answer)) {
@@ -150,12 +159,58 @@ static const char *failover_outcome(const struct server *server) {
                : "ERR leadership was not transferred in time: see RAFT STATUS on the data port";
 }
 
+static bool is_paused(const struct server *server) {
+    const struct storages *storages = replica_storages(server->replica);
+    return cut_client_pause(storages_cuts(storages), storages_pause(storages)).mode != PAUSE_NONE;
+}
+
+/* In Redis, CLIENT PAUSE stays with the former master. This node may not have applied the pause
+ * yet, so it sends CLIENT UNPAUSE in any case. */
+static void await_transfer(struct server *server, struct sentinel_failover *failover) {
+    const char *outcome = transfer_outcome(server);
+    if (outcome == sentinel_in_progress) return;
+    if (outcome == NULL && failover->may_unpause) {
+        failover->step = FAILOVER_UNPAUSES;
+        failover->deadline_us = step_deadline_us(server);
+        own_command_send(server, &failover->unpause, "CLIENT UNPAUSE");
+        return;
+    }
+    if (outcome == NULL && is_paused(server))
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "CLIENT PAUSE continues after SENTINEL FAILOVER, because the user that sent it "
+                 "may not run CLIENT UNPAUSE");
+    failover->step = FAILOVER_ENDED;
+    failover->error = outcome;
+}
+
+static void await_unpause(struct server *server, struct sentinel_failover *failover) {
+    enum own_command_status status = own_command_poll(&failover->unpause);
+    if (status == OWN_COMMAND_RUNNING && clock_us() < failover->deadline_us) return;
+    failover->step = FAILOVER_ENDED;
+    if (status != OWN_COMMAND_SUCCEEDED && is_paused(server))
+        failover->error = "ERR leadership was transferred, but CLIENT PAUSE may continue: run "
+                          "CLIENT UNPAUSE on the data port";
+}
+
+void sentinel_tend_failover(struct server *server) {
+    struct sentinel_failover *failover = &server->sentinel->failover;
+    if (failover->step == FAILOVER_TRANSFERS) await_transfer(server, failover);
+    if (failover->step == FAILOVER_UNPAUSES) await_unpause(server, failover);
+    if (failover->step != FAILOVER_ENDED) return;
+    if (failover->client == NULL)
+        sentinel_forget_failover(server);
+    else
+        sentinel_client_mark_ready(failover->client);
+}
+
 const char *sentinel_fail_over(struct sentinel_session *session) {
     struct sentinel_client *client = session->owner;
     struct server *server = client->server;
-    if (server->sentinel->failover.client == NULL) begin_failover(server, client);
-    if (server->sentinel->failover.client != client) return "INPROG Failover already in progress";
-    const char *outcome = failover_outcome(server);
-    if (outcome != sentinel_in_progress) sentinel_forget_failover(server);
-    return outcome;
+    const struct sentinel_failover *failover = &server->sentinel->failover;
+    if (failover->step == FAILOVER_NONE) begin_failover(server, client);
+    if (failover->client != client) return "INPROG Failover already in progress";
+    if (failover->step != FAILOVER_ENDED) return sentinel_in_progress;
+    const char *error = failover->error;
+    sentinel_forget_failover(server);
+    return error;
 }

@@ -80,7 +80,7 @@ static void close_client(struct sentinel_client *client) {
     struct server *server = client->server;
     ev_io_stop(server->loop, &client->reader);
     ev_io_stop(server->loop, &client->writer);
-    if (server->sentinel->failover.client == client) sentinel_forget_failover(server);
+    if (server->sentinel->failover.client == client) server->sentinel->failover.client = NULL;
     if (client->previous != NULL)
         client->previous->next = client->next;
     else

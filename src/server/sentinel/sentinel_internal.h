@@ -7,6 +7,7 @@
 #include "src/sentinel/session.h"
 #include "src/server/net/sockets.h"
 #include "src/server/net/stream.h"
+#include "src/server/psync/own_command.h"
 #include "src/server/sentinel/sentinel.h"
 
 struct sentinel_client {
@@ -29,8 +30,12 @@ struct sentinel_listener {
 
 /* The SENTINEL FAILOVER in progress on this node. */
 struct sentinel_failover {
-    struct sentinel_client *client; /* NULL: there is none */
+    enum { FAILOVER_NONE, FAILOVER_TRANSFERS, FAILOVER_UNPAUSES, FAILOVER_ENDED } step;
+    struct sentinel_client *client; /* NULL if it has left; the failover continues */
     uint64_t operation, deadline_us;
+    bool may_unpause; /* the client's user may run CLIENT UNPAUSE */
+    struct own_command unpause;
+    const char *error; /* FAILOVER_ENDED: the reply, or NULL for OK */
 };
 
 struct sentinel {
@@ -77,7 +82,9 @@ const char *sentinel_authenticate(struct sentinel_session *session,
 const char *sentinel_authorize_failover(struct sentinel_session *session);
 const char *sentinel_authorize_command(struct sentinel_session *session, const char *name);
 const char *sentinel_fail_over(struct sentinel_session *session);
-/* Nobody waits for the failover any more; the transfer itself continues. */
+/* Call after the topology was refreshed. */
+void sentinel_tend_failover(struct server *server);
+/* Stops waiting for the failover; the transfer itself continues. */
 void sentinel_forget_failover(struct server *server);
 
 /* --- sentinel_view.c ------------------------------------------------------------------------- */

@@ -51,6 +51,9 @@ enum raft_unfit {
     RAFT_UNFIT_WITNESS = 128, /* it stores the log and applies nothing. It leads only until a data
                                  node has its log, and grants no read. Never changes */
     RAFT_UNFIT_NO_ROOM = 256, /* only with FULL: it cannot continue, and expects no space */
+    /* replica-priority 0: it lets others campaign first, and transfers leadership to a fit voter.
+     * Unlike PRIORITY, it takes over from any leader that has to leave. */
+    RAFT_UNFIT_LAST_CHOICE = 512,
 };
 
 /* Why a node's role, its leader or the one it hands over to has changed: with `node` and
@@ -75,6 +78,7 @@ enum raft_unfit {
     X(RESIGNED, "its state has diverged from the other nodes")                                     \
     X(TRANSFER_ASKED, "requested by an operator")                                                  \
     X(PRIORITY, "its raft-priority is 0")                                                          \
+    X(LAST_CHOICE, "its replica-priority is 0")                                                    \
     X(FULL, "its disk is full")                                                                    \
     X(STOPS, "it is shutting down")                                                                \
     X(DAMAGED, "its Raft log is corrupt")                                                          \

@@ -42,8 +42,13 @@ static bool is_fit_to_follow_witness(const struct raft *raft, uint32_t unfit) {
            (is_intact_witness && (raft->unfit & RAFT_UNFIT_DAMAGED) != 0);
 }
 
+/* The reasons that may keep a node from taking over. */
+static uint32_t obstacles(uint32_t unfit) {
+    return unfit & ~(uint32_t)RAFT_UNFIT_LAST_CHOICE;
+}
+
 static bool is_fit_enough(const struct raft *raft, const struct raft_peer *peer) {
-    uint32_t unfit = raft_peer_unfit(raft, peer);
+    uint32_t unfit = obstacles(raft_peer_unfit(raft, peer));
     if (raft_is_witness(raft) && !INJECTED(raft->config.planted, RAFT_PLANTED_WITNESS_WANTS_FIT))
         return is_fit_to_follow_witness(raft, unfit);
     if (unfit == RAFT_UNFIT_PRIORITY) return raft_overrides_priority(raft);
@@ -80,6 +85,7 @@ static bool is_better(const struct raft *raft, const struct raft_peer *peer,
                       const struct raft_peer *other) {
     uint32_t unfit = raft_peer_unfit(raft, peer), others = raft_peer_unfit(raft, other);
     if (((unfit ^ others) & RAFT_UNFIT_WITNESS) != 0) return (unfit & RAFT_UNFIT_WITNESS) == 0;
+    if (obstacles(unfit) != obstacles(others)) return obstacles(unfit) < obstacles(others);
     return unfit != others ? unfit < others : peer->match_index > other->match_index;
 }
 
@@ -123,7 +129,7 @@ void raft_on_transfer(struct raft *raft, const struct raft_event *event) {
         raft->refusal = RAFT_REFUSED_NOT_A_VOTER;
     else if ((raft_peer_unfit(raft, peer) & RAFT_UNFIT_WITNESS) != 0)
         raft->refusal = event->node == 0 ? RAFT_REFUSED_NO_TARGET : RAFT_REFUSED_WITNESS;
-    else if (peer->unfit != 0)
+    else if (obstacles(peer->unfit) != 0 || (peer->unfit != 0 && raft->unfit == 0))
         raft->refusal = RAFT_REFUSED_UNFIT;
     else
         begin_transfer(raft, peer, event->timeout_us);
@@ -187,6 +193,7 @@ static enum raft_cause why_unfit(const struct raft *raft) {
            : raft_is_witness(raft)                    ? RAFT_CAUSE_WITNESS
            : (raft->unfit & RAFT_UNFIT_STOPS) != 0    ? RAFT_CAUSE_STOPS
            : (raft->unfit & RAFT_UNFIT_PRIORITY) != 0 ? RAFT_CAUSE_PRIORITY
+           : raft->unfit == RAFT_UNFIT_LAST_CHOICE    ? RAFT_CAUSE_LAST_CHOICE
            : (raft->unfit & RAFT_UNFIT_DAMAGED) != 0  ? RAFT_CAUSE_DAMAGED
            : (raft->unfit & RAFT_UNFIT_HALTED) != 0   ? RAFT_CAUSE_HALTED
                                                       : RAFT_CAUSE_FULL;
@@ -201,9 +208,17 @@ static bool is_near(const struct raft *raft, const struct raft_peer *peer) {
     return missing <= raft->config.inflight_max || (peer->state == RAFT_PEER_REPLICATE && !lags);
 }
 
+/* A peer counts as fit until its first heartbeat response. Without waiting for that, two last
+ * choices would pass leadership back and forth. */
+static bool has_preferred_successor(struct raft *raft) {
+    const struct raft_peer *target = best_target(raft);
+    return target != NULL && target->unfit == 0 && target->round_trip_us != 0;
+}
+
 /* Begins a transfer for a reason of the leader's own. */
 static void give_way(struct raft *raft) {
-    bool is_unfit = (raft->unfit & ~(uint32_t)RAFT_UNFIT_STALLED) != 0; /* see raft_leader_tick() */
+    uint32_t unfit = raft->unfit & ~(uint32_t)RAFT_UNFIT_STALLED; /* see raft_leader_tick() */
+    bool is_unfit = unfit == RAFT_UNFIT_LAST_CHOICE ? has_preferred_successor(raft) : unfit != 0;
     bool has_reason =
         has_left(raft) || may_never_commit(raft) || (is_unfit && raft_own_term_is_committed(raft));
     if (!has_reason || raft->now_us < raft->give_way_us) return;

@@ -189,7 +189,7 @@ static void reply_replica(const struct sentinel_call *call, const struct sentine
     put_text(&fields, "master-link-status", instance.is_down ? "err" : "ok");
     put_text(&fields, "master-host", master_of(call).host);
     put_number(&fields, "master-port", master_of(call).port);
-    put_number(&fields, "slave-priority", node->is_voter ? 100 : 0);
+    put_number(&fields, "slave-priority", node->is_voter ? node->priority : 0);
     put_number(&fields, "slave-repl-offset", node->applied_index);
     put_number(&fields, "replica-announced", 1);
     end_fields(&fields);

@@ -19,6 +19,7 @@ struct sentinel_node {
     bool serves, is_stopping, has_stalled_disk;
     uint64_t last_packet_us; /* 0: never */
     uint64_t applied_index;
+    uint32_t priority; /* its replica-priority */
     struct sentinel_address data, sentinel;
     char run_id[SENTINEL_ID_SIZE];      /* changes with each start; empty: not known */
     char sentinel_id[SENTINEL_ID_SIZE]; /* stays the same */

@@ -11,7 +11,8 @@ enum {
 static bool has_successor(const struct replica *replica) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
     uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
-    uint32_t tolerated = raft_overrides_priority(replica->raft) ? RAFT_UNFIT_PRIORITY : 0;
+    uint32_t tolerated = RAFT_UNFIT_LAST_CHOICE;
+    if (raft_overrides_priority(replica->raft)) tolerated |= RAFT_UNFIT_PRIORITY;
     for (uint32_t i = 0; i < count; i++) {
         const struct raft_peer_status *peer = &peers[i];
         if (peer->standing == RAFT_VOTER && (peer->unfit & ~tolerated) == 0 &&

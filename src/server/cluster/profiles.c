@@ -134,6 +134,11 @@ static void describe_standalone_ports(const struct config *config, struct profil
     profile->standalone_tls_port = own.tls;
 }
 
+uint32_t profiles_own_priority(const struct config *config) {
+    bool may_lead = CONFIG_NUMBER(config, RAFT_PRIORITY) != 0;
+    return may_lead ? (uint32_t)CONFIG_NUMBER(config, REPLICA_PRIORITY) : 0;
+}
+
 static void describe_self(const struct server *server, const struct member *self,
                           struct profile *profile) {
     const struct config *config = &server->config;
@@ -147,6 +152,8 @@ static void describe_self(const struct server *server, const struct member *self
         .sentinel_tls_port = (uint16_t)CONFIG_NUMBER(config, SENTINEL_TLS_PORT),
         .http_port = (uint16_t)CONFIG_NUMBER(config, HTTP_PORT),
         .applied_index = replica_applied_index(server->replica),
+        .has_priority = true,
+        .priority = profiles_own_priority(config),
     };
     snprintf(profile->run_id, sizeof(profile->run_id), "%s", server->run_id);
     snprintf(profile->version, sizeof(profile->version), "%s", HAMOK_VERSION);

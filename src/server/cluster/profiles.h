@@ -23,6 +23,8 @@ bool profiles_object_to_shards(void *context, char *reason, size_t size);
 /* Whether clients may know the member by that port: from ROLE, INFO or a Sentinel port. */
 bool profiles_has_port(const struct server *server, const struct member *member, int64_t port);
 void profiles_describe_self(const struct server *server, struct profile *profile);
+/* The slave-priority of INFO and of the Sentinel ports. */
+uint32_t profiles_own_priority(const struct config *config);
 /* Whether a directive such as cluster-announce-ip has a value that cannot be announced. */
 bool profiles_ignores_host(const struct config *config, enum config_id id);
 extern const char profiles_host_rule[]; /* for messages: what such a value has to be */

@@ -8,6 +8,7 @@
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/evictor.h"
+#include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_port.h"
 #include "src/server/config/daemon.h"
@@ -18,6 +19,7 @@
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/replication/promotion.h"
 #include "src/server/state/memory_release.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
@@ -28,8 +30,28 @@ uint32_t server_unfit(const struct server *server) {
     return unfit;
 }
 
+/* Without a preferred node to wait for, replica-priority 0 would only delay elections. An older
+ * member, which reports no priority, would never transfer leadership to a node with this flag. */
+static bool is_last_choice(const struct server *server) {
+    if (CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) != 0 ||
+        config_is_witness(&server->config) || promotion_is_active(server))
+        return false;
+    struct node_figures nodes[RAFT_NODES_MAX];
+    bool has_preferred = false;
+    for (uint32_t i = node_figures_list(server, nodes); i-- > 0;) {
+        struct profile profile;
+        if (nodes[i].is_self || !nodes[i].is_reachable) continue;
+        if (!profiles_find(server, &nodes[i].member, &profile) || !profile.has_priority)
+            return false;
+        has_preferred |=
+            nodes[i].standing == RAFT_VOTER && !nodes[i].is_witness && profile.priority != 0;
+    }
+    return has_preferred;
+}
+
 void server_tell_unfit(struct server *server) {
-    replica_set_unfit(server->replica, server_unfit(server), server_moment(server));
+    uint32_t unfit = server_unfit(server) | (is_last_choice(server) ? RAFT_UNFIT_LAST_CHOICE : 0);
+    replica_set_unfit(server->replica, unfit, server_moment(server));
 }
 
 void server_reset_statistics(struct server *server) {

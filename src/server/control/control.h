@@ -20,8 +20,10 @@ bool server_reconfigure(struct server *server, const struct config *wanted,
                         struct buffer *error) MUST_USE;
 /* Sets back what differs between the two, but for what was changed again since. */
 void server_undo(struct server *server, const struct config *before, const struct config *after);
-/* Why this node should not lead (enum raft_unfit, but for a full disk), and telling the replica. */
+/* Why this node should not lead (enum raft_unfit, but for a full disk), without regard to its
+ * peers. */
 uint32_t server_unfit(const struct server *server);
+/* Passes that to the replica, with replica-priority 0. Call it regularly: that depends on peers. */
 void server_tell_unfit(struct server *server);
 /* The directives about when a snapshot is due. */
 struct replica_snapshot_limits server_snapshot_limits(const struct config *config);

@@ -7,7 +7,8 @@ enum {
     FLAG_ANNOUNCES = 4,
     FLAG_WORKING_WITNESS = 8,
     FLAG_STANDALONE = 16,
-    FLAG_BREAKAGE = 32
+    FLAG_BREAKAGE = 32,
+    FLAG_PRIORITY = 64
 };
 enum { PORTS_OFFSET = 1, INDEX_OFFSET = 11, TEXTS_OFFSET = 19 };
 
@@ -48,6 +49,7 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     if (profile->standalone_port != 0 || profile->standalone_tls_port != 0)
         flags |= FLAG_STANDALONE;
     if (profile->breakage[0] != '\0') flags |= FLAG_BREAKAGE;
+    if (profile->has_priority) flags |= FLAG_PRIORITY;
     buffer_append_byte(out, (char)flags);
     buffer_append(out, ports, sizeof(ports));
     buffer_append_u64(out, profile->applied_index);
@@ -62,6 +64,7 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     if ((flags & FLAG_STANDALONE) != 0)
         append_ports(out, profile->standalone_port, profile->standalone_tls_port);
     if ((flags & FLAG_BREAKAGE) != 0) append_text(out, profile->breakage);
+    if (profile->has_priority) buffer_append_u32(out, profile->priority);
 }
 
 static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
@@ -83,6 +86,13 @@ static enum error take_ports(struct bytes *rest, uint16_t *port, uint16_t *tls_p
     return ERROR_NONE;
 }
 
+static enum error take_priority(struct bytes *rest, uint32_t *priority) {
+    if (rest->size < 4) return ERROR_TRUNCATED;
+    *priority = load_u32(rest->data);
+    *rest = bytes_slice(*rest, 4, SIZE_MAX);
+    return ERROR_NONE;
+}
+
 static enum error take_announcement(struct bytes *rest, struct profile_announcement *cluster) {
     enum error error = take_ports(rest, &cluster->port, &cluster->tls_port);
     if (error == ERROR_NONE) error = take_text(rest, cluster->host, sizeof(cluster->host));
@@ -97,6 +107,7 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
         .serves = (body.data[0] & FLAG_SERVES) != 0,
         .is_stopping = (body.data[0] & FLAG_STOPPING) != 0,
         .is_working_witness = (body.data[0] & FLAG_WORKING_WITNESS) != 0,
+        .has_priority = (body.data[0] & FLAG_PRIORITY) != 0,
         .port = load_u16(ports),
         .tls_port = load_u16(ports + 2),
         .sentinel_port = load_u16(ports + 4),
@@ -114,6 +125,8 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
         error = take_ports(&rest, &decoded.standalone_port, &decoded.standalone_tls_port);
     if (error == ERROR_NONE && (body.data[0] & FLAG_BREAKAGE) != 0)
         error = take_text(&rest, decoded.breakage, sizeof(decoded.breakage));
+    if (error == ERROR_NONE && decoded.has_priority)
+        error = take_priority(&rest, &decoded.priority);
     if (error == ERROR_NONE) *profile = decoded;
     return error;
 }

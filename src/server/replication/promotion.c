@@ -17,7 +17,7 @@ struct promotion {
     bool is_awaited; /* a session holds the task */
     enum promotion_step step;
     bool is_applied; /* the command is; unknown for one in a transaction */
-    uint64_t deadline_us, operation;
+    uint64_t deadline_us, retry_us, operation;
     struct buffer error; /* with a terminating zero; empty: none */
 };
 
@@ -100,15 +100,29 @@ static void await_end(struct server *server, struct promotion *promotion) {
     }
 }
 
+bool promotion_is_active(const struct server *server) {
+    return server->promotions != NULL;
+}
+
+static bool overrides_priority(const struct server *server) {
+    return CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) == 0 &&
+           CONFIG_NUMBER(&server->config, RAFT_PRIORITY) != 0;
+}
+
 /* Every node accepts writes by now, so the command succeeds even if another node keeps leading. */
 static void await_leadership(struct server *server, struct promotion *promotion) {
     struct replica_answer answer;
     bool is_refused = replica_operation_answered(server->replica, promotion->operation, &answer) &&
                       answer.refusal != RAFT_REFUSED_NONE;
-    if (status_is_leader(server) || is_refused || clock_us() >= promotion->deadline_us) {
+    if (is_refused && answer.refusal == RAFT_REFUSED_UNFIT && overrides_priority(server)) {
+        /* The leader learns of the override from a later heartbeat response. */
+        replica_operation_forget(server->replica, promotion->operation);
+        promotion->operation = 0;
+        promotion->retry_us = clock_us() + replica_timing(server->replica).heartbeat_us;
+    } else if (status_is_leader(server) || is_refused || clock_us() >= promotion->deadline_us) {
         replica_operation_forget(server->replica, promotion->operation);
         promotion->step = STEP_DONE;
-    } else if (promotion->operation == 0) {
+    } else if (promotion->operation == 0 && clock_us() >= promotion->retry_us) {
         promotion->operation = replica_operate(
             server->replica,
             &(struct replica_operation){.kind = REPLICA_TRANSFER, .node = server->identity.id});
@@ -121,7 +135,10 @@ void promotions_tend(struct server *server) {
         next = promotion->next;
         if (promotion->step == STEP_END) await_end(server, promotion);
         if (promotion->step == STEP_TRANSFER) await_leadership(server, promotion);
-        if (promotion->step == STEP_DONE && !promotion->is_awaited) destroy(server, promotion);
+        /* The oldest one stays for promotion_is_active(). */
+        bool stays = next == NULL && overrides_priority(server) && status_is_leader(server);
+        if (promotion->step == STEP_DONE && !promotion->is_awaited && !stays)
+            destroy(server, promotion);
     }
 }
 

@@ -13,6 +13,10 @@ void promotion_begin(struct server *server, struct command_call *call, const str
 /* For a command in a transaction, which the client's own session proposes. */
 void promotion_expect(struct server *server);
 
+/* Whether REPLICAOF NO ONE overrides replica-priority 0, as it does in Redis: from the command
+ * until this node stops leading. */
+bool promotion_is_active(const struct server *server);
+
 /* In each event-loop iteration, if server->promotions is not NULL. */
 void promotions_tend(struct server *server);
 /* When the server closes, after all clients are gone. */

@@ -46,6 +46,7 @@ static void read_node(const struct server *server, const struct node_figures *fi
         .has_stalled_disk = figures->disk.state == DISK_STATE_STALLED,
         .last_packet_us = profiles_last_packet_us(server, member->id),
         .applied_index = profile.applied_index,
+        .priority = profile.has_priority ? profile.priority : 100,
         .data = address_of(profile.host, profile.port, profile.tls_port),
         .sentinel = address_of(profile.host, profile.sentinel_port, profile.sentinel_tls_port),
     };

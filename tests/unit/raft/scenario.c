@@ -343,6 +343,7 @@ static void do_timing(struct scenario *scenario) {
 
 static uint32_t unfit_flags(const struct scenario *scenario, uint32_t i) {
     return is(scenario, i, "priority")   ? RAFT_UNFIT_PRIORITY
+           : is(scenario, i, "last")     ? RAFT_UNFIT_LAST_CHOICE
            : is(scenario, i, "full")     ? RAFT_UNFIT_FULL
            : is(scenario, i, "no-room")  ? RAFT_UNFIT_FULL | RAFT_UNFIT_NO_ROOM
            : is(scenario, i, "damaged")  ? RAFT_UNFIT_DAMAGED

@@ -41,7 +41,7 @@
  *   read NODE CONTEXT [confirm]
  *   notify NODE NODE, connected NODE NODE
  *   transfer NODE NODE|any [DURATION], keep NODE
- *   unfit NODE priority|full|no-room|damaged|stops|halted|unloaded|no…
+ *   unfit NODE priority|last|full|no-room|damaged|stops|halted|unloaded|no…
  *   resign NODE
  *   timing NODE HEARTBEAT ELECTION    durations
  *   change NODE MEMBER…         to these members: n1 votes, n4l learns, n4p learns and is to be

@@ -69,6 +69,20 @@ Test(profile, appends_the_standalone_ports_last) {
     }
 }
 
+Test(profile, appends_the_priority) {
+    struct profile profile = {.breakage = "b", .has_priority = true, .priority = 258}, again;
+    struct buffer out = {0};
+    profile_encode(&profile, &out);
+    struct bytes body = buffer_bytes(&out);
+    cr_expect_eq(body.data[0], 32 + 64);
+    cr_expect(bytes_equal(bytes_slice(body, body.size - 4, 4), BYTES("\x02\x01\0\0")));
+    for (size_t size = 0; size < body.size; size++)
+        cr_expect_eq(profile_decode(bytes_slice(body, 0, size), &again), ERROR_TRUNCATED);
+    cr_assert_eq(profile_decode(body, &again), ERROR_NONE);
+    cr_expect(again.has_priority && again.priority == 258);
+    buffer_clear(&out);
+}
+
 Test(profile, tells_a_working_witness_from_a_node_that_serves) {
     struct profile profile = {.is_working_witness = true}, again;
     struct buffer out = {0};

@@ -233,12 +233,14 @@ uint64_t journal_take_padding(struct journal *journal);
 void journal_set_sync(struct journal *journal, enum journal_sync sync);
 /* Writes that have not started yet are synced in any mode, until this entry is persisted. So that
  * entry is durable when it counts as persisted, and so are all entries before it. */
-void journal_sync_through(struct journal *journal, uint64_t index);
+void journal_write_synced(struct journal *journal, uint64_t index);
 /* All that was written while it was not synced always has been synced since. */
 bool journal_is_synced(const struct journal *journal);
-/* Syncs what has been written so far at once. That is done when
- * journal_synced_number() has reached the returned number. */
-uint64_t journal_request_sync(struct journal *journal);
+/* The entries up to this index survive a power loss, in any mode. A truncation can lower it. */
+uint64_t journal_synced_index(const struct journal *journal);
+/* Starts a sync at once if this entry is written and no sync covers it yet. */
+void journal_request_sync(struct journal *journal, uint64_t index);
+/* The last record that is synced. */
 uint64_t journal_synced_number(const struct journal *journal);
 
 /* A clean stop: whatever is queued, then a last mark; CLOSED when done. Nothing may be persisted

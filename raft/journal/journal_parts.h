@@ -165,6 +165,7 @@ struct journal_write {
     uint64_t ordinal; /* 1, 2, 3, … */
     struct log_place place;
     uint64_t size, last_number; /* last_number: of it or of what was before, if it is empty */
+    uint64_t last_index;        /* the last entry that is complete with it, and not truncated */
     uint64_t vote_version;      /* has to be durable before it starts */
     struct record_mark mark;
     char mark_record[RECORD_HEADER_SIZE + RECORD_MARK_SIZE];
@@ -200,6 +201,7 @@ struct journal_writer {
     struct overlap overlap;
     uint64_t ordinal, ordinal_done;
     uint64_t written_number, synced_number;
+    uint64_t written_index, synced_index; /* the last_index of those writes */
     uint64_t sync_index; /* entries up to this one are synced in any mode; 0: none */
     uint64_t lax_number; /* those before it may have been written without a sync */
     uint64_t queued_bytes;
@@ -238,7 +240,7 @@ struct journal_syncing {
     uint32_t segment;       /* of the write that completed last */
     uint64_t bytes;         /* written since the last sync began */
     uint64_t wanted_number; /* records up to this one are synced at once */
-    uint64_t number;        /* the last record that the sync in flight covers */
+    uint64_t number, index; /* the last record and entry that the sync in flight covers */
     uint64_t began_us;
     bool is_late; /* writes wait for it, so that a power failure loses at most a second */
     struct journal_request request;
@@ -250,6 +252,8 @@ static inline bool syncing_is_busy(const struct journal_syncing *syncing) {
 
 /* This write and all before it have completed. */
 void syncing_note_write(struct journal *journal, const struct journal_write *write);
+/* The entries above this index are void, wherever they are written. */
+void syncing_note_truncation(struct journal *journal, uint64_t after);
 void syncing_tick(struct journal *journal);
 uint64_t syncing_deadline_us(const struct journal *journal);
 void syncing_completed(struct journal *journal, const struct disk_completion *completion);

@@ -17,12 +17,21 @@ void journal_set_sync(struct journal *journal, enum journal_sync sync) {
     journal->config.sync = sync;
 }
 
-void journal_sync_through(struct journal *journal, uint64_t index) {
+void journal_write_synced(struct journal *journal, uint64_t index) {
     journal->writer.sync_index = index;
 }
 
-uint64_t journal_request_sync(struct journal *journal) {
-    return journal->syncing.wanted_number = journal->writer.written_number;
+uint64_t journal_synced_index(const struct journal *journal) {
+    return journal->writer.synced_index;
+}
+
+void journal_request_sync(struct journal *journal, uint64_t index) {
+    struct journal_syncing *syncing = &journal->syncing;
+    const struct journal_writer *writer = &journal->writer;
+    bool is_covered =
+        index <= writer->synced_index || (syncing_is_busy(syncing) && index <= syncing->index);
+    if (!is_covered && index <= writer->written_index)
+        syncing->wanted_number = writer->written_number;
 }
 
 uint64_t journal_synced_number(const struct journal *journal) {
@@ -44,6 +53,19 @@ void syncing_note_write(struct journal *journal, const struct journal_write *wri
     /* Older segments can be removed only when the first record of this one is durable. */
     if (write->begins_segment || syncing->bytes >= JOURNAL_SYNC_BYTES)
         syncing->wanted_number = write->last_number;
+}
+
+static void lower(uint64_t *index, uint64_t limit) {
+    if (*index > limit) *index = limit;
+}
+
+void syncing_note_truncation(struct journal *journal, uint64_t after) {
+    struct journal_writer *writer = &journal->writer;
+    for (struct journal_write *write = writer->first; write != NULL; write = write->next)
+        lower(&write->last_index, after);
+    lower(&writer->written_index, after);
+    lower(&writer->synced_index, after);
+    lower(&journal->syncing.index, after);
 }
 
 static bool is_urgent(const struct journal *journal) {
@@ -71,6 +93,7 @@ void syncing_tick(struct journal *journal) {
     const struct journal_segment *segment = &journal->segments[syncing->segment];
     syncing->began_us = journal->now_us;
     syncing->number = journal->writer.written_number;
+    syncing->index = journal->writer.written_index;
     syncing->bytes = 0;
     syncing->request.call =
         (struct disk_request){.call = DISK_APPEND,
@@ -95,6 +118,7 @@ void syncing_completed(struct journal *journal, const struct disk_completion *co
     if (INJECTED(journal->config.planted, JOURNAL_PLANTED_SYNC_COVERS_LATER))
         syncing->number = writer->written_number;
     if (syncing->number > writer->synced_number) writer->synced_number = syncing->number;
+    if (syncing->index > writer->synced_index) writer->synced_index = syncing->index;
     journal->finished++;
     writer_settle(journal);
 }

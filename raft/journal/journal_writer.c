@@ -85,6 +85,7 @@ static struct journal_write *write_begin(struct journal *journal) {
         .segment = writer->segment, .offset = writer->offset, .number = writer->number};
     write->size = 0;
     write->last_number = writer->number - 1;
+    write->last_index = journal->shape.last_index;
     write->vote_version = 0;
     write->begins_segment = writer->offset == SEGMENT_HEADER_SIZE;
     write->sync = false;
@@ -204,6 +205,7 @@ static void put_cut(struct journal *journal, uint64_t after) {
                                   .after = after, .term = position.term, .hash = position.hash});
     struct journal_write *write = write_with_room(journal, RECORD_HEADER_SIZE + sizeof(payload));
     log_shape_cut(&journal->shape, after, journal->writer.number);
+    syncing_note_truncation(journal, after);
     journal->writer.cut_number = journal->writer.number;
     journal_note_cut(journal, &(struct raft_position){
                                   .index = after, .term = position.term, .hash = position.hash});
@@ -285,6 +287,7 @@ static void put_entry(struct journal *journal, const struct entry *entry) {
         place = put_fragments(journal, entry);
     }
     log_shape_add(shape, index, position, place);
+    journal->writer.last->last_index = index;
 }
 
 static void put_restart(struct journal *journal, const struct raft_position *position,
@@ -293,6 +296,9 @@ static void put_restart(struct journal *journal, const struct raft_position *pos
     if (writer->offset > SEGMENT_HEADER_SIZE) next_segment(journal);
     uint64_t number = writer->number;
     if (flags & RECORD_MARK_RESTART) {
+        /* Only committed entries are certain to be part of the new log's past. */
+        uint64_t committed = journal->shape.tail_index;
+        syncing_note_truncation(journal, committed < position->index ? committed : position->index);
         log_shape_restart(&journal->shape, position->index,
                           (struct log_position){.term = position->term, .hash = position->hash},
                           number);
@@ -612,7 +618,11 @@ static void retire_first_write(struct journal *journal) {
     writer->in_flight--;
     if (write->ordinal > writer->ordinal_done) writer->ordinal_done = write->ordinal;
     writer->written_number = write->last_number;
-    if (write->sync) writer->synced_number = write->last_number;
+    writer->written_index = write->last_index;
+    if (write->sync) {
+        writer->synced_number = write->last_number;
+        writer->synced_index = write->last_index;
+    }
     writer->queued_bytes -= write->size;
     journal->finished++;
     journal->figures.appends++;
@@ -726,6 +736,7 @@ void writer_start(struct journal *journal, struct log_place place, uint64_t cont
     writer->number = place.number;
     writer->content_number = content_number;
     writer->written_number = writer->synced_number = place.number - 1;
+    writer->written_index = writer->synced_index = journal->shape.last_index;
     writer->marked_number = mark->durable_number;
     writer->marked_commit = writer->sealed_commit = mark->commit_index;
     writer->marked_damaged = (mark->flags & RECORD_MARK_DAMAGED) != 0;

@@ -1,6 +1,7 @@
 /* recovery.c: replays the log after the snapshot at start-up, and then starts the Raft core. */
 #include "src/replica/consensus/large_entries.h"
 #include "src/replica/node_internal.h"
+#include "storages/core/command/levels.h"
 
 enum {
     RECOVERED_PER_CALL = 4096,
@@ -72,14 +73,32 @@ static void fail_short(struct replica *replica) {
                  (unsigned long long)replica->snapshots.position.index);
 }
 
-static void finish_recovery(struct replica *replica) {
+/* Whether a power failure explains that the node's own snapshot is ahead of its intact log. See
+ * docs/internals/snapshots.md#a-snapshot-that-is-ahead-of-the-log. */
+static bool has_lost_unsynced_end(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
+    const struct journal *journal = replica->journal;
+    return storages_level(replica->storages) < LEVEL_OF_SYNCED_FILES &&
+           replica->config.sync != JOURNAL_SYNC_ALWAYS && replica->config.is_alone &&
+           snapshots->members.count == 1 && !journal_is_damaged(journal) &&
+           !journal_vote_is_lost(journal) &&
+           journal_hard_state(journal).term == snapshots->position.term;
+}
+
+static void finish_recovery(struct replica *replica) {
+    struct snapshots *snapshots = &replica->snapshots;
     if (replica->raft == NULL) replica_create_raft(replica);
     if (snapshots->position.index > 0) compare_end(replica, journal_start(replica->journal), true);
     bool is_short = raft_last_index(replica->raft) < snapshots->position.index;
-    if (is_short && !snapshots->is_foreign && !replica_mend_short_log(replica)) fail_short(replica);
+    if (is_short && !snapshots->is_foreign) {
+        snapshots->outran_log = has_lost_unsynced_end(replica);
+        if (!snapshots->outran_log && !replica_mend_short_log(replica)) fail_short(replica);
+    }
     if (replica->state != REPLICA_RECOVERING) return;
     if (is_short || snapshots->log_differs) restart_log(replica);
+    /* A new term must not reach the disk before the restart, or the next start would refuse. */
+    if (snapshots->outran_log && journal_synced_index(replica->journal) < snapshots->position.index)
+        return;
     if (!replica_begin_repair(replica)) return;
     replica->state = REPLICA_RUNNING;
     replica->led_us = replica->now.now_us;

@@ -1,4 +1,4 @@
-/* durability.c: which nodes have synced an entry, for WAITAOF.
+/* durability.c: how far this node has synced its log, and which other nodes sync theirs.
  *
  * An acknowledgement in Raft means "synced", except from a node with raft-fsync no. Such a node
  * says so when a link comes up, and again before each periodic clock packet, because packets may be
@@ -46,13 +46,19 @@ void replica_set_sync(struct replica *replica, enum journal_sync sync) {
         journal_set_sync(replica->journal, sync);
 }
 
-bool replica_has_synced(struct replica *replica, uint64_t index, uint64_t *ticket) {
+/* A node that stops no longer passes truncations on to its journal, so the core limits this too. */
+uint64_t replica_synced_index(const struct replica *replica) {
+    if (replica->state != REPLICA_RUNNING) return 0;
+    uint64_t written = raft_persisted_index(replica->raft);
+    uint64_t synced = journal_synced_index(replica->journal);
+    return synced < written ? synced : written;
+}
+
+bool replica_sync_through(struct replica *replica, uint64_t index) {
+    if (replica_synced_index(replica) >= index) return true;
     if (replica->state != REPLICA_RUNNING) return false;
-    if (*ticket == 0) {
-        struct raft_status status;
-        raft_get_status(replica->raft, &status);
-        if (status.persisted_index < index) return false;
-        *ticket = journal_request_sync(replica->journal);
-    }
-    return journal_synced_number(replica->journal) >= *ticket;
+    if (INJECTED(replica->config.planted, REPLICA_PLANTED_SYNC_NOT_AWAITED))
+        return raft_persisted_index(replica->raft) >= index;
+    journal_request_sync(replica->journal, index);
+    return false;
 }

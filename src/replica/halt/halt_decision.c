@@ -279,6 +279,7 @@ static uint64_t propose(struct replica *replica, enum skip_kind kind) {
                             .decided_index = raft_last_index(replica->raft) + 1};
     struct buffer body = {0};
     skip_write(&decision, &body);
+    journal_write_synced(replica->journal, decision.decided_index); /* before the file `skips` */
     uint64_t index = replica_propose(replica, REPLICA_ENTRY_SKIP, buffer_bytes(&body));
     buffer_clear(&body);
     return index;

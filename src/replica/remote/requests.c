@@ -36,8 +36,7 @@ static bool is_current(struct replica *replica) {
 static void count_copies(const struct replica *replica, struct remote_status *status) {
     uint32_t voters = members_voters(raft_members(replica->raft));
     uint32_t own = 1u << replica->config.raft.id, syncing = replica_syncing_peers(replica) & ~own;
-    if ((voters == own ? replica->config.sync : replica->config.sync_shared) == JOURNAL_SYNC_ALWAYS)
-        syncing |= own;
+    if (journal_is_synced(replica->journal)) syncing |= own;
     int majority = __builtin_popcount(voters) / 2 + 1;
     int unsynced = __builtin_popcount(voters & ~syncing);
     status->copies = (uint8_t)majority;

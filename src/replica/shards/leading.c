@@ -72,7 +72,7 @@ uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry) {
     /* An earlier proposal of the same call may have made this node step down. */
     if (replica->leading && has_room(replica, buffer_bytes(entry))) {
         if (needs_sync(replica, buffer_bytes(entry)))
-            journal_sync_through(replica->journal, raft_last_index(replica->raft) + 1);
+            journal_write_synced(replica->journal, raft_last_index(replica->raft) + 1);
         index = replica_propose(replica, REPLICA_ENTRY_SHARD, buffer_bytes(entry));
     }
     buffer_clear(entry);

@@ -133,11 +133,18 @@ void replica_tend_repair(struct replica *replica) {
     replica->statistics.repairs++;
 }
 
+static const char *notice_of_start(const struct replica *replica) {
+    if (replica->state < REPLICA_RUNNING) return "";
+    if (!replica->snapshots.outran_log) return journal_notice(replica->journal);
+    return SNAPSHOT_NAME " is ahead of the log, whose end was not synced before a power failure. "
+                         "The node continues from the snapshot";
+}
+
 void replica_get_repair(const struct replica *replica, struct replica_repair *repair) {
     bool runs = replica->state == REPLICA_RUNNING;
     *repair = (struct replica_repair){
         .damage = replica->damage,
-        .notice = replica->state < REPLICA_RUNNING ? "" : journal_notice(replica->journal),
+        .notice = notice_of_start(replica),
         .is_damaged = runs && raft_damaged(replica->raft),
         .is_marked = runs && (journal_is_marked_damaged(replica->journal) ||
                               replica_snapshots_has_damaged(replica)),
@@ -145,6 +152,6 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
         .unreadable_index = replica->unreadable_index,
         .untold = runs ? raft_untold(replica->raft) : 0,
         .lost_too = runs ? raft_told_lost(replica->raft) : 0,
-        .index = runs ? raft_persisted_index(replica->raft) : 0,
+        .index = replica_synced_index(replica),
     };
 }

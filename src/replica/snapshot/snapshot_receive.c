@@ -518,7 +518,7 @@ static bool witness_may_adopt(struct replica *replica) {
         replica_receiver_fail(replica, "it does not match this node's Raft log");
         return false;
     }
-    return raft_persisted_index(replica->raft) >= end->index;
+    return replica_sync_through(replica, end->index);
 }
 
 void replica_receiver_tend(struct replica *replica) {

@@ -382,7 +382,7 @@ static void tend_making(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
     bool goes_on = snapshots->phase == REPLICA_SNAPSHOT_WAITING &&
                    !snapshots->requests[SLOT_FILE].open &&
-                   (raft_persisted_index(replica->raft) >= snapshots->next.index ||
+                   (replica_sync_through(replica, snapshots->next.index) ||
                     INJECTED(replica->config.planted, REPLICA_PLANTED_SNAPSHOT_AHEAD));
     if (!goes_on) return;
     CHECK(snapshots->next.index >= snapshots->position.index);

@@ -54,6 +54,7 @@ enum replica_planted {
     REPLICA_PLANTED_FORBID_EARLY = 1 << 8,  /* a node forbids by what it happens to have applied */
     REPLICA_PLANTED_WAIT_FREELY = 1 << 9,   /* nobody knows whose user waits for a key */
     REPLICA_PLANTED_SKIP_BY_MAJORITY = 1 << 10, /* SAFETY 31: silent members count as promised */
+    REPLICA_PLANTED_SYNC_NOT_AWAITED = 1 << 11, /* SAFETY 8: a file waits only for the write */
     REPLICA_PLANTED_KEEP_DIVERGED = 1 << 12,    /* a node that applied a skipped command goes on */
     REPLICA_PLANTED_REPORT_TO_LEADER = 1 << 13, /* only a leader notes that a disk is stalled */
     REPLICA_PLANTED_SERVE_STALLED = 1 << 14,    /* blocked clients of a stalled node are served */
@@ -625,9 +626,11 @@ bool replica_may_read_at_once(struct replica *replica);
 uint64_t replica_barrier_begin(struct replica *replica);
 bool replica_barrier_is_passed(const struct replica *replica, uint64_t barrier);
 
-/* Whether this node has synced its log up to `index`; if not, a sync begins. Keep *ticket, 0 at
- * first, between calls, so that later writes are not waited for. */
-bool replica_has_synced(struct replica *replica, uint64_t index, uint64_t *ticket);
+/* The log survives a power loss up to this index, in every sync mode; 0 unless the node runs. No
+ * file may depend on a later entry. raft_persisted_index() may mean only "written". */
+uint64_t replica_synced_index(const struct replica *replica);
+/* Whether that has reached `index`. If not, it requests a sync: call it again after each event. */
+bool replica_sync_through(struct replica *replica, uint64_t index);
 /* The nodes, as bits 1 << id, that sync an entry before they acknowledge it. */
 uint32_t replica_syncing_peers(const struct replica *replica);
 
@@ -724,7 +727,7 @@ bool replica_next_lapse(struct replica *replica, struct raft_lapse *lapse);
 /* What this node's disk has lost, and how far it is with getting it back. Texts are lent. */
 struct replica_repair {
     const char *damage; /* in the log, found at the start: file, offset, index; "": none */
-    const char *notice; /* of the vote: what was found at the start; "": nothing */
+    const char *notice; /* a harmless fault that was found at the start; "": none */
     bool is_damaged;    /* it neither votes nor leads until a leader has supplied what is lost */
     bool is_marked;     /* after damage: a restart might find it still */
     bool vote_is_lost;  /* it says nothing until all others have told their terms */

@@ -100,6 +100,7 @@ struct snapshots {
     bool is_damaged;        /* what stands under its name; until it is set aside */
     uint64_t aside_us;      /* not before that, after a failure */
     bool may_be_missed;     /* it was damaged, and may have been ahead of the log */
+    bool outran_log;        /* at start: a power failure left it ahead of an unsynced log */
     bool log_differs;       /* at start: the log has another entry where it ends */
     bool could_not_read;    /* at start: see replica_could_not_read() */
     bool is_awaited;        /* at start: from another node, before anything else */

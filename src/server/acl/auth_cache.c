@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "src/server/config/log_arguments.h"
 #include "src/server/os/text_file.h"
+#include "src/server/persistence/after_sync.h"
 #include "storages/core/keyspace/storages.h"
 
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
@@ -30,6 +31,7 @@ struct auth_cache {
     bool is_stale, is_writing, is_founding; /* the last as written */
     struct buffer text;                     /* lent to the disk while it is written */
     struct bytes span;
+    struct after_sync write; /* is_writing includes this wait */
 };
 
 static const struct bytes founding_line = BYTES("founding\n");
@@ -122,11 +124,16 @@ static void print_file(struct server *server) {
     if (cache->is_founding) buffer_append_bytes(&cache->text, founding_line);
 }
 
-static void write_file(struct server *server) {
+static void prepare_write(struct server *server) {
     struct auth_cache *cache = server->access;
     cache->is_stale = false;
     cache->is_writing = true;
     print_file(server);
+    after_sync_begin(&cache->write, server->replica);
+}
+
+static void write_file(struct server *server) {
+    struct auth_cache *cache = server->access;
     cache->span = buffer_bytes(&cache->text);
     struct disk_request request = {.number = ACCESS_REQUEST,
                                    .call = DISK_REPLACE,
@@ -326,9 +333,8 @@ bool auth_cache_is_current(const struct server *server) {
            cache->written_changes == storages_users(replica_storages(server->replica))->changes;
 }
 
-void auth_cache_tend(struct server *server) {
+static void follow_users(struct server *server) {
     struct auth_cache *cache = server->access;
-    if (cache == NULL || !replica_serves(server->replica)) return;
     /* A log that has lost its end never comes as far as the file. */
     if (!cache->is_over) cache->is_over = has_caught_up(server, &cache->first_barrier);
     const struct users *users = storages_users(replica_storages(server->replica));
@@ -337,5 +343,11 @@ void auth_cache_tend(struct server *server) {
     cache->is_stale |= is_changed;
     cache->is_stale |= server->startup->offers_users != cache->is_founding;
     if (cache->is_stale && !cache->is_writing && !auth_cache_judges(server) && !server->stopping)
-        write_file(server);
+        prepare_write(server);
+}
+
+void auth_cache_tend(struct server *server) {
+    if (server->access == NULL) return;
+    if (replica_serves(server->replica)) follow_users(server);
+    if (after_sync_is_due(&server->access->write, server->replica)) write_file(server);
 }

@@ -37,7 +37,6 @@ struct wait_task {
     uint64_t index;         /* in the log: the client's earlier writes are applied up to it */
     bool has_offset;        /* WAIT: `stream_offset` is set */
     uint64_t stream_offset; /* WAIT: the same position in the stream to Redis replicas */
-    uint64_t sync_ticket;   /* WAITAOF: see replica_has_synced() */
 };
 
 static void start_wait(struct command_call *call, struct wait_arguments wanted,
@@ -135,7 +134,7 @@ static bool poll_waitaof(struct task *task, struct command_call *call) {
     }
     /* In a transaction it runs before the transaction's writes are in the log. */
     uint64_t index = call->in_group ? UINT64_MAX : wait->index;
-    int64_t local = syncs && replica_has_synced(server->replica, index, &wait->sync_ticket);
+    int64_t local = syncs && replica_sync_through(server->replica, index);
     int64_t holders = count_holders(server, replica_syncing_peers(server->replica), index);
     bool is_satisfied = local >= wait->wanted.local && holders >= wait->wanted.replicas;
     if (!is_satisfied && may_go_on(wait, call)) return false;

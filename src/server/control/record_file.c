@@ -47,6 +47,9 @@ bool record_file_flush(struct record_file *file, const struct server *server,
     if (file->is_stale && !file->is_writing && !server->stopping && clock_us() >= file->retry_us) {
         encode(file, startup);
         file->is_writing = true;
+        after_sync_begin(&file->write, server->replica);
+    }
+    if (after_sync_is_due(&file->write, server->replica)) {
         disk_submit(server->disk, &(struct disk_request){.number = RECORD_REQUEST,
                                                          .call = DISK_REPLACE,
                                                          .name = CONFIGURED_FILE_NAME,

@@ -2,11 +2,13 @@
  */
 #pragma once
 
+#include "src/server/persistence/after_sync.h"
 #include "src/server/state/server_state.h"
 
 struct record_file {
-    bool is_stale; /* set it after each change of the record */
-    bool is_writing;
+    bool is_stale;   /* set it after each change of the record */
+    bool is_writing; /* also while the write waits for the log */
+    struct after_sync write;
     uint64_t retry_us;  /* after a failed write; otherwise 0 */
     struct buffer text; /* lent to the disk thread during a write */
     struct bytes span;
@@ -19,8 +21,8 @@ void record_file_write_now(struct record_file *file, const struct server *server
                            const struct startup *startup);
 void record_file_clear(struct record_file *file); /* after disk_close() */
 
-/* Starts a write if the file is stale. Returns true if there is nothing to wait for: the record is
- * durable, or writing fails and is retried in the background. */
+/* If the file is stale, writes it after the log's sync. Returns true if there is nothing to wait
+ * for: the record is durable, or writing fails and is retried in the background. */
 bool record_file_flush(struct record_file *file, const struct server *server,
                        const struct startup *startup);
 /* True if this was the completion of such a write. */

@@ -30,6 +30,8 @@ struct startup_driver {
     struct startup *machine;
     struct buffer witness_users;
     struct record_file record;
+    struct after_sync plan_removal, source_note;
+    struct buffer noted_source; /* the directive replicaof, for `source_note` */
     uint64_t barrier;           /* begun when the node first served; 0: not yet */
     uint64_t maxmemory_barrier; /* begun at the last deferred CONFIG SET maxmemory, or 0 */
     bool is_submitting;
@@ -158,11 +160,12 @@ static void carry_out(struct server *server, struct startup_actions *actions) {
     }
     if (actions->polls_join) poll_join(server);
     if (actions->checks_source) check_source(server);
-    if (actions->records_source) last_run_note_source(server);
-    if (actions->removes_plan)
-        disk_submit(server->disk, &(struct disk_request){.number = PLAN_REQUEST,
-                                                         .call = DISK_REMOVE,
-                                                         .name = BOOTSTRAP_FILE_NAME});
+    if (actions->records_source) {
+        driver->noted_source.size = 0;
+        buffer_append_bytes(&driver->noted_source, CONFIG_BYTES(&server->config, REPLICAOF));
+        after_sync_begin(&driver->source_note, server->replica);
+    }
+    if (actions->removes_plan) after_sync_begin(&driver->plan_removal, server->replica);
     driver->record.is_stale |= actions->writes_record;
     /* If the password is gone, protected mode now applies to the clients that have waited. */
     for (struct client *client = server->clients; actions->reviews_logins && client != NULL;
@@ -170,6 +173,19 @@ static void carry_out(struct server *server, struct startup_actions *actions) {
         if (!client->session->authenticated) client_review_login(client->session);
     if (actions->announces) announce_readiness(server);
     startup_actions_clear(actions);
+}
+
+/* Returns true if there is nothing to wait for. */
+static bool flush_files(struct server *server) {
+    struct startup_driver *driver = server->startup_driver;
+    if (after_sync_is_due(&driver->source_note, server->replica))
+        last_run_note_source(server, buffer_bytes(&driver->noted_source));
+    if (after_sync_is_due(&driver->plan_removal, server->replica))
+        disk_submit(server->disk, &(struct disk_request){.number = PLAN_REQUEST,
+                                                         .call = DISK_REMOVE,
+                                                         .name = BOOTSTRAP_FILE_NAME});
+    return record_file_flush(&driver->record, server, driver->machine) &&
+           !driver->source_note.is_waiting;
 }
 
 struct startup_outcome startup_driver_tend(struct server *server) {
@@ -184,7 +200,7 @@ struct startup_outcome startup_driver_tend(struct server *server) {
         driver->reply.size = 0;
         carry_out(server, &actions);
     }
-    (void)record_file_flush(&driver->record, server, driver->machine);
+    (void)flush_files(server);
     return (struct startup_outcome){actions.opens, actions.exits};
 }
 
@@ -284,6 +300,7 @@ void startup_driver_close(struct server *server) {
     record_file_clear(&driver->record);
     buffer_clear(&driver->witness_users);
     buffer_clear(&driver->reply);
+    buffer_clear(&driver->noted_source);
     memory_release(driver);
 }
 
@@ -341,11 +358,10 @@ void startup_driver_note_acl_load(struct server *server, struct bytes text) {
 static bool poll_record(struct task *task, struct command_call *call) {
     (void)task;
     const struct session *session = call->session;
-    const struct server *server = session->server;
-    struct startup_driver *driver = server->startup_driver;
+    struct server *server = session->server;
     uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
     bool may_wait = !call->in_group && call->waited_us < limit_us;
-    if (!record_file_flush(&driver->record, server, driver->machine) && may_wait) return false;
+    if (!flush_files(server) && may_wait) return false;
     reply_ok(call->reply);
     return true;
 }

@@ -240,8 +240,8 @@ const char *last_run_source(const struct server *server) {
     return server->last_run->source.data;
 }
 
-void last_run_note_source(struct server *server) {
-    set_source(server->last_run, CONFIG_BYTES(&server->config, REPLICAOF));
+void last_run_note_source(struct server *server, struct bytes source) {
+    set_source(server->last_run, source);
     store(server);
 }
 

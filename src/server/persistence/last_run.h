@@ -24,7 +24,7 @@ void last_run_warn_of_aof(const struct server *server);
 
 /* The value of `replicaof` that was last acted on; empty if there was none. */
 const char *last_run_source(const struct server *server);
-void last_run_note_source(struct server *server);
+void last_run_note_source(struct server *server, struct bytes source);
 
 /* The node is importing the files of a Redis. */
 void last_run_note_import(struct server *server);

@@ -45,7 +45,7 @@ static void end_creation(void *context) {
 }
 
 enum fork_guard_verdict fork_guard_check(struct fork_guard *guard, const struct server *server) {
-    if (guard->has_marker || CONFIG_NUMBER(&server->config, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
+    if (guard->has_marker || journal_is_synced(replica_journal(server->replica)))
         return FORK_GUARD_STREAM;
     /* A member of a larger cluster refuses to start if it may have lost writes (unsynced.h). */
     if (replica_members(server->replica)->count > 1) return FORK_GUARD_STREAM;

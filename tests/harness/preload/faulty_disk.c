@@ -14,6 +14,8 @@
  *                   in advance: EINVAL
  *   <name>.broken   nothing can be made durable: fdatasync(), fsync() and durable writes give EIO
  *   <name>.closed   no file can be made: EIO
+ *   <name>.volatile a log file with unsynced writes has a copy without them: the file's name and
+ *                   ".synced", in the directory above it
  *   <name>.unreadable   the files whose names stand in it, a line each, can't be read: EIO
  */
 #include <errno.h>
@@ -23,6 +25,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
@@ -105,7 +108,27 @@ static bool fails(bool when, int error) {
     return when;
 }
 
+static struct name synced_copy_of(int fd) {
+    struct name copy;
+    (void)snprintf(copy.text, sizeof(copy.text), "../%.64s.synced", name_of(fd).text);
+    return copy;
+}
+
+/* The file may be open for direct I/O, so it is read by its name. */
+static void keep_synced_copy(int fd) {
+    struct name copy = synced_copy_of(fd);
+    if (access(copy.text, F_OK) == 0) return;
+    int from = open(name_of(fd).text, O_RDONLY | O_CLOEXEC);
+    int to = open("../copying", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    while (sendfile(to, from, NULL, 1 << 20) > 0) {
+    }
+    close(from);
+    close(to);
+    if (rename("../copying", copy.text) != 0) abort();
+}
+
 ssize_t pwritev64(int fd, const struct iovec *spans, int count, off_t offset) {
+    if (is_on("volatile") && is_log_file(fd)) keep_synced_copy(fd);
     if (fails(needs_room(fd, spans, count, offset) && is_on("full"), ENOSPC)) return -1;
     if (fails(is_on("copying") && is_log_file(fd), ENOSPC)) return -1;
     return syscall(SYS_pwritev, fd, spans, count, offset, 0);
@@ -153,6 +176,7 @@ ssize_t pread64(int fd, void *into, size_t size, off_t offset) {
 int fdatasync(int fd) {
     delay_sync();
     if (fails(is_on("broken"), EIO)) return -1;
+    if (is_on("volatile") && is_log_file(fd)) (void)unlink(synced_copy_of(fd).text);
     return (int)syscall(SYS_fdatasync, fd);
 }
 

@@ -2355,7 +2355,8 @@ Test(journal, writes_do_not_wait_for_a_background_sync_until_it_is_late) {
     cr_expect_leq(write_steadily(node, 50), 200);
     simulated_disk_configure(node->disk, &(struct simulated_disk_config){.delay_min_us = 3000000,
                                                                          .delay_max_us = 3000000});
-    uint64_t number = journal_request_sync(node->journal);
+    uint64_t index = journal_last_index(node->journal);
+    journal_request_sync(node->journal, index);
     node_pass(node, 0);
     simulated_disk_configure(node->disk, &cloud_disk);
     cr_expect_leq(write_steadily(node, 50), 200);
@@ -2365,10 +2366,10 @@ Test(journal, writes_do_not_wait_for_a_background_sync_until_it_is_late) {
     node_append(node, 1, 100);
     node_pass(node, 1500000);
     cr_expect_lt(journal_persisted(node->journal), node->persist_number, "the loss stays bounded");
-    cr_expect_lt(journal_synced_number(node->journal), number);
+    cr_expect_lt(journal_synced_index(node->journal), index);
     node_pass(node, 1000000);
     cr_expect_eq(journal_persisted(node->journal), node->persist_number);
-    cr_expect_geq(journal_synced_number(node->journal), number);
+    cr_expect_geq(journal_synced_index(node->journal), index);
     node_destroy(node);
 }
 
@@ -2423,7 +2424,8 @@ Test(journal, a_background_sync_does_not_count_after_a_failed_write) {
     uint64_t synced = journal_synced_number(node->journal);
     simulated_disk_configure(
         node->disk, &(struct simulated_disk_config){.delay_min_us = 9000, .delay_max_us = 9000});
-    cr_assert_gt(journal_request_sync(node->journal), synced);
+    cr_assert_lt(journal_synced_index(node->journal), journal_last_index(node->journal));
+    journal_request_sync(node->journal, journal_last_index(node->journal));
     node_pass(node, 0);
     simulated_disk_configure(node->disk,
                              &(struct simulated_disk_config){.append_errors_per_mille = 1000});
@@ -2436,22 +2438,42 @@ Test(journal, a_background_sync_does_not_count_after_a_failed_write) {
     node_destroy(node);
 }
 
+Test(journal, a_truncation_lowers_the_synced_index_also_of_a_sync_in_flight) {
+    struct node *node = node_between_syncs();
+    node_append(node, 4, 100);
+    node_run(node);
+    cr_expect_eq(journal_synced_index(node->journal), 1);
+    simulated_disk_configure(
+        node->disk, &(struct simulated_disk_config){.delay_min_us = 9000, .delay_max_us = 9000});
+    journal_request_sync(node->journal, 5);
+    node_pass(node, 0);
+    node_cut(node, 2, 3, 4);
+    node_run(node);
+    cr_expect_eq(journal_synced_index(node->journal), 3);
+    journal_request_sync(node->journal, 7);
+    node_rest(node);
+    cr_expect_eq(journal_synced_index(node->journal), 7);
+    node_cut(node, 3, 2, 1);
+    cr_expect_eq(journal_synced_index(node->journal), 2);
+    node_destroy(node);
+}
+
 Test(journal, a_requested_sync_survives_a_power_loss_while_the_mode_changes) {
     for (uint64_t seed = 1; seed <= sized(20, 100); seed++) {
         struct random random;
         random_init(&random, seed);
         struct node *node = node_on_slow_disk(seed, cloud_disk);
-        uint64_t number = 0, requested = 0, durable = 0;
+        uint64_t requested = 0, durable = 0;
         for (uint64_t steps = random_below(&random, 600); steps > 0; steps--) {
             if (random_below(&random, 40) == 0)
                 journal_set_sync(node->journal, (enum journal_sync)random_below(&random, 2));
             node_append(node, 1, (uint32_t)random_below(&random, 6000));
             node_pass(node, random_below(&random, 1000));
             if (journal_is_synced(node->journal)) durable = journal_persisted(node->journal);
-            if (journal_synced_number(node->journal) < number) continue;
-            if (requested > durable) durable = requested;
-            requested = journal_persisted(node->journal);
-            number = journal_request_sync(node->journal);
+            uint64_t synced = journal_synced_index(node->journal);
+            if (synced > durable) durable = synced;
+            if (synced >= requested) requested = journal_last_index(node->journal);
+            journal_request_sync(node->journal, requested);
         }
         simulated_disk_power_loss(node->disk);
         node_drop(node);

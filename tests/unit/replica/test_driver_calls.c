@@ -220,19 +220,19 @@ static void run_on_leader(const char *request) {
 /* --- durability ------------------------------------------------------------------------------- */
 
 Test(driver_calls, a_write_is_synced_only_after_the_disk_has_it, .init = begin_one, .fini = end) {
-    uint64_t ticket = 0, index = replica_applied_index(replica) + 1;
+    uint64_t index = replica_applied_index(replica) + 1;
     box_client_send(&box, client, "SET a 1\r\n");
-    cr_expect_not(replica_has_synced(replica, index, &ticket));
+    cr_expect_not(replica_sync_through(replica, index));
     replica_seal(replica);
     cr_expect(replica_has_batch_in_flight(replica));
     exchange("", "+OK\r\n");
     cr_expect_not(replica_has_batch_in_flight(replica));
-    cr_expect(replica_has_synced(replica, index, &ticket));
+    cr_expect(replica_sync_through(replica, index));
     cr_expect_gt(replica_write_durations(replica)->sum_us, 0);
     box_client_send(&box, client, "SET a 2\r\n");
-    cr_expect(replica_has_synced(replica, index, &ticket), "a later write is not waited for");
+    cr_expect(replica_sync_through(replica, index), "a later write is not waited for");
     restart(configure);
-    cr_expect_not(replica_has_synced(replica, index, &ticket));
+    cr_expect_not(replica_sync_through(replica, index));
 }
 
 static void never_sync(struct replica_config *config) {

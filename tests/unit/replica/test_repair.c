@@ -141,6 +141,83 @@ Test(repair, a_log_that_ends_before_its_snapshot_is_supplied, .fini = end) {
     expect_repaired(2);
 }
 
+static void run_alone(struct replica_config *config) {
+    config->is_alone = true;
+}
+
+enum short_log_cause { POWER_LOSS, MISSING_SEGMENT, LATER_TERM };
+
+/* The node is down afterwards. */
+static void leave_snapshot_ahead(uint32_t level, enum short_log_cause cause) {
+    replica_box_init(&box, 1);
+    box.segment_size = SEGMENT_SIZE;
+    box.protocol = level;
+    box.sync = JOURNAL_SYNC_EVERYSEC;
+    box.configure = run_alone;
+    replica_box_start(&box);
+    write_much(1, 2);
+    struct simulated_disk *before = simulated_disk_copy(box.disks[1]);
+    write_much(1, 3);
+    cr_assert(replica_box_snapshot(&box, 1));
+    replica_box_kill(&box, 1);
+    if (cause == LATER_TERM) {
+        replica_box_start(&box);
+        replica_box_kill(&box, 1);
+    }
+    static const char *const kept[] = {SNAPSHOT_NAME, VOTE_NAME, VOTE_COPY_NAME};
+    for (size_t i = 0; i < COUNT_OF(kept); i++) {
+        struct bytes file;
+        cr_assert(simulated_disk_file(box.disks[1], kept[i], &file));
+        simulated_disk_put(before, kept[i], 0, file);
+    }
+    if (cause == MISSING_SEGMENT) simulated_disk_remove(before, "log-0000000002");
+    simulated_disk_destroy(box.disks[1]);
+    box.disks[1] = before;
+    box.protocol = LEVEL_NEWEST;
+}
+
+Test(repair, a_single_node_refuses_a_short_log_that_no_power_loss_explains) {
+    static const struct {
+        uint32_t level;
+        enum journal_sync sync;
+        enum short_log_cause cause;
+        bool had_peers;
+        const char *trouble;
+    } cases[] = {
+        {LEVEL_OF_SYNCED_FILES, JOURNAL_SYNC_EVERYSEC, POWER_LOSS, false, "the log ends at index"},
+        {22, JOURNAL_SYNC_ALWAYS, POWER_LOSS, false, "the log ends at index"},
+        {22, JOURNAL_SYNC_EVERYSEC, POWER_LOSS, true, "the log ends at index"},
+        {22, JOURNAL_SYNC_EVERYSEC, LATER_TERM, false, "the log ends at index"},
+        {22, JOURNAL_SYNC_EVERYSEC, MISSING_SEGMENT, false, "log-0000000002 is missing"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        leave_snapshot_ahead(cases[i].level, cases[i].cause);
+        box.sync = cases[i].sync;
+        if (cases[i].had_peers) box.configure = NULL;
+        replica_box_boot(&box, 1);
+        expect_trouble(1, cases[i].trouble);
+        end();
+    }
+}
+
+Test(repair, a_snapshot_that_level_22_left_ahead_opens_although_the_power_fails_again) {
+    bool has_served = false;
+    for (uint64_t cut_us = 0; !has_served; cut_us += 200) {
+        leave_snapshot_ahead(22, POWER_LOSS);
+        replica_box_boot(&box, 1);
+        replica_box_run(&box, cut_us);
+        has_served = replica_serves(box.replicas[1]);
+        replica_box_kill(&box, 1);
+        simulated_disk_power_loss(box.disks[1]);
+        replica_box_start(&box);
+        struct box_client *client = replica_box_client(&box, 1);
+        box_client_send(&box, client, "GET n\r\n");
+        cr_expect(box_client_expect(&box, client, "$1\r\n5\r\n"));
+        box_client_close(&box, client);
+        end();
+    }
+}
+
 /* An earlier state of the whole directory says nothing of what it has lost; a leader does. */
 Test(repair, a_directory_of_an_earlier_day_is_noticed_and_supplied, .fini = end) {
     begin_with(3);

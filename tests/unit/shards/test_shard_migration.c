@@ -181,7 +181,7 @@ Test(shard_migration, survives_a_power_failure_with_lazy_fsync, .init = begin, .
 
 static bool is_synced(uint32_t group) {
     struct journal *journal = shard_box_replica(&box, group)->journal;
-    return journal_synced_number(journal) == journal_request_sync(journal);
+    return journal_synced_index(journal) == journal_last_index(journal);
 }
 
 Test(shard_migration, other_writes_stay_unsynced_with_lazy_fsync, .init = begin, .fini = end) {

@@ -327,6 +327,26 @@ struct simulated_disk *simulated_disk_copy(const struct simulated_disk *disk) {
     return copy;
 }
 
+struct simulated_disk *simulated_disk_copy_after_power_loss(const struct simulated_disk *disk,
+                                                            uint64_t seed) {
+    struct simulated_disk *copy =
+        simulated_disk_create(&(struct simulated_disk_config){.seed = seed});
+    for (uint32_t i = 0; i < disk->file_count; i++) {
+        const struct file *file = disk->files[i];
+        struct file *twin = file_create(copy, file->name, file->kernel.size);
+        if (file->kernel.size == 0) continue;
+        memcpy(twin->kernel.data, file->kernel.data, file->kernel.size);
+        memcpy(twin->durable.data, file->durable.data, file->kernel.size);
+        memcpy(twin->dirty, file->dirty, sector_count(file->kernel.size));
+        twin->dirty_low = file->dirty_low;
+        twin->dirty_high = file->dirty_high;
+        twin->synced_size = file->synced_size;
+        twin->may_vanish = file->may_vanish;
+    }
+    simulated_disk_power_loss(copy);
+    return copy;
+}
+
 /* --- requests ------------------------------------------------------------------------------- */
 
 static bool happens(struct simulated_disk *disk, uint32_t per_mille) {

@@ -81,6 +81,9 @@ void simulated_disk_undo_replace(struct simulated_disk *disk, const char *name);
 uint32_t simulated_disk_list(struct simulated_disk *disk, const struct disk_file **files);
 /* All files as they are, durable, without open requests. */
 struct simulated_disk *simulated_disk_copy(const struct simulated_disk *disk);
+/* The same as a power loss could leave them now. The copy has no faults and no delays. */
+struct simulated_disk *simulated_disk_copy_after_power_loss(const struct simulated_disk *disk,
+                                                            uint64_t seed);
 
 struct simulated_disk_figures {
     uint64_t appends, syncs, reads, creates, replaces, writes, power_losses, kills;

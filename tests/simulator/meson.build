@@ -23,6 +23,7 @@ simulator_sources = files(
   'node.c',
   'pausing.c',
   'planted.c',
+  'power.c',
   'presence.c',
   'publishing.c',
   'replicating.c',

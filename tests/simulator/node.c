@@ -153,7 +153,10 @@ static bool defers_syncs(const struct node *node) {
 
 void node_kill(struct world *world, struct node *node, bool power_loss) {
     if (node->replica == NULL) return;
-    power_loss &= !defers_syncs(node); /* The checkers allow no loss. */
+    if (defers_syncs(node)) {
+        power_fail_copy(world, node);
+        power_loss = false;
+    }
     world_trace(world, node->id, "n%u %s", node->id, power_loss ? "loses power" : "is killed");
     if (power_loss) {
         simulated_disk_power_loss(node->disk);
@@ -383,7 +386,8 @@ static void take_disk(struct world *world, struct node *node) {
         defers_syncs(node) ? journal_synced_number(replica_journal(node->replica)) : UINT64_MAX;
     replica_disk_completed(node->replica, &completion, node_moment(world, node));
     if (synced != UINT64_MAX) check_background_sync(world, node, synced);
-    if (world->replica_config.sync != JOURNAL_SYNC_ALWAYS &&
+    if (synced != UINT64_MAX && world_chance(world, 5)) power_fail_copy(world, node);
+    if (world->replica_config.sync != world->replica_config.sync_shared &&
         replica_state(node->replica) == REPLICA_RUNNING && world_chance(world, 5))
         replica_set_sync(node->replica,
                          world_chance(world, 300) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_EVERYSEC);

@@ -58,6 +58,7 @@ const struct planted_bug planted_bugs[] = {
     {"no-op-overtakes-own-write", "rule 1", IN_REPLICA(NO_OP_OVERTAKES), .seeds_max = 60},
     {"local-seed", "design 4", IN_REPLICA(LOCAL_SEED), .seeds_max = 60},
     {"snapshot-ahead", "rule 8, RedisRaft 43", IN_REPLICA(SNAPSHOT_AHEAD), .seeds_max = 3000},
+    {"sync-not-awaited", "rule 8", IN_REPLICA(SYNC_NOT_AWAITED), .seeds_max = 400},
     {"serve-in-unit", "Redis's MULTI", IN_REPLICA(SERVE_IN_UNIT), .seeds_max = 60},
     {"own-time-out", "rule 3", IN_REPLICA(OWN_TIME_OUT), .seeds_max = 60},
     {"forget-undo", "go-redis 697", IN_REPLICA(FORGET_UNDO), .seeds_max = 400},

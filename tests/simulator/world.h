@@ -9,6 +9,7 @@
  *   network.c  packets and links
  *   faults.c   which misfortune when; healing
  *   damage.c   what befalls the files of a process that is down, or of one that runs
+ *   power.c    what a power failure would leave of a node that does not sync each write
  *   members.c  the operator: adds, removes and replaces nodes
  *   clients.c  what clients ask, and the history of what they were told; beside it more
  *              workloads: appending.c, caching.c, counting.c, granting.c, jobs.c, presence.c,
@@ -127,6 +128,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(files_reused)                                                                                \
     X(overlapped_writes)                                                                           \
     X(background_syncs)                                                                            \
+    X(unsynced_power_losses)                                                                       \
     X(jobs_taken)                                                                                  \
     X(jobs_lost)                                                                                   \
     X(entries_taken)                                                                               \
@@ -914,6 +916,9 @@ uint64_t hanging_grace_us(const struct world *world);
 void hanging_check(struct world *world, struct node *node); /* after each step */
 
 /* checks.c */
+/* Cuts the power of a copy of the node's disk, and checks what is left (power.c). */
+void power_fail_copy(struct world *world, struct node *node);
+
 struct checks *checks_create(void);
 void checks_destroy(struct checks *checks);
 void checks_node(struct world *world, struct node *node);

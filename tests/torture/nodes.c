@@ -113,8 +113,6 @@ void node_start(struct nodes *nodes, int number) {
                                       node->place->host,
                                       "--dir",
                                       node->place->data,
-                                      "--cluster",
-                                      nodes->list,
                                       "--raft-secret",
                                       "torture",
                                       "--protected-mode",
@@ -125,6 +123,10 @@ void node_start(struct nodes *nodes, int number) {
     int count = 0;
     while (all[count] != NULL)
         count++;
+    if (nodes->count > 1) {
+        all[count++] = "--cluster";
+        all[count++] = nodes->list;
+    }
     for (int i = 0; nodes->options[i] != NULL; i++)
         all[count++] = nodes->options[i];
     if (number >= nodes->data_count) {

@@ -209,6 +209,60 @@ static bool power_loss_while_founding(const struct stage *stage) {
     return count_up(stage, leader_of(stage)) == WRITES && all_serve_and_equal(stage);
 }
 
+static bool replies_ok(const struct stage *stage, const char *words) {
+    redisContext *client = node_connect_for_data(stage->nodes, 0);
+    if (client == NULL) return false;
+    redisReply *reply = redisCommand(client, words);
+    bool is_ok = reply != NULL && reply->type == REDIS_REPLY_STATUS;
+    if (reply != NULL) freeReplyObject(reply);
+    redisFree(client);
+    return is_ok;
+}
+
+static bool single_node_becomes_ready(const struct stage *stage) {
+    return AWAIT_WITHIN(SERVING_MS, node_logged(stage->nodes, 0, stage->nodes->at[0].log_from,
+                                                "Ready to accept connections")) ||
+           fail(stage, "the node does not serve within %d s", SERVING_MS / 1000);
+}
+
+static bool single_node_survives_power_loss(const struct stage *stage) {
+    const bool first[TORTURE_NODES_MAX] = {true};
+    nodes_lose_power(stage->nodes, first);
+    nodes_regain_power(stage->nodes, first);
+    return single_node_becomes_ready(stage);
+}
+
+/* The node's options begin with "--user app on >first". */
+static bool edit_survives_power_loss(const struct stage *stage, const char *rule,
+                                     const char *login) {
+    enum { PASSWORD_OPTION = 3 };
+    node_kill(stage->nodes, 0);
+    stage->nodes->options[PASSWORD_OPTION] = rule;
+    node_start(stage->nodes, 0);
+    return single_node_becomes_ready(stage) && single_node_survives_power_loss(stage) &&
+           (replies_ok(stage, login) || fail(stage, "the edited password is lost"));
+}
+
+static bool no_file_is_ahead_of_the_log(const struct stage *stage) {
+    static const char *const edits[][2] = {
+        {">second", "AUTH app second"}, {">third", "AUTH app third"}, {">last", "AUTH app last"}};
+    if (!single_node_becomes_ready(stage) || !single_node_survives_power_loss(stage)) return false;
+    if (!replies_ok(stage, "AUTH app first")) return fail(stage, "the first user is lost");
+    bool has_lost_writes = false;
+    for (size_t i = 0; i < COUNT_OF(edits); i++) {
+        if (!edit_survives_power_loss(stage, edits[i][0], edits[i][1])) return false;
+        long long saved = count_up(stage, 0);
+        if (saved < 0 || !replies_ok(stage, "SAVE")) return fail(stage, "the node does not save");
+        long long acknowledged = count_up(stage, 0);
+        if (!single_node_survives_power_loss(stage)) return false;
+        long long count = ask_number(stage, 0, "GET counter");
+        if (count < saved)
+            return fail(stage, "%lld increments were saved, %lld are there", saved, count);
+        has_lost_writes |= count < acknowledged;
+    }
+    return has_lost_writes || fail(stage, "all unsynced writes survive: no power was lost");
+}
+
 /* --- the network ----------------------------------------------------------------------------- */
 
 static void cut_off(const struct stage *stage, int node, bool cut) {
@@ -612,6 +666,10 @@ static bool hung_leader_under_load_stops_nobody(const struct stage *stage) {
 /* --- the table ------------------------------------------------------------------------------- */
 
 static const char *const no_syncs[] = {"--raft-fsync", "no", NULL};
+static const char *const alone_everysec[] = {
+    "--user", "app", "on", ">first", "--appendonly", "yes", "--appendfsync", "everysec", NULL};
+static const char *const alone_no_syncs[] = {"--user",       "app", "on", ">first",
+                                             "--raft-fsync", "no",  NULL};
 /* So that a busy machine does not decide. */
 static const char *const patient[] = {"--raft-election-timeout", "1500", NULL};
 static const char *const log_in_directory[] = {"--logfile", "server.log", NULL};
@@ -622,11 +680,16 @@ static const struct scenario {
     const char *name;
     bool (*run)(const struct stage *stage);
     const char *const *options;
+    bool is_single_node;
 } scenarios[] = {
     {"all nodes lose power: nothing acknowledged is lost", power_loss_of_all, NULL},
     {"the same while log writes overlap", power_loss_in_overlapping_writes, NULL},
     {"the same without syncs: the loss is noticed", power_loss_is_noticed, no_syncs},
     {"all nodes lose power while the cluster is founded", power_loss_while_founding, NULL},
+    {"a single node with everysec loses power: no file is ahead of the log",
+     no_file_is_ahead_of_the_log, alone_everysec, true},
+    {"a single node without syncs loses power: no file is ahead of the log",
+     no_file_is_ahead_of_the_log, alone_no_syncs, true},
     {"a node that is cut off reads nothing old", cut_off_node_reads_nothing_old, NULL},
     {"the same with local reads: the old value is noticed", stale_read_is_noticed, local_reads},
     {"a client keeps no old value when the leader dies or its node is cut off",
@@ -651,7 +714,7 @@ const char *scenario_name(size_t number) {
 bool scenario_run(size_t number, struct lab *lab, char problem[static SCENARIO_PROBLEM_SIZE]) {
     const struct scenario *scenario = &scenarios[number];
     struct wire_host hosts[SCENARIO_NODES];
-    struct nodes_settings settings = {.count = SCENARIO_NODES,
+    struct nodes_settings settings = {.count = scenario->is_single_node ? 1 : SCENARIO_NODES,
                                       .disk_mebibytes =
                                           DISK_MEBIBYTES, /* What is not synced is to be lost. */
                                       .caches_are_volatile = {true, true, true},
@@ -661,13 +724,13 @@ bool scenario_run(size_t number, struct lab *lab, char problem[static SCENARIO_P
         hosts[i] =
             (struct wire_host){.device = lab->places[i].device, .address = lab->places[i].address};
     stage.wire = wire_create(hosts, SCENARIO_NODES, number);
-    for (int i = 0; i < SCENARIO_NODES; i++)
+    for (int i = 0; i < settings.count; i++)
         node_start(stage.nodes, i);
     bool passed = nodes_await_serving(stage.nodes, SERVING_MS)
                       ? scenario->run(&stage)
                       : fail(&stage, PROBLEM_TIMEOUT "the cluster is not founded within %d s",
                              SERVING_MS / 1000);
-    for (int i = 0; !passed && i < SCENARIO_NODES; i++)
+    for (int i = 0; !passed && i < settings.count; i++)
         node_show_log(stage.nodes, i);
     wire_destroy(stage.wire);
     nodes_destroy(stage.nodes);

@@ -1,4 +1,4 @@
-/* scenarios.h: one fault at a time on a quiet cluster of three, with an outcome that is certain:
+/* scenarios.h: one fault at a time on three quiet nodes or one, with an outcome that is certain:
  * what a chance run can't ask for. Some show that the harness would notice: with settings that give
  * a promise up, it has to find the promise broken. */
 #pragma once

@@ -32,9 +32,10 @@ enum {
 struct options {
     double minutes;
     uint64_t seed;
-    int nodes;         /* 0: the seed chooses */
-    bool witness;      /* in the rounds: 2 + 1 or 3 + 2 */
-    int installations; /* only so many of them; 0: not given */
+    int nodes;                   /* 0: the seed chooses */
+    bool witness;                /* in the rounds: 2 + 1 or 3 + 2 */
+    int installations;           /* only so many of them; 0: not given */
+    const char *scenario_filter; /* a part of their names; NULL: all */
     bool verbose, rounds_only, scenarios_only, mix_only;
 };
 
@@ -249,14 +250,15 @@ static void count(struct tally *tally, bool passed) {
     tally->failed += !passed;
 }
 
-static void run_scenarios(struct lab *lab, struct tally *tally) {
+static void run_scenarios(struct lab *lab, const char *filter, struct tally *tally) {
     for (size_t i = 0; scenario_name(i) != NULL; i++) {
+        if (filter != NULL && strstr(scenario_name(i), filter) == NULL) continue;
         char problem[SCENARIO_PROBLEM_SIZE] = "";
         uint64_t start_us = clock_us();
         bool passed = scenario_run(i, lab, problem);
         printf("%s: %s%s%s (%.1f s)\n", passed ? "ok" : failure_mark(problem), scenario_name(i),
                passed ? "" : ": ", problem, (double)(clock_us() - start_us) / 1e6);
-        if (!passed) printf("  again: --scenarios\n");
+        if (!passed) printf("  again: --scenarios=\"%s\"\n", scenario_name(i));
         fflush(stdout);
         count(tally, passed);
     }
@@ -281,7 +283,7 @@ static void run_rounds(struct lab *lab, const struct options *options, uint64_t 
 _Noreturn static void usage(void) {
     fprintf(stderr,
             "usage: torture [--minutes N] [--seed S] [--nodes 3|5] [--witness] [--verbose]\n"
-            "               [--scenarios | --mix | --installations N | --rounds]\n");
+            "               [--scenarios[=TEXT] | --mix | --installations N | --rounds]\n");
     exit(2);
 }
 
@@ -291,7 +293,7 @@ static struct options read_options(int argc, char **argv) {
                                           {"nodes", required_argument, NULL, 'n'},
                                           {"verbose", no_argument, NULL, 'v'},
                                           {"rounds", no_argument, NULL, 'r'},
-                                          {"scenarios", no_argument, NULL, 'o'},
+                                          {"scenarios", optional_argument, NULL, 'o'},
                                           {"mix", no_argument, NULL, 'x'},
                                           {"witness", no_argument, NULL, 'w'},
                                           {"installations", required_argument, NULL, 'i'},
@@ -307,6 +309,7 @@ static struct options read_options(int argc, char **argv) {
         options.verbose |= letter == 'v';
         options.rounds_only |= letter == 'r';
         options.scenarios_only |= letter == 'o';
+        if (letter == 'o') options.scenario_filter = optarg;
         options.mix_only |= letter == 'x';
         if (letter == '?') usage();
     }
@@ -336,7 +339,7 @@ int main(int argc, char **argv) {
     bool runs_all = !options.scenarios_only && !options.mix_only && !options.rounds_only &&
                     options.installations == 0;
     uint64_t length_us = (uint64_t)(options.minutes * 60e6);
-    if (runs_all || options.scenarios_only) run_scenarios(lab, &tally);
+    if (runs_all || options.scenarios_only) run_scenarios(lab, options.scenario_filter, &tally);
     if (runs_all || options.mix_only)
         count(&tally, mix_run(lab, options.seed, length_us / MIX_SHARE));
     if ((options.mix_only || options.installations > 0) && !lab->keep)
@@ -345,5 +348,5 @@ int main(int argc, char **argv) {
     if (runs_all || options.rounds_only) run_rounds(lab, &options, clock_us() + length_us, &tally);
     lab_destroy(lab);
     printf("%u passed, %u failed\n", tally.passed, tally.failed);
-    return tally.failed == 0 ? 0 : 1;
+    return tally.failed == 0 && tally.passed > 0 ? 0 : 1;
 }

@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/changes.h"
+#include "storages/core/keyspace/compatibility.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/waiters.h"
@@ -165,6 +166,12 @@ void stream_note_claimable(struct command_call *call, struct bytes key) {
 
 /* --- consumers and deliveries ----------------------------------------------------------------- */
 
+bool stream_groups_follow_redis_8(const struct command_call *call) {
+    return storages_replies_as_redis_8(call->storages) ||
+           (compatibility_reports_redis_8(storages_settings(call->storages)) &&
+            command_has_level(call, LEVEL_OF_SEEN_CONSUMERS) && !command_is_replayed(call));
+}
+
 struct stream_consumer *stream_consumer_visit(struct command_call *call, struct bytes key,
                                               struct stream_group *group, struct bytes name) {
     struct stream_consumer *consumer = stream_consumer_open(call, key, group, name);
@@ -193,7 +200,7 @@ int64_t stream_estimate_read(const struct command_call *call, const struct strea
     bool is_hidden = stream->length > 0 && stream->entries_added > 0 &&
                      !stream_id_equal(id, stream_id_min) &&
                      stream_id_compare(id, stream->max_deleted) < 0;
-    if (is_hidden && storages_replies_as_redis_8(call->storages)) return STREAM_READ_UNKNOWN;
+    if (is_hidden && stream_groups_follow_redis_8(call)) return STREAM_READ_UNKNOWN;
     return stream_entries_until(stream, id);
 }
 

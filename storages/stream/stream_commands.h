@@ -62,6 +62,10 @@ void stream_note_claimable(struct command_call *call, struct bytes key);
 
 /* --- consumers and deliveries ----------------------------------------------------------------- */
 
+/* Whether a read or claim that finds nothing visits its consumer, and a group's lag leaves out
+ * trimmed entries. Programs that see version 8 rely on both, whichever replies they get. A command
+ * from a Redis or its AOF follows that server's version. */
+bool stream_groups_follow_redis_8(const struct command_call *call);
 /* stream_consumer_open() for a read or a claim: the consumer is seen now. Under redis-compatibility
  * 7.0 that counts as active too, so that the state has nothing that RDB 10 cannot hold. */
 struct stream_consumer *stream_consumer_visit(struct command_call *call, struct bytes key,

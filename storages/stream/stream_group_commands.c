@@ -356,7 +356,7 @@ static void visit_consumer(struct command_call *call, struct claim *claim) {
 
 /* In Redis 8 the attempt counts, also if it claims nothing. */
 static void begin_claim(struct command_call *call, struct claim *claim) {
-    if (storages_replies_as_redis_8(call->storages)) visit_consumer(call, claim);
+    if (stream_groups_follow_redis_8(call)) visit_consumer(call, claim);
 }
 
 /* Gives the entry to the consumer, and answers with it. */

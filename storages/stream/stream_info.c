@@ -127,7 +127,7 @@ static void reply_entries(struct reply *reply, const struct stream *stream, int6
  */
 static int64_t read_for_lag(const struct command_call *call, const struct stream *stream,
                             const struct stream_group *group) {
-    if (is_redis_8(call)) {
+    if (stream_groups_follow_redis_8(call)) {
         struct stream_id first = stream_first_id(stream);
         bool is_before_all = stream_id_compare(group->last, first) < 0 &&
                              stream_id_compare(stream->max_deleted, first) < 0;

@@ -19,7 +19,7 @@
 
 struct reading {
     bool by_group, has_group, no_ack;
-    bool is_redis_8, claims;
+    bool is_redis_8, groups_follow_redis_8, claims;
     struct claim_search search; /* with CLAIM: what was found for the current source */
     struct bytes group, consumer;
     int64_t block_ms, count; /* -1: it does not wait; 0: all */
@@ -120,6 +120,7 @@ static bool parse_option(struct command_call *call, uint32_t *at, struct reading
 static bool parse(struct command_call *call, struct reading *reading) {
     *reading = (struct reading){.by_group = (call->command->flags & COMMAND_WRITE) != 0,
                                 .is_redis_8 = storages_replies_as_redis_8(call->storages),
+                                .groups_follow_redis_8 = stream_groups_follow_redis_8(call),
                                 .search = claim_search_begin(),
                                 .block_ms = -1};
     for (uint32_t at = 1; at < call->count; at++) {
@@ -256,7 +257,7 @@ static void advance(const struct command_call *call, const struct reading *readi
     struct stream_id id = source->walk.entry.id;
     bool counts_on;
     stream_group_touch(group);
-    if (reading->is_redis_8)
+    if (reading->groups_follow_redis_8)
         counts_on = stream_group_count_is_exact(stream, group) &&
                     (follows || stream_id_compare(group->last, stream_first_id(stream)) >= 0);
     else
@@ -430,7 +431,7 @@ static bool can_afford_histories(struct command_call *call, const struct reading
 /* In Redis 8 a read that finds nothing creates its consumer too, and counts for its seen time. */
 static void note_attempt(struct command_call *call, const struct reading *reading,
                          const struct source *source) {
-    if (!reading->is_redis_8 || !reading->by_group || call->serves != NULL) return;
+    if (!reading->groups_follow_redis_8 || !reading->by_group || call->serves != NULL) return;
     (void)stream_consumer_visit(call, source->key, source->group, reading->consumer);
     keyspace_changed_within(call, source->key, EVENT_NONE, source->group->consumer_count);
 }

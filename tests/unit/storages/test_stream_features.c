@@ -595,3 +595,69 @@ Test(stream_features, xnack_counts_its_ids_in_32_bits) {
     };
     RUN_CASES(cases);
 }
+
+#define VERSION_8                                                                                  \
+    { "RAFT SET redis-version 2", "+OK" }
+#define GROUP_INFO(consumers, pending, last, read, lag)                                            \
+    "[[\"name\", \"g\", \"consumers\", :" #consumers ", \"pending\", :" #pending                   \
+    ", \"last-delivered-id\", \"" #last "-0\", \"entries-read\", :" #read ", \"lag\", :" #lag "]]"
+#define CONSUMER_INFO(name, pending, idle)                                                         \
+    "[\"name\", \"" name "\", \"pending\", :" #pending ", \"idle\", :" #idle "]"
+
+Test(stream_features, version_8_counts_empty_reads_and_claims) {
+    static const struct fixture_case cases[] = {
+        {"%level 23", NULL},
+        VERSION_8,
+        {"XGROUP CREATE s g $ MKSTREAM", "+OK"},
+        {"XREADGROUP GROUP g a STREAMS s >", "nil*"},
+        {"%now 1500", NULL},
+        {"XINFO CONSUMERS s g", "[" CONSUMER_INFO("a", 0, 500) "]"},
+        {"XREADGROUP GROUP g a STREAMS s >", "nil*"},
+        {"XAUTOCLAIM s g b 0 0", NULL},
+        {"XINFO CONSUMERS s g", "[" CONSUMER_INFO("a", 0, 0) ", " CONSUMER_INFO("b", 0, 0) "]"},
+        {"XGROUP DELCONSUMER s g b", ":0"},
+        {"XGROUP CREATE t g $ MKSTREAM", "+OK"},
+        {"%now 1600", NULL},
+        {"XREADGROUP GROUP g a BLOCK 0 STREAMS s t > >", NULL},
+        {"%client 12", NULL},
+        {"%now 1700", NULL},
+        {"XINFO CONSUMERS s g", "[" CONSUMER_INFO("a", 0, 100) "]"},
+        {"XADD t 1 a 1", "\"1-0\" 11<[[\"t\", [[" ENTRY(1) "]]]]"},
+        {"XINFO CONSUMERS t g", "[" CONSUMER_INFO("a", 1, 0) "]"},
+        {"XREADGROUP GROUP g a STREAMS s t >",
+         "-ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be "
+         "specified."},
+    };
+    RUN_CASES(cases);
+}
+
+Test(stream_features, version_8_leaves_trimmed_entries_out_of_the_lag) {
+    static const struct fixture_case cases[] = {
+        {"%level 23", NULL},
+        VERSION_8,
+        THREE_ENTRIES,
+        {"XADD s 4 a 4", NULL},
+        {"XREADGROUP GROUP g a COUNT 1 STREAMS s >", NULL},
+        {"XTRIM s MAXLEN 2", ":2"},
+        {"XINFO GROUPS s", GROUP_INFO(1, 1, 1, 1, 2)},
+        {"XREADGROUP GROUP g a STREAMS s >", NULL},
+        {"XINFO GROUPS s", GROUP_INFO(1, 3, 4, 4, 0)},
+    };
+    RUN_CASES(cases);
+}
+
+Test(stream_features, version_8_changes_no_group_below_level_23) {
+    static const struct fixture_case cases[] = {
+        {"%level 22", NULL},
+        VERSION_8,
+        THREE_ENTRIES,
+        {"XREADGROUP GROUP g a COUNT 1 STREAMS s >", NULL},
+        {"XTRIM s MAXLEN 1", ":2"},
+        {"XINFO GROUPS s", GROUP_INFO(1, 1, 1, 1, 2)},
+        {"XREADGROUP GROUP g a STREAMS s >", NULL},
+        {"XREADGROUP GROUP g b STREAMS s >", "nil*"},
+        {"XAUTOCLAIM s g c 9999 0", NULL},
+        {"XINFO GROUPS s", GROUP_INFO(1, 1, 3, 2, 1)},
+    };
+    RUN_CASES(cases);
+}

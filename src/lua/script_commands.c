@@ -31,11 +31,18 @@ static bool read_key_count(struct command_call *call, uint32_t *count) {
     return runner_read_key_count(call, REPLY_NOT_INTEGER, count);
 }
 
+static bool is_aging(const struct storages *storages, const struct script *script) {
+    return script != NULL && scripts_is_aging(storages_scripts(storages), script);
+}
+
 /* `script`: as it is remembered; or NULL. */
 static void run_source(struct command_call *call, const struct source *source, uint32_t key_count,
                        const struct script *script) {
     struct engine_program program = program_of(source);
     if (script != NULL && !call->only_reads) storages_touch_script(call->storages, script);
+    /* A trial must not run twice, because the second run might write: see odds_of(). */
+    if (call->only_reads && !call->is_trial && is_aging(call->storages, script))
+        call->to_be_logged = true;
     struct habit habit = runner_run(call, &program, (struct bytes){0}, key_count, &source->shebang,
                                     script == NULL ? (struct habit){0} : script->habit);
     if (script != NULL) storages_note_run(call->storages, script, habit);
@@ -146,6 +153,12 @@ static bool evalsha_may_write(const struct storages *storages, const struct byte
     return text_may_write(find_script(storages, args[1]));
 }
 
+static enum read_odds odds_of(const struct storages *storages, const struct script *script) {
+    enum read_odds odds = runner_read_odds(script->habit, script_text(script));
+    if (LIKELY(!is_aging(storages, script)) || habit_is_new(script->habit)) return odds;
+    return odds == READS_ALWAYS ? READS_UNSEEN : READS_UNLIKELY;
+}
+
 /* Nearly all scripts that only read do not say so. Of a long text the name alone takes longer than
  * the log. */
 static enum read_odds eval_likely_reads(const struct command_trial *trial) {
@@ -153,12 +166,13 @@ static enum read_odds eval_likely_reads(const struct command_trial *trial) {
     struct bytes text = trial->args[1];
     if (text.size > TEXT_MAX) return READS_UNLIKELY;
     const struct script *script = find_text(trial->storages, text);
-    return runner_read_odds(script == NULL ? (struct habit){0} : script->habit, text);
+    return script == NULL ? runner_read_odds((struct habit){0}, text)
+                          : odds_of(trial->storages, script);
 }
 
 static enum read_odds evalsha_likely_reads(const struct command_trial *trial) {
     const struct script *script = find_script(trial->storages, trial->args[1]);
-    return script == NULL ? READS_UNLIKELY : runner_read_odds(script->habit, script_text(script));
+    return script == NULL ? READS_UNLIKELY : odds_of(trial->storages, script);
 }
 
 /* Only a new text would go through the log. */
@@ -387,6 +401,7 @@ static const struct command script_commands[] = {
      .run = run_flush,
      .arity = -2,
      .place = COMMAND_LOG,
+     .waits = true, /* The cache decides whether the client's next script goes through the log. */
      .effect = EFFECT_NONE,
      .level = LEVEL_OF_SCRIPTS,
      .flags = COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,

@@ -208,6 +208,7 @@ enum read_odds {
     READS_UNLIKELY,
     READS_NOW,    /* on this state, or in its latest runs */
     READS_ALWAYS, /* a script that has never written */
+    READS_UNSEEN, /* likewise, but the log should see it once, to keep it in the script cache */
 };
 
 typedef void command_function(struct command_call *call);

@@ -57,6 +57,7 @@ const struct script *scripts_find(const struct scripts *scripts, struct bytes na
 }
 
 static void link_newest(struct scripts *scripts, struct script *script) {
+    script->used_at = scripts->additions;
     script->newer = NULL;
     script->older = scripts->newest;
     *(scripts->newest == NULL ? &scripts->oldest : &scripts->newest->newer) = script;
@@ -72,6 +73,7 @@ static void insert(struct scripts *scripts, struct script *script, uint64_t hash
     struct table **table = script->is_evictable ? &scripts->evictable : &scripts->permanent;
     if (*table == NULL) *table = table_create(name_of, hash_seed);
     (void)table_add(*table, script);
+    scripts->additions += script->is_evictable;
     if (script->is_evictable) link_newest(scripts, script);
 }
 
@@ -95,8 +97,8 @@ const struct script *scripts_add(struct scripts *scripts, const char name[static
 }
 
 void scripts_touch(struct scripts *scripts, const struct script *script) {
-    if (!script->is_evictable || script == scripts->newest) return;
-    struct script *own = script->newer->older;
+    if (!script->is_evictable) return;
+    struct script *own = script->newer == NULL ? scripts->newest : script->newer->older;
     unlink_script(scripts, own);
     link_newest(scripts, own);
 }

@@ -4,6 +4,7 @@
  *
  * From LEVEL_OF_PARITY on, a script that came only by EVAL is evictable: as in Redis 7.4, the 500
  * most recently used ones are kept. Only runs in the log count as uses, so all nodes evict alike.
+ * A script that runs as a read therefore goes through the log once whenever it is *aging*.
  *
  * Pure; owned by struct storages. */
 #pragma once
@@ -46,14 +47,15 @@ static inline void habit_note(struct habit *habit, bool may_have_written) {
     }
 }
 
-enum { SCRIPTS_EVICTABLE_MAX = 500 };
+enum { SCRIPTS_EVICTABLE_MAX = 500, SCRIPTS_AGING_ADDITIONS = 50 };
 
 struct script {
     struct script *newer, *older; /* if it is evictable: in the order of use */
     char name[SHA1_TEXT_SIZE];
     struct habit habit;
     bool is_evictable;
-    uint64_t size; /* of the text */
+    uint32_t used_at; /* scripts.additions at its last run in the log */
+    uint64_t size;    /* of the text */
     char text[];
 };
 
@@ -61,6 +63,7 @@ struct scripts {                         /* zeroed: none */
     struct table *permanent, *evictable; /* NULL until the first script of the kind */
     struct script *newest, *oldest;      /* of the evictable ones */
     uint64_t size;                       /* bytes of all texts */
+    uint32_t additions;                  /* of evictable scripts; node-local, and it wraps */
     const struct script *recent; /* which ran last, or NULL: most likely the next one; not kept */
 };
 
@@ -79,6 +82,11 @@ const struct script *scripts_find(const struct scripts *scripts, struct bytes na
 const struct script *scripts_add(struct scripts *scripts, const char name[static SHA1_TEXT_SIZE],
                                  struct bytes text, bool is_evictable, uint64_t hash_seed);
 void scripts_touch(struct scripts *scripts, const struct script *script);
+/* Whether many scripts were added since its last use. Uses of other scripts do not count: they
+ * evict nothing, and scripts that only read would keep sending each other through the log. */
+static inline bool scripts_is_aging(const struct scripts *scripts, const struct script *script) {
+    return script->is_evictable && scripts->additions - script->used_at >= SCRIPTS_AGING_ADDITIONS;
+}
 /* Requires an evictable script. */
 void scripts_make_permanent(struct scripts *scripts, const struct script *script);
 /* Removes the least recently used script if there are too many, and copies its name. */

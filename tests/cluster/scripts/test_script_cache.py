@@ -1,15 +1,12 @@
-"""Many different scripts do not displace the keys of a cache. Not for sanitizers, which distort the
-memory that maxmemory counts."""
+"""The cache of EVAL scripts: which scripts stay, and that they do not displace keys."""
 import hashlib
 
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
-from harness.connection import Connection
+from harness.connection import Connection, request
 from harness.waits import await_fact
-
-pytestmark = pytest.mark.no_sanitizers
 
 KEYS = 2000  # of 10 KB
 
@@ -41,6 +38,7 @@ def restart(node):
 
 
 @pytest.mark.smoke
+@pytest.mark.no_sanitizers  # They distort the memory that maxmemory counts.
 @pytest.mark.parametrize("texts", [5000, pytest.param(30000, marks=pytest.mark.long)])
 def test_keys_stay(texts):
     with nodes.Cluster(build.SERVER, 1, ["--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"]) as (node,):
@@ -68,3 +66,33 @@ def test_keys_stay(texts):
         expect_keys(client, "after the replay of SCRIPT LOAD")
         client.ask("SCRIPT FLUSH")
         expect(client.info("used_memory_scripts"), "0", "SCRIPT FLUSH frees texts and images")
+
+
+@pytest.mark.parametrize("command, text", [("EVAL", "return redis.call('EXISTS', 'a')"), ("EVALSHA", "return 0"),
+                                           ("EVALSHA", "#!lua flags=no-writes\nreturn 0"), ("EVAL_RO", "return 0"),
+                                           ("EVALSHA_RO", "return 0")])
+def test_script_that_only_reads_stays(cluster, command, text):
+    nodes.avoid_elections(cluster)
+    with Connection(cluster.follower()) as reader, Connection(cluster.leader()) as other:
+        name = hashlib.sha1(text.encode()).hexdigest() if "SHA" in command else text
+        for _ in range(10):  # From now on it is tried as a read.
+            reader.do("EVAL", text, 0)
+        applied = int(other.info("raft_commands_applied"))
+        for step in range(60):
+            pipeline(other, [("EVAL", f"return {step} + {number}", 0) for number in range(10)])
+            expect([reader.do(command, name, 0) for _ in range(5)], [0] * 5, f"after {step * 10} other scripts")
+            expect(known(other, text), [1], "it is cached")
+        logged = int(other.info("raft_commands_applied")) - applied - 600
+        check(logged < 100, f"most of its 300 runs were reads, but {logged} commands were logged")
+        expect(known(other, "return 0 + 0"), [0], "an unused script is evicted")
+    nodes.equal_states(cluster)
+
+
+@pytest.mark.parametrize("flush", [["SCRIPT FLUSH"], ["MULTI", "SCRIPT FLUSH", "EXEC"]], ids=["alone", "in_multi"])
+def test_pipelined_flush(cluster, flush):
+    for node in cluster:
+        with Connection(node) as client:
+            name = client.do("SCRIPT", "LOAD", "return 7")
+            commands = [*(line.split() for line in flush), ["EVAL_RO", "return 7", 0], ["EVALSHA", name, 0]]
+            client.socket.sendall(b"".join(request(*words) for words in commands))
+            expect([client.read() for _ in commands][-2:], [7, 7], "EVAL_RO has cached the script again")

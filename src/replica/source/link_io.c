@@ -72,7 +72,8 @@ void source_link_close(struct source_link *link, enum source_channel channel) {
     if (channel == SOURCE_PROBE) return;
     source_stream_clear(&link->stream);
     link->session.step = LINK_IDLE;
-    link->session.lacks_room = false;
+    link->session.lacks_room = link->session.was_probed = false;
+    link->session.behind_us = 0;
     link->session.has_sent_failover = link->session.has_acked = link->session.is_starved = false;
 }
 

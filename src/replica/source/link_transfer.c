@@ -43,13 +43,13 @@ void source_link_begin_stream(struct source_link *link) {
     session->failures = session->failed_syncs = 0;
 }
 
-static uint64_t received_offset(const struct source_link *link) {
+uint64_t source_link_received_offset(const struct source_link *link) {
     return source_stream_offset(&link->stream) + source_link_input(link, SOURCE_REPLICATION).size;
 }
 
 static void propose_run(struct source_link *link) {
     struct source_stream *stream = &link->stream;
-    uint64_t received = received_offset(link);
+    uint64_t received = source_link_received_offset(link);
     source_link_propose(link, (struct source_entry){
                                   .step = SOURCE_RUN,
                                   .detail = stream->complete.db,
@@ -87,8 +87,9 @@ static uint64_t probed_offset(const struct source_link *link) {
     const struct link_session *session = &link->session;
     bool has_failed = !session->probe.is_refused && strcmp(session->probe.id, session->id) != 0;
     bool is_quiet = link_now_us(link) - link->connections[SOURCE_REPLICATION].heard_us >= QUIET_US;
-    return has_failed && is_quiet ? SOURCE_OFFSET_UNKNOWN
-                                  : source_link_source_offset(link, received_offset(link));
+    return has_failed && is_quiet
+               ? SOURCE_OFFSET_UNKNOWN
+               : source_link_source_offset(link, source_link_received_offset(link));
 }
 
 /* Each RUN carries the source's offset. While none is proposed, because the stream stalls, a

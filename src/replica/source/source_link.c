@@ -11,6 +11,9 @@
 enum {
     TEND_US = 20 * 1000,
     GREETING_TIMEOUT_US = 5 * 1000 * 1000, /* or repl-timeout, if that is shorter */
+    /* A new connection may need a full sync, so a stream that is only delayed gets this long. */
+    STUCK_US = 10 * 1000 * 1000,
+    BLOCKED_US = 1000 * 1000, /* the most that one event-loop iteration counts as silence */
     /* Memory or disk space may be short for a moment. The link waits this long before it stops. */
     SHORTAGE_US = 2 * 1000 * 1000,
     /* The source normally confirms a takeover sooner. After that, the link asks it. */
@@ -123,6 +126,23 @@ static void read_handshake(struct source_link *link) {
     }
 }
 
+/* Behind a proxy, a connection may stay open and deliver nothing. An idle source sends nothing
+ * either, for up to its repl-ping-replica-period. So the probe decides: the source has written
+ * more than has arrived, or another server has taken its place. */
+static bool stream_is_stuck(struct source_link *link) {
+    struct link_session *session = &link->session;
+    const struct source_probe *probe = &session->probe;
+    if (session->step != LINK_STREAM || session->phase != SOURCE_STREAMING) return false;
+    bool is_same = strcmp(probe->id, session->id) == 0;
+    session->was_probed |= is_same;
+    bool is_behind = is_same ? probe->offset > source_link_received_offset(link)
+                             : session->was_probed && probe->id[0] != '\0';
+    if (!is_behind) session->behind_us = 0;
+    if (is_behind && session->behind_us == 0) session->behind_us = link_now_us(link);
+    return is_behind && link_now_us(link) - session->behind_us >= STUCK_US &&
+           link_now_us(link) - link->connections[SOURCE_REPLICATION].heard_us >= STUCK_US;
+}
+
 /* A failure takes effect only when the input is used up: the source may never send it again. */
 static void watch_connection(struct source_link *link) {
     struct source_connection *connection = &link->connections[SOURCE_REPLICATION];
@@ -140,6 +160,8 @@ static void watch_connection(struct source_link *link) {
         buffer_append_format(&text, "the source has sent nothing for %llu s",
                              (unsigned long long)(timeout_us / 1000000));
         source_link_fail(link, buffer_bytes(&text));
+    } else if (stream_is_stuck(link)) {
+        source_link_fail(link, BYTES("the source answers INFO, but its stream does not arrive"));
     }
     buffer_clear(&text);
 }
@@ -327,8 +349,17 @@ static void note_input(struct source_link *link) {
     connection->has_input = false;
 }
 
+/* While this node's loop was blocked, it has neither read its sockets nor sent its requests. */
+static void discount_blocked_time(struct source_link *link, uint64_t now_us) {
+    if (link->session.term == 0 || now_us <= link->tended_us + BLOCKED_US) return;
+    uint64_t blocked_us = now_us - link->tended_us - BLOCKED_US;
+    link->connections[SOURCE_REPLICATION].heard_us += blocked_us;
+    link->session.probe.asked_us += blocked_us;
+}
+
 void source_link_tend(struct source_link *link, const struct source_settings *settings,
                       struct replica_moment moment) {
+    discount_blocked_time(link, moment.now_us);
     link->has_work = false;
     link->tended_index = link->replica->applied_index;
     link->tended_us = moment.now_us;

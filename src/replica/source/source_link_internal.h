@@ -52,8 +52,10 @@ struct link_session {
     uint64_t start_index;     /* of this connection's BEGIN or LINK */
     uint64_t acked_offset, acked_us;
     bool has_acked;
-    bool is_starved; /* everything in the input that can be processed has been */
-    bool lacks_room; /* in the smallest member's memory, so nothing is read or proposed */
+    bool was_probed;    /* the probe has seen this connection's ID */
+    uint64_t behind_us; /* since when the probe shows that the stream is stuck; 0: it does not */
+    bool is_starved;    /* everything in the input that can be processed has been */
+    bool lacks_room;    /* in the smallest member's memory, so nothing is read or proposed */
     uint64_t out_of_memory_us, disk_full_us; /* since when; 0: it is not */
 
     bool may_be_promoted;        /* HANDING_OVER: some leader may have sent PSYNC … FAILOVER */
@@ -149,4 +151,5 @@ bool source_link_is_own_id(const struct source_link *link, struct bytes id);
 /* Proposes what has arrived of the file or the stream, as far as there is room. */
 void source_link_transfer(struct source_link *link);
 void source_link_begin_stream(struct source_link *link);
+uint64_t source_link_received_offset(const struct source_link *link); /* of the stream */
 void source_link_acknowledge(struct source_link *link);

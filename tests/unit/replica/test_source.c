@@ -625,6 +625,43 @@ Test(source, the_lag_grows_while_the_stream_stalls) {
     cr_expect_eq(replica_applied_index(box.replicas.replicas[1]), index, "an idle source is free");
 }
 
+Test(source, connects_again_only_if_the_probe_shows_that_the_stream_is_stuck) {
+    static const struct {
+        const char *first_id, *id;
+        int offset;
+        bool trickles, is_stuck;
+    } cases[] = {
+        {SOURCE_BOX_ID, SOURCE_BOX_ID, 100, .is_stuck = false}, /* idle */
+        {SOURCE_BOX_ID, SOURCE_BOX_ID, 900, .is_stuck = true},
+        {SOURCE_BOX_ID, SOURCE_BOX_ID, 900, .trickles = true},
+        {SOURCE_BOX_ID, OTHER_ID, 0, .is_stuck = true}, /* restarted */
+        {OTHER_ID, OTHER_ID, 900, .is_stuck = false},   /* the probe reaches another server */
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        end();
+        begin();
+        synchronize();
+        answer_probe(cases[i].first_id, 100);
+        for (int second = 0; second < 12; second++) {
+            cr_expect(second > 9 || source_link_is_up(state()), "case %zu", i);
+            source_box_run(&box, second_us);
+            answer_probe(cases[i].id, cases[i].offset);
+            if (cases[i].trickles) RECEIVE("x");
+        }
+        cr_expect_eq(source_link_is_up(state()), !cases[i].is_stuck, "case %zu", i);
+    }
+}
+
+Test(source, does_not_take_its_own_blocked_loop_for_silence) {
+    box.settings.timeout_us = 3 * second_us;
+    synchronize();
+    box.replicas.now_us += 100 * second_us;
+    source_box_run(&box, second_us);
+    expect_state(SOURCE_STREAMING, "");
+    source_box_run(&box, 2 * second_us);
+    expect_state(SOURCE_STREAMING, "sent nothing for 3 s");
+}
+
 Test(source, the_lag_is_unknown_while_the_source_is_silent) {
     synchronize();
     source_box_run(&box, 6 * second_us);

@@ -248,6 +248,7 @@ server_sources = files(
   'peer/peer_links.c',
   'peer/peer_port.c',
   'peer/peer_shards.c',
+  'peer/peer_silence.c',
   'peer/peers.c',
   'peer/watchdog.c',
   'persistence/aof_import.c',

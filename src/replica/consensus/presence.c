@@ -1,5 +1,7 @@
 /* presence.c: see replica.h ("what a watchdog says"); which version of the protocol came with what.
  */
+#include "src/replica/consensus/presence.h"
+
 #include "src/replica/consensus/consensus_internal.h"
 
 struct replica_presence replica_presence(const struct replica *replica) {
@@ -23,6 +25,11 @@ void replica_write_busy(struct buffer *packet, const struct replica_presence *pr
     };
     buffer_append_byte(packet, (char)PACKET_RAFT);
     raft_message_encode(&message, packet);
+}
+
+bool presence_is_busy_packet(struct bytes packet) {
+    return packet.size > sizeof(uint32_t) && packet.data[0] == PACKET_RAFT &&
+           load_u32(packet.data + 1) == RAFT_BUSY;
 }
 
 struct replica_packet *replica_create_profile_packet(uint32_t to, struct bytes body) {

@@ -33,6 +33,7 @@ enum frame_kind {
     FRAME_INTRODUCTION, /* the format of FRAME_JOIN: the sender's address, and the one it dialled */
     FRAME_DEFERRAL,     /* a text: like FRAME_REFUSAL, but the cause passes by itself */
     FRAME_MESSAGE,      /* the head is the XXH3 of the message, which follows it */
+    FRAME_PING,         /* empty; from version 23 on (peer_silence.c) */
 };
 
 /* Room for the header in an empty buffer; the head is appended next. */

@@ -81,6 +81,7 @@ void send_text_frame(struct link *link, enum frame_kind kind, struct bytes body)
 void link_ready(struct link *link) {
     struct peers *peers = link->peers;
     link->state = LINK_READY;
+    link->silent_ticks = 0;
     ev_timer_stop(peers->config.loop, &link->timer);
     if (!link->accepted) {
         struct peer *peer = peer_of(link);
@@ -370,17 +371,15 @@ static bool read_once(struct link *link, size_t *total) {
     link->in->used += (size_t)size;
     *total += (size_t)size;
     has_more |= link->in->used == link->in->capacity && *total < TURN_INPUT_MIN;
-    if (link->purpose == LINK_SHARD) {
-        link->used_us = clock_us();
-    } else if (link->accepted && link->state == LINK_READY && !is_guest(link)) {
+    if (link->accepted && link->state == LINK_READY && is_between_members(link))
         link->peers->peer[link->position - 1].status.bytes_in += (uint64_t)size;
-    }
     return take_frames(link) && has_more;
 }
 
 static void on_readable(struct ev_loop *loop, ev_io *watcher, int events) {
     (void)loop, (void)events;
     struct link *link = watcher->data;
+    link->silent_ticks = 0; /* even for a part of a frame or of a TLS record */
     bool is_fresh = link->accepted && link->state == LINK_HELLO && link->in == NULL;
     if (is_fresh && link->stream.tls == NULL && begins_with_tls(link)) return;
     size_t total = 0;
@@ -390,8 +389,8 @@ static void on_readable(struct ev_loop *loop, ev_io *watcher, int events) {
 
 /* --- connecting ------------------------------------------------------------------------------ */
 
-/* A peer from which nothing is heard for so long, be it that its machine or the way to it is gone,
- * is dialled anew: TCP alone would try the old connection for minutes, at ever longer intervals. */
+/* For nodes that answer no ping (peer_silence.c): TCP alone would try the old connection to a lost
+ * machine for minutes, at ever longer intervals. */
 static void set_socket_options(const struct peers *peers, int fd) {
     int patience_ms = (int)peers->config.patience_ms;
     int idle_s = patience_ms / 2000, pause_s = 1;

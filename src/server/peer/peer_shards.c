@@ -24,8 +24,8 @@ enum {
     IDLE_INPUT_BYTES_MAX = 64 << 10,
 };
 
-/* The dialler closes first, so that no message is lost to an idle timeout. */
-static const uint64_t dialled_idle_us = 60L * 1000 * 1000, accepted_idle_us = 120L * 1000 * 1000;
+/* The dialler closes first, so that no message is lost to the acceptor's limit (peer_silence.c). */
+static const uint64_t dialled_idle_us = 60L * 1000 * 1000;
 /* A refusal may have cost a TLS handshake, and a name that does not resolve costs a thread. */
 static const double retry_seconds = 0.05, retry_name_seconds = 0.25, retry_refused_seconds = 1;
 static const double other_problem_seconds = 10, same_problem_seconds = 300; /* between log lines */
@@ -118,6 +118,7 @@ static void take_introduction(struct link *link, struct bytes body) {
     enum shard_verdict verdict = check_introduction(link, &introduction, &reason);
     if (verdict == SHARD_ADMITTED) {
         make_room_for_accepted(link->peers);
+        link->used_us = clock_us();
         link_ready(link);
         send_text_frame(link, FRAME_WELCOME, (struct bytes){0});
     } else {
@@ -157,6 +158,7 @@ static void take_rejection(struct link *link, const struct frame *frame) {
 static void take_message(struct link *link, const struct frame *frame) {
     const struct peers_handlers *handlers = &link->peers->handlers;
     struct bytes message;
+    link->used_us = clock_us();
     if (!frame_take_message(frame, &message)) {
         complain_of_accepted(link, "sent a corrupt message: check the network between the shards");
         link_close(link);
@@ -326,15 +328,8 @@ void shard_links_expire(struct peers *peers) {
         if (now_us - link->used_us >= dialled_idle_us && link->out.first == NULL)
             remove_destination(peers, i);
     }
-    struct link *next;
-    for (struct link *link = peers->accepted; link != NULL; link = next) {
-        next = link->next_accepted;
-        if (!is_accepted_and_ready(link)) continue;
-        if (now_us - link->used_us >= accepted_idle_us)
-            link_close(link);
-        else
-            release_large_input(link);
-    }
+    for (struct link *link = peers->accepted; link != NULL; link = link->next_accepted)
+        if (is_accepted_and_ready(link)) release_large_input(link);
 }
 
 void shard_links_destroy(struct peers *peers) {

@@ -14,7 +14,7 @@
 enum {
     QUEUE_BYTES_MAX = 256 << 20, /* on one link: beyond it packets are dropped */
 };
-static const double look_seconds = 1; /* while founding: who is missing? */
+static const double look_seconds = 1;
 
 void tell_up_or_down(struct peers *peers, uint32_t position) {
     struct peer *peer = &peers->peer[position];
@@ -136,6 +136,9 @@ bool take_frame(struct link *link, const struct frame *frame) {
     struct bytes head = frame->head;
     uint32_t kind = frame->kind;
     bool ready = link->state == LINK_READY;
+    if (ready && link->accepted && link->purpose == LINK_CONTROL)
+        silence_note_control_frame(link, frame);
+    if (UNLIKELY(kind == FRAME_PING) && link_has_pings(link)) return true;
     if (link->purpose == LINK_SHARD &&
         link->state >= (link->accepted ? LINK_INTRODUCTION : LINK_PROOF))
         return shard_link_take_frame(link, frame);
@@ -188,6 +191,7 @@ static void on_look(struct ev_loop *loop, ev_timer *watcher, int events) {
     (void)loop, (void)events;
     struct peers *peers = watcher->data;
     if (peers->founded) forget_strangers(peers);
+    silence_tick(peers);
     guest_look(peers);
     shard_links_expire(peers);
 }

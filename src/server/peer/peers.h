@@ -2,12 +2,12 @@
  * joins one.
  *
  * Each node dials each other node twice, for control and for bulk, and sends on what it dialled;
- * what it accepts it only reads. So a heartbeat never waits behind an entry. Frames carry a size
- * and a checksum (XXH3) of their head; entries behind the head verify themselves (entry.h). A
- * handshake proves version, cluster, node and, with a secret, its knowledge by HMAC-SHA256 over
- * both nonces. With `tls-cluster` a link that this node dials is encrypted first; an accepted one
- * is as the other node has begun it. Names are resolved anew at each connect, off the loop;
- * reconnects back off up to a second.
+ * what it accepts it only reads and acknowledges. So a heartbeat never waits behind an entry.
+ * Frames carry a size and a checksum (XXH3) of their head; entries behind the head verify
+ * themselves (entry.h). A handshake proves version, cluster, node and, with a secret, its knowledge
+ * by HMAC-SHA256 over both nonces. With `tls-cluster` a link that this node dials is encrypted
+ * first; an accepted one is as the other node has begun it. Names are resolved anew at each
+ * connect, off the loop; reconnects back off up to a second.
  *
  * Whom this node dials follows the members (peers_set_members()). A node that is none, by what this
  * one knows, may be one of a newer configuration: it is heard as long as this node is in touch with
@@ -131,7 +131,6 @@ void peers_flush(struct peers *peers);
  * handler: those links fail in a later iteration, and connect again. */
 void peers_discard_large_queues(struct peers *peers);
 
-/* Of connections made from now on. */
 void peers_set_patience(struct peers *peers, uint32_t patience_ms);
 
 struct peer_status {

@@ -30,7 +30,9 @@ struct link {
     uint64_t greeting;    /* its ticket */
     struct connector *connector;     /* while LINK_CONNECTING */
     struct destination *destination; /* a dialled LINK_SHARD has this in place of a position */
-    uint64_t used_us;                /* LINK_SHARD: when data last arrived or was queued */
+    uint64_t used_us;                /* LINK_SHARD: when a message last arrived or was queued */
+    uint32_t silent_ticks;           /* since anything arrived */
+    bool is_given_up;                /* acceptor: to be closed at its next tick */
     /* The other end's IP address, kept because a socket that was reset no longer reports it. */
     char address[INET6_ADDRSTRLEN];
     ev_io reader, writer;
@@ -65,6 +67,7 @@ struct peer {
     struct link control, bulk;
     struct peer_status status;
     bool is_up;
+    bool has_sent_busy, has_sent_other; /* on its control link, since the last tick */
     char problem[256]; /* why its links do not get ready; empty: nothing is known */
     struct complaint complaint;
 };
@@ -91,8 +94,8 @@ struct peers {
     struct guest *guest; /* peer_bootstrap.c: this node, before it is a member */
     struct link *accepted;
     struct link *gone; /* accepted and closed: freed when nobody can be inside of them */
-    ev_timer look;     /* while founding */
-    struct complaint refused, not_accepted, not_read;
+    ev_timer look;     /* once a second */
+    struct complaint refused, not_accepted, not_read, silent;
     uint32_t unproved;
     struct peer_port *port;
     struct tls_worker *worker; /* NULL: no link was encrypted yet */
@@ -159,6 +162,15 @@ void link_close(struct link *link);
 void link_reset(struct link *link);
 /* Frees the accepted ones that were closed, when nobody can be inside of them. */
 void release_gone(struct peers *peers);
+
+/* --- peer_silence.c: links on which nothing arrives ------------------------------------------- */
+
+/* Once a second. */
+void silence_tick(struct peers *peers);
+/* Whether the link may carry FRAME_PING, whose arrival is all that it means. */
+bool link_has_pings(const struct link *link);
+/* For each frame on a member's accepted control link. */
+void silence_note_control_frame(struct link *link, const struct frame *frame);
 
 /* --- peer_auth.c: who may talk ------------------------------------------------------- */
 

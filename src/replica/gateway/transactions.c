@@ -76,10 +76,11 @@ static void put_queued(struct replica *replica, struct session *session, struct 
         struct command_record fields = fields_of(session, RECORD_OWN, RECORD_IN_GROUP);
         fields.db = walk.db;
         if (command_is_node_local(request->command)) {
-            session_keep_own(session, request);
+            session_keep_own(session, request, RECORD_OF_NOBODY);
         } else {
             fields.id = request->command->id;
             fields.count = request->count - 1;
+            session_note_data_after_own(session);
             if (session->no_touch) fields.flags |= RECORD_NO_TOUCH;
         }
         put_record(out, &fields, request->args + 1);

@@ -158,11 +158,11 @@ static bool append_literal(struct replica *replica, struct session *session,
 
 /* The session keeps a node-local command, and runs it when the apply reaches this record. */
 static void append_own(struct replica *replica, struct session *session,
-                       const struct request *request) {
+                       const struct request *request, uint32_t user) {
     struct command_record fields = {.id = RECORD_OWN,
                                     .flags = (uint8_t)(request->protocol | RECORD_IN_GROUP),
                                     .client = session->id};
-    session_keep_own(session, request);
+    session_keep_own(session, request, user);
     batch_append(replica->proposer.open, &fields, NULL, NULL);
 }
 
@@ -173,26 +173,40 @@ static bool reads_slot(const struct replica *replica, const struct request *requ
     return part != NULL && part->place == COMMAND_READ;
 }
 
-/* Whether it may change the node or the login when EXEC arrives, like CONFIG SET and AUTH. */
+/* Whether it may change the node when EXEC arrives, like CONFIG SET. */
 static bool acts_early(const struct queued *queued) {
     const struct request *request = &queued->request;
     const struct command *command = request->command;
     if (!queued->is_local || (command->flags & COMMAND_FOLLOWS_WRITES) != 0) return false;
-    return (command->flags & (COMMAND_ADMIN | COMMAND_LOGS_IN)) != 0 &&
+    return (command->flags & COMMAND_ADMIN) != 0 && !command_has_category(command, "connection") &&
            (command->only_substitutes == NULL ||
             !command->only_substitutes(request->args, request->count));
 }
 
-/* The bytes of the queue behind the last such command. A command before it cannot wait for the
- * apply, because it would be overtaken. */
-static size_t deferrable_bytes(const struct replica *replica, const struct session *session) {
+struct group_outline {
+    bool writes;
+    /* The bytes of the queue behind the last command that acts early. A command before it cannot
+     * wait for the apply, because it would be overtaken. */
+    size_t deferrable_bytes;
+};
+
+static struct group_outline outline_group(const struct replica *replica,
+                                          const struct session *session) {
     struct bytes rest = buffer_bytes(&session->multi);
-    size_t size = rest.size;
+    struct group_outline outline = {.deferrable_bytes = rest.size};
     for (struct queued queued; multi_next(replica, session, &rest, &queued);) {
-        if (acts_early(&queued)) size = rest.size;
+        outline.writes |= queued.request.command->place == COMMAND_LOG;
+        if (acts_early(&queued)) outline.deferrable_bytes = rest.size;
         request_args_clear(&queued.args);
     }
-    return size;
+    return outline;
+}
+
+/* BGSAVE and BGREWRITEAOF. As in Redis, they store the whole transaction, wherever they are in it.
+ */
+static bool schedules_snapshot(const struct command *command) {
+    const uint64_t flags = COMMAND_FOLLOWS_WRITES | COMMAND_NO_ASYNC_LOADING;
+    return (command->flags & flags) == flags;
 }
 
 static void append_guard(struct replica *replica, const struct session *session,
@@ -227,10 +241,11 @@ static void append_guarded(struct replica *replica, struct session *session,
     while (multi_next(replica, session, &rest, &queued)) {
         const struct request *request = &queued.request;
         if (queued.is_local) {
-            append_own(replica, session, request);
+            append_own(replica, session, request, RECORD_OF_NOBODY);
             (void)multi_plan_database(replica, session, request, &session->db);
         } else {
             multi_append_record(replica, session, request);
+            session_note_data_after_own(session);
         }
         /* It is planned only in the apply, but the client may disconnect before that. */
         session->subscribed_ever |= command_begins_subscription(request->command);
@@ -272,7 +287,8 @@ static void append_group(struct replica *replica, struct session *session,
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
     size_t literal_bytes = 0;
-    size_t deferrable = session->multi_runs_alone ? deferrable_bytes(replica, session) : 0;
+    struct group_outline outline = {0};
+    if (session->multi_runs_alone) outline = outline_group(replica, session);
     bool has_write = false;
     if (session->multi_runs_alone) session_drop_own(session); /* as in append_guarded() */
     while (multi_next(replica, session, &rest, &queued)) {
@@ -281,9 +297,10 @@ static void append_group(struct replica *replica, struct session *session,
             multi_append_record(replica, session, &queued.request);
             has_write |= queued.request.command->place == COMMAND_LOG;
         } else if (reads_slot(replica, &queued.request) ||
-                   (has_write && rest.size < deferrable &&
+                   (outline.writes && schedules_snapshot(queued.request.command)) ||
+                   (has_write && rest.size < outline.deferrable_bytes &&
                     (queued.request.command->flags & COMMAND_FOLLOWS_WRITES) != 0)) {
-            append_own(replica, session, &queued.request);
+            append_own(replica, session, &queued.request, session->user);
         } else {
             has_write |= append_literal(replica, session, &queued.request, &literal_bytes);
         }

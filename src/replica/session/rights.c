@@ -204,6 +204,7 @@ static void bind(struct replica *replica, struct session *session) {
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user) {
     session->user = user;
     session->authenticated = true;
+    session->is_tolerated = false;
     session->awaits_user = false;
     session->login_barrier = 0;
     note_login(replica, session);
@@ -217,7 +218,8 @@ void replica_note_users(struct replica *replica) {
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         struct session *session = table_at(replica->sessions, i);
         follow_kills(replica, session);
-        if (login_is_provisional(replica, session)) provisional_login_review(replica, session);
+        if (login_is_provisional(replica, session) || session->is_tolerated)
+            provisional_login_review(replica, session);
         /* Above the last number: no account, or one that this node's log has not come to yet. */
         if (!users_may_bind(users, session->user) || session->user > users->last_number) continue;
         const struct user *user =

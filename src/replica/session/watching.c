@@ -58,13 +58,18 @@ struct request exec_of_guard(struct replica *replica, const struct command_recor
 /* --- this node's own commands -------------------------------------------------------------------
  */
 
-void session_keep_own(struct session *session, const struct request *request) {
+void session_keep_own(struct session *session, const struct request *request, uint32_t user) {
     struct command_record fields = {.id = request->command->id,
+                                    .user = user,
                                     .client = request_name_case(request),
                                     .count = request->count - 1};
     size_t size = command_record_size(request->args + 1, fields.count);
     command_record_write(buffer_reserve(&session->own, size), &fields, request->args + 1);
     session->own.size += size;
+}
+
+void session_note_data_after_own(struct session *session) {
+    session->own_before_data = session->own.size;
 }
 
 void session_run_own(struct replica *replica, struct session *session, const char *reason,
@@ -85,8 +90,9 @@ void session_run_own(struct replica *replica, struct session *session, const cha
     session->in_multi = true;
     session->multi_count = (uint32_t)(session->group_cases.size / sizeof(uint64_t));
     struct command_call call = {0};
-    if (run_begin(replica, RUN_IN_EXEC, run_caller_of(session), &request, reply, &call) ==
-        RUN_ALLOWED) {
+    struct run_caller caller = run_caller_of(session);
+    if (record.user != RECORD_OF_NOBODY) caller.user = record.user;
+    if (run_begin(replica, RUN_IN_EXEC, caller, &request, reply, &call) == RUN_ALLOWED) {
         call.is_alone = true;
         session_run_call(replica, &call, record.client, NULL);
     }
@@ -100,6 +106,6 @@ void session_run_own(struct replica *replica, struct session *session, const cha
 }
 
 void session_drop_own(struct session *session) {
-    session->own_consumed = 0;
+    session->own_consumed = session->own_before_data = 0;
     buffer_clear(&session->own);
 }

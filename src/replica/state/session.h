@@ -123,6 +123,7 @@ struct session {
     /* Written by: clients.c, session/, ../server/ */
     uint8_t db;
     bool authenticated;
+    bool is_tolerated;    /* it never logged in, and stays only while "default" needs no password */
     uint8_t reply_mode;   /* enum session_reply_mode */
     struct buffer output; /* replies that may leave */
     size_t output_sent;   /* bytes at its front that the driver has sent but not removed */
@@ -197,6 +198,7 @@ struct session {
     struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */
     struct buffer own;         /* a watched group's commands that are this node's affair, encoded */
     size_t own_consumed;
+    size_t own_before_data; /* the bytes of `own` that a command on data follows */
 
     /* Written by: session/, gateway/, state/watches.c */
     struct watch *watches; /* watches.h; NULL: none */

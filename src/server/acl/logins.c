@@ -134,6 +134,13 @@ void logins_propose_password(struct command_call *call, struct bytes password) {
     struct log_arguments *arguments = server->user_arguments;
     const struct bytes head[] = {BYTES("raft"), BYTES("password"), BYTES("default"),
                                  BYTES("allchannels"), BYTES("resetpass")};
+    /* Redis ignores a value that CONFIG GET already shows. This node's may be out of date. */
+    auth_cache_refresh_password(server);
+    if (password.size == 0 && CONFIG_BYTES(&server->config, REQUIREPASS).size == 0 &&
+        server_has_password(server))
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Insecure: CONFIG SET requirepass \"\" removes the default user's passwords, "
+                 "which ACL SETUSER, a file or another node has set");
     auth_cache_expect_password(server, password);
     log_arguments_clear(arguments);
     for (size_t i = 0; i < COUNT_OF(head); i++)

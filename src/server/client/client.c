@@ -924,6 +924,7 @@ bool client_is_in(struct client *client) {
     if (LIKELY(client->session->authenticated)) return true;
     if (!server_lets_in(client->server)) return false;
     client_log_in(client);
+    client->session->is_tolerated = !is_certified(client);
     client_note_authentication(client);
     return true;
 }

@@ -114,7 +114,9 @@ static struct client *find_client(const struct server *server, uint64_t id) {
     return client;
 }
 
+/* A killed client stays in the list until the end of the event-loop iteration. */
 static void append_line(const struct client *client, struct buffer *text) {
+    if (client->closing) return;
     client_describe(client, text);
     buffer_append_byte(text, '\n');
 }

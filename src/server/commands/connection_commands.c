@@ -133,6 +133,17 @@ static const char wrong_password[] =
 
 const char commands_still_loading[] = "LOADING Redis is loading the dataset in memory";
 
+/* A transaction that watches keys or is forwarded runs its logins in the apply. By then, the log
+ * names the earlier user for all its commands, so the restrictions of this one would not apply. */
+static bool comes_too_late(const struct command_call *call, uint32_t number) {
+    const struct session *session = call_session(call);
+    if (!call->in_group || session->own_consumed == 0 ||
+        session->own_consumed > session->own_before_data || number == session->user)
+        return false;
+    const struct user *user = storages_user(call->storages, call->registry, number);
+    return user != NULL && !user_is_free(user);
+}
+
 static bool authenticate(struct command_call *call, struct bytes user, struct bytes password) {
     struct server *server = call_server(call);
     uint32_t number;
@@ -148,6 +159,11 @@ static bool authenticate(struct command_call *call, struct bytes user, struct by
         bool is_certain = !auth_cache_judges(server); /* else the log may say otherwise */
         if (is_certain) acl_log_wrong_login(call_session(call), call->args[0], user);
         reply_error(call->reply, is_certain ? wrong_password : commands_still_loading);
+        return false;
+    }
+    if (comes_too_late(call, number)) {
+        reply_error(call->reply, "ERR a transaction that watches keys or is forwarded cannot go on "
+                                 "as a restricted user: log in before MULTI");
         return false;
     }
     struct session *session = call_session(call);

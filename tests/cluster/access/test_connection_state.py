@@ -1,10 +1,13 @@
 """A command runs with the state that its connection had when it was sent, whatever follows it in
 the pipeline. Each case runs on a leader and on a follower."""
+import pathlib
+
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.waits import await_fact, wait_until
 
 NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
 
@@ -130,3 +133,60 @@ def test_batching(node):
                        "INCR n", "EXEC", "UNWATCH"] * rounds)
     batches = int(client.info("raft_batches_sealed")) - before
     check(batches < rounds // 4, f"{batches} batches for {rounds} rounds")
+
+
+def test_transaction_shows_its_writes_before_a_login(node):
+    connect(node).ask("ACL SETUSER blind on >pw ~* +@all -info")
+    for later in ("AUTH blind pw", "HELLO 2 AUTH blind pw", "CLIENT LIST", "CLIENT KILL ID 999999"):
+        replies = pipeline(connect(node), "SELECT 9", "FLUSHDB", "MULTI", "SET a 1", "INFO keyspace", later, "EXEC")
+        check("db9:keys=1," in replies[-1][1], f"INFO before {later}: {replies[-1]}")
+
+
+def test_transaction_is_in_its_snapshot(node):
+    client = connect(node)
+    for number, lines in enumerate((["SET a 1", "BGSAVE", "AUTH pw"], ["BGSAVE", "SET a 1"],
+                                    ["SET a 1", "BGSAVE", "CONFIG SET timeout 0"])):
+        saved = [str(int(client.info("rdb_saves")) + 1), "0"]
+        pipeline(client, "MULTI", *[line.replace("SET a 1", f"SET a saved-{number}") for line in lines], "EXEC")
+        wait_until(lambda saved=saved: client.info_fields("rdb_saves", "rdb_bgsave_in_progress") == saved, "the dump")
+        check(b"saved-%d" % number in pathlib.Path(node.directory, "dump.rdb").read_bytes(), f"the dump of {lines}")
+
+
+def test_login_in_watched_transaction(node):
+    def transaction(*lines):
+        return pipeline(connect(node), "WATCH a", "MULTI", *lines, "ACL WHOAMI", "EXEC")[-1]
+    replies = transaction("AUTH app pw", "GET secret")
+    check(replies[0].endswith("log in before MULTI") and replies[2] == "default", f"before a read: {replies}")
+    expect(transaction("GET secret", "AUTH app pw"), ["value", "+OK", "app"], "after it")
+    expect(transaction("AUTH default pw", "GET secret"), ["+OK", "value", "default"], "as the same user")
+
+
+def test_password_returns(node):
+    """A connection that was never logged in may work only while no password is required."""
+    admin, stranger = connect(node), Connection(node)
+    expect(stranger.ask("GET secret")[:7], "-NOAUTH", "at first")
+    admin.do("CONFIG", "SET", "requirepass", "")
+    try:
+        expect(stranger.ask("GET secret"), "value", "without a password")
+        newcomer = Connection(node)
+        expect(newcomer.ask("GET secret"), "value", "a new connection")
+    finally:
+        admin.ask("CONFIG SET requirepass pw")
+    expect([stranger.ask("GET secret")[:7], newcomer.ask("GET secret")], ["-NOAUTH", "value"], "with a password again")
+    expect(pipeline(stranger, "AUTH pw", "CONFIG SET requirepass pw", "GET secret")[-1], "value", "after a login")
+
+
+def test_empty_requirepass_warns():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
+        for password in ("", "pw", ""):
+            client.do("CONFIG", "SET", "requirepass", password)
+        check("Insecure" not in node.log(), "a password that CONFIG GET shows is removed quietly")
+        client.ask("ACL SETUSER default >pw")
+        client.do("CONFIG", "SET", "requirepass", "")
+        await_fact(lambda: "removes the default user's passwords" in node.log(), "one of ACL SETUSER is not")
+
+
+def test_killed_client_is_not_listed(node):
+    victim = connect(node)
+    number = victim.ask("CLIENT ID")
+    expect(pipeline(connect(node), f"CLIENT KILL ID {number}", f"CLIENT LIST ID {number}"), [1, ""], "in one pipeline")

@@ -456,6 +456,8 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     rate_sample(&server->command_rate, clients_commands_processed(server), now_us);
     rate_sample(&server->input_rate, server->statistics.input_bytes, now_us);
     rate_sample(&server->output_rate, server->statistics.output_bytes, now_us);
+    rate_sample(&server->source_input_rate, server->statistics.source_input_bytes, now_us);
+    rate_sample(&server->replica_output_rate, server->statistics.replica_output_bytes, now_us);
     stopwatch_calibrate();
     witness_tend_logins(server, &server->event_loop->witness_is_locked);
     clients_cron(server);

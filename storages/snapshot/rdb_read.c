@@ -978,6 +978,9 @@ enum error rdb_reader_feed(struct rdb_reader *reader, struct bytes bytes) {
 enum error rdb_reader_end(struct rdb_reader *reader) {
     if (reader->error == ERROR_NONE && !reader->complete)
         fail(reader, ERROR_TRUNCATED, "the file is truncated");
+    reader->storages->loaded_keys = 0;
+    for (unsigned db = 0; db < reader->storages->databases_allocated; db++)
+        reader->storages->loaded_keys += storages_db_size(reader->storages, (uint8_t)db);
     return reader->error;
 }
 

@@ -528,7 +528,7 @@ static const struct metric metrics[] = {
     GAUGE("redis_master_repl_offset", "The replication offset.", FIELD("master_repl_offset"), .needs_data = true),
     GAUGE("redis_master_sync_in_progress", "On a node with the role slave, 1 during a full sync.",
           FIELD("master_sync_in_progress")),
-    GAUGE("redis_master_last_io_seconds_ago", "Time since the last data from a Redis source.",
+    GAUGE("redis_master_last_io_seconds_ago", "Time since the last data from the master.",
           FIELD("master_last_io_seconds_ago")),
     GAUGE("redis_replica_resyncs_full", "Full syncs served to Redis replicas.", FIELD("sync_full")),
     GAUGE("redis_replica_partial_resync_accepted", "Partial resyncs served.", FIELD("sync_partial_ok")),

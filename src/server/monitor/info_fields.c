@@ -16,10 +16,12 @@
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/node_figures.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/history/history.h"
+#include "src/server/monitor/elections.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/source_info.h"
@@ -128,6 +130,37 @@ DEFINE_NUMBER(io_threads_active, facts->server->io_threads != NULL)
 DEFINE_NUMBER(hz, CONFIG_NUMBER(facts->config, HZ))
 DEFINE_NUMBER(server_time_us, wall_clock_ms() * 1000)
 
+DEFINE_NUMBER(lru_clock, facts->keyspace.lru_clock)
+static void print_compiler(const struct info_facts *facts, struct buffer *out) {
+    (void)facts;
+    buffer_append_format(out, "%d.%d.%d", __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__);
+}
+
+static void print_tcp_listener(const struct info_facts *facts, const char *title, int64_t port,
+                               struct buffer *out) {
+    if (port == 0) return;
+    struct config_words addresses = {0};
+    CHECK(config_split(CONFIG_BYTES(facts->config, BIND), &addresses));
+    buffer_append_format(out, "%s", title);
+    for (uint32_t i = 0; i < addresses.count; i++) {
+        buffer_append_bytes(out, BYTES(",bind="));
+        printable_append(out, addresses.at[i]);
+    }
+    buffer_append_format(out, ",port=%lld\r\n", (long long)port);
+    config_words_clear(&addresses);
+}
+
+static void print_listeners(const struct info_facts *facts, struct buffer *out) {
+    const struct config *config = facts->config;
+    print_tcp_listener(facts, "listener0:name=tcp", CONFIG_NUMBER(config, PORT), out);
+    if (CONFIG_BYTES(config, UNIXSOCKET).size > 0) {
+        buffer_append_bytes(out, BYTES("listener1:name=unix,bind="));
+        printable_append(out, CONFIG_BYTES(config, UNIXSOCKET));
+        buffer_append_bytes(out, BYTES("\r\n"));
+    }
+    print_tcp_listener(facts, "listener2:name=tls", CONFIG_NUMBER(config, TLS_PORT), out);
+}
+
 static const struct info_field server_fields[] = {
     /* First, because some tools take the first "version:" that they find. */
     TEXT("redis_version", print_redis_version),
@@ -136,11 +169,14 @@ static const struct info_field server_fields[] = {
     TEXT("hamok_commit", print_commit),
     CONSTANT("redis_git_sha1", "00000000", "not built from Redis's repository"),
     CONSTANT("redis_git_dirty", "0", "not built from Redis's repository"),
+    TEXT("redis_build_id", print_commit),
     TEXT("redis_mode", print_mode),
     TEXT("os", print_system),
     CONSTANT("arch_bits", "64", "the build refuses other machines"),
     CONSTANT("monotonic_clock", "POSIX clock_gettime", "the only one it reads"),
     CONSTANT("multiplexing_api", "epoll", "asked of libev at start"),
+    CONSTANT("atomicvar_api", "c11-builtin", "the threads use <stdatomic.h>"),
+    TEXT("gcc_version", print_compiler),
     NUMBER("process_id", process_id),
     TEXT("process_supervised", print_supervised),
     TEXT("run_id", print_run_id),
@@ -151,9 +187,11 @@ static const struct info_field server_fields[] = {
     SLOW_NUMBER("uptime_in_days", uptime_days, "a test does not last for days"),
     NUMBER("hz", hz),
     NUMBER("configured_hz", hz),
+    NUMBER("lru_clock", lru_clock),
     TEXT("executable", print_executable),
     TEXT("config_file", print_config_file),
     NUMBER("io_threads_active", io_threads_active),
+    LINES(print_listeners),
 };
 
 /* --- Clients --------------------------------------------------------------------------------- */
@@ -163,6 +201,7 @@ DEFINE_NUMBER(maxclients, facts->server->maxclients)
 DEFINE_NUMBER(max_input, facts->server->max_input_bytes)
 DEFINE_NUMBER(max_output, facts->server->max_output_bytes)
 DEFINE_NUMBER(pubsub_clients, facts->pubsub_clients)
+DEFINE_NUMBER(watching_clients, facts->watching_clients)
 DEFINE_NUMBER(blocked_clients, facts->blocked_clients)
 DEFINE_NUMBER(blocking_keys, waiters_count_keys(replica_storages(facts->server->replica)).all)
 DEFINE_NUMBER(blocking_keys_on_nokey,
@@ -180,6 +219,7 @@ static const struct info_field client_fields[] = {
     NUMBER("tracking_clients", tracking_clients),
     CONSTANT("clients_in_timeout_table", "0", "time-outs are the log's"),
     NUMBER("pubsub_clients", pubsub_clients),
+    NUMBER("watching_clients", watching_clients),
     NUMBER("unauthenticated_clients", unauthenticated_clients),
     NUMBER("total_blocking_keys", blocking_keys),
     NUMBER("total_blocking_keys_on_nokey", blocking_keys_on_nokey),
@@ -190,6 +230,7 @@ static const struct info_field client_fields[] = {
 DEFINE_NUMBER(used_memory, facts->memory.allocated)
 DEFINE_NUMBER(used_memory_rss, facts->memory.resident_set)
 DEFINE_NUMBER(used_memory_peak, facts->server->peak_memory)
+DEFINE_NUMBER(peak_time, facts->server->peak_wall_ms / 1000)
 DEFINE_NUMBER(used_memory_startup, facts->server->startup_memory)
 DEFINE_NUMBER(allocator_active, facts->memory.active)
 DEFINE_NUMBER(allocator_resident, facts->memory.resident)
@@ -312,6 +353,7 @@ static const struct info_field memory_fields[] = {
     TEXT("used_memory_rss_human", print_rss_human),
     NUMBER("used_memory_peak", used_memory_peak),
     TEXT("used_memory_peak_human", print_peak_human),
+    NUMBER("used_memory_peak_time", peak_time),
     TEXT("used_memory_peak_perc", print_peak_percent),
     NUMBER("used_memory_overhead", used_memory_startup),
     NUMBER("used_memory_startup", used_memory_startup),
@@ -352,6 +394,7 @@ static const struct info_field memory_fields[] = {
     NUMBER("mem_replication_backlog", backlog_bytes),
     NUMBER("mem_total_replication_buffers", backlog_bytes),
     CONSTANT("mem_cluster_links", "0", "peers are no Redis Cluster bus"),
+    NUMBER("mem_aof_buffer", log_memory),
     NUMBER("mem_raft_inflight", inflight_bytes),
     NUMBER("mem_free", free_memory),
     NUMBER("mem_reserve", reserved_memory),
@@ -481,11 +524,50 @@ static void print_fsync_policy(const struct info_facts *facts, struct buffer *ou
     config_print_number(CONFIG_APPENDFSYNC_ROW, config_sync_in_effect(facts->config), out);
 }
 
+static void print_save_percent(const struct info_facts *facts, struct buffer *out) {
+    append_ratio(out, 100 * current_save_keys_taken(facts), current_save_keys(facts));
+}
+DEFINE_NUMBER(loaded_keys, facts->keyspace.loaded_keys)
+DEFINE_NUMBER(save_failures, save_figures(facts)->save_failures)
+
+/* The snapshot is the base of the append-only file, and the Raft log after it is the rest. So every
+ * snapshot is a rewrite. */
+DEFINE_NUMBER(aof_size, snapshot_bytes(facts) + snapshot_log_bytes(facts))
+DEFINE_NUMBER(aof_buffer_length, journal_queued_bytes(replica_journal(facts->server->replica)))
+DEFINE_NUMBER(aof_is_writing, journal_is_writing(replica_journal(facts->server->replica)))
+DEFINE_NUMBER(rewrite_failures, save_figures(facts)->snapshot_failures)
+
+static void print_rewrite_seconds(const struct info_facts *facts, struct buffer *out) {
+    if (rewrite_in_progress(facts))
+        print_current_save_seconds(facts, out);
+    else
+        buffer_append_format(out, "-1");
+}
+
+static void print_rewrite_status(const struct info_facts *facts, struct buffer *out) {
+    bool good = replica_snapshot_status(facts->server->replica).last_error == ERROR_NONE;
+    buffer_append_format(out, "%s", good ? "ok" : "err");
+}
+
+static struct disk_report own_disk(const struct info_facts *facts) {
+    return replica_disk_report(facts->server->replica, facts->server->identity.id);
+}
+
+/* Any other failed write ends the process. */
+static void print_write_status(const struct info_facts *facts, struct buffer *out) {
+    enum disk_state state = own_disk(facts).state;
+    bool fails = state == DISK_STATE_FULL || state == DISK_STATE_STALLED;
+    buffer_append_format(out, "%s", fails ? "err" : "ok");
+}
+
 static const struct info_field persistence_fields[] = {
     NUMBER("loading", is_loading),
     LINES(print_loading),
     CONSTANT("async_loading", "0", "only Redis's diskless replicas do that"),
     NUMBER("current_cow_size", current_early_bytes),
+    NUMBER("current_cow_peak", current_early_bytes),
+    CONSTANT("current_cow_size_age", "0", "the size is counted, not sampled"),
+    TEXT("current_fork_perc", print_save_percent),
     NUMBER("current_save_keys_processed", current_save_keys_taken),
     NUMBER("current_save_keys_total", current_save_keys),
     NUMBER("rdb_changes_since_last_save", changes_since_save),
@@ -495,7 +577,10 @@ static const struct info_field persistence_fields[] = {
     TEXT("rdb_last_bgsave_time_sec", print_save_seconds),
     TEXT("rdb_current_bgsave_time_sec", print_current_save_seconds),
     NUMBER("rdb_saves", saves),
+    NUMBER("rdb_saves_consecutive_failures", save_failures),
     NUMBER("rdb_last_cow_size", last_copied_bytes),
+    CONSTANT("rdb_last_load_keys_expired", "0", "a load keeps them, and the log expires them"),
+    NUMBER("rdb_last_load_keys_loaded", loaded_keys),
     NUMBER("snapshot_memory_bytes", snapshot_memory),
     NUMBER("snapshot_index", snapshot_index),
     NUMBER("snapshot_bytes", snapshot_bytes),
@@ -504,8 +589,21 @@ static const struct info_field persistence_fields[] = {
     TEXT("aof_fsync_policy", print_fsync_policy),
     NUMBER("aof_rewrite_in_progress", rewrite_in_progress),
     NUMBER("aof_rewrite_scheduled", rewrite_scheduled),
-    CONSTANT("aof_last_bgrewrite_status", "ok", "none has failed"),
-    CONSTANT("aof_last_write_status", "ok", "a failed write ends the process"),
+    TEXT("aof_last_rewrite_time_sec", print_save_seconds),
+    TEXT("aof_current_rewrite_time_sec", print_rewrite_seconds),
+    TEXT("aof_last_bgrewrite_status", print_rewrite_status),
+    NUMBER("aof_rewrites", saves),
+    NUMBER("aof_rewrites_consecutive_failures", rewrite_failures),
+    TEXT("aof_last_write_status", print_write_status),
+    NUMBER("aof_last_cow_size", last_copied_bytes),
+    CONSTANT("module_fork_in_progress", "0", "nothing forks"),
+    CONSTANT("module_fork_last_cow_size", "0", "nothing forks"),
+    NUMBER("aof_current_size", aof_size),
+    NUMBER("aof_base_size", snapshot_bytes),
+    NUMBER("aof_pending_rewrite", rewrite_scheduled),
+    NUMBER("aof_buffer_length", aof_buffer_length),
+    NUMBER("aof_pending_bio_fsync", aof_is_writing),
+    CONSTANT("aof_delayed_fsync", "0", "writes wait for a late sync instead of passing it"),
 };
 
 /* --- Stats ----------------------------------------------------------------------------------- */
@@ -581,15 +679,33 @@ DEFINE_NUMBER(tracked_keys, replica_tracking_figures(facts->server->replica).key
 DEFINE_NUMBER(tracked_items, replica_tracking_figures(facts->server->replica).items)
 DEFINE_NUMBER(tracked_prefixes, replica_tracking_figures(facts->server->replica).prefixes)
 
+DEFINE_NUMBER(source_input_bytes, STATISTIC(source_input_bytes))
+DEFINE_NUMBER(expiry_limit_hits, facts->storages->expiry_limit_hits)
+DEFINE_NUMBER(evicted_scripts, facts->storages->evicted_scripts)
+DEFINE_NUMBER(loop_turns, facts->server->turns)
+
+static void print_source_rate(const struct info_facts *facts, struct buffer *out) {
+    append_ratio(out, rate_of(&facts->server->source_input_rate), 1024);
+}
+static void print_replica_rate(const struct info_facts *facts, struct buffer *out) {
+    append_ratio(out, rate_of(&facts->server->replica_output_rate), 1024);
+}
+static void print_overdue_percent(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%.2f", facts->keyspace.overdue_percent);
+}
+
 static const struct info_field stats_fields[] = {
     NUMBER("total_connections_received", connections_received),
     NUMBER("total_commands_processed", commands_processed),
     NUMBER("instantaneous_ops_per_sec", operations_per_second),
     NUMBER("total_net_input_bytes", input_bytes),
     NUMBER("total_net_output_bytes", output_bytes),
+    NUMBER("total_net_repl_input_bytes", source_input_bytes),
     NUMBER("total_net_repl_output_bytes", replica_output_bytes),
     TEXT("instantaneous_input_kbps", print_input_rate),
     TEXT("instantaneous_output_kbps", print_output_rate),
+    TEXT("instantaneous_input_repl_kbps", print_source_rate),
+    TEXT("instantaneous_output_repl_kbps", print_replica_rate),
     NUMBER("rejected_connections", connections_rejected),
     NUMBER("sync_full", full_syncs),
     NUMBER("sync_partial_ok", partial_syncs),
@@ -599,8 +715,11 @@ static const struct info_field stats_fields[] = {
     NUMBER("expired_subkeys", expired_fields),
     NUMBER("expired_subkeys_active", expired_fields_active),
     NUMBER("expired_fields", expired_fields),
+    TEXT("expired_stale_perc", print_overdue_percent),
+    NUMBER("expired_time_cap_reached_count", expiry_limit_hits),
     NUMBER("evicted_keys", evicted_keys),
     NUMBER("evicted_clients", evicted_clients),
+    NUMBER("evicted_scripts", evicted_scripts),
     NUMBER("total_eviction_exceeded_time", total_excess_ms),
     NUMBER("current_eviction_exceeded_time", present_excess_ms),
     NUMBER("active_defrag_hits", defrag_hits),
@@ -616,6 +735,9 @@ static const struct info_field stats_fields[] = {
     NUMBER("pubsubshard_channels", sharded_channels),
     NUMBER("latest_fork_usec", latest_pause_us),
     CONSTANT("total_forks", "0", "a thread writes snapshots"),
+    CONSTANT("migrate_cached_sockets", "0", "each MIGRATE has its own connection"),
+    CONSTANT("slave_expires_tracked_keys", "0",
+             "every write goes through the log, which expires it"),
     CONSTANT("unexpected_error_replies", "0", "errors to a master: there is no such link"),
     NUMBER("tracking_total_keys", tracked_keys),
     NUMBER("tracking_total_items", tracked_items),
@@ -627,6 +749,7 @@ static const struct info_field stats_fields[] = {
     NUMBER("total_writes_processed", writes_processed),
     NUMBER("client_query_buffer_limit_disconnections", query_closes),
     NUMBER("client_output_buffer_limit_disconnections", output_closes),
+    NUMBER("eventloop_cycles", loop_turns),
     NUMBER("acl_access_denied_auth", refused_logins),
     NUMBER("acl_access_denied_cmd", refused_commands),
     NUMBER("acl_access_denied_key", refused_keys),
@@ -707,14 +830,36 @@ DEFINE_NUMBER(slave_priority, CONFIG_NUMBER(facts->config, RAFT_PRIORITY) == 0
                                   ? 0
                                   : CONFIG_NUMBER(facts->config, REPLICA_PRIORITY))
 
+/* -1 for a time that never was. */
+static void append_seconds_since(const struct info_facts *facts, uint64_t then_us,
+                                 struct buffer *out) {
+    uint64_t seconds = facts->now_us > then_us ? (facts->now_us - then_us) / 1000000 : 0;
+    buffer_append_format(out, "%lld", then_us == 0 ? -1 : (long long)seconds);
+}
+static void print_leader_silence(const struct info_facts *facts, struct buffer *out) {
+    const struct member *leader = facts->leader;
+    append_seconds_since(
+        facts, leader == NULL ? 0 : profiles_last_packet_us(facts->server, leader->id), out);
+}
+static void print_link_down(const struct info_facts *facts, struct buffer *out) {
+    if (facts->leader != NULL) return;
+    buffer_append_bytes(out, BYTES("master_link_down_since_seconds:"));
+    append_seconds_since(facts, facts->server->elections->leader_lost_us, out);
+    buffer_append_bytes(out, BYTES("\r\n"));
+}
+DEFINE_NUMBER(receives_snapshot, replica_snapshot_status(facts->server->replica).receive_phase !=
+                                     REPLICA_RECEIVE_NOTHING)
+
 static const struct info_field follower_fields[] = {
     CONSTANT("role", "slave", "of a node that does not lead"),
     TEXT("master_host", print_master_host),
     NUMBER("master_port", master_port),
     TEXT("master_link_status", print_link_status),
-    CONSTANT("master_sync_in_progress", "0", "what is missing comes with the log"),
+    TEXT("master_last_io_seconds_ago", print_leader_silence),
+    NUMBER("master_sync_in_progress", receives_snapshot),
     NUMBER("slave_read_repl_offset", own_offset),
     NUMBER("slave_repl_offset", own_offset),
+    LINES(print_link_down),
     NUMBER("slave_priority", slave_priority),
     CONSTANT("slave_read_only", "0", "every node takes writes"),
     CONSTANT("replica_announced", "1", "every node knows every other"),
@@ -866,9 +1011,6 @@ DEFINE_NUMBER(raft_serves, status_is_serving(facts->server))
 DEFINE_NUMBER(raft_participates, status_participates(facts->server))
 DEFINE_NUMBER(paced_successor, replica_paced_successor(facts->server->replica))
 
-static struct disk_report own_disk(const struct info_facts *facts) {
-    return replica_disk_report(facts->server->replica, facts->server->identity.id);
-}
 static void print_disk_state(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", status_disk_name(own_disk(facts)));
 }
@@ -876,7 +1018,6 @@ DEFINE_NUMBER(oldest_write_ms, own_disk(facts).waited_us / 1000)
 DEFINE_NUMBER(oldest_uncommitted_ms, replica_uncommitted_us(facts->server->replica) / 1000)
 DEFINE_NUMBER(raft_origin, replica_origin(facts->server->replica))
 DEFINE_NUMBER(raft_origins, replica_origin_count(facts->server->replica))
-DEFINE_NUMBER(raft_turns, facts->server->turns)
 DEFINE_NUMBER(busy_said, watchdog_said(facts->server->watchdog))
 DEFINE_NUMBER(partial_scripts, STATISTIC(partial_scripts))
 
@@ -1129,7 +1270,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_fsync_usec_p50", sync_us_p50),
     NUMBER("raft_fsync_usec_p99", sync_us_p99),
     NUMBER("raft_fsync_usec_max", sync_us_max),
-    NUMBER("raft_loop_turns", raft_turns),
+    NUMBER("raft_loop_turns", loop_turns),
     NUMBER("raft_busy_said", busy_said),
     NUMBER("raft_partial_scripts", partial_scripts),
     LINES(print_replica_statistics),
@@ -1429,6 +1570,8 @@ void info_gather(struct server *server, struct info_facts *facts) {
     facts->raft = replica_raft(server->replica);
     facts->replica = replica_statistics(server->replica);
     facts->storages = storages_statistics(replica_storages(server->replica));
+    facts->keyspace =
+        storages_keyspace_figures(storages_of(facts), replica_log_ms(server->replica));
     facts->leads = status_is_leader(server);
     facts->is_witness = replica_is_witness(server->replica);
     facts->witness = replica_witness_status(server->replica);
@@ -1453,6 +1596,7 @@ void info_gather(struct server *server, struct info_facts *facts) {
         facts->pubsub_clients += client_class(client) == CONFIG_CLASS_PUBSUB;
         const struct session *session = client->session;
         facts->blocked_clients += session_is_blocked(session);
+        facts->watching_clients += session->watches != NULL || session->remote_watches.size > 0;
         facts->standalone_clients += session->is_standalone;
     }
 }

@@ -28,10 +28,11 @@ struct info_facts {
     struct utsname system;
     const struct shard_state *shard_state; /* NULL: the group has met no other */
     struct shard_summary shards;           /* only with shard_state */
+    struct keyspace_figures keyspace;
     struct witness_status witness;
     struct gateway_figures gateway;
     uint64_t now_us;
-    uint64_t standalone_clients, pubsub_clients, blocked_clients;
+    uint64_t standalone_clients, pubsub_clients, blocked_clients, watching_clients;
     bool leads, is_witness;
 };
 

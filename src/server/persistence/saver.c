@@ -44,7 +44,6 @@ struct saver {
     bool is_for_save;    /* the snapshot under way: it began after that */
     uint64_t counted_us; /* since when the save directive counts */
     uint64_t failed_us;  /* when the last save failed; its points pause */
-    unsigned failures;   /* in a row */
     uint64_t snapshot_failed_us;
     unsigned retries; /* of failed snapshots, by saver_cron(), since the last good one */
     struct saver_figures figures;
@@ -140,10 +139,10 @@ static void end_save(struct saver *saver, enum error error) {
         figures->changes_at_save = saver->changes;
         figures->saved_digest = saver->digest;
         saver->counted_us = clock_us();
-        saver->failures = 0;
+        saver->figures.save_failures = 0;
     } else {
         saver->failed_us = clock_us();
-        saver->failures++;
+        saver->figures.save_failures++;
     }
 }
 
@@ -177,6 +176,7 @@ static void tell_end(struct saver *saver, const struct replica_snapshot_status *
     figures->last_took_ms = took_ms;
     if (!saver->is_for_save) figures->began_ms = 0;
     figures->last_error = good ? ERROR_NONE : status->last_error;
+    figures->snapshot_failures = good ? 0 : figures->snapshot_failures + 1;
     if (!good) {
         saver->snapshot_failed_us = clock_us();
         log_line(log, LOG_LEVEL_WARNING,
@@ -367,7 +367,9 @@ void saver_cron(struct saver *saver) {
     const struct server *server = saver->server;
     if (saver_is_busy(saver) || !replica_snapshot_may_begin(server->replica)) return;
     retry_failed_snapshot(saver);
-    if (saver->failures > 0 && !has_paused(saver->failed_us, saver->failures - 1)) return;
+    if (saver->figures.save_failures > 0 &&
+        !has_paused(saver->failed_us, saver->figures.save_failures - 1))
+        return;
     uint64_t waited_s = (clock_us() - saver->counted_us) / 1000000;
     uint64_t changes =
         replica_statistics(server->replica)->commands_changing - saver->figures.changes_at_save;

@@ -65,6 +65,7 @@ struct saver_figures {
     enum error last_error;           /* of the last one */
     uint64_t saves_finished;         /* good and failed */
     enum error last_save_error;
+    unsigned snapshot_failures, save_failures; /* in a row */
 };
 const struct saver_figures *saver_figures(const struct saver *saver);
 /* Of the snapshot under way; all 0 without. */

@@ -84,6 +84,7 @@ static void read_input(struct source_socket *self) {
         size_t room;
         char *at = source_link_input_room(self->link, self->channel, &room);
         ssize_t size = stream_read(&self->stream, at, room);
+        if (size > 0) self->server->statistics.source_input_bytes += (uint64_t)size;
         if (size > 0)
             source_link_received(self->link, self->channel, (size_t)size);
         else if (size == 0)

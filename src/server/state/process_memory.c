@@ -256,7 +256,10 @@ void process_memory_measure(struct server *server) {
     server->used_memory = memory_used();
     server->threads_memory = io_threads_memory(server->io_threads);
     if (threads_before > server->threads_memory) server->threads_memory = threads_before;
-    if (server->used_memory > server->peak_memory) server->peak_memory = server->used_memory;
+    if (server->used_memory > server->peak_memory) {
+        server->peak_memory = server->used_memory;
+        server->peak_wall_ms = server->wall_ms;
+    }
     server->footprint = memory_footprint();
     measure_free_memory(server, server->footprint);
     if (server->footprint < server->used_memory) server->footprint = server->used_memory;

@@ -93,6 +93,7 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
     uint64_t query_limit_closes, output_limit_closes, evicted_clients;
     uint64_t partial_scripts;
     uint64_t full_syncs, partial_syncs, failed_partial_syncs, replica_output_bytes;
+    uint64_t source_input_bytes;
     uint64_t refusals[REFUSAL_REASONS];
     uint64_t histogram_bytes; /* of latency-tracking: 32 KB for each command that has run */
     uint64_t thread_reads[IO_THREADS_MAX], thread_writes[IO_THREADS_MAX]; /* by I/O thread */
@@ -256,9 +257,10 @@ struct server {
     struct shard_log *shard_log;
     struct elections *elections;
     struct http *http; /* NULL without http-port */
-    struct rate command_rate, input_rate, output_rate;
+    struct rate command_rate, input_rate, output_rate, source_input_rate, replica_output_rate;
     /* process_memory.h. Bytes, as of the last look: */
     uint64_t used_memory, peak_memory;
+    uint64_t peak_wall_ms;
     /* used_memory with the allocator's overhead, or more if the kernel counts much more */
     uint64_t footprint;
     int64_t free_memory;                       /* below the limit that the kernel enforces */

@@ -39,6 +39,7 @@ void storages_keep_script(struct storages *storages, const struct script *script
 
 bool storages_evict_script(struct storages *storages, char name[static SHA1_TEXT_SIZE]) {
     if (!scripts_evict(&storages->scripts, name)) return false;
+    storages->statistics.evicted_scripts++;
     storages_mix_digest(storages, hash_bytes(bytes_of(name, SHA1_TEXT_SIZE), 0));
     return true;
 }

@@ -114,6 +114,7 @@ uint64_t storages_expire(struct storages *storages, uint64_t max) {
             max = expired + 1;
     }
     storages->statistics.expired_keys_active += expired;
+    if (UNLIKELY(expired == max) && max > 0) storages->statistics.expiry_limit_hits++;
     expired += field_schedule_expire(storages, max - expired);
     storages_unit_end(storages);
     if (tends_effects(storages)) effects_tend(&storages->effects);
@@ -129,6 +130,36 @@ int64_t storages_next_expiry_ms(const struct storages *storages) {
     int64_t field_ms = field_schedule_next_ms(storages);
     if (field_ms < span_ms) span_ms = field_ms;
     return span_ms < date_ms ? span_ms : date_ms;
+}
+
+/* Samples evenly, because the overdue keys are near the top of the heap. */
+static double estimate_overdue(const struct storages *storages, const struct deadlines *deadlines,
+                               int64_t present_ms) {
+    enum { SAMPLES_MAX = 64 };
+    const struct item *first = deadlines_first(deadlines);
+    if (first == NULL || storages_log_ms(storages, item_deadline(first)) > present_ms) return 0;
+    uint64_t count = deadlines->heap.count, overdue = 0;
+    uint64_t samples = count < SAMPLES_MAX ? count : SAMPLES_MAX;
+    for (uint64_t i = 0; i < samples; i++) {
+        const struct item *item =
+            deadlines_at(deadlines, (uint32_t)((2 * i + 1) * count / (2 * samples)));
+        overdue += storages_log_ms(storages, item_deadline(item)) <= present_ms;
+    }
+    return (double)(overdue * count) / (double)samples;
+}
+
+struct keyspace_figures storages_keyspace_figures(const struct storages *storages,
+                                                  int64_t present_ms) {
+    double overdue = 0, count = 0;
+    for (unsigned db = 0; db < storages->databases_allocated; db++) {
+        const struct database *database = &storages->databases[db];
+        overdue += estimate_overdue(storages, &database->spans, present_ms) +
+                   estimate_overdue(storages, &database->dates, present_ms);
+        count += (double)database->spans.heap.count + database->dates.heap.count;
+    }
+    return (struct keyspace_figures){.overdue_percent = count == 0 ? 0 : 100 * overdue / count,
+                                     .loaded_keys = storages->loaded_keys,
+                                     .lru_clock = storages->access.clock_s & KEY_USAGE_MASK};
 }
 
 int64_t storages_next_tick_ms(const struct storages *storages, int64_t expiry_ms) {

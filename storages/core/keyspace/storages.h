@@ -47,6 +47,14 @@ uint64_t storages_expire(struct storages *storages, uint64_t max);
 int64_t storages_next_deadline_ms(const struct storages *storages);
 /* That of keys and fields alone, even while they may not be deleted. */
 int64_t storages_next_expiry_ms(const struct storages *storages);
+/* For INFO. Node-local. */
+struct keyspace_figures {
+    double overdue_percent; /* of the keys with a deadline; estimated from a sample */
+    uint64_t loaded_keys;
+    uint32_t lru_clock;
+};
+struct keyspace_figures storages_keyspace_figures(const struct storages *storages,
+                                                  int64_t present_ms);
 /* The leader's tick timer, if it wants to delete keys and fields at `expiry_ms`. */
 int64_t storages_next_tick_ms(const struct storages *storages, int64_t expiry_ms);
 /* The part of it that is due to the replication stream's next PING or its end (effects.h). */

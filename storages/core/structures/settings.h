@@ -19,6 +19,8 @@ struct storages_settings {
 struct storages_statistics { /* node-local, outside digest: INFO */
     uint64_t keyspace_hits, keyspace_misses, expired_keys, evicted_keys;
     uint64_t expired_keys_active; /* those that no command had named */
+    uint64_t expiry_limit_hits;   /* entries that expired as many keys as an entry may */
+    uint64_t evicted_scripts;
     uint64_t expired_fields;
     uint64_t expired_fields_active; /* those that no command had named */
     uint64_t freed_later; /* values that could not be freed at once, and keys of whole databases */

@@ -60,6 +60,7 @@ def test_catch_up_over_slow_link():
         for node in members:
             await_fact(lambda: shows_progress(node), f"INFO and RAFT STATUS on {node.address} show the progress")
         await_fact(lambda: exports_progress(founders[0]), "/metrics has the progress")
+        expect(Connection(new).info("master_sync_in_progress"), "1", "the field that Redis's tools watch")
         check(re.search(r"inflight-bytes\s+:\d+\s+\$5\s+nodes.*catch-up\s+\$\d+\s+node 4: [^\n]*\n\$9\s+node-role",
                         resp3_status(founders[0]), re.S), "in RESP3 it keeps its place after the members")
         for _ in range(2):
@@ -71,6 +72,7 @@ def test_catch_up_over_slow_link():
         check(nodes.equal_states(members), "all nodes have the same state")
         client = Connection(new)
         expect(client.info("raft_snapshots_installed"), "1", "installed snapshots")
+        check(int(client.info("rdb_last_load_keys_loaded")) > 0, "their keys are counted")
         expect(client.info("raft_snapshot_parts_received"), str(4 * MEGABYTES + 1), "received parts")
         await_fact(lambda: not kept_files(founders), "the kept snapshot is removed")
         await_fact(lambda: not any(b"raft_catch_up" in node.ask("INFO raft") for node in members), "the catch-up ends")

@@ -306,6 +306,9 @@ Test(snapshots, one_that_cant_be_written_is_told_of_and_leaves_nothing, .fini = 
     AWAIT(shown("raft_snapshots_failed") == 1);
     cr_expect(shows("rdb_bgsave_in_progress", "0"));
     AWAIT(shows("rdb_last_bgsave_status", "err"));
+    cr_expect(shows("aof_last_bgrewrite_status", "err"));
+    cr_expect_geq(shown("aof_rewrites_consecutive_failures"), 1);
+    cr_expect_eq(shown("rdb_saves_consecutive_failures"), 1);
     node_await_log(cluster, 0, "Background saving error: writing snapshot-");
     node_await_log(cluster, 0, "File too large");
     cr_expect_eq(shown("snapshot_index"), index);
@@ -313,6 +316,8 @@ Test(snapshots, one_that_cant_be_written_is_told_of_and_leaves_nothing, .fini = 
     limit_files(RLIM_INFINITY);
     cr_expect(ask_is(client, "OK", "SAVE"));
     cr_expect(shows("rdb_last_bgsave_status", "ok"));
+    cr_expect(shows("aof_last_bgrewrite_status", "ok"));
+    cr_expect_eq(shown("aof_rewrites_consecutive_failures"), 0);
     cr_expect_gt(shown("snapshot_index"), index);
 }
 

@@ -70,6 +70,7 @@ def follower_is_reported(leader, hung, other):
     check("[-]disk failed" in web.get(hung, "/readyz").text, "/readyz names the disk")
     expect(web.get(hung, "/livez").status, 200, "/livez")
     expect([info(hung, field) for field in ("raft_serves", "raft_disk_state")], ["0", "stalled"], "its INFO")
+    expect([info(node, "aof_last_write_status") for node in (hung, leader)], ["err", "ok"], "what Redis's tools watch")
     metrics = web.metrics(hung)
     check(metrics["hamok_disk_stalled"] == 1 and metrics["hamok_oldest_disk_write_seconds"] >= 1, "its metrics")
     check(f"The disk of {hung.directory} is stalled" in trouble(hung), "its trouble line")

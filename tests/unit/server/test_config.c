@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "src/server/config/config_lines.h"
+#include "storages/core/structures/setting_rows.h"
 
 static struct config config;
 
@@ -381,6 +382,24 @@ Test(config, says_each_reason_in_one_line_without_gaps) {
         cr_expect(strstr(note, "  ") == NULL && strpbrk(note, "\n\t") == NULL, "%s: '%s'",
                   config_rows[id].name, note);
     }
+}
+
+Test(config, rewrites_no_value_that_a_cluster_has_chosen, .init = begin, .fini = end) {
+    static const char old[] = "loadmodule redisbloom.so INITIAL_SIZE 400\n";
+    struct buffer error = {0}, out = {0};
+    cr_assert_str_eq(read_text(old, &error), "");
+    cr_assert_eq(CONFIG_NUMBER(&config, BF_INITIAL_SIZE), 400);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) { /* as after an upgrade */
+        bool is_timing =
+            id == CONFIG_RAFT_HEARTBEAT_INTERVAL_ROW || id == CONFIG_RAFT_ELECTION_TIMEOUT_ROW;
+        if ((config_rows[id].flags & CONFIG_CLUSTER) != 0 && !config.values[id].given && !is_timing)
+            config.values[id].number = config_rows[id].setting_default;
+    }
+    CONFIG_NUMBER(&config, STANDALONE_STRICT_SCRIPTS) = STRICT_SCRIPTS_YES; /* by a second shard */
+    config_rewrite(&config, NULL, bytes_of_text(old), &out);
+    cr_expect_str_eq(text_of(&out), old);
+    buffer_clear(&error);
+    buffer_clear(&out);
 }
 
 Test(config, rewrites_its_file_and_keeps_what_people_wrote, .init = begin, .fini = end) {

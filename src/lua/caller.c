@@ -675,6 +675,9 @@ static void call_if_allowed(struct caller *caller, const struct command *command
     else
         run_command(caller, command, args, count, reply);
     if (UNLIKELY(caller->outer->has_failed)) return;
+    if (UNLIKELY(command->is_of_node) && !caller->outer->only_reads && reply->errors == 0)
+        caller->lacked_key_usage |= strcmp(command->name, "object|idletime") == 0 ||
+                                    strcmp(command->name, "object|freq") == 0;
     caller->errors += reply->errors;
     tell_witness(caller, command, args, count, reply->errors, false);
 }

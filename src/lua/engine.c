@@ -408,7 +408,11 @@ static void run_program(struct engine *engine) {
     lua_settop(lua, 0);
     lua_rawgeti(lua, LUA_REGISTRYINDEX, SLOT_ON_ERROR);
     int count = push_program(lua, run);
+    struct value function = thread_of(lua)->top[-count - 1];
+    uint64_t variables = UNLIKELY(run->checks_variables) ? variables_hash(function) : 0;
     int failed = lua_pcall(lua, count, 1, 1);
+    run->has_changed_variables =
+        UNLIKELY(run->checks_variables) && variables_hash(function) != variables;
     note_end(engine, failed ? ENGINE_FAILED : ENGINE_DONE);
     if (failed)
         reply_uncaught(engine, run);

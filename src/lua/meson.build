@@ -63,6 +63,7 @@ engine_sources = files(
   'vm/read_only.c',
   'vm/shebang.c',
   'vm/values.c',
+  'vm/variables.c',
 )
 if units
   engine_sources = run_command(write_units, engine_sources, check: true).stdout().strip().split('\n')

@@ -106,6 +106,29 @@ static void report_if_partial(const struct caller *caller, const struct engine_r
         watch->left_partial(watch->driver, &caller->script, reason);
 }
 
+/* At most once a minute for each kind. */
+static void warn(struct runner *runner, const struct caller *caller, enum runner_warning kind) {
+    enum { QUIET_MS = 60 * 1000 };
+    static const char *const texts[] = {
+        [WARNING_OF_VARIABLES] =
+            "has changed a variable of its library. Unlike in Redis, the next call does not see "
+            "that: keep such state in a key",
+        [WARNING_OF_KEY_USAGE] =
+            "has called OBJECT IDLETIME or FREQ while it ran on all nodes, and got the value of a "
+            "new key: load it first and use an _RO command, or send OBJECT from the client",
+    };
+    const struct script_watch *watch = storages_script_watch(caller->outer->storages);
+    if (watch->warn == NULL || caller->outer->present_ms < runner->quiet_until_ms[kind]) return;
+    runner->quiet_until_ms[kind] = caller->outer->present_ms + QUIET_MS;
+    watch->warn(watch->driver, &caller->script, texts[kind]);
+}
+
+/* A check can take longer than a small function, so only its first run and a sample get one. */
+static bool checks_variables(struct runner *runner, struct habit habit) {
+    enum { SAMPLE_EVERY = 61 }; /* a prime, so that functions that take turns all get their turn */
+    return ++runner->function_runs % SAMPLE_EVERY == 0 || habit_is_new(habit);
+}
+
 static void reply_incomplete(struct reply *reply, size_t before) {
     reply_rewind(reply, before);
     reply_error(reply, "INCOMPLETE the script has run, but its command for all keys reached only "
@@ -121,6 +144,10 @@ enum read_odds runner_read_odds(struct habit habit, struct bytes text) {
     return habit_is_new(habit) && may_loop_forever(text) ? READS_NOW : habit_odds(habit);
 }
 
+static bool is_probe(const struct command_call *call, struct habit habit) {
+    return UNLIKELY(call->is_trial) && habit_is_new(habit);
+}
+
 struct run_result {
     bool may_have_written;
     bool was_stopped; /* by a client or by its budget */
@@ -129,7 +156,7 @@ struct run_result {
 static struct run_result run_program(struct command_call *call,
                                      const struct engine_program *program, struct bytes function,
                                      uint32_t key_count, const struct shebang *shebang,
-                                     bool is_probe) {
+                                     struct habit habit) {
     bool writes_nothing = (shebang->flags & SHEBANG_NO_WRITES) != 0;
     bool must_not_write = (call->command->flags & COMMAND_READONLY) != 0;
     bool may_take_memory = (shebang->flags & SHEBANG_ALLOW_OOM) != 0;
@@ -159,7 +186,7 @@ static struct run_result run_program(struct command_call *call,
     struct caller caller;
     caller_init(&caller, call, must_not_write || writes_nothing);
     caller.may_take_memory = may_take_memory;
-    caller.is_probe = is_probe;
+    caller.is_probe = is_probe(call, habit);
     caller.script = (struct running_script){.name = program->is_library ? function : program->name,
                                             .args = call->args,
                                             .count = call->count,
@@ -193,6 +220,7 @@ static struct run_result run_program(struct command_call *call,
     uint64_t began = work->done;
     struct runner *runner = runner_of(call->storages);
     size_t reply_before = call->reply->out == NULL ? 0 : call->reply->out->size;
+    run.checks_variables = program->is_library && checks_variables(runner, habit);
     runner->is_running = true;
     engine_run(runner->engine, &run);
     runner->is_running = false;
@@ -205,6 +233,9 @@ static struct run_result run_program(struct command_call *call,
         reply_incomplete(call->reply, reply_before);
     caller_end(&caller, &run);
     if (caller.host.has_changed) report_if_partial(&caller, &run);
+    if (UNLIKELY(run.has_changed_variables)) warn(runner, &caller, WARNING_OF_VARIABLES);
+    if (UNLIKELY(caller.lacked_key_usage) && !reply_is_discarded(call->reply))
+        warn(runner, &caller, WARNING_OF_KEY_USAGE);
     /* A read that has met an expired key would run again. */
     if (UNLIKELY(caller.is_killed)) call->deadline_met_ms = 0;
     work->done = began + run.spent; /* which includes the work of its calls */
@@ -225,7 +256,7 @@ static struct run_result run_probe(struct command_call *call, const struct engin
     if (may_loop_forever(program->text)) {
         struct reply_error_counts *counts = call->reply->error_counts, before = {0};
         if (counts != NULL) before = *counts;
-        result = run_program(call, program, function, key_count, shebang, true);
+        result = run_program(call, program, function, key_count, shebang, (struct habit){0});
         if (counts != NULL && !result.was_stopped) *counts = before;
     }
     call->has_failed |= !result.was_stopped;
@@ -235,13 +266,13 @@ static struct run_result run_probe(struct command_call *call, const struct engin
 struct habit runner_run(struct command_call *call, const struct engine_program *program,
                         struct bytes function, uint32_t key_count, const struct shebang *shebang,
                         struct habit habit) {
-    bool is_probe = UNLIKELY(call->is_trial) && habit_is_new(habit);
+    bool probes = is_probe(call, habit);
     struct run_result result =
-        is_probe ? run_probe(call, program, function, key_count, shebang)
-                 : run_program(call, program, function, key_count, shebang, false);
+        probes ? run_probe(call, program, function, key_count, shebang)
+               : run_program(call, program, function, key_count, shebang, habit);
     /* Caching its text would run it again, on every node. */
     if (result.was_stopped) call->to_be_logged = false;
-    if (!is_probe && (!result.was_stopped || result.may_have_written))
+    if (!probes && (!result.was_stopped || result.may_have_written))
         habit_note(&habit, result.may_have_written);
     return habit;
 }

@@ -277,7 +277,15 @@ static void on_partial(void *driver, const struct running_script *script, const 
     buffer_clear(&text);
 }
 
+static void on_warning(void *driver, const struct running_script *script, const char *text) {
+    struct server *server = driver;
+    if (server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING)
+        log_script(server, script, text);
+}
+
 struct script_watch busy_script_watch(struct server *server) {
-    return (struct script_watch){
-        .interrupt = on_interrupt, .left_partial = on_partial, .driver = server};
+    return (struct script_watch){.interrupt = on_interrupt,
+                                 .left_partial = on_partial,
+                                 .warn = on_warning,
+                                 .driver = server};
 }

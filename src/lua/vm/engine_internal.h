@@ -118,6 +118,10 @@ uint64_t costs_instructions(const struct engine *engine, uint64_t count);
 /* How many keys the table at this index has room for, beside its array. */
 uint64_t costs_table_room(lua_State *lua, int at);
 
+/* --- variables.c --- */
+/* Of the upvalues of a function, and of the tables and functions that they lead to. */
+uint64_t variables_hash(struct value function);
+
 /* --- values.c --- */
 /* Pushes the reply in these bytes, which our own reply.h has written. */
 void values_push_reply(lua_State *lua, struct bytes reply);

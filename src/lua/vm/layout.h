@@ -1,7 +1,8 @@
 /* layout.h: the internal structures of Lua 5.1, whose headers Debian does not install.
  *
  * Only engine_of() and the files that replace functions of the interpreter use them (costs.c,
- * lookups.c, interning.c). The probe (probe.h) notices a Lua whose layout differs. */
+ * lookups.c, interning.c), and variables.c. The probe (probe.h) notices a Lua whose layout differs.
+ */
 #pragma once
 
 #include <lua.h>
@@ -45,6 +46,19 @@ struct table_head {
     struct node *nodes, *last_free;
     void *gray_list;
     int array_size;
+};
+
+struct upvalue_head {
+    void *next;
+    unsigned char type, marked;
+    struct value *value;
+};
+
+struct closure_head {
+    void *next;
+    unsigned char type, marked, is_c, upvalue_count;
+    void *gray_list, *environment, *prototype;
+    struct upvalue_head *upvalues[]; /* unless it is a C function */
 };
 
 struct global_head {

@@ -17,6 +17,36 @@ Hamok replaces functions inside the interpreter at link time, so that a script h
 A shared library, LuaJIT or another Lua version does not allow that.
 On Debian, install liblua5.1-0-dev. Elsewhere, follow "Build a static Lua" in docs/start/install.md.''')
 endif
+# Lua 5.1.5 as released reserves too little stack for a function with many parameters and `...`, so a script can
+# overwrite memory. This program measures what such a call reserves.
+has_stack_fix = '''
+  #include <lauxlib.h>
+  #include <stdlib.h>
+  static size_t largest;
+  static void *allocate(void *context, void *block, size_t old_size, size_t size) {
+    if (size > largest) largest = size;
+    return realloc(block, size + 4096); /* The surplus absorbs the overflow. */
+  }
+  int main(void) {
+    lua_State *lua = lua_newstate(allocate, NULL);
+    luaL_Buffer text;
+    luaL_buffinit(lua, &text);
+    luaL_addstring(&text, "return function(");
+    for (int i = 0; i < 150; i++) luaL_addstring(&text, "a,");
+    luaL_addstring(&text, "...) end");
+    luaL_pushresult(&text);
+    if (luaL_dostring(lua, lua_tostring(lua, -1)) != 0) return 2;
+    largest = 0;
+    lua_call(lua, 0, 0);
+    return largest < 2 * 150 * 16; /* Each parameter needs two stack slots of 16 bytes. */
+  }'''
+if meson.can_run_host_binaries()
+  stack_check = meson.get_compiler('c').run(has_stack_fix, dependencies: lua51, name: 'fix of CVE-2014-5461')
+  if not stack_check.compiled() or stack_check.returncode() != 0
+    error('''This Lua lacks the fix of CVE-2014-5461, so any script could corrupt the server's memory.
+Follow "Build a static Lua" in docs/start/install.md, which applies it.''')
+  endif
+endif
 # What needs no engine, and is tested without it (tests/unit/lua_libraries/lua_box.h).
 lua_sources = files(
   'lib/library_bit.c',

@@ -191,6 +191,9 @@ static void defragment(void *driver, int64_t expected_bytes) {
 }
 
 static bool check_architecture(struct export_replay *replay, const char *image) {
+    if (replay->builds_error != ERROR_NONE && !replay->has_unrecorded_entry)
+        replay->has_unrecorded_entry =
+            batch_depends_on_architecture(image, replay->config->registry);
     const char *other = probe_record_other_architecture(&replay->builds, entry_index(image));
     if (other == NULL || !batch_depends_on_architecture(image, replay->config->registry))
         return true;
@@ -290,9 +293,9 @@ void export_replay_print_warnings(const struct export_replay *replay) {
     if (replay->report.lost_entries)
         fprintf(stderr, "hamok-server: warning: this node was recovering from corruption and may "
                         "lack writes that it had acknowledged\n");
-    if (replay->builds_error != ERROR_NONE && replay->builds_error != ERROR_NOT_FOUND)
-        fprintf(stderr, "hamok-server: warning: " PROBE_FILE_NAME " is corrupt or unreadable: "
-                        "assuming that this build wrote the log\n");
+    if (replay->has_unrecorded_entry)
+        fprintf(stderr, "hamok-server: warning: " PROBE_FILE_NAME " is missing, corrupt or "
+                        "unreadable: if another architecture wrote the log, the data may differ\n");
     if (ran_foreign_scripts(replay))
         fprintf(stderr, "hamok-server: warning: this build's Lua computes differently from the one "
                         "that ran the log's scripts, so the data may differ\n");

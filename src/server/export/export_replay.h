@@ -27,6 +27,7 @@ struct export_replay {
     bool reached_limit;
     uint64_t sync_index;         /* where a full sync began that has not ended; 0: none */
     uint64_t first_script_index; /* of the applied entries; 0: none */
+    bool has_unrecorded_entry;   /* its result depends on an architecture that is not known */
     struct export_log log;
     struct offline_log_report report;
 

@@ -1,5 +1,5 @@
 /* probe_check.c: see probe_check.h. The log is searched only at the first start of a build that
- * differs. */
+ * differs, or if the record is lost. */
 #include "src/server/persistence/probe_check.h"
 
 #include <errno.h>
@@ -110,17 +110,51 @@ static bool change_architecture(struct server *server, const char *previous,
     return false;
 }
 
+static struct offline_log_report search_log(const struct server *server,
+                                            struct script_search *search) {
+    search->registry = server->registry;
+    search->snapshot_index = read_snapshot_index();
+    return offline_log_visit(
+        &server->identity, search->snapshot_index,
+        (struct offline_log_visitor){.visit = inspect_entry, .context = search});
+}
+
+static bool is_accepted(const struct server *server, const struct probe_record *own) {
+    char probe[sizeof("12345678")];
+    snprintf(probe, sizeof(probe), "%08x", own->probes[LEVEL_NEWEST]);
+    return strcmp(CONFIG_STRING(&server->config, LUA_ACCEPT_PROBE), probe) == 0;
+}
+
+/* Any build may have written this log. The releases opened such a directory, so theirs still open.
+ */
+static bool take_over_unrecorded(struct server *server, const struct probe_record *own,
+                                 struct buffer *error) {
+    struct script_search search = {.matches = batch_depends_on_architecture};
+    (void)search_log(server, &search); /* The recovery reports an unreadable log. */
+    if (search.first_replayed == 0) return true;
+    if (server->identity.level < LEVEL_OF_PROBE_RECORDS || is_accepted(server, own)) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "%s/" PROBE_FILE_NAME " is missing or corrupt. If the Raft log was written on "
+                 "another architecture, the data may change from index %" PRIu64 " on",
+                 server->directory, search.first_replayed);
+        return true;
+    }
+    buffer_append_format(error,
+                         "%s/" PROBE_FILE_NAME " is missing or corrupt, and another architecture "
+                         "or Lua could compute other results from index %" PRIu64 " on: restore "
+                         "that file, or, if this machine and build wrote the Raft log, start once "
+                         "with --lua-accept-probe %08x",
+                         server->directory, search.first_replayed, own->probes[LEVEL_NEWEST]);
+    return false;
+}
+
 /* Decides whether this build may take the directory over from one that computes differently.
  * `architecture` is that build's, or NULL if only its Lua differs. */
 static bool take_over(struct server *server, const char *architecture, struct probe_record *own,
                       struct buffer *error) {
-    struct script_search search = {.registry = server->registry,
-                                   .matches = architecture != NULL ? batch_depends_on_architecture
-                                                                   : batch_has_script,
-                                   .snapshot_index = read_snapshot_index()};
-    struct offline_log_report log =
-        offline_log_visit(&server->identity, search.snapshot_index,
-                          (struct offline_log_visitor){.visit = inspect_entry, .context = &search});
+    struct script_search search = {.matches = architecture != NULL ? batch_depends_on_architecture
+                                                                   : batch_has_script};
+    struct offline_log_report log = search_log(server, &search);
     /* The recovery uses only the intact part of a corrupt log, and that part was searched. */
     if (log.error != ERROR_NONE && log.error != ERROR_DAMAGED) {
         buffer_append_format(error, "can't search the Raft log in %s for scripts: %s",
@@ -142,9 +176,7 @@ static bool take_over(struct server *server, const char *architecture, struct pr
                  "be replayed, so the data is unchanged");
         return true;
     }
-    char probe[sizeof("12345678")];
-    snprintf(probe, sizeof(probe), "%08x", own->probes[LEVEL_NEWEST]);
-    if (strcmp(CONFIG_STRING(&server->config, LUA_ACCEPT_PROBE), probe) == 0) {
+    if (is_accepted(server, own)) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Replaying scripts with a Lua that computes differently, as lua-accept-probe "
                  "allows: the data may change from index %" PRIu64 " on",
@@ -156,9 +188,9 @@ static bool take_over(struct server *server, const char *architecture, struct pr
                          "in the Raft log in %s (from index %" PRIu64 "): start the previous build "
                          "with its libraries, run %s and SHUTDOWN, "
                          "then start this build; or accept that the data may change with "
-                         "--lua-accept-probe %s",
+                         "--lua-accept-probe %08x",
                          server->directory, search.first_replayed, steps_to_snapshot(server),
-                         probe);
+                         own->probes[LEVEL_NEWEST]);
     return false;
 }
 
@@ -171,11 +203,9 @@ bool probe_check(struct server *server, uint64_t *foreign_script_index, struct b
                              server->directory, strerror(errno));
         return false;
     }
-    if (problem == ERROR_MALFORMED)
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%s/" PROBE_FILE_NAME " is corrupt: assuming that this build wrote the log",
-                 server->directory);
     struct probe_record own = with_own_probes(stored, server);
+    bool is_unrecorded = problem != ERROR_NONE && server->identity.phase == IDENTITY_VOTING;
+    if (is_unrecorded && !take_over_unrecorded(server, &own, error)) return false;
     if (own.period_count == 0) probe_record_begin_period(&own, 0);
     const char *architecture = probe_record_other_architecture(&stored, UINT64_MAX);
     bool is_alike = architecture == NULL && compute_alike(&stored, &own);

@@ -96,6 +96,8 @@ enum storages_level {
     LEVEL_OF_SCRIPT_NAMES = 23,    /* scripts follow rename-command */
     LEVEL_OF_DELIVERIES = 23,      /* replies with removed data count against the memory gate */
     LEVEL_OF_SCRIPT_SCOPE = 23,    /* standalone-strict-scripts auto refuses KEYS in a script */
+    LEVEL_OF_PROBE_RECORDS = 23,   /* a log without lua-probe is not taken for this build's */
+    LEVEL_OF_SERIES_REMEDY = 23,   /* a full sync's error names the remedy for old time series */
     LEVEL_OF_POPULATE = 23,        /* DEBUG POPULATE */
     LEVEL_OF_SEEN_CONSUMERS = 23,  /* where the version is 8, consumers and lag follow Redis 8 */
     LEVEL_OF_SYNCED_FILES = 23,    /* a snapshot waits for the sync of the log in every mode */

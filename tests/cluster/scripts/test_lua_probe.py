@@ -132,8 +132,8 @@ def test_single_node(builds):
 
 
 def test_unusable_record(builds):
-    """The released versions write none."""
-    with nodes.Cluster(builds.program, 1) as (node,):
+    """Early releases write none."""
+    with nodes.Cluster(builds.program, 1, ["--raft-peer-protocol", "22"]) as (node,):
         store(node, "key")
         path = os.path.join(node.directory, "lua-probe")
         for spoil in (os.remove, lambda name: os.truncate(name, 45)):

@@ -9,7 +9,7 @@ import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
-from harness.waits import PATIENCE_SECONDS
+from harness.waits import PATIENCE_SECONDS, wait_until
 
 MODELS = {"x86-64": 64, "arm64": 113}
 OWN, OTHER = MODELS if platform.machine() == "x86_64" else reversed(MODELS)
@@ -153,3 +153,31 @@ def test_record_of_a_release(cluster):
     path.write_text(own)
     start(node)
     expect(node.do("GET", "k"), "0.1", "the architecture that wrote it opens it")
+
+
+@pytest.mark.parametrize("text", [None, "node"], ids=["missing", "corrupt"])
+def test_lost_record(cluster, text):
+    node = cluster[0]
+    path, identity = (pathlib.Path(node.directory, name) for name in ("lua-probe", "node"))
+    level = node.do("CONFIG", "GET", "raft-peer-protocol")[1]
+    wait_until(lambda: f"level {level}\n" in identity.read_text(), "the feature level", [node])
+
+    def lose_record():
+        node.kill()
+        path.unlink()
+        if text:
+            path.write_text(text)
+
+    lose_record()
+    start(node)
+    node.do("INCRBYFLOAT", "k", "0.1")
+    lose_record()
+    check("if another architecture wrote the log" in export(node)[1], "an export warns")
+    node.start()
+    expect(node.process.wait(PATIENCE_SECONDS), 1, "with a command that depends on the architecture, the start fails")
+    node.command += re.search(r"lua-probe is missing or corrupt.* start once with (.*)", node.log())[1].split()
+    start(node)
+    node.kill()
+    del node.command[-2:]
+    start(node)
+    expect(node.do("GET", "k"), "0.1", "the data")

@@ -397,10 +397,19 @@ static enum rdb_progress refuse_excluded(struct rdb_reader *reader) {
                 reader->module.id.name);
 }
 
+static enum rdb_remedy remedy_for_module(const struct rdb_reader *reader) {
+    enum { OLDEST_SERIES_ENCODING = 8 }; /* that rdb_series.c reads */
+    const struct rdb_module_id *id = &reader->module.id;
+    bool is_old_series = reader->has_key && strcmp(id->name, "TSDB-TYPE") == 0 &&
+                         id->encoding < OLDEST_SERIES_ENCODING &&
+                         reader->loader.source.level >= LEVEL_OF_SERIES_REMEDY;
+    return is_old_series ? RDB_REMEDY_SAVE_AGAIN : RDB_REMEDY_DROP_MODULES;
+}
+
 static enum rdb_progress state_module_data(struct rdb_reader *reader) {
     const struct rdb_read_options *options = &reader->options;
     bool is_data = reader->has_key || reader->module.has_data;
-    if (is_data && options->drop == NULL) return refuse_module(reader, RDB_REMEDY_DROP_MODULES);
+    if (is_data && options->drop == NULL) return refuse_module(reader, remedy_for_module(reader));
     enum rdb_progress progress = rdb_module_skip(&reader->input, &reader->module);
     if (progress != RDB_DONE) return progress;
     struct bytes key = buffer_bytes(&reader->key);

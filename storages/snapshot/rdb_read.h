@@ -90,7 +90,11 @@ enum rdb_remedy {
     RDB_REMEDY_DROP_MODULES,
     RDB_REMEDY_RELAX_VERSION,
     RDB_REMEDY_KEEP_MODULE, /* only with `excluded_modules` */
+    RDB_REMEDY_SAVE_AGAIN,  /* dropping works too, but a newer Redis can convert the value */
 };
+#define RDB_SAVE_AGAIN_TEXT                                                                        \
+    "to keep time series of Redis Stack 7.2 or older, load the data into Redis 8 with its "        \
+    "modules, run SAVE, and use that dump"
 enum rdb_remedy rdb_reader_remedy(const struct rdb_reader *reader);
 /* Whether Hamok wrote the file. This is known after its first five AUX fields. */
 bool rdb_reader_is_ours(const struct rdb_reader *reader);

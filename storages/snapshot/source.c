@@ -172,6 +172,8 @@ static const char *const remedies[] = {
                                 "--drop-modules (see docs/start/migrate-from-redis.md)",
     [RDB_REMEDY_RELAX_VERSION] = ": to try it anyway, set rdb-version-check relaxed and repeat "
                                  "REPLICAOF (see docs/start/migrate-from-redis.md)",
+    [RDB_REMEDY_SAVE_AGAIN] = ": to keep time series of Redis Stack 7.2 or older, upgrade the "
+                              "source to Redis 8 (see docs/start/migrate-from-redis.md)",
 };
 
 static void stop_loading(struct storages *storages) {

@@ -104,6 +104,8 @@ static const char *const remedies[] = {
     [RDB_REMEDY_KEEP_MODULE] =
         (": add --keep-modules json, bloom, timeseries or all if the target has the "
          "module, or add --drop-modules to leave it out"),
+    [RDB_REMEDY_SAVE_AGAIN] =
+        (": " RDB_SAVE_AGAIN_TEXT "; or add --drop-modules to leave them out"),
 };
 
 /* Appends the output for the next piece of the input. */

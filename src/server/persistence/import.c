@@ -130,6 +130,7 @@ static const char *const remedies[] = {
     [RDB_REMEDY_DROP_MODULES] = "to import everything else, pass a dump through hamok-server "
                                 "--convert-dump with --keep-modules all and --drop-modules",
     [RDB_REMEDY_RELAX_VERSION] = "to try it anyway, set rdb-version-check relaxed",
+    [RDB_REMEDY_SAVE_AGAIN] = RDB_SAVE_AGAIN_TEXT,
 };
 
 static bool fail_with_remedy(struct import *import, const char *name, const char *what,

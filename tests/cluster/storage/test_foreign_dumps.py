@@ -3,6 +3,7 @@ and in --convert-dump."""
 import contextlib
 import pathlib
 import socket
+import string
 import subprocess
 import tempfile
 import threading
@@ -197,6 +198,21 @@ def convert(data, *options):
         output = pathlib.Path(root, "out.rdb")
         expect(output.exists(), done.returncode == 0, f"{options}: only a success has an output")
         return done.stdout, output.read_bytes() if output.exists() else None
+
+
+def test_old_time_series():
+    """The id names the module and its encoding; the fields after it are not read."""
+    letters = string.ascii_uppercase + string.ascii_lowercase + string.digits + "-_"
+    module = sum(letters.index(letter) << 10 + 6 * place for place, letter in enumerate(reversed("TSDB-TYPE")))
+    old, newer = (rdb(b"\x07\x01s\x81" + (module + encoding).to_bytes(8, "big") + b"\x02\x01\x00", PLAIN_KEY)
+                  for encoding in (7, 10))
+    remedy = "load the data into Redis 8 with its modules, run SAVE, and use that dump"
+    for form in as_dump, as_aof:
+        expect_refusal(form(old), [remedy])
+    check(remedy in convert(old)[0] and remedy not in convert(newer)[0], "only an older encoding can be saved again")
+    expect(convert(old, "--drop-modules")[1], convert(rdb(PLAIN_KEY))[1], "the series can still be dropped")
+    with started({}, *Source(old).directive) as node:
+        await_log(node, "upgrade the source to Redis 8")
 
 
 def test_conversions():

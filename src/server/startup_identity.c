@@ -122,6 +122,7 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
     enum error wrong = identity_load(&server->identity);
     if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
     last_run_open(server);
+    if (wrong == ERROR_NONE && !last_run_check_instance(server, error)) return false;
     bool begins_anew = false;
     /* A dump that is about to be read is judged there. */
     bool is_read = !restore_is_wanted(server) && import_is_missing(server);

@@ -19,10 +19,10 @@ static const char manifest_end[] = ".manifest";
  * their contents, so the text must stay. */
 #define NOTICE                                                                                     \
     "OUTDATED AOF: Hamok has later writes. Run SHUTDOWN SAVE on Hamok, and start Redis with "      \
-    "appendonly no. For the old data, remove " AOF_RETIRED_SUFFIX " from the name of that file"
+    "appendonly no. For the old data, rename the *" AOF_RETIRED_SUFFIX " file back"
 static const char manifest_stub[] = "file \"" NOTICE "\" seq 1 type b\n";
-static const char file_stub[] = "*1\r\n$163\r\n" NOTICE "\r\n";
-_Static_assert(sizeof(NOTICE) - 1 == 163, "the length in file_stub");
+static const char file_stub[] = "*1\r\n$151\r\n" NOTICE "\r\n";
+_Static_assert(sizeof(NOTICE) - 1 == 151, "the length in file_stub");
 
 static bool is_manifest(const char *name) {
     size_t size = strlen(name), end = sizeof(manifest_end) - 1;

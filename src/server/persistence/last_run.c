@@ -1,4 +1,5 @@
-/* last_run.c: see last_run.h. The file has a line for each field, and then `replicaof`. */
+/* last_run.c: see last_run.h. The file has a line for each field, then `replicaof`, and then the
+ * two lines of struct instance, which releases before 0.23 ignore and drop. */
 #include "src/server/persistence/last_run.h"
 
 #include <dirent.h>
@@ -17,6 +18,7 @@
 #include "src/server/os/clock.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/text_file.h"
+#include "src/server/persistence/aof_import.h"
 
 enum field {
     FIELD_DUMP, /* struct input.contents */
@@ -28,11 +30,17 @@ enum field {
     FIELD_COUNT
 };
 
+/* What tells the instances apart that share a directory under Redis. Empty: not known. */
+struct instance {
+    char dump[FILE_PATH_SIZE], address[FILE_PATH_SIZE];
+};
+
 struct last_run {
     bool is_known, has_begun;
     uint64_t fields[FIELD_COUNT];
     char dump_name[FILE_PATH_SIZE]; /* as at start-up: the next start forgets a CONFIG SET */
     struct buffer source;           /* with a final zero byte */
+    struct instance instance;       /* of the last run */
     struct buffer stored;           /* the file's contents */
 };
 
@@ -67,6 +75,7 @@ static struct input find_aof(const struct server *server) {
     for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
         char path[FILE_PATH_SIZE];
         if (strncmp(entry->d_name, prefix, strlen(prefix)) == 0 &&
+            strstr(entry->d_name + strlen(prefix), AOF_RETIRED_SUFFIX) == NULL &&
             (size_t)snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name) < sizeof(path))
             add_file(&input, path);
     }
@@ -141,6 +150,41 @@ void last_run_warn_of_aof(const struct server *server) {
              server->directory, server->last_run->dump_name);
 }
 
+/* --- the instance ----------------------------------------------------------------------------- */
+
+static void mask_controls(char *text) {
+    for (; *text != '\0'; text++)
+        if ((unsigned char)*text < ' ') *text = '?';
+}
+
+/* CONFIG SET may have changed both. With the old name and the new address, the record suits the
+ * next start whether or not the changes were written to the configuration. */
+static struct instance own_instance(const struct server *server) {
+    struct instance instance;
+    const char *socket = CONFIG_STRING(&server->config, UNIXSOCKET);
+    snprintf(instance.dump, sizeof(instance.dump), "dbfilename \"%.400s\"",
+             server->last_run->dump_name);
+    snprintf(instance.address, sizeof(instance.address), "port %lld, unixsocket \"%.400s\"",
+             (long long)config_own_port(&server->config), socket);
+    mask_controls(instance.dump);
+    mask_controls(instance.address);
+    return instance;
+}
+
+bool last_run_check_instance(const struct server *server, struct buffer *error) {
+    const struct instance *last = &server->last_run->instance, own = own_instance(server);
+    if (server->identity.phase != IDENTITY_VOTING || last->address[0] == '\0' ||
+        strcmp(last->dump, own.dump) == 0 || strcmp(last->address, own.address) == 0)
+        return true;
+    buffer_append_format(error,
+                         "%s holds the data of another instance (%s, %s), and instances can't "
+                         "share a directory: set dir to a new directory for this one, and move its "
+                         "%s there. If it is the same instance, change dbfilename and the address "
+                         "in two separate starts",
+                         server->directory, last->dump, last->address, server->last_run->dump_name);
+    return false;
+}
+
 /* --- the file --------------------------------------------------------------------------------- */
 
 static void set_source(struct last_run *run, struct bytes source) {
@@ -156,22 +200,24 @@ static bool load(struct last_run *run) {
         if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->fields[field]))
             return false;
     if (config_next_line(&rest, &line)) set_source(run, line);
+    struct instance *last = &run->instance;
+    if (config_next_line(&rest, &line))
+        snprintf(last->dump, sizeof(last->dump), "%.*s", (int)line.size, line.data);
+    if (config_next_line(&rest, &line))
+        snprintf(last->address, sizeof(last->address), "%.*s", (int)line.size, line.data);
     return true;
 }
 
 static void store(struct server *server) {
     struct last_run *run = server->last_run;
     struct buffer text = {0};
-    if (run->fields[FIELD_DUMP] != 0 || run->fields[FIELD_AOF] != 0 ||
-        run->fields[FIELD_INHERITS_DUMP] != 0 || run->source.data[0] != '\0') {
-        for (enum field field = 0; field < FIELD_COUNT; field++)
-            buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
-        buffer_append_format(&text, "%s\n", run->source.data);
-    }
-    bool is_stored = bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
-                     (text.size == 0 ? unlink(LAST_RUN_NAME) == 0 && file_sync_directory(".")
-                                     : durable_file_replace(LAST_RUN_NAME, buffer_bytes(&text),
-                                                            LAST_RUN_NAME ".new", 0600));
+    struct instance own = own_instance(server);
+    for (enum field field = 0; field < FIELD_COUNT; field++)
+        buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
+    buffer_append_format(&text, "%s\n%s\n%s\n", run->source.data, own.dump, own.address);
+    bool is_stored =
+        bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
+        durable_file_replace(LAST_RUN_NAME, buffer_bytes(&text), LAST_RUN_NAME ".new", 0600);
     if (is_stored) {
         buffer_clear(&run->stored);
         run->stored = text;
@@ -185,7 +231,8 @@ static void store(struct server *server) {
 static void find_files(struct server *server) {
     uint64_t *fields = server->last_run->fields;
     fields[FIELD_DUMP] = find_dump(server).contents;
-    fields[FIELD_AOF] = find_aof(server).contents;
+    /* The imported files stay on record, because they may be copied in again. */
+    if (!aof_import_is_retired(server)) fields[FIELD_AOF] = find_aof(server).contents;
     fields[FIELD_DUMP_WRITTEN] = fields[FIELD_IDENTITY_WRITTEN] = 0;
 }
 
@@ -247,6 +294,7 @@ void last_run_note_source(struct server *server, struct bytes source) {
 
 void last_run_note_import(struct server *server) {
     server->last_run->fields[FIELD_INHERITS_DUMP] = find_dump(server).contents != 0;
+    server->last_run->fields[FIELD_AOF] = find_aof(server).contents;
 }
 
 bool last_run_inherits_dump(const struct server *server) {

@@ -2,14 +2,19 @@
  * start-up: the dump, the AOF and the directive `replicaof`.
  *
  * A node with data of its own uses none of them, and they may stay in place for years. The record
- * shows which of them an operator has changed since the last run. The file exists only if there is
- * something to record. A new directory, or one below LEVEL_OF_CONFIG_EDITS, has no changes. */
+ * shows which of them an operator has changed since the last run. A new directory, or one below
+ * LEVEL_OF_CONFIG_EDITS, has no changes.
+ *
+ * It also records `dbfilename` and the address. Redis instances with different dumps can share a
+ * directory, but here the second would serve the first one's data. */
 #pragma once
 
 #include "src/server/state/server_state.h"
 
 /* Sets server->last_run. Call it when the identity has been loaded or found missing. */
 void last_run_open(struct server *server);
+/* False, with the remedy, if both `dbfilename` and the address differ from the last run's. */
+bool last_run_check_instance(const struct server *server, struct buffer *error) MUST_USE;
 /* When start-up has succeeded. */
 void last_run_begin(struct server *server);
 /* After the last write to the data directory. */

@@ -167,10 +167,6 @@ struct replica *replica_create(const struct replica_config *config, struct repli
     return replica;
 }
 
-void replica_set_joining(struct replica *replica, bool is_joining) {
-    replica->config.is_joining = is_joining;
-}
-
 void replica_found(struct replica *replica, const struct replica_config *config) {
     CHECK(replica->state == REPLICA_FOUNDING);
     replica->config.raft = config->raft;

@@ -103,6 +103,10 @@ static bool is_alone(const struct server *server) {
                                                   : !cluster_is_wanted(server);
 }
 
+static const char *joining_reason(void *server) {
+    return cluster_is_joining(server) ? cluster_waiting_reason(server) : NULL;
+}
+
 static bool requires_login(void *server) {
     return !server_lets_in(server);
 }
@@ -117,7 +121,7 @@ static struct replica_config describe_replica(struct server *server) {
     replica_config_defaults(&wanted);
     identity_founders(&server->identity, &server->founders);
     configure_raft(server, &wanted.raft);
-    wanted.is_joining = cluster_is_joining(server);
+    wanted.joining_reason = joining_reason;
     wanted.is_alone = is_alone(server);
     wanted.expects_cluster_mode = CONFIG_IS_ON(config, CLUSTER_ENABLED);
     membership_last_seen(server, &server->last_seen);

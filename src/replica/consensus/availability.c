@@ -32,11 +32,24 @@ bool replica_is_sidelined(const struct replica *replica) {
     return replica->availability.is_sidelined;
 }
 
+/* The other members answer at this node's address, so a copy of its directory receives nothing. */
+static bool is_isolated_since_start(const struct replica *replica) {
+    const struct members *members = replica_members(replica);
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
+        if (replica->availability.members[id].heard_us != 0) return false;
+    return replica->state == REPLICA_RUNNING && members->count > 1;
+}
+
 const char *replica_unavailable_error(const struct replica *replica) {
     if (replica_lacks_space(replica)) return "CLUSTERDOWN this node's disk is full: not executed";
     if (replica_outage(replica) == OUTAGE_OWN_DISK)
         return "CLUSTERDOWN this node's disk is stalled: not executed";
     if (replica_outage(replica) == OUTAGE_DISKS)
         return "CLUSTERDOWN no majority of the nodes has a working disk: not executed";
+    if (is_isolated_since_start(replica))
+        return "CLUSTERDOWN no leader is known to this node: not executed; no other member has "
+               "contacted it since its start: start the others and check the network, or, to make "
+               "a separate server from a copy of a data directory, stop this node and run "
+               "hamok-server --dir DIR --recover";
     return "CLUSTERDOWN no leader is known to this node: not executed";
 }

@@ -1,6 +1,8 @@
 /* node_checks.c: see node_checks.h. */
 #include "src/replica/session/node_checks.h"
 
+#include <stdio.h>
+
 #include "src/replica/session/witness_checks.h"
 #include "storages/core/cluster/shard_state.h"
 
@@ -19,29 +21,38 @@ static bool needs_no_data(const struct command *command) {
             strncmp(command->name, "raft|", 5) == 0);
 }
 
-static const char *loading_error(const struct replica *replica) {
+static const char *add_reason(struct replica *replica, const char *error, const char *reason) {
+    (void)snprintf(replica->refusal_text, sizeof(replica->refusal_text), "%s%s%s", error,
+                   reason[0] == '\0' ? "" : ": ", reason);
+    return replica->refusal_text;
+}
+
+static const char *loading_error(struct replica *replica) {
     static const char *const texts[] = {
         [REPLICA_FOUNDING] =
             "LOADING the cluster is being founded: it waits for all nodes of --cluster",
         [REPLICA_RECOVERING] = "LOADING Hamok is loading its log from the disk",
         [REPLICA_RUNNING] = "LOADING Hamok is loading a snapshot",
-        [REPLICA_DAMAGED] = "CLUSTERDOWN this node takes no part: its log file says why",
     };
     if (replica->is_removed) return replica_removed_text;
-    if (replica->state == REPLICA_FOUNDING && replica->config.is_joining)
-        return "LOADING this node waits to be let into its cluster (--join)";
+    if (replica->state == REPLICA_DAMAGED)
+        return add_reason(replica, "CLUSTERDOWN this node takes no part", replica->trouble);
+    const struct replica_config *config = &replica->config;
+    bool may_join = replica->state == REPLICA_FOUNDING && config->joining_reason != NULL;
+    const char *reason = may_join ? config->joining_reason(config->driver) : NULL;
+    if (reason != NULL)
+        return add_reason(replica, "LOADING this node waits to be let into its cluster", reason);
     return texts[replica->state];
 }
 
-static struct verdict check_witness(const struct replica *replica, const struct command *command) {
+static struct verdict check_witness(struct replica *replica, const struct command *command) {
     struct verdict verdict = check_witness_command(command);
     bool runs = replica->state == REPLICA_RUNNING && !replica->is_removed;
     if (verdict.kind != VERDICT_RUN || runs || runs_while_loading(replica, command)) return verdict;
     return verdict_refuse(REASON_UNAVAILABLE, loading_error(replica));
 }
 
-struct verdict check_unavailable_node(const struct replica *replica,
-                                      const struct command *command) {
+struct verdict check_unavailable_node(struct replica *replica, const struct command *command) {
     static const char halted[] = "CLUSTERDOWN this node is halted at a command that crashed it "
                                  "(see RAFT STATUS): not executed";
     if (replica->config.is_witness) return check_witness(replica, command);

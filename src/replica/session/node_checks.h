@@ -5,9 +5,9 @@
 #include "src/replica/session/session_internal.h"
 
 /* For a node that is loading, halted, removed, sidelined or a witness. Never waits. */
-struct verdict check_unavailable_node(const struct replica *replica, const struct command *command);
+struct verdict check_unavailable_node(struct replica *replica, const struct command *command);
 
-static inline struct verdict check_node_state(const struct replica *replica,
+static inline struct verdict check_node_state(struct replica *replica,
                                               const struct command *command) {
     if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed && !replica->is_unloaded &&
                replica->halt.kind == HALT_NONE && !replica->availability.is_sidelined &&

@@ -5,7 +5,7 @@
 #include "storages/generic/enabled_modules.h"
 
 /* A local command that waits may have had its effect already, and needs no keys. */
-bool run_refuses_unloaded(const struct replica *replica, const struct command *command,
+bool run_refuses_unloaded(struct replica *replica, const struct command *command,
                           struct reply *reply) {
     if (command->waits) return false;
     struct verdict verdict = check_unavailable_node(replica, command);

@@ -88,7 +88,7 @@ static inline struct run_caller run_caller_of(struct session *session) {
 }
 
 /* The rare parts of run_refusal(). Each returns true after an error reply. */
-bool run_refuses_unloaded(const struct replica *replica, const struct command *command,
+bool run_refuses_unloaded(struct replica *replica, const struct command *command,
                           struct reply *reply);
 bool run_refuses_module(const struct replica *replica, const struct command *command,
                         struct reply *reply);

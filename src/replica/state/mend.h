@@ -5,4 +5,4 @@
 /* `id`: of the node, as text or as a format's directive. */
 #define MEND_REPLACE(id)                                                                           \
     "RAFT ADD host:port REPLACE " id " on another node, then start it with an empty directory "    \
-    "and --join"
+    "and --cluster or --join"

@@ -197,7 +197,6 @@ struct replica_config {
     uint32_t protocol; /* the newest version of the peer protocol that this node speaks */
     char cluster[JOURNAL_ID_SIZE]; /* the cluster's id, in the journal's headers */
     bool is_unfounded;             /* the cluster does not exist yet: replica_found() */
-    bool is_joining;               /* likewise: or this node is not let into it yet */
     bool is_alone;                 /* as far as is known before the log is read */
     bool expects_cluster_mode;     /* likewise */
     bool has_log;                  /* see journal_config */
@@ -232,6 +231,9 @@ struct replica_config {
     struct shard_config shards;
     struct search_config search;
 
+    /* Before replica_found(): why a cluster has not admitted this node yet, which may be empty; or
+     * NULL if the node waits for a bootstrap. The function may be NULL too. */
+    const char *(*joining_reason)(void *driver);
     /* The driver's admission check (session/admission.c). NULL: it admits every command. */
     struct verdict (*admit)(struct session *session, const struct command *command);
     /* The same for AUTH and HELLO, with their arguments. May be NULL. */
@@ -287,8 +289,6 @@ void replica_destroy(struct replica *replica);
 /* The cluster that it waited for exists: takes what is its identity in it (raft, node_uuid,
  * cluster) and begins. Its sessions stay. */
 void replica_found(struct replica *replica, const struct replica_config *config);
-/* Until then: whether it waits to join a cluster, or to bootstrap one. */
-void replica_set_joining(struct replica *replica, bool is_joining);
 
 enum replica_state {
     REPLICA_FOUNDING,   /* waits for its cluster; commands answer -LOADING */

@@ -514,7 +514,7 @@ struct replica {
     bool tick_wanted;       /* a read met a deadline */
     uint32_t notify_nodes;  /* bit set: in this drain something was committed that concerns them */
     struct roles roles;     /* only `is_outdated`, outside consensus/roles.c */
-    char refusal_text[512]; /* holds the text of a verdict that is not a constant */
+    char refusal_text[832]; /* holds the text of a verdict that is not a constant */
     char redirection_text[SLOT_REDIRECTION_SIZE]; /* the last MOVED */
     struct replica_statistics statistics;
     struct reply_error_counts error_counts;

@@ -38,6 +38,11 @@ bool cluster_is_joining(const struct server *server) {
            (CONFIG_STRING(&server->config, JOIN)[0] != '\0' || server->found_cluster);
 }
 
+const char *cluster_waiting_reason(const struct server *server) {
+    bool waits = !identity_is_founded(&server->identity) && server->peers != NULL;
+    return waits ? peers_waiting_reason(server->peers) : "";
+}
+
 bool cluster_is_wanted(const struct server *server) {
     bool lists_peers = placement_lists_peers(&server->config);
     if (!identity_is_founded(&server->identity)) return cluster_is_joining(server) || lists_peers;
@@ -106,14 +111,9 @@ static void on_log(void *context, bool warning, const char *text) {
     log_line(&server->log, warning ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, "Peers: %s", text);
 }
 
-static void set_found_cluster(struct server *server, bool found) {
-    server->found_cluster = found;
-    replica_set_joining(server->replica, cluster_is_joining(server));
-}
-
 static void on_cluster_found(void *context, const struct founding_address *member) {
     struct server *server = context;
-    set_found_cluster(server, true);
+    server->found_cluster = true;
     log_line(&server->log, LOG_LEVEL_NOTICE,
              "Joining the cluster: %s:%u already belongs to one, so this node requests admission",
              member->host, member->port);
@@ -129,7 +129,7 @@ static void on_founded(void *context, const struct identity *identity) {
         wait->failed = true;
     } else {
         server->identity = *identity;
-        set_found_cluster(server, false);
+        server->found_cluster = false;
         wait->done = identity_is_founded(identity);
         if (!wait->done) return;
     }

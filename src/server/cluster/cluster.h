@@ -9,6 +9,8 @@
 bool cluster_is_wanted(const struct server *server);
 /* It has no cluster yet and is to be let into one: by --join, or as a node in --cluster has one. */
 bool cluster_is_joining(const struct server *server);
+/* Why it has no cluster yet, with the remedy if there is one; otherwise empty. Lent. */
+const char *cluster_waiting_reason(const struct server *server);
 void cluster_log_unused_directives(const struct server *server);
 /* False, with one line in `error`, if this machine can't be what --cluster or --join say. For a new
  * directory: before anything is written there. */

@@ -340,8 +340,10 @@ static void finish_save(struct file_work *work, struct command_call *call) {
     } else {
         log_line(&server->log, LOG_LEVEL_WARNING, "ACL SAVE can't write %s: %s", work->path.data,
                  strerror(work->error_number));
-        reply_error(call->reply, "ERR There was an error trying to save the ACLs. Please check the "
-                                 "server logs for more information");
+        reply_error_format(call->reply,
+                           "ERR There was an error trying to save the ACLs. Please check the "
+                           "server logs for more information (can't write the aclfile: %s)",
+                           strerror(work->error_number));
     }
 }
 

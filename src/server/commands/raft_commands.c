@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/server/client/appearance.h"
+#include "src/server/cluster/cluster.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
@@ -114,7 +115,8 @@ static void print_digest(const struct page *page, struct buffer *out) {
 }
 static void print_trouble(const struct page *page, struct buffer *out) {
     const char *trouble = replica_trouble(page->server->replica);
-    buffer_append_format(out, "%s", trouble == NULL ? "" : trouble);
+    buffer_append_format(out, "%s",
+                         trouble == NULL ? cluster_waiting_reason(page->server) : trouble);
     halt_describe(page->server, out);
     if (out->size == 0) outage_describe_witness(page->server, out);
     if (out->size == 0) outage_describe(page->server, out);

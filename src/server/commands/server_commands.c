@@ -104,18 +104,22 @@ static enum final_save save_first(struct shutdown_task *shutdown, struct command
                      !replica_is_witness(server->replica);
     if (!shutdown->options.save || server->stop_phase != STOP_NONE || !has_state)
         return FINAL_SAVE_OVER;
-    const char *error = "ERR a halted node cannot save: add FORCE or use NOSAVE";
-    if (!replica_is_halted(server->replica)) {
+    bool is_halted = replica_is_halted(server->replica);
+    if (!is_halted) {
         if (shutdown->saves_finished == 0) {
             if (saver_is_saving(server->saver)) return FINAL_SAVE_PENDING;
             saver_save(server->saver, false);
             shutdown->saves_finished = figures->saves_finished + 1;
         }
         if (figures->saves_finished < shutdown->saves_finished) return FINAL_SAVE_PENDING;
-        error = figures->last_save_error == ERROR_NONE ? NULL : shutdown_failed;
+        if (figures->last_save_error == ERROR_NONE) return FINAL_SAVE_OVER;
     }
-    if (error == NULL || shutdown->options.force) return FINAL_SAVE_OVER;
-    reply_error(call->reply, error);
+    if (shutdown->options.force) return FINAL_SAVE_OVER;
+    if (is_halted)
+        reply_error(call->reply, "ERR a halted node cannot save: add FORCE or use NOSAVE");
+    else
+        reply_error_format(call->reply, "%s (the save failed: %s; add FORCE or use NOSAVE)",
+                           shutdown_failed, error_text(figures->last_save_error));
     return FINAL_SAVE_REFUSED;
 }
 

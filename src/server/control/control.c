@@ -84,11 +84,11 @@ static bool apply_listen(struct server *server, const struct config *wanted, str
     struct buffer reason = {0};
     bool done = listeners_change(server, wanted, &reason);
     server->shard_port.is_stale |= done && moves_peer_port;
-    if (!done) {
-        buffer_append_format(error, "%s",
-                             is_port ? "Unable to listen on this port. Check server logs."
-                                     : "Failed to bind to specified addresses.");
-    }
+    if (!done && is_port)
+        buffer_append_format(error, "Unable to listen on this port. Check server logs. (%.*s)",
+                             (int)reason.size, reason.data);
+    else if (!done)
+        buffer_append_format(error, "Failed to bind to specified addresses.");
     buffer_clear(&reason);
     return done;
 }
@@ -310,7 +310,8 @@ static bool take_credentials(const struct server *server, const struct config *w
     *contexts = files->contexts;
     files->contexts = (struct credentials_contexts){0};
     if (!files->has_succeeded)
-        buffer_append_format(error, "Unable to update TLS configuration. Check server logs.");
+        buffer_append_format(error, "Unable to update TLS configuration. Check server logs. (%.*s)",
+                             (int)files->error.size, files->error.data);
     if (files->error.size > 0)
         log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)files->error.size,
                  files->error.data);

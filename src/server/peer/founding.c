@@ -289,7 +289,7 @@ static const char *what_is_missing(const struct founding *founding, uint32_t pos
     if (!founding->answered[position]) return problem[0] != '\0' ? problem : "no response yet";
     if (has_other_list(founding, position)) return "has a different --cluster list";
     bool promised = founding->answers[position].phase != IDENTITY_EMPTY;
-    return founding->prepared && !promised ? "also waiting: see its server log" : NULL;
+    return founding->prepared && !promised ? "also waiting: see its RAFT STATUS" : NULL;
 }
 
 static bool describe_two_clusters(const struct founding *founding, char *text) {

@@ -157,7 +157,7 @@ def certificates_are_renewed(node, port, folder):
             text = file.read()
         with open(key, "w", encoding="ascii") as file:
             file.write("nonsense")
-        check("Unable to update TLS configuration. Check server logs." in
+        check("Unable to update TLS configuration. Check server logs. (tls-key-file" in
               refusal_of(lambda: connection.config_set("tls-key-file", key)), "a broken key")
         check(is_served(client(port, folder)), "what was in force stays")
         check(comes_true(lambda: "previous certificates: tls-key-file" in node.log()),

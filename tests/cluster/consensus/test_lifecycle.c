@@ -73,9 +73,13 @@ static void replace_as_logged(struct cluster *cluster, int node, const char *hos
              id);
     node_await_log(cluster, node, line);
     cr_expect(is_in_state(cluster, node, "joining"));
-    expect_reply(cluster, node, "LOADING this node waits to be let into its cluster (--join)",
-                 "GET key");
-    redisContext *client = node_connect(cluster, (node + 1) % 3);
+    redisContext *client = node_connect(cluster, node);
+    redisReply *reply = ask(client, "GET key");
+    cr_expect(reply->type == REDIS_REPLY_ERROR && strstr(reply->str, line) != NULL, "%s",
+              reply->str);
+    freeReplyObject(reply);
+    redisFree(client);
+    client = node_connect(cluster, (node + 1) % 3);
     cr_expect_gt(ask_integer(client, line), 3);
     redisFree(client);
 }

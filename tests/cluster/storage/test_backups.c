@@ -186,7 +186,11 @@ Test(backups, shutdown_save_leaves_the_last_state, .fini = end) {
     cr_expect(ask_is(client, "OK", "SET last word"));
     struct path dump = path_of(0, "dump.rdb");
     cr_assert_eq(mkdir(dump.text, 0755), 0);
-    cr_expect(ask_is(client, "ERR Errors trying to SHUTDOWN. Check logs.", "SHUTDOWN SAVE"));
+    cr_expect(ask_is(client,
+                     "ERR Errors trying to SHUTDOWN. Check logs. (the save failed: input or output "
+                     "failed; add FORCE "
+                     "or use NOSAVE)",
+                     "SHUTDOWN SAVE"));
     cr_assert_eq(rmdir(dump.text), 0);
     redisReply *reply = redisCommand(client, "SHUTDOWN SAVE");
     cr_expect_null(reply);

@@ -62,6 +62,70 @@ def redis_files(value, *lines):
     return redis
 
 
+def set_option(node, name, value):
+    node.command[node.command.index(name) + 1] = str(value)
+    if name == "--port":
+        node.address = ("127.0.0.1", value)
+    elif name == "--dir":
+        node.directory = value
+
+
+@pytest.mark.parametrize("end", [stop, nodes.Node.kill])
+def test_two_instances_in_one_directory(end):
+    """As with Debian's redis-server@.service."""
+    first, second = instances = [new_node("--dbfilename", f"dump-{name}.rdb") for name in ("first", "second")]
+    own_directory = second.directory
+    set_option(second, "--dir", first.directory)
+    for name in "first", "second":
+        shutil.copy(path(redis_files(name)), path(first, f"dump-{name}.rdb"))
+    start(first)
+    first.do("SET", "later", 1)
+    check("choose another --dir" in refusal(second), "while the first runs")
+    end(first)
+    for _ in range(2):
+        dump = find(r"set dir to a new directory for this one, and move its (\S+) there", refusal(second))[1]
+    shutil.move(path(first, dump), own_directory)
+    set_option(second, "--dir", own_directory)
+    for node in instances:
+        start(node)
+    expect([node.do("MGET", "key", "later") for node in instances], [["first", "1"], ["second", None]], "their data")
+
+
+@pytest.mark.parametrize("option", ["--port", "--unixsocket"])
+def test_one_instance_with_new_names(option, tmp_path):
+    node = new_node("--dbfilename", "a.rdb", "--unixsocket", str(tmp_path / "a"))
+    start(node)
+    node.do("SET", "key", "own")
+    stop(node)
+    address = nodes.free_port([]) if option == "--port" else tmp_path / "b"
+    set_option(node, option, address)
+    set_option(node, "--dbfilename", "b\n.rdb")
+    check("in two separate starts" in refusal(node), "both at once")
+    for dump in "a.rdb", "b\n.rdb":
+        set_option(node, "--dbfilename", dump)
+        start(node)
+        expect(node.do("GET", "key"), "own", "one change at a time")
+        stop(node)
+    record = path(node, "last-run")
+    record.write_text("".join(record.read_text().splitlines(keepends=True)[:-2]))  # as 0.22 writes it
+    set_option(node, "--port", nodes.free_port([]))
+    set_option(node, "--dbfilename", "c.rdb")
+    start(node)
+    expect(node.do("GET", "key"), "own", "a directory of an earlier release")
+
+
+@pytest.mark.parametrize("is_kept", [False, True])
+def test_names_changed_by_command(is_kept):
+    node, port = new_node("--dbfilename", "a.rdb", "--enable-protected-configs", "yes"), nodes.free_port([])
+    start(node)
+    expect(node.do("CONFIG", "SET", "dbfilename", "b.rdb", "port", port), "+OK", "CONFIG SET")
+    stop(node)
+    if is_kept:
+        set_option(node, "--port", port)
+        set_option(node, "--dbfilename", "b.rdb")
+    start(node)
+
+
 def tar(*arguments):
     """Status 1 says that a file changed meanwhile."""
     check(subprocess.run(["tar", *map(str, arguments)], capture_output=True, check=False).returncode <= 1, "tar")
@@ -121,10 +185,50 @@ def test_seed_before_each_start():
     check("move it away" in refusal(node), "another dump is still refused")
 
 
+def test_copy_of_a_member():
+    """Another loopback address stands for another machine."""
+    with nodes.Cluster(build.SERVER, 3, ["--bind", "127.0.0.1", "--raft-unsealed-timeout", "500"]) as members:
+        member = members.follower()
+        nodes.await_ok(member, "SET key shared")
+        stop(member)
+        copy = nodes.Node(build.SERVER, member.address[1], member.directory + "-copy", member.command[5:])
+        copy.command[copy.command.index("--bind") + 1] = "127.0.0.2"
+        copy.address = ("127.0.0.2", member.address[1])
+        subprocess.run(["cp", "-a", member.directory, copy.directory], check=True)
+        member.start()
+        copy.start()
+        wait_until(lambda: copy.ask("GET key").startswith(b"-CLUSTERDOWN"), "the copy finds no leader", [copy])
+        options = find("stop this node and run hamok-server (.*)", copy.do("GET", "key"))[1].split()
+        stop(copy)
+        command = [build.SERVER, *(copy.directory if word == "DIR" else word for word in options)]
+        asked = subprocess.run(command, capture_output=True, text=True, check=False).stderr
+        subprocess.run(command + find("repeat the command with (.*)", asked)[1].split(), check=True)
+        start(copy)
+        expect(copy.do("GETSET", "key", "own"), "shared", "the copy has the data")
+        nodes.wait_until_served(members)
+        expect([node.do("GET", "key") for node in members], ["shared"] * 3, "the cluster is unchanged")
+
+
+def test_member_with_an_empty_volume():
+    with nodes.Cluster(build.SERVER, 3) as members:
+        member = members.follower()
+        nodes.await_ok(member, "SET key shared")
+        member.kill()
+        shutil.rmtree(member.directory)
+        member.start()
+        wait_until(lambda: b"RAFT ADD" in member.ask("GET key"), "the error names the command", [member])
+        command = find(r"^-LOADING .* run on a member: (RAFT ADD \S+ REPLACE \d+)$", member.do("GET", "key"))[1]
+        check(command.encode() in member.ask("RAFT STATUS"), "so does RAFT STATUS")
+        expect(next(node for node in members if node is not member).do(*command.split()), 4, "the new id")
+        nodes.wait_until_served(members)
+        expect(member.do("GET", "key"), "shared", "the data")
+        check(b"RAFT ADD" not in member.ask("RAFT STATUS"), "the advice is gone")
+
+
 def import_aof(form):
     """Returns a node that has imported a directory of Redis, that Redis, and the name of the file that it opens."""
     redis, node, name = redis_files("old"), new_node("--appendonly", "yes"), MANIFEST
-    node.directory = node.command[node.command.index("--dir") + 1] = redis.directory
+    set_option(node, "--dir", redis.directory)
     if form == "single_file":
         name = "appendonly.aof"
         next(path(redis, "appendonlydir").glob("*.incr.aof")).rename(path(redis, name))
@@ -155,6 +259,14 @@ def test_back_to_redis_with_an_outdated_aof(form, end):
     expect(read_from_redis(redis, "--appendonly", "no"), "new", "the later write")
 
 
+def test_back_to_redis_with_the_old_data():
+    node, redis, name = import_aof("manifest")
+    node.do("SET", "key", "new")
+    stop(node)
+    next(path(redis, "").rglob(find(r"rename the (\S+) file back", refusal(redis))[1])).rename(path(redis, name))
+    expect(read_from_redis(redis), "old", "the data of the AOF")
+
+
 @pytest.mark.parametrize("form", ["manifest", "single_file"])
 def test_back_to_redis_without_a_write(form):
     node, redis, _ = import_aof(form)
@@ -173,3 +285,16 @@ def test_backup_of_an_outdated_aof(form):
     path(other, retired).rename(path(other, original))
     start(other)
     expect(other.do("GET", "key"), "old", "the data of the AOF")
+
+
+def test_aof_as_a_seed():
+    node, seed = new_node(), path(redis_files("seed"), "appendonlydir")
+    for count in 1, 2, 3:
+        subprocess.run(["cp", "-r", seed, node.directory], check=True)
+        start(node)
+        expect([node.do("GET", "key"), node.do("INCR", "starts")], ["seed", count], "the seed and all later writes")
+        expect(node.do("SAVE"), "+OK", "a dump beside the AOF")
+        stop(node)
+    shutil.copy(path(node), path(node, "restore.rdb"))
+    start(node)
+    expect(node.do("GET", "starts"), "3", "a restore does not ask which of the two to import")

@@ -1282,8 +1282,10 @@ Test(replica, stops_at_an_entry_of_a_newer_version) {
               replica_trouble(box.replicas[follower]));
     cr_expect_eq(storages_digest(replica_storages(box.replicas[follower])), digest);
     box_client_send(&box, client, "SET x 2\r\n");
-    cr_expect(box_client_expect(&box, client,
-                                "-CLUSTERDOWN this node takes no part: its log file says why\r\n"));
+    char refusal[256];
+    snprintf(refusal, sizeof(refusal), "-CLUSTERDOWN this node takes no part: %s\r\n",
+             replica_trouble(box.replicas[follower]));
+    cr_expect(box_client_expect(&box, client, refusal));
     box_client_close(&box, client);
 
     /* The others go on. */

@@ -371,9 +371,16 @@ static void wait_to_be_founded(struct replica_config *config) {
     config->is_unfounded = true;
 }
 
+static const char *reason_to_wait;
+
+static const char *joining_reason(void *driver) {
+    (void)driver;
+    return reason_to_wait;
+}
+
 static void wait_to_be_let_in(struct replica_config *config) {
     wait_to_be_founded(config);
-    config->is_joining = true;
+    config->joining_reason = joining_reason;
 }
 
 static void expect_loading(void (*configure)(struct replica_config *config), const char *text) {
@@ -389,16 +396,18 @@ static void expect_loading(void (*configure)(struct replica_config *config), con
 
 Test(replica_driver, says_that_it_waits_for_its_cluster, .init = begin, .fini = end) {
     box_client_close(&box, client);
-    expect_loading(wait_to_be_let_in, "-LOADING this node waits to be let into its cluster "
-                                      "(--join)\r\n");
-    expect_loading(wait_to_be_founded, "-LOADING the cluster is being founded: it waits for all "
-                                       "nodes of --cluster\r\n");
+    static const char founding[] =
+        "-LOADING the cluster is being founded: it waits for all nodes of --cluster\r\n";
+    expect_loading(wait_to_be_founded, founding);
+    expect_loading(wait_to_be_let_in, founding);
+    reason_to_wait = "";
+    expect_loading(wait_to_be_let_in, "-LOADING this node waits to be let into its cluster\r\n");
     client = replica_box_client(&box, 1);
-    replica_set_joining(box.replicas[1], true);
+    reason_to_wait = "run\r\nthis";
     box_client_send(&box, client, "GET a\r\n");
     replica_tick(box.replicas[1], replica_box_moment(&box, 1));
     cr_expect(box_client_expect(
-        &box, client, "-LOADING this node waits to be let into its cluster (--join)\r\n"));
+        &box, client, "-LOADING this node waits to be let into its cluster: run  this\r\n"));
     replica_found(box.replicas[1], &last_config);
     cr_assert(replica_box_settle(&box));
     ask("SET a 1\r\n", "+OK\r\n");

@@ -345,8 +345,8 @@ Test(founding, tells_for_whom_it_waits_and_why) {
     founding_note_answer(&founding, 2, &answer);
     cr_expect(founding_describe(&founding, problems, text));
     cr_expect_neq(
-        strstr(text, "waiting for a:1 (also waiting: see its server log), c:3 (also waiting"), NULL,
-        "%s", text);
+        strstr(text, "waiting for a:1 (also waiting: see its RAFT STATUS), c:3 (also waiting"),
+        NULL, "%s", text);
     answer.phase = IDENTITY_PREPARED;
     founding_note_answer(&founding, 0, &answer);
     founding_note_answer(&founding, 2, &answer);

@@ -4,6 +4,7 @@
 #include "src/server/acl/logins.h"
 #include "src/server/config/log_arguments.h"
 #include "src/server/monitor/login_log.h"
+#include "src/server/psync/handover.h"
 #include "src/server/sentinel/sentinel_internal.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/cluster/cut_state.h"
@@ -207,7 +208,9 @@ const char *sentinel_fail_over(struct sentinel_session *session) {
     struct sentinel_client *client = session->owner;
     struct server *server = client->server;
     const struct sentinel_failover *failover = &server->sentinel->failover;
-    if (failover->step == FAILOVER_NONE) begin_failover(server, client);
+    /* A FAILOVER to a Redis replica needs its pause. */
+    if (failover->step == FAILOVER_NONE && handover_state_name(server->handover) == NULL)
+        begin_failover(server, client);
     if (failover->client != client) return "INPROG Failover already in progress";
     if (failover->step != FAILOVER_ENDED) return sentinel_in_progress;
     const char *error = failover->error;

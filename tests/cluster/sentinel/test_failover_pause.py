@@ -4,6 +4,8 @@ import pytest
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.process import suspend
+from harness.replicas import Replica
 from harness.sentinels import NAME, Cluster, ask
 from harness.waits import await_fact
 
@@ -74,3 +76,14 @@ def test_keeps_the_pause():
         await_fact(lambda: ask(leader, "RAFT TRANSFER").startswith("-"), "no node can take over")
         check(ask(leader.sentinel, FAILOVER).startswith("-NOGOODSLAVE"), "SENTINEL FAILOVER is refused")
         check(is_paused(leader), "after a refused failover")
+
+
+def test_failover_to_a_redis_keeps_its_pause():
+    with Cluster(build.SERVER, arguments=nodes.CALM) as cluster:
+        leader = cluster.settled_leader()
+        with Replica(leader) as replica, Connection(leader) as client:
+            await_fact(lambda: replica.has_caught_up(client), "the full sync")
+            suspend(replica)
+            client.ask("SET key unacknowledged")
+            await_fact(lambda: client.do("FAILOVER", "TO", *replica.address, "TIMEOUT", 600000) == "+OK", "FAILOVER")
+            check(ask(leader.sentinel, FAILOVER).startswith("-INPROG"), "SENTINEL FAILOVER is refused")

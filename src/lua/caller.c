@@ -14,6 +14,7 @@
 #include "src/lua/script_info.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/module_table.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/core/command/wait_arguments.h"
 #include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/compatibility.h"
@@ -472,6 +473,10 @@ static const char *why_refused(struct caller *caller, const struct command *comm
     if (UNLIKELY(verdict != VERDICT_ALLOWED)) return denial_text(caller, command, verdict, room);
     if (caller->is_read_only && may_write(command))
         return "ERR Write commands are not allowed from read-only scripts.";
+    if (UNLIKELY(outer->restrictions != 0)) {
+        const char *refusal = restriction_refusal(outer->restrictions, command);
+        if (refusal != NULL) return refusal;
+    }
     if (UNLIKELY(caller->has_queried || (command->flags & COMMAND_READS_INDEX) != 0) &&
         !caller->is_read_only) {
         const char *refusal = query_refusal(caller, command);

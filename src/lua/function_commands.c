@@ -74,6 +74,10 @@ static bool function_only_reads(struct storages *storages, struct bytes name) {
     return is_known_to_read(storages, name);
 }
 
+static bool function_declares_writes(struct storages *storages, struct bytes name) {
+    return !function_only_reads(storages, name) && look_up(storages, name) != NULL;
+}
+
 static void refuse_count(struct command_call *call) {
     reply_error_format(call->reply,
                        "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
@@ -466,6 +470,7 @@ static const struct command function_commands[] = {
      .level = LEVEL_OF_SCRIPTS,
      .flags = CALL_FLAGS | COMMAND_MAY_REPLICATE,
      .only_reads = function_only_reads,
+     .declares_writes = function_declares_writes,
      .keys = {.numkeys_at = 2},
      .key_flags = "RW ACCESS UPDATE",
      .key_notes = "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE",

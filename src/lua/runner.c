@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/core/keyspace/compatibility.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
@@ -163,6 +164,10 @@ static struct run_result run_program(struct command_call *call,
     bool is_cluster = storages_settings(call->storages)->cluster_enabled != 0 && call->db == 0;
     if (is_cluster && (shebang->flags & SHEBANG_NO_CLUSTER) != 0) {
         reply_error(call->reply, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
+        return (struct run_result){0};
+    }
+    if (UNLIKELY(call->restrictions & RESTRICT_WRITES) && shebang->is_there && !writes_nothing) {
+        reply_error(call->reply, REPLY_NO_REPLICAS);
         return (struct run_result){0};
     }
     if (must_not_write && shebang->is_there && !writes_nothing) {

@@ -204,6 +204,19 @@ static bool name_only_reads(struct storages *storages, struct bytes name) {
     return script != NULL && text_only_reads(storages, script_text(script));
 }
 
+static bool text_declares_writes(struct storages *storages, struct bytes text) {
+    (void)storages;
+    struct shebang shebang;
+    struct reply nowhere = {.protocol = 2};
+    return shebang_read(text, &shebang, &nowhere) && shebang.is_there &&
+           (shebang.flags & SHEBANG_NO_WRITES) == 0;
+}
+
+static bool name_declares_writes(struct storages *storages, struct bytes name) {
+    const struct script *script = find_script(storages, name);
+    return script != NULL && text_declares_writes(storages, script_text(script));
+}
+
 /* --- SCRIPT -------------------------------------------------------------------------------------
  */
 
@@ -288,6 +301,7 @@ static const struct command script_commands[] = {
      .level = LEVEL_OF_SCRIPTS,
      .flags = RUN_FLAGS | COMMAND_MAY_REPLICATE,
      .only_reads = text_only_reads,
+     .declares_writes = text_declares_writes,
      .keys = {.numkeys_at = 2},
      .key_flags = "RW ACCESS UPDATE",
      .key_notes = RUN_NOTE("RW and UPDATE"),
@@ -309,6 +323,7 @@ static const struct command script_commands[] = {
      .level = LEVEL_OF_SCRIPTS,
      .flags = RUN_FLAGS | COMMAND_MAY_REPLICATE,
      .only_reads = name_only_reads,
+     .declares_writes = name_declares_writes,
      .keys = {.numkeys_at = 2},
      .key_flags = "RW ACCESS UPDATE",
      .categories = "scripting",

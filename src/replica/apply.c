@@ -312,6 +312,7 @@ static void complete_call(struct apply *apply, const struct command_record *reco
     call->seed = apply_seed(apply);
     call->origin = apply->header.origin;
     call->is_of_gateway = apply->remote != NULL;
+    call->restrictions = record->restrictions;
     call->is_out_of_memory = record_is_out_of_memory(record, call->command) ||
                              apply->admission == ADMISSION_RUN_OUT_OF_MEMORY;
 }

@@ -448,6 +448,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     saver_cron(server->saver);
     psync_cron(server);
     min_replicas_update(server);
+    promotion_cron(server);
     server_tell_unfit(server);
     history_update(server->history);
     membership_cron(server);

@@ -80,6 +80,7 @@ static void put_queued(struct replica *replica, struct session *session, struct 
         } else {
             fields.id = request->command->id;
             fields.count = request->count - 1;
+            fields.restrictions = record_restrictions(replica, session, request->command);
             session_note_data_after_own(session);
             if (session->no_touch) fields.flags |= RECORD_NO_TOUCH;
         }

@@ -18,6 +18,7 @@ struct unit *unit_of_request(const struct replica *replica, const struct session
         .id = command->id,
         .db = request->db,
         .flags = request->protocol | request_touch_flag(request),
+        .restrictions = session == NULL ? 0 : record_restrictions(replica, session, command),
         .client = session == NULL ? 0 : session->id,
         .user = session == NULL || request->is_judged ? RECORD_OF_NOBODY : session->user,
         .count = request->count - 1,

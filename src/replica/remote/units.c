@@ -55,7 +55,9 @@ enum error unit_validate(const struct replica *replica, const struct remote_unit
     }
     struct bytes rest = unit->records;
     for (struct command_record record; command_record_take(&rest, &record);)
-        if (!is_supported(replica, command_by_id(registry, record.id))) return ERROR_VERSION;
+        if (!is_supported(replica, command_by_id(registry, record.id)) ||
+            (record.restrictions != 0 && storages_level(replica->storages) < LEVEL_OF_RESTRICTIONS))
+            return ERROR_VERSION;
     return ERROR_NONE;
 }
 

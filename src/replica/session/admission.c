@@ -46,7 +46,8 @@ static const struct command *command_for_node_state(const struct replica *replic
                                            : request->command;
 }
 
-/* Memory or disk may have filled up since the commands of a transaction were queued. */
+/* Memory or disk may have filled up since the commands of a transaction were queued, and the node
+ * may have new restrictions. */
 static struct verdict check_queued_commands(struct replica *replica, struct session *session,
                                             const struct command *exec) {
     struct verdict verdict = verdict_run();
@@ -56,6 +57,9 @@ static struct verdict check_queued_commands(struct replica *replica, struct sess
         const struct command *command = command_by_id(replica->config.registry, record.id);
         verdict = session_admit_by_name(replica, session, command);
         if (passes(verdict)) verdict = check_script_memory(replica, session, command);
+        if (passes(verdict) && session_may_be_restricted(replica, session))
+            verdict = check_restricted_command(replica, session, command,
+                                               command_record_first_argument(&record));
     }
     return verdict;
 }
@@ -90,6 +94,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
         verdict = check_node_state(replica, command_for_node_state(replica, request));
     if (passes(verdict)) verdict = check_provisional_login(replica, session, request);
     if (passes(verdict)) verdict = check_source(replica, session, command);
+    if (passes(verdict)) verdict = check_restrictions(replica, session, request);
     if (passes(verdict)) verdict = check_module_and_level(replica, session, request);
     if (passes(verdict)) verdict = check_slots(replica, session, request);
     if (passes(verdict)) verdict = check_queued_commands(replica, session, command);

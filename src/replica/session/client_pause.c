@@ -23,12 +23,6 @@ bool replica_postpones(const struct replica *replica, uint32_t flags) {
     return UNLIKELY(pause->mode != PAUSE_NONE) && (flags >> 8 & 0xff) != (pause->count & 0xff);
 }
 
-/* What a record names first, if anything. */
-static struct bytes first_argument(const struct command_record *record) {
-    if (record->count == 0) return (struct bytes){0};
-    return bytes_of(record->bytes, load_u32(record->sizes));
-}
-
 static bool stops_command(const struct replica *replica, uint32_t user,
                           const struct command *command, struct bytes first) {
     uint8_t mode = pause_of(replica)->mode;
@@ -42,7 +36,8 @@ static bool stops_command(const struct replica *replica, uint32_t user,
 
 static bool stops_record(const struct replica *replica, const struct command_record *record) {
     const struct command *command = command_by_id(replica->config.registry, record->id);
-    return command != NULL && stops_command(replica, record->user, command, first_argument(record));
+    return command != NULL &&
+           stops_command(replica, record->user, command, command_record_first_argument(record));
 }
 
 static bool stops_transaction(const struct replica *replica, const struct session *session) {

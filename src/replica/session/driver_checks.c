@@ -7,7 +7,9 @@
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/cluster/shard_state.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/generic/intake.h"
+#include "storages/snapshot/source_commands.h"
 
 /* The default user may need no password by now. */
 static struct verdict confirm_no_login(struct replica *replica, struct session *session,
@@ -49,6 +51,71 @@ struct verdict session_note_memory(struct replica *replica, struct session *sess
     struct verdict verdict = check_driver(replica, session, &needs_memory);
     session->is_out_of_memory = verdict.reason == REASON_OUT_OF_MEMORY;
     return verdict.kind == VERDICT_WAIT ? verdict : verdict_run();
+}
+
+/* --- restrictions ----------------------------------------------------------------------------- */
+
+void replica_restrict(struct replica *replica, uint8_t restriction, bool is_imposed) {
+    replica->restrictions &= (uint8_t)~restriction;
+    if (is_imposed) replica->restrictions |= restriction;
+}
+
+uint8_t replica_restrictions(const struct replica *replica) {
+    return source_is_followed(storages_source(replica->storages)) ? 0 : replica->restrictions;
+}
+
+bool replica_follows_member(const struct replica *replica) {
+    return !replica->leading && replica->raft != NULL && raft_members(replica->raft)->count > 1 &&
+           !source_is_followed(storages_source(replica->storages));
+}
+
+uint8_t request_restrictions(const struct replica *replica, const struct request *request) {
+    uint16_t id = request->command->id;
+    if (LIKELY(id != COMMAND_ID_REPLICAOF && id != COMMAND_ID_SLAVEOF)) return 0;
+    struct source_request parsed;
+    bool promotes = source_parse_request(request->args + 1, request->count - 1, &parsed) == NULL &&
+                    parsed.is_no_one;
+    return promotes && replica_follows_member(replica) ? RESTRICT_FLUSHES : 0;
+}
+
+/* Whether every log that the client's scripts may reach can hold restrictions. */
+static bool can_log_restrictions(const struct replica *replica, const struct session *session) {
+    const struct shard_state *shards =
+        session->is_standalone ? storages_shards(replica->storages) : NULL;
+    for (uint32_t i = 0; shards != NULL && i < shards->record_count; i++) {
+        const struct shard_record *record = &shards->records[i];
+        if (i != SHARD_SELF && record->standing != STANDING_LOST &&
+            shard_state_is_listed(shards, (uint8_t)i) && record->status.is_known &&
+            record->status.level < LEVEL_OF_RESTRICTIONS)
+            return false;
+    }
+    return storages_level(replica->storages) >= LEVEL_OF_RESTRICTIONS;
+}
+
+/* The server's own commands, such as evictions, are not restricted. */
+static uint8_t restrictions_of(const struct replica *replica, const struct session *session) {
+    if (!session_may_be_restricted(replica, session) || session->owner == NULL) return 0;
+    return replica_restrictions(replica) | session->multi_restrictions;
+}
+
+uint8_t script_restrictions(const struct replica *replica, const struct session *session) {
+    uint8_t restrictions = restrictions_of(replica, session);
+    return restrictions != 0 && can_log_restrictions(replica, session) ? restrictions : 0;
+}
+
+/* As in Redis, a script without flags may start. But if its record cannot carry the restriction,
+ * nothing would stop its writes. */
+struct verdict check_restricted_command(struct replica *replica, const struct session *session,
+                                        const struct command *command, struct bytes first) {
+    uint8_t restrictions = restrictions_of(replica, session);
+    const char *text = restriction_refusal(restrictions, command);
+    if ((restrictions & RESTRICT_WRITES) != 0 && command->declares_writes != NULL) {
+        bool writes = can_log_restrictions(replica, session)
+                          ? command->declares_writes(replica->storages, first)
+                          : !command->only_reads(replica->storages, first);
+        if (writes) text = REPLY_NO_REPLICAS;
+    }
+    return text == NULL ? verdict_run() : verdict_refuse(REASON_NOT_ALLOWED, text);
 }
 
 /* --- a full member ---------------------------------------------------------------------------- */

@@ -1,5 +1,5 @@
 /* driver_checks.h: the admission checks that ask the driver (replica_config.admit), which knows
- * about logins, memory and start-up. */
+ * about logins, memory and start-up, and the restrictions that it has imposed. */
 #pragma once
 
 #include "src/replica/session/session_internal.h"
@@ -25,6 +25,23 @@ static inline struct verdict check_script_memory(struct replica *replica, struct
                                                  const struct command *command) {
     if (LIKELY((command->flags & COMMAND_SCRIPTED) == 0)) return verdict_run();
     return session_note_memory(replica, session);
+}
+
+/* `first` is the command's first argument, or empty. */
+struct verdict check_restricted_command(struct replica *replica, const struct session *session,
+                                        const struct command *command, struct bytes first);
+
+static inline bool session_may_be_restricted(const struct replica *replica,
+                                             const struct session *session) {
+    return UNLIKELY((replica->restrictions | session->multi_restrictions) != 0);
+}
+
+static inline struct verdict check_restrictions(struct replica *replica,
+                                                const struct session *session,
+                                                const struct request *request) {
+    if (!session_may_be_restricted(replica, session)) return verdict_run();
+    struct bytes first = request->count > 1 ? request->args[1] : (struct bytes){0};
+    return check_restricted_command(replica, session, request->command, first);
 }
 
 struct verdict check_full_member(struct replica *replica, struct session *session,

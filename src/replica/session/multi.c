@@ -22,6 +22,7 @@ enum { LITERAL_COPIES = 4 };
 void multi_forget(struct session *session) {
     session->in_multi = session->multi_failed = session->multi_selects = false;
     session->multi_runs_alone = false;
+    session->multi_restrictions = 0;
     session->multi_count = 0;
     buffer_clear(&session->multi);
 }
@@ -53,6 +54,7 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
         session->multi.size += size;
         session->multi_count++;
         session->multi_runs_alone |= command_runs_alone(request->command);
+        session->multi_restrictions |= request_restrictions(replica, request);
         session->multi_selects |=
             multi_plan_database(replica, session, request, &session->multi_db);
         reply_simple(&immediate.reply, "QUEUED");
@@ -109,6 +111,7 @@ void multi_append_record(struct replica *replica, struct session *session,
         .id = request->command->id,
         .db = request->db,
         .flags = (uint8_t)(request->protocol | RECORD_IN_GROUP),
+        .restrictions = record_restrictions(replica, session, request->command),
         .client = session->id,
         .user = session->user,
         .count = request->count - 1,

@@ -457,6 +457,19 @@ static inline uint8_t session_memory_flag(const struct session *session,
     return matters ? RECORD_OUT_OF_MEMORY : 0;
 }
 
+/* --- driver_checks.c -------------------------------------------------------------------------- */
+/* Those that this command will impose when its transaction runs. They apply to all of it. */
+uint8_t request_restrictions(const struct replica *replica, const struct request *request);
+uint8_t script_restrictions(const struct replica *replica, const struct session *session);
+
+/* For command_record.restrictions. */
+static inline uint8_t record_restrictions(const struct replica *replica,
+                                          const struct session *session,
+                                          const struct command *command) {
+    if (LIKELY((command->flags & COMMAND_SCRIPTED) == 0)) return 0;
+    return script_restrictions(replica, session);
+}
+
 /* Key usage is not replicated state, so an older member merely counts the write as a use. */
 static inline uint8_t request_touch_flag(const struct request *request) {
     return UNLIKELY(request->no_touch) ? RECORD_NO_TOUCH : 0;

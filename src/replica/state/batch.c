@@ -9,6 +9,9 @@
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/storages.h"
 
+/* No record has room for so many arguments. */
+enum { RESTRICTIONS_SHIFT = 30 };
+
 size_t command_record_size(const struct bytes *args, uint32_t count) {
     size_t size = COMMAND_RECORD_SIZE + (size_t)4 * count;
     for (uint32_t i = 0; i < count; i++)
@@ -23,7 +26,7 @@ char *command_record_write_head(char *at, const struct command_record *fields,
     at[7] = (char)fields->flags;
     store_u64(at + 8, fields->client);
     store_u32(at + 16, fields->user);
-    store_u32(at + 20, fields->count);
+    store_u32(at + 20, fields->count | (uint32_t)fields->restrictions << RESTRICTIONS_SHIFT);
     uint32_t arguments = fields->flags & RECORD_GROUP ? 0 : fields->count;
     char *sizes = at + COMMAND_RECORD_SIZE;
     size_t size = COMMAND_RECORD_SIZE + (size_t)4 * arguments;
@@ -66,7 +69,11 @@ enum error command_record_read(struct bytes body, struct command_record *record)
         return may_open && size == COMMAND_RECORD_SIZE ? ERROR_NONE : ERROR_MALFORMED;
     }
     size_t rest = size - COMMAND_RECORD_SIZE;
-    if (record->count > rest / 4) return ERROR_MALFORMED;
+    if (UNLIKELY(record->count > rest / 4)) {
+        record->restrictions = (uint8_t)(record->count >> RESTRICTIONS_SHIFT);
+        record->count &= (1u << RESTRICTIONS_SHIFT) - 1;
+        if (record->count > rest / 4) return ERROR_MALFORMED;
+    }
     rest -= (size_t)4 * record->count;
     record->bytes = record->sizes + (size_t)4 * record->count;
     for (uint32_t i = 0; i < record->count; i++) {

@@ -11,7 +11,8 @@
  *        7     1  flags: protocol (2 or 3) | enum command_record_flag
  *        8     8  client
  *       16     4  user
- *       20     4  arguments behind the name; GROUP: how many records the group has
+ *       20     4  arguments behind the name; GROUP: how many records the group has.
+ *                 From LEVEL_OF_RESTRICTIONS on, a script has its restrictions in the two top bits
  *       24   4*n  their sizes
  *              …  their bytes, one after the other
  *
@@ -103,12 +104,19 @@ static const uint32_t RECORD_OF_NOBODY = UINT32_MAX;
 struct command_record {
     uint16_t id;
     uint8_t db, flags;
+    uint8_t restrictions; /* enum restriction */
     uint64_t client;
     uint32_t user, count; /* count: arguments without the name */
     uint32_t size;        /* of the whole record */
     const char *sizes;    /* count times u32 */
     const char *bytes;
 };
+
+/* Empty if it has none. Not for a record that opens a group. */
+static inline struct bytes command_record_first_argument(const struct command_record *record) {
+    if (record->count == 0) return (struct bytes){0};
+    return bytes_of(record->bytes, load_u32(record->sizes));
+}
 
 /* What follows the allowance in RECORD_ALLOWANCE. */
 static inline struct bytes allowance_record_gate(const struct command_record *record) {

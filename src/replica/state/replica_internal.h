@@ -440,6 +440,9 @@ struct replica {
     struct storages *early; /* of subscriptions.c, while the log is read; else NULL */
     const struct shard_member *successor; /* replica_redirect_clients(), or NULL */
 
+    /* Written by: session/driver_checks.c */
+    uint8_t restrictions; /* see replica_restrictions() */
+
     /* Written by: consensus/held_writes.c */
     bool may_drop_writes;
 

@@ -189,8 +189,9 @@ struct session {
     /* MULTI. */
     /* Written by: session/, apply/transaction.c */
     bool in_multi, multi_failed;
-    bool multi_selects;    /* a SELECT is queued: later commands will run in multi_db */
-    bool multi_runs_alone; /* a queued command does (command_runs_alone()), and so will EXEC */
+    bool multi_selects;         /* a SELECT is queued: later commands will run in multi_db */
+    bool multi_runs_alone;      /* a queued command does (command_runs_alone()), and so will EXEC */
+    uint8_t multi_restrictions; /* that a queued command will impose */
     uint8_t multi_db;
     uint8_t group_db; /* selected at the end of the transaction being applied */
     uint32_t multi_count;

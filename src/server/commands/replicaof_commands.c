@@ -7,14 +7,13 @@
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
 #include "storages/core/cluster/slot_rules.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/snapshot/source_commands.h"
-
-enum { ID_REPLICAOF = 785, ID_SLAVEOF };
 
 /* Sets the call's substitute, which its caller proposes unless it is removed again. */
 static void substitute(struct command_call *call) {
     struct bytes *args = call_server(call)->replicaof_args;
-    bool is_slaveof = call->command->id == ID_SLAVEOF;
+    bool is_slaveof = call->command->id == COMMAND_ID_SLAVEOF;
     args[0] = BYTES("raft");
     args[1] = bytes_of_text(call->command->name);
     memcpy(args + 2, call->args + 1, (call->count - 1) * sizeof(*args));
@@ -47,6 +46,8 @@ static bool poll_follow(struct task *task, struct command_call *call) {
             ? member_address_owner(server, request.address)
             : member_address_check(server, request.address, &((struct follow_task *)task)->check);
     if (owner == ADDRESS_IN_DOUBT && !call->in_group) return false;
+    if (owner == ADDRESS_OF_MEMBER && !call->is_alone)
+        replica_restrict(server->replica, RESTRICT_FLUSHES, false);
     if (owner == ADDRESS_OF_MEMBER)
         reply_ok(call->reply);
     else if (owner == ADDRESS_OF_OTHER)
@@ -87,11 +88,20 @@ static void promote(struct command_call *call) {
     promotion_begin(server, call, call->instead_args, call->instead_count);
 }
 
+/* To reuse a Redis replica, people send it REPLICAOF NO ONE and then FLUSHALL. A repeated NO ONE
+ * does not lift the restriction, because a script that has failed at the flush is run again. In
+ * cluster mode the command is refused, but a standalone client's flush may be on its way. */
 static void run_replicaof(struct command_call *call) {
+    struct replica *replica = call_server(call)->replica;
     struct source_request request;
     const char *problem = source_parse_request(call->args + 1, call->count - 1, &request);
-    if (storages_settings(call->storages)->cluster_enabled != 0)
-        problem = REPLY_REPLICAOF_IN_CLUSTER;
+    bool is_cluster_mode = storages_settings(call->storages)->cluster_enabled != 0;
+    if (problem == NULL && request.is_no_one && !call->is_alone &&
+        replica_follows_member(replica) && (!is_cluster_mode || call_session(call)->is_standalone))
+        replica_restrict(replica, RESTRICT_FLUSHES, true);
+    bool may_lift = problem == NULL && !request.is_no_one &&
+                    (replica_restrictions(replica) & RESTRICT_FLUSHES) != 0;
+    if (is_cluster_mode && !may_lift) problem = REPLY_REPLICAOF_IN_CLUSTER;
     if (problem != NULL)
         reply_error(call->reply, problem);
     else if (request.is_no_one)
@@ -109,12 +119,12 @@ static void run_replicaof(struct command_call *call) {
     .arguments = "s:host i:port o:option?(t:discard=DISCARD t:force=FORCE)"
 
 static const struct command commands[] = {
-    {.id = ID_REPLICAOF,
+    {.id = COMMAND_ID_REPLICAOF,
      .name = "replicaof",
      .scope = SCOPE_REFUSED,
      .since = "5.0.0",
      REPLICAOF_ROW},
-    {.id = ID_SLAVEOF,
+    {.id = COMMAND_ID_SLAVEOF,
      .name = "slaveof",
      .scope = SCOPE_REFUSED,
      .since = "1.0.0",

@@ -19,6 +19,7 @@
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/psync/min_replicas.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/state/memory_release.h"
 #include "src/server/state/output_limits.h"
@@ -361,6 +362,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted,
         server_look_at_memory(server);
         evictor_report(server->evictor);
         server_tell_unfit(server);
+        min_replicas_update(server);
         replica_set_sync(server->replica, server_sync_mode(&server->config));
         return true;
     }

@@ -314,6 +314,10 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){"warning", "The last snapshot or backup on this node failed.",
                                "Read the server log for the cause, fix it, and run BGSAVE.",
                                "operate/backup-and-restore.md"};
+    if (facts->is_fenced)
+        return (struct health){
+            "warning", "This node refuses writes, because min-replicas-to-write cannot be met.",
+            "Lower it with CONFIG SET on this node.", "operate/configuration.md"};
     if (facts->has_expiring_certificate)
         return (struct health){
             "warning",

@@ -45,6 +45,7 @@ struct health_facts {
     bool awaits_edits, config_differs; /* struct startup_status */
     bool awaits_removal;
     bool lacks_replicas;     /* for min-replicas-to-write */
+    bool is_fenced;          /* it refuses writes for that reason */
     bool has_crashed_graphs; /* vector graphs are disabled, and not by the configuration */
     /* With several shards. */
     uint32_t unreachable_shards, unavailable_slots;

@@ -13,6 +13,7 @@
 #include "src/server/monitor/elections.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/outage.h"
+#include "src/server/psync/min_replicas.h"
 #include "src/server/psync/psync.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_overview.h"
@@ -236,6 +237,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .config_differs = server->startup->differs,
         .awaits_removal = server->startup->removal[0] != '\0',
         .lacks_replicas = server->lacks_replicas,
+        .is_fenced = min_replicas_refuses_writes(server),
         .has_crashed_graphs = replica_search_graphs_crashed(server->replica),
         .has_failed_save =
             bytes_equal(info_values_text(&now->info, "rdb_last_bgsave_status"), BYTES("err")),

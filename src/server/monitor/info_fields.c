@@ -33,6 +33,7 @@
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/handover.h"
 #include "src/server/psync/link.h"
+#include "src/server/psync/min_replicas.h"
 #include "src/server/psync/psync.h"
 #include "src/server/replication/source.h"
 #include "src/server/search/search_info.h"
@@ -806,8 +807,14 @@ static uint64_t backlog_length(const struct info_facts *facts) {
 }
 DEFINE_NUMBER(has_backlog, backlog_of(facts) != NULL)
 
+static void print_good_replicas(const struct server *server, struct buffer *out) {
+    if (min_replicas_is_on(server))
+        buffer_append_format(out, "min_slaves_good_slaves:%u\r\n", min_replicas_count(server));
+}
+
 static void print_redis_replicas(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "connected_slaves:%u\r\n", psync_replica_count(facts->server));
+    print_good_replicas(facts->server, out);
     psync_print_replicas(facts->server, 0, out);
 }
 static void print_replica_failure(const struct info_facts *facts, struct buffer *out) {
@@ -826,9 +833,7 @@ DEFINE_NUMBER(master_port,
                   : appearance_member_port(facts->server, facts->client, facts->leader))
 
 /* Redis's word for it: 0 is never promoted. */
-DEFINE_NUMBER(slave_priority, CONFIG_NUMBER(facts->config, RAFT_PRIORITY) == 0
-                                  ? 0
-                                  : CONFIG_NUMBER(facts->config, REPLICA_PRIORITY))
+DEFINE_NUMBER(slave_priority, profiles_own_priority(facts->config))
 
 /* -1 for a time that never was. */
 static void append_seconds_since(const struct info_facts *facts, uint64_t then_us,
@@ -889,6 +894,7 @@ static void print_master(const struct info_facts *facts, struct buffer *out) {
     }
     buffer_append_format(out, "role:master\r\nconnected_slaves:%u\r\n",
                          shown + psync_replica_count(facts->server));
+    print_good_replicas(facts->server, out);
     buffer_append_bytes(out, buffer_bytes(&lines));
     psync_print_replicas(facts->server, shown, out);
     buffer_clear(&lines);

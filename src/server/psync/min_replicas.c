@@ -4,28 +4,62 @@
 #include "src/server/cluster/node_figures.h"
 #include "src/server/psync/psync.h"
 #include "src/server/replication/source.h"
+#include "storages/core/command/restrictions.h"
 
-static bool lacks_replicas(const struct server *server) {
-    int64_t wanted = CONFIG_NUMBER(&server->config, MIN_REPLICAS_TO_WRITE);
-    int64_t lag_s = CONFIG_NUMBER(&server->config, MIN_REPLICAS_MAX_LAG);
-    if (wanted == 0 || lag_s == 0 || replica_is_witness(server->replica) ||
-        replica_state(server->replica) != REPLICA_RUNNING ||
-        source_is_followed(server_source(server)))
-        return false;
+struct replica_counts {
+    uint32_t present;
+    uint32_t assured;  /* while writes commit: a missing quorum has its own error */
+    uint32_t possible; /* with all members up */
+};
+
+static struct replica_counts count_replicas(const struct server *server) {
     struct node_figures nodes[RAFT_NODES_MAX];
-    uint32_t voters = 0, others = 0;
+    uint32_t voters = 0, others = 0, available = 0;
     for (uint32_t i = node_figures_list(server, nodes); i-- > 0;) {
         voters += nodes[i].standing == RAFT_VOTER;
-        others += !nodes[i].is_self && nodes[i].is_available;
+        others += !nodes[i].is_self;
+        available += !nodes[i].is_self && nodes[i].is_available;
     }
-    /* No write commits without a majority, so a missing quorum keeps its own error. */
-    if (others < voters / 2) others = voters / 2;
-    return others + psync_count_current(server, (uint64_t)lag_s) < wanted;
+    uint32_t own =
+        psync_count_current(server, (uint64_t)CONFIG_NUMBER(&server->config, MIN_REPLICAS_MAX_LAG));
+    return (struct replica_counts){
+        .present = own + available,
+        .assured = own + (available < voters / 2 ? voters / 2 : available),
+        .possible = own + others,
+    };
+}
+
+bool min_replicas_is_on(const struct server *server) {
+    return CONFIG_NUMBER(&server->config, MIN_REPLICAS_TO_WRITE) != 0 &&
+           CONFIG_NUMBER(&server->config, MIN_REPLICAS_MAX_LAG) != 0 &&
+           !replica_is_witness(server->replica);
+}
+
+uint32_t min_replicas_count(const struct server *server) {
+    return count_replicas(server).present;
+}
+
+bool min_replicas_refuses_writes(const struct server *server) {
+    return (replica_restrictions(server->replica) & RESTRICT_WRITES) != 0;
+}
+
+static bool accepts_writes(const struct server *server) {
+    return server->startup->has_served && replica_state(server->replica) == REPLICA_RUNNING &&
+           !source_is_followed(server_source(server)) && !min_replicas_refuses_writes(server);
 }
 
 void min_replicas_update(struct server *server) {
-    bool lacked = server->lacks_replicas;
-    server->lacks_replicas = server->startup->has_served && lacks_replicas(server);
+    const struct config_value *wanted = &server->config.values[CONFIG_MIN_REPLICAS_TO_WRITE_ROW];
+    bool is_on = min_replicas_is_on(server);
+    bool lacked = server->lacks_replicas, refused = min_replicas_refuses_writes(server);
+    struct replica_counts counts = is_on ? count_replicas(server) : (struct replica_counts){0};
+    replica_restrict(server->replica, RESTRICT_WRITES,
+                     is_on && wanted->is_from_client && counts.possible < wanted->number);
+    server->lacks_replicas = is_on && accepts_writes(server) && counts.assured < wanted->number;
+    if (min_replicas_refuses_writes(server) && !refused)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Refusing the writes of this node's clients, because min-replicas-to-write cannot "
+                 "be met. Other nodes still accept writes");
     if (server->lacks_replicas && !lacked)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Accepting writes with fewer replicas than min-replicas-to-write: a write needs "

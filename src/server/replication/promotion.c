@@ -6,6 +6,7 @@
 #include "src/server/cluster/status.h"
 #include "src/server/replication/source.h"
 #include "src/server/state/submission.h"
+#include "storages/core/command/restrictions.h"
 
 enum { TRANSFER_ELECTIONS = 4 }; /* election timeouts for which leadership is awaited */
 
@@ -127,6 +128,11 @@ static void await_leadership(struct server *server, struct promotion *promotion)
             server->replica,
             &(struct replica_operation){.kind = REPLICA_TRANSFER, .node = server->identity.id});
     }
+}
+
+void promotion_cron(struct server *server) {
+    if (source_is_followed(server_source(server)))
+        replica_restrict(server->replica, RESTRICT_FLUSHES, false);
 }
 
 void promotions_tend(struct server *server) {

@@ -17,6 +17,9 @@ void promotion_expect(struct server *server);
  * until this node stops leading. */
 bool promotion_is_active(const struct server *server);
 
+/* Call it regularly. Once the cluster follows a Redis, REPLICAOF NO ONE means a cut-over, so this
+ * lifts the restriction that an earlier one has imposed. */
+void promotion_cron(struct server *server);
 /* In each event-loop iteration, if server->promotions is not NULL. */
 void promotions_tend(struct server *server);
 /* When the server closes, after all clients are gone. */

@@ -181,6 +181,7 @@ struct command_call {
     bool is_trial, has_failed;
     /* LOG, of COMMAND_SCRIPTED: its client's node was above maxmemory. */
     bool is_out_of_memory;
+    uint8_t restrictions; /* of COMMAND_SCRIPTED: those of its client's node (restrictions.h) */
     struct command_witness *witness; /* of COMMAND_SCRIPTED; or NULL */
     uint32_t caught; /* out, of COMMAND_SCRIPTED: errors of what it called that its reply lacks */
     bool only_ran;   /* out, of COMMAND_SCRIPTED: nothing has changed by it */
@@ -252,6 +253,8 @@ struct command {
     /* With COMMAND_MAY_REPLICATE, or NULL: true if its first argument names what writes nothing.
      * May make the node find out what that is. */
     bool (*only_reads)(struct storages *storages, struct bytes first);
+    /* With only_reads: true if it names a function or a script with flags, without `no-writes`. */
+    bool (*declares_writes)(struct storages *storages, struct bytes first);
     struct command_keys keys;
     /* The argument that names an element of the key's value (a field, a member), 0 if none does:
      * for prefetches; a wrong one costs nothing but time. */

@@ -34,6 +34,7 @@ def test_preferred_node_leads():
         nodes.await_ok(first, "REPLICAOF NO ONE")
         await_leadership(first)
         await_fact(lambda: priorities(first) == ["0", "7"], "the Sentinel port shows the values")
+        expect([Connection(node).info("slave_priority") for node in (second, third)], ["0", "7"], "INFO")
         expect(ask(first.sentinel, FAILOVER), "+OK", "SENTINEL FAILOVER")
         await_leadership(third)
         expect(ask(third, "CONFIG SET slave-priority 0"), "+OK", "the old name")

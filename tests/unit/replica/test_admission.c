@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "src/replica/state/replica_internal.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
@@ -118,6 +119,10 @@ static void follow_source(void) {
     set_source_phase(SOURCE_STREAMING);
 }
 
+static void fence(void) {
+    replica_restrict(replica, RESTRICT_WRITES, true);
+}
+
 static void use_newer_command(void) {
     probe_name = "NEWER";
 }
@@ -175,6 +180,7 @@ static const struct reason command_reasons[] = {
     {"login timed out", time_out_login, DIRECTLY, "-CLUSTERDOWN no leader"},
     {"provisional login", make_login_provisional, DIRECTLY, WAITS},
     {"source", follow_source, DIRECTLY, "-READONLY "},
+    {"restriction", fence, DIRECTLY, "-NOREPLICAS "},
     {"feature level", use_newer_command, DIRECTLY, "-ERR 'newer' is not known to all nodes"},
     {"slots", enable_cluster_mode, THROUGH_LOG, "-CROSSSLOT "},
     {"pause", pause_writes, LAST_THROUGH_LOG, WAITS},
@@ -188,6 +194,7 @@ static const struct reason exec_reasons[] = {
     {"slots", enable_cluster_mode, THROUGH_LOG, "-CROSSSLOT "},
     {"maxmemory", exhaust_memory, DIRECTLY, ABORTED "OOM "},
     {"loading", unload, DIRECTLY, ABORTED "LOADING "},
+    {"restriction", fence, DIRECTLY, ABORTED "NOREPLICAS "},
     {"pause", pause_writes, LAST_THROUGH_LOG, WAITS},
     {"size", queue_large_command, THROUGH_LOG,
      ABORTED "OOM command not allowed when its arguments"},

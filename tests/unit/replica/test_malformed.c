@@ -180,6 +180,19 @@ Test(malformed, a_special_record_has_one_form) {
     }
 }
 
+Test(malformed, restrictions_share_a_field_with_the_number_of_arguments) {
+    for (uint8_t restrictions = 0; restrictions < 4; restrictions++) {
+        char bytes[64];
+        struct command_record record = {.id = 1, .restrictions = restrictions, .count = 1};
+        command_record_write(bytes, &record, &BYTES("first"));
+        cr_assert_eq(command_record_read(bytes_of(bytes, sizeof(bytes)), &record), ERROR_NONE);
+        cr_expect(record.restrictions == restrictions && record.count == 1);
+        cr_expect(bytes_equal(command_record_first_argument(&record), BYTES("first")));
+        bytes[22] = 1; /* 65,537 arguments */
+        cr_expect_eq(command_record_read(bytes_of(bytes, sizeof(bytes)), &record), ERROR_MALFORMED);
+    }
+}
+
 Test(malformed, only_a_command_or_a_transaction_can_be_skipped) {
     static const struct {
         struct command_record record;

@@ -1,0 +1,29 @@
+/* restrictions.h: commands that one node refuses for its own clients, because of an operator's
+ * earlier command to that node.
+ *
+ * They are not replicated state. The node refuses such a command before the log. A script's record
+ * carries the restrictions, so that every node refuses its calls alike. */
+#pragma once
+
+#include "storages/core/keyspace/keyspace.h"
+
+enum restriction {
+    RESTRICT_WRITES = 1,  /* CONFIG SET min-replicas-to-write, to a value that cannot be met */
+    RESTRICT_FLUSHES = 2, /* REPLICAOF NO ONE on a follower, which in Redis would detach it */
+};
+
+enum { COMMAND_ID_REPLICAOF = 785, COMMAND_ID_SLAVEOF };
+
+#define REPLY_NO_REPLICAS "NOREPLICAS Not enough good replicas to write."
+
+/* The error for a command that these restrictions forbid, or NULL. */
+static inline const char *restriction_refusal(uint8_t restrictions, const struct command *command) {
+    if ((restrictions & RESTRICT_WRITES) != 0 && (command->flags & COMMAND_WRITE) != 0)
+        return REPLY_NO_REPLICAS;
+    if ((restrictions & RESTRICT_FLUSHES) != 0 &&
+        (command->id == COMMAND_ID_FLUSHALL || command->id == COMMAND_ID_FLUSHDB))
+        return "ERR REPLICAOF NO ONE does not detach this node, so the flush would empty the whole "
+               "cluster: use RAFT LEAVE to remove the node. To flush the cluster, use another "
+               "node, or first send this one REPLICAOF with the address of any member";
+    return NULL;
+}

@@ -1,0 +1,195 @@
+"""Commands that one node refuses for its own clients: flushes after REPLICAOF NO ONE on a follower, and writes after a
+CONFIG SET min-replicas-to-write that cannot be met."""
+import contextlib
+import hashlib
+
+import pytest
+
+from harness import build, nodes, shards, web
+from harness.checks import check, expect
+from harness.connection import Connection, request
+from harness.nodes import RedisServer
+from harness.replicas import Replica
+from harness.waits import await_fact
+
+NOT_DETACHED = "REPLICAOF NO ONE does not detach this node, so the flush would empty the whole cluster"
+NO_REPLICAS = "-NOREPLICAS Not enough good replicas to write."
+LIBRARY = """#!lua name=library
+redis.register_function('flush', function() return redis.call('FLUSHALL') end)
+redis.register_function('flagless', function() return 1 end)
+redis.register_function{function_name='reads', callback=function() return 1 end, flags={'no-writes'}}"""
+SET_SCRIPT = "return redis.call('SET', KEYS[1], 'script')"
+FLUSHES = (["FLUSHALL"], ["FLUSHDB", "ASYNC"], ["EVAL", "return redis.call('FLUSHALL')", 0],
+           ["EVAL", "return redis.pcall('FLUSHDB')", 1, "key"], ["FCALL", "flush", 1, "key"])
+
+
+def ask(server, line):
+    with Connection(server) as client:
+        return client.ask(line)
+
+
+def pipeline(server, *commands):
+    with Connection(server) as client:
+        client.socket.sendall(b"".join(request(*(one.split() if isinstance(one, str) else one)) for one in commands))
+        return [client.read() for _ in commands]
+
+
+def expect_no_flush(server):
+    for flush in FLUSHES:
+        check(NOT_DETACHED in pipeline(server, flush)[0], f"{flush}")
+        check(NOT_DETACHED in str(pipeline(server, "MULTI", flush, "EXEC")), f"{flush} in a transaction")
+    expect(pipeline(server, "GET key", ["EVAL", SET_SCRIPT, 1, "other"]), ["value", "+OK"], "other commands")
+
+
+@contextlib.contextmanager
+def three_nodes(*arguments):
+    with nodes.Cluster(build.SERVER, 3, arguments) as members:
+        nodes.avoid_elections(members)
+        expect(pipeline(members[0], "SET key value", ["FUNCTION", "LOAD", LIBRARY]), ["+OK", "library"], "the data")
+        yield members
+
+
+# --- REPLICAOF NO ONE ---------------------------------------------------------------------------------------------
+
+
+@pytest.mark.smoke
+def test_flush_after_promotion():
+    with three_nodes() as members:
+        node, former = members.follower(), members.leader()
+        with Connection(node) as earlier:
+            expect([earlier.ask("MULTI"), earlier.ask("FLUSHALL")], ["+OK", "+QUEUED"], "an earlier transaction")
+            promoted, flushed = pipeline(node, "SLAVEOF NO ONE", "FLUSHALL")
+            check(promoted == "+OK" and NOT_DETACHED in flushed, f"a pipeline: {promoted}, {flushed}")
+            check(earlier.ask("EXEC").startswith("-EXECABORT"), "the earlier transaction")
+        expect(ask(node, "ROLE")[0], "master", "the manual failover")
+        expect(ask(node, "REPLICAOF NO ONE"), "+OK", "a second attempt")
+        check(ask(node, "REPLICAOF 127.0.0.1 x").startswith("-ERR"), "a REPLICAOF that fails")
+        expect_no_flush(node)
+        check(nodes.equal_states(members), "every node has refused the scripts' calls")
+
+        expect(ask(former, "FLUSHDB"), "+OK", "another node")
+        expect(pipeline(node, ["REPLICAOF", *node.address], "FLUSHALL"), ["+OK"] * 2, "after the next REPLICAOF")
+        expect(pipeline(node, "REPLICAOF NO ONE", "FLUSHALL"), ["+OK"] * 2, "on the leader, as on a Redis master")
+
+
+def test_flush_in_the_same_transaction():
+    with three_nodes() as members:
+        node = members.follower()
+        for watch in ("PING", "WATCH key"):
+            for commands in (["REPLICAOF NO ONE", "FLUSHALL"], ["FLUSHDB", "SLAVEOF no one"]):
+                replies = pipeline(node, watch, "MULTI", *commands, "EXEC")
+                check(NOT_DETACHED in str(replies) and replies[-1].startswith("-EXECABORT"), f"{replies}")
+        replies = pipeline(node, "MULTI", "REPLICAOF NO ONE", "DISCARD", "SELECT 1", "FLUSHDB")
+        expect(replies[-1], "+OK", "the command has not run")
+        promoted, flushed = pipeline(node, "MULTI", "REPLICAOF NO ONE", FLUSHES[2], "EXEC")[-1]
+        check(promoted == "+OK" and NOT_DETACHED in flushed, f"a script: {promoted}, {flushed}")
+        expect_no_flush(node)
+
+        node.kill()
+        node.start()
+        nodes.wait_until_served(members)
+        expect(pipeline(node, "GET key", "FLUSHALL"), ["value", "+OK"], "a restart replays the refusals, and lifts it")
+
+
+def test_flush_after_cut_over():
+    with three_nodes() as members, RedisServer("repl-diskless-sync-delay 0") as redis:
+        earlier = members.follower()
+        expect(pipeline(earlier, "REPLICAOF NO ONE", ["REPLICAOF", *redis.address])[0], "+OK", "a manual failover")
+        check(NOT_DETACHED in ask(earlier, "FLUSHALL"), "the cluster has refused to follow, because it has data")
+        expect(ask(earlier, "REPLICAOF %s %d DISCARD" % redis.address), "+OK", "REPLICAOF")
+        node = members.follower()
+        await_fact(lambda: Connection(node).info("source_state") == "streaming", "the full sync")
+        expect(pipeline(node, "REPLICAOF NO ONE", "FLUSHALL"), ["+OK"] * 2, "the cut-over")
+        expect(ask(earlier, "FLUSHALL"), "+OK", "the node of the earlier failover")
+
+
+# --- min-replicas-to-write ----------------------------------------------------------------------------------------
+
+FENCED = (
+    "CONFIG SET min-slaves-to-write 99", "SET key 1", "SET key value NX", "DEL none", "GET key", "BLPOP none 1",
+    "SORT none", "GETEX key", "PFCOUNT none", "PUBLISH channel message", "FLUSHALL", "FUNCTION FLUSH",
+    "XREAD STREAMS none 0", "FCALL flagless 0", "FCALL_RO flagless 0", "FCALL reads 0", "FCALL none 0",
+    *[["EVAL", "return 1", 0]] * 3, ["EVAL", SET_SCRIPT, 1, "key"], ["EVAL", "return redis.pcall('DEL', 'key')", 0],
+    ["EVAL", "return redis.call('PUBLISH', 'channel', 'message')", 0], ["EVAL", "#!lua\nreturn 1", 0],
+    ["EVAL", "#!lua flags=no-writes\nreturn 1", 0], ["EVAL_RO", "return redis.pcall('DEL', 'key')", 0],
+    ["SCRIPT", "LOAD", "#!lua\nreturn 2"],
+    "MULTI", ["EVALSHA", hashlib.sha1(b"#!lua\nreturn 2").hexdigest(), 0], "EXEC",
+    "MULTI", "SET key 1", "EXEC", "MULTI", "FCALL flagless 0", "EXEC", "MULTI", ["EVAL", "#!lua\nreturn 2", 0], "EXEC",
+    "MULTI", "GET key", ["EVAL", SET_SCRIPT, 1, "key"], "EXEC",
+    "CONFIG SET min-replicas-max-lag 0", "SET key 2",
+    "MULTI", "CONFIG SET min-slaves-max-lag 10", "SET key 3", "EXEC", "SET key 4",
+    "CONFIG SET min-replicas-to-write 0", "GETSET key 5")
+
+
+def fence_with_open_requests(server):
+    """A client that is blocked already stays blocked."""
+    with Connection(server) as blocked, Connection(server) as queued, Connection(server) as operator:
+        blocked.send("BLPOP", "list", 0)
+        await_fact(lambda: operator.info("blocked_clients") == "1", "the client is blocked")
+        return [queued.ask("MULTI"), queued.ask("SET key 6"), operator.ask("CONFIG SET min-replicas-to-write 3"),
+                queued.ask("EXEC"), operator.info("blocked_clients"),
+                operator.ask("CONFIG SET min-replicas-to-write 0"), operator.ask("RPUSH list job"), blocked.read()]
+
+
+def test_fence_as_in_redis():
+    with three_nodes() as members, RedisServer() as redis:
+        pipeline(redis, "SET key value", ["FUNCTION", "LOAD", LIBRARY])
+        node = members.follower()
+        with Connection(members.leader()) as client:
+            one_by_one = [client.ask(one) if isinstance(one, str) else client.do(*one) for one in FENCED]
+        ask(node, "SET key value")
+        for command, *replies in zip(FENCED, pipeline(redis, *FENCED), one_by_one, pipeline(node, *FENCED)):
+            expect(replies[1:], [replies[0]] * 2, f"{command}")
+        expect(fence_with_open_requests(node), fence_with_open_requests(redis), "open requests")
+        check(nodes.equal_states(members), "every node has refused the scripts' calls")
+
+
+@pytest.mark.http
+def test_only_a_value_that_cannot_be_met():
+    with web.cluster(build.SERVER, 3, [*nodes.CALM, "--min-replicas-to-write", "3"]) as members:
+        node = nodes.leader(members)
+        other, last = (member for member in members if member is not node)
+        expect(pipeline(node, "CONFIG SET hz 20", "SET key 1"), ["+OK"] * 2, "a value from the file")
+        expect(pipeline(node, "CONFIG SET min-replicas-to-write 3", "SET key 2"), ["+OK", NO_REPLICAS], "the command")
+        await_fact(lambda: "This node refuses writes" in web.summary(node), "the status page")
+        expect(ask(other, "SET key 3"), "+OK", "another node")
+        with Replica(node):
+            nodes.await_ok(node, "SET key 4")
+            await_fact(lambda: Connection(node).info("min_slaves_good_slaves") == "3", "a Redis replica counts")
+        await_fact(lambda: ask(node, "SET key 5") == NO_REPLICAS, "the Redis replica is gone")
+
+        expect(ask(node, "CONFIG SET min-replicas-to-write 2"), "+OK", "a value that the members can meet")
+        last.kill()
+        await_fact(lambda: Connection(node).info("min_slaves_good_slaves") == "1", "a member is down")
+        expect(ask(node, "SET key 6"), "+OK", "a rolling restart is no outage")
+
+
+def test_fence_during_an_upgrade():
+    """An older member could not refuse a script's calls, so no script starts that may write."""
+    with three_nodes("--raft-peer-protocol", "22") as members:
+        replies = pipeline(members[0], "CONFIG SET min-replicas-to-write 99", "SET key 1",
+                           ["EVAL", SET_SCRIPT, 1, "key"], "FCALL reads 0", "GET key")
+        expect(replies, ["+OK", NO_REPLICAS, NO_REPLICAS, 1, "value"], "the fence")
+
+
+# --- both, through the standalone port ----------------------------------------------------------------------------
+
+
+def test_several_shards():
+    with shards.Shards(build.SERVER, [3, 1], spread=True, standalone=True) as (group, _):
+        nodes.avoid_elections(group)
+        node = group.follower()
+        port = node.standalone
+        expect(pipeline(port, "SET key value", ["FUNCTION", "LOAD", LIBRARY]), ["+OK", "library"], "the data")
+        check(shards.key_slot("key") >= 8192, "the other shard has the key")
+
+        refused, flushed = pipeline(port, "REPLICAOF NO ONE", "FLUSHALL")
+        check("cluster mode" in refused and NOT_DETACHED in flushed, f"a pipeline: {refused}, {flushed}")
+        expect_no_flush(port)
+
+        script = ["EVAL", SET_SCRIPT, 1, "key"]
+        replies = pipeline(port, "CONFIG SET min-replicas-to-write 99", "MSET key 1 b 2", script, "MULTI", script,
+                           "EXEC", "GET key", "CONFIG SET min-replicas-to-write 0")
+        check(all(reply.startswith(NO_REPLICAS) for reply in (replies[1], replies[2], replies[5][0])), f"{replies}")
+        expect(replies[6], "value", "the key")
+        expect(pipeline(port, ["REPLICAOF", *node.address], "FLUSHALL", "DBSIZE"), ["+OK", "+OK", 0], "both are lifted")

@@ -338,3 +338,36 @@ Test(names, a_stop_waits_for_no_name_server) {
     cluster_destroy(cluster);
     close(name_server);
 }
+
+/* The address probe, a link to a shard and the link to a source. */
+Test(names, open_lookups_delay_no_command_and_no_exit) {
+    static const char *const commands[] = {
+        "RAFT ADD %s.example:6379", "CLUSTER MEET %s.example 6379", "REPLICAOF %s.example 6379"};
+    static const char *const names[] = {"added", "shard", "source"};
+    machine_own_network();
+    int name_server = machine_silent_name_server();
+    for (size_t i = 0; i < COUNT_OF(commands); i++) {
+        const char *const options[] = {"--raft-secret", "known to all", "--cluster-enabled",
+                                       i == 1 ? "yes" : "no", NULL};
+        struct cluster *cluster = cluster_create(1, options);
+        node_start(cluster, 0);
+        node_await_log(cluster, 0, "Ready to accept connections");
+        redisContext *waiting = node_connect(cluster, 0), *other = node_connect(cluster, 0);
+        cr_assert_eq(redisAppendCommand(waiting, commands[i], names[i]), REDIS_OK);
+        for (int done = 0; done == 0;)
+            cr_assert_eq(redisBufferWrite(waiting, &done), REDIS_OK);
+        char question[512];
+        ssize_t size;
+        do {
+            size = recv(name_server, question, sizeof(question), 0);
+            cr_assert_gt(size, 0, "%s", commands[i]);
+        } while (memmem(question, (size_t)size, names[i], strlen(names[i])) == NULL);
+        cr_expect(ask_is(other, "PONG", "PING"));
+        int status = node_signal(cluster, 0, SIGTERM);
+        cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 0, "wait status %x", status);
+        redisFree(waiting);
+        redisFree(other);
+        cluster_destroy(cluster);
+    }
+    close(name_server);
+}

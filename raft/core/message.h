@@ -29,8 +29,9 @@
  *                   peer needs entries that the leader's log no longer has. It fetches the snapshot
  *                   by other means (raft.h, want_snapshot) and says so by its match
  *  BUSY             busy_us: the sender's loop has been inside one turn so long; flags: see enum
- *                   raft_busy_flag. Its watchdog says so (SAFETY 16). It answers, acknowledges and
- *                   promises nothing: it puts elections off
+ *                   raft_busy_flag, and above RAFT_BUSY_COMMIT_SHIFT a leader's commit index. Its
+ *                   watchdog says so (SAFETY 16). It answers, acknowledges and promises nothing: it
+ *                   puts elections off
  *  RECOUNT          nonce; kept: to the leader: this node's disk has lost what it acknowledged,
  *                   but for entries up to `kept`; nothing that it said before counts any more
  *  RECOUNT_REPLY    nonce: of the question; commit: the leader's commit index now
@@ -45,6 +46,7 @@
 #include "raft/types/members.h"
 
 enum { RAFT_APPEND_ENTRIES_MAX = 4096 };  /* in one message */
+enum { RAFT_BUSY_COMMIT_SHIFT = 8 };      /* versions before 23 ignore those bits */
 #define RAFT_TERM_MAX ((uint64_t)1 << 62) /* far beyond reach; room for one more */
 
 /* The order gives the numbers on the wire: a new kind stands at the end. */

@@ -7,6 +7,9 @@
  * it, nothing is acknowledged by it, and it does not last: busy_max_us after the loop was last at
  * work it is silence again, however often it is said. A loop that is stuck for ever is replaced.
  *
+ * A leader's BUSY carries its commit index. The followers then apply a slow entry at the same time
+ * as the leader, and fast entries cost no additional message.
+ *
  * A node whose own loop was held up has not listened meanwhile, which it finds out when it ticks
  * late: it judges the others and its disk by what it hears from then on. That has the same bound.
  */
@@ -46,6 +49,7 @@ void raft_on_busy(struct raft *raft, const struct raft_message *message) {
     if (raft->leader != message->from) raft_because(raft, RAFT_CAUSE_HEARD, message->from, 0);
     raft_become_follower(raft, raft->term, message->from);
     raft_reset_election_timer(raft);
+    raft_learn_commit(raft, message->as.busy.flags >> RAFT_BUSY_COMMIT_SHIFT);
 }
 
 /* Whether a timer that was due then runs so late that this node's own loop must have been held up.

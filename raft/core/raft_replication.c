@@ -627,7 +627,7 @@ bool raft_hear_leader(struct raft *raft, uint32_t from) {
     return heard;
 }
 
-static void learn_commit(struct raft *raft, uint64_t commit) {
+void raft_learn_commit(struct raft *raft, uint64_t commit) {
     uint64_t bound = raft->verified_index;
     if (INJECTED(raft->config.planted, RAFT_PLANTED_COMMIT_UNVERIFIED)) {
         bound = raft_log_last_index(&raft->log);
@@ -649,7 +649,7 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message) {
         hear_leader(raft, message->from, message->as.heartbeat.promise_us, &heard);
     if (!heard) return;
     raft_look_for_a_lapse(raft, message->as.heartbeat.commit);
-    learn_commit(raft, message->as.heartbeat.commit);
+    raft_learn_commit(raft, message->as.heartbeat.commit);
     raft_ask_recount(raft);
     if (message->as.heartbeat.heartbeat == 0) return;
     raft_send(raft, (struct raft_message){
@@ -729,7 +729,7 @@ void raft_on_append(struct raft *raft, const struct raft_message *message) {
     enum agreement agreement = compare_previous(raft, message);
     bool taken = agreement == AGREES && !raft->diverged && take_entries(raft, message);
     if (taken) {
-        learn_commit(raft, message->as.append.commit);
+        raft_learn_commit(raft, message->as.append.commit);
         reply.as.append_reply.success = 1;
         reply.as.append_reply.match = previous_index + message->entry_count;
     } else {

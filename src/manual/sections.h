@@ -388,7 +388,8 @@
         "The size above which a sparse HyperLogLog is converted to the dense encoding of 12 KiB.") \
     DIRECTIVE(BUSY_REPLY_THRESHOLD,                                                                \
         "After a script has run for so many milliseconds, the node answers PING with -BUSY, and "  \
-        "accepts SCRIPT KILL and SHUTDOWN NOSAVE. Other commands wait. 0: never.")                 \
+        "accepts SCRIPT KILL and SHUTDOWN NOSAVE. Other commands wait, but at most "               \
+        "raft-give-up-timeout for a script that can be killed. 0: never.")                         \
     DIRECTIVE(LUA_BUDGET,                                                                          \
         "How much work a script may do before its first write, in units of about 2.5 ns of CPU "   \
         "time. The default is about 5 seconds.")                                                   \

@@ -91,6 +91,8 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
                        awaits_cut_file(replica);
     if (replica->applied_index >= commit || has_to_wait) return false;
     uint64_t applied_before = replica->applied_index;
+    if (replica->leading && replica->config.note_commit != NULL)
+        replica->config.note_commit(replica->config.driver);
     replica_look_ahead(replica);
     while (replica->applied_index<commit && * budget> 0 && replica->state == REPLICA_RUNNING &&
            replica->digests.verify_phase != VERIFY_DUE && has_time_to_apply(replica)) {

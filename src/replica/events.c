@@ -17,18 +17,6 @@ static bool lags_too_far(struct replica *replica) {
            raft_tail_first_index(raft) <= raft_commit_index(raft);
 }
 
-/* See replica_patience_us(). */
-static void note_busy_leader(struct replica *replica, const struct raft_message *message) {
-    bool works = (message->as.busy.flags & RAFT_BUSY_WORKS) != 0;
-    if (!works && message->as.busy.busy_us < replica_timing(replica).election_us) return;
-    uint64_t gap_us = replica->now.now_us - replica->leader_busy_us;
-    if (gap_us >= replica->config.unsealed_wait_us)
-        replica->leader_work_us = 0;
-    else if (works)
-        replica->leader_work_us += gap_us;
-    replica->leader_busy_us = replica->now.now_us;
-}
-
 static enum error receive_raft(struct replica *replica, uint32_t from, struct bytes body,
                                struct chunk *chunk) {
     struct entry entries[RAFT_APPEND_ENTRIES_MAX];
@@ -43,8 +31,7 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
     if (is_backlog_full && message.entry_count > 0) return ERROR_NONE;
     if (UNLIKELY(replica->disk_space.drops_entries) && message.entry_count > 0) return ERROR_NONE;
     replica->statistics.busy_heard += message.type == RAFT_BUSY;
-    if (UNLIKELY(message.type == RAFT_BUSY) && from == replica->known_leader)
-        note_busy_leader(replica, &message);
+    if (UNLIKELY(message.type == RAFT_BUSY)) replica_note_busy(replica, &message);
     if (UNLIKELY(message.type == RAFT_PRE_VOTE)) { /* See answer_pre_votes(). */
         replica->pre_votes->messages[from] = message;
         replica->pre_votes->waiting |= 1u << from;

@@ -17,6 +17,7 @@ replica_sources = files(
   'consensus/availability.c',
   'consensus/contention.c',
   'consensus/deferral.c',
+  'consensus/delays.c',
   'consensus/disk_full.c',
   'consensus/disk_watch.c',
   'consensus/durability.c',

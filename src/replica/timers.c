@@ -91,7 +91,7 @@ static void tend_window(struct replica *replica) {
     }
     uint64_t resend_us = RESEND_AFTER_US + replica->proposer.inflight_bytes / RESEND_BYTES_PER_US;
     bool is_wanted = first != NULL && (obstacle != OBSTACLE_NO_ROOM || first->instead != NULL);
-    if (is_wanted && now - first->sent_us >= resend_us && !replica->leading) {
+    if (is_wanted && !replica->leading && replica_has_waited(replica, first->sent_us, resend_us)) {
         replica_resend(replica, 0);
     }
     if (!proposer_has_open_records(&replica->proposer)) return;

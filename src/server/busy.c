@@ -8,24 +8,29 @@
 
 #include "src/lua/script_commands.h"
 #include "src/replica/session/rights.h"
+#include "src/replica/state/availability.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/commands/commands.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/stop.h"
 #include "src/server/monitor/halt_log.h"
+#include "src/server/peer/watchdog.h"
 #include "src/server/persistence/marker_file.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/command/levels.h"
 
 enum {
     POLL_INTERVAL_US = 20 * 1000,
-    REQUEST_BYTES_MAX = 4096, /* a longer command waits */
-    COMMANDS_PER_POLL = 8,    /* of one client */
+    PROGRESS_AFTER_US = 2 * 1000 * 1000, /* of one event-loop iteration */
+    REQUEST_BYTES_MAX = 4096,            /* a longer command waits */
+    COMMANDS_PER_POLL = 8,               /* of one client */
 };
 
 struct poll {
     struct server *server;
     const struct running_script *script;
+    bool refuses; /* commands that would otherwise wait */
     bool kills;
 };
 
@@ -36,6 +41,26 @@ static void log_script(struct server *server, const struct running_script *scrip
                           script->user, &line);
     log_line(&server->log, LOG_LEVEL_WARNING, "%.*s %s", (int)line.size, line.data, text);
     buffer_clear(&line);
+}
+
+/* --- the peers -------------------------------------------------------------------------------- */
+
+static void on_commit(void *driver) {
+    const struct server *server = driver;
+    struct replica_presence presence = replica_presence(server->replica);
+    watchdog_note_presence(server->watchdog, &presence);
+}
+
+/* Every node runs a logged command, so another leader would not help. It does for any other. */
+static void note_progress(const struct server *server, bool is_logged) {
+    if (server->replica == NULL ||
+        storages_level(replica_storages(server->replica)) < LEVEL_OF_LONG_QUERIES)
+        return;
+    watchdog_note_progress(server->watchdog, is_logged || !replica_is_replaceable(server->replica));
+}
+
+static void on_query_progress(void *driver) {
+    note_progress(driver, false);
 }
 
 /* --- exiting ---------------------------------------------------------------------------------- */
@@ -168,10 +193,17 @@ static const struct busy_command {
     {"select", run_select},
 };
 
-static const struct busy_command *find_busy_command(const struct command *command) {
-    for (size_t i = 0; command != NULL && i < COUNT_OF(busy_commands); i++)
+/* A command that changes its connection, such as MULTI or WATCH, is never refused, because the
+ * commands behind it would then run with another meaning. */
+static const struct busy_command *find_busy_command(const struct poll *poll,
+                                                    const struct command *command) {
+    static const struct busy_command other = {"", answer_busy};
+    if (command == NULL) return NULL;
+    for (size_t i = 0; i < COUNT_OF(busy_commands); i++)
         if (strcmp(command->name, busy_commands[i].name) == 0) return &busy_commands[i];
-    return NULL;
+    bool is_plain = command->place == COMMAND_LOG ||
+                    (command->place == COMMAND_READ && strcmp(command->name, "watch") != 0);
+    return poll->refuses && is_plain ? &other : NULL;
 }
 
 /* The node cannot catch up first, so it goes by the users that it knows, as when it is cut off. */
@@ -184,7 +216,7 @@ static bool answer(struct poll *poll, struct session *session, const struct requ
         .args = parser->args,
         .count = parser->count,
         .db = session->db};
-    const struct busy_command *row = find_busy_command(request.command);
+    const struct busy_command *row = find_busy_command(poll, request.command);
     if (row == NULL) return false;
     if (session->awaits_user) commands_log_in_certified(session, replica_serves(replica));
     if (session->awaits_user) return false;
@@ -243,6 +275,8 @@ static bool on_interrupt(void *driver, struct running_script *script) {
     struct poll poll = {.server = driver, .script = script};
     struct server *server = driver;
     uint64_t now_us = clock_us();
+    if (now_us - server->turn_began_us >= PROGRESS_AFTER_US)
+        note_progress(server, script->is_logged);
     if (script->seen_us == 0) script->seen_us = script->polled_us = now_us;
     if (now_us - script->polled_us < POLL_INTERVAL_US) return false;
     script->polled_us = now_us;
@@ -256,6 +290,8 @@ static bool on_interrupt(void *driver, struct running_script *script) {
                        ? "has exceeded busy-reply-threshold. It runs from the Raft log"
                        : "has exceeded busy-reply-threshold. It can be killed");
     script->is_reported = true;
+    uint64_t give_up_ms = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_GIVE_UP_TIMEOUT);
+    poll.refuses = !script->is_logged && (now_us - script->seen_us) / 1000 >= give_up_ms;
     serve_clients(&poll);
     script->polled_us = clock_us(); /* Many clients must not take all of the script's time. */
     return poll.kills;
@@ -283,9 +319,11 @@ static void on_warning(void *driver, const struct running_script *script, const 
         log_script(server, script, text);
 }
 
-struct script_watch busy_script_watch(struct server *server) {
-    return (struct script_watch){.interrupt = on_interrupt,
-                                 .left_partial = on_partial,
-                                 .warn = on_warning,
-                                 .driver = server};
+void busy_configure(struct server *server, struct replica_config *config) {
+    config->script_watch = (struct script_watch){.interrupt = on_interrupt,
+                                                 .left_partial = on_partial,
+                                                 .warn = on_warning,
+                                                 .driver = server};
+    config->note_commit = on_commit;
+    config->search.note_progress = on_query_progress;
 }

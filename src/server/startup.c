@@ -132,7 +132,6 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.seed = random_u64();
     wanted.hash_seed = random_u64();
     wanted.script_region = server->script_region;
-    wanted.script_watch = busy_script_watch(server);
     wanted.registry = server->registry;
     wanted.has_log = server->identity.phase == IDENTITY_VOTING;
     wanted.is_witness = config_is_witness(config);
@@ -168,6 +167,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.measure_room = server_measure_room;
     wanted.dropped_writes = server_note_dropped_writes;
     wanted.search = search_setup(config);
+    busy_configure(server, &wanted);
     wanted.driver = server;
     wanted.admit = commands_admit;
     wanted.admit_login = commands_admit_login;

@@ -7,7 +7,7 @@
  *
  * After config.silence_us another entry, RELEASE, takes the node's waiters and subscribers out
  * of the state. If the node lives, its clients hear so when it applies that; it gives them up
- * itself when it has had no leader for as long.
+ * itself when it has had no leader for as long. Neither limit counts the time of a slow command.
  *
  * A node with a stalled disk is treated in the same way (availability.h), but its clients are
  * released only while a majority with working disks could serve them. */
@@ -21,7 +21,8 @@ enum { SILENT_HEARTBEATS = 3, HEARD_SIZE = 4, RELEASE_SIZE = 8 };
 
 /* As bits 1 << id. Unless it is `trusted`, a node must have stored an entry of this term. By then
  * it has forwarded the disconnects that waited for the election. */
-static uint32_t nodes_heard(const struct replica *replica, uint64_t bound_us, bool trusted) {
+static uint32_t nodes_in_touch(const struct replica *replica, bool trusted) {
+    uint64_t bound_us = SILENT_HEARTBEATS * replica->config.raft.heartbeat_us;
     struct raft_peer_status peers[RAFT_NODES_MAX];
     uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
     uint32_t heard = 1u << replica->config.raft.id;
@@ -30,12 +31,6 @@ static uint32_t nodes_heard(const struct replica *replica, uint64_t bound_us, bo
              raft_term_at(replica->raft, peers[i].match_index) == replica->leading_term) &&
             replica->now.now_us - peers[i].last_contact_us <= bound_us)
             heard |= 1u << peers[i].id;
-    return heard;
-}
-
-static uint32_t nodes_in_touch(const struct replica *replica, bool trusted) {
-    uint32_t heard =
-        nodes_heard(replica, SILENT_HEARTBEATS * replica->config.raft.heartbeat_us, trusted);
     if (INJECTED(replica->config.planted, REPLICA_PLANTED_SERVE_STALLED)) return heard;
     return replica_available_nodes(replica, heard);
 }
@@ -78,12 +73,25 @@ static bool has_listeners(const struct replica *replica) {
     return topics > 0 || waiters_count(storages_waiters(replica->storages)) > 0;
 }
 
+/* A busy node is alive, although it answers nothing. */
+static uint32_t living_nodes(const struct replica *replica) {
+    struct raft_peer_status peers[RAFT_NODES_MAX];
+    uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
+    uint32_t living = 1u << replica->config.raft.id;
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t alive_us = replica->availability.members[peers[i].id].busy_us;
+        if (alive_us < peers[i].last_contact_us) alive_us = peers[i].last_contact_us;
+        if (!replica_has_waited(replica, alive_us, replica->config.silence_us))
+            living |= 1u << peers[i].id;
+    }
+    return living;
+}
+
 /* Once for each silence, and again by each new leader: that changes nothing. */
 static void give_up_silent(struct replica *replica) {
     if (LIKELY(!has_listeners(replica)) || storages_level(replica->storages) < LEVEL_OF_WAITERS)
         return;
-    uint32_t heard =
-        nodes_heard(replica, replica->config.silence_us, true) & ~replica->availability.released;
+    uint32_t heard = living_nodes(replica) & ~replica->availability.released;
     for (uint32_t i = 0; i < replica->origins.count; i++) {
         const struct origin *origin = &replica->origins.at[i];
         if (origin_is_remote(origin->id)) continue;
@@ -123,7 +131,7 @@ static void give_up_own(struct replica *replica) {
     if (replica->known_leader != 0 || replica->availability.lacks_disk_quorum)
         replica->led_us = replica->now.now_us;
     if (LIKELY(replica->known_leader != 0) || replica->led_us == UINT64_MAX ||
-        replica->now.now_us - replica->led_us < replica->config.silence_us)
+        !replica_has_waited(replica, replica->led_us, replica->config.silence_us))
         return;
     replica->led_us = UINT64_MAX;
     end_subscribers(replica);

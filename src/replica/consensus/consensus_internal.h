@@ -21,6 +21,8 @@ enum error replica_receive_full(struct replica *replica, uint32_t from, struct b
 /* --- disk_watch.c ----------------------------------------------------------------------------- */
 /* At the end of each event-loop iteration: updates struct availability. */
 void disk_watch_tend(struct replica *replica);
+/* This node, and the members from which it has recently had any packet. */
+uint32_t disk_watch_reachable_nodes(const struct replica *replica);
 uint64_t disk_watch_deadline_us(const struct replica *replica);
 void disk_watch_send_report(struct replica *replica, uint32_t peer);
 enum error disk_watch_receive_report(struct replica *replica, uint32_t from,
@@ -107,8 +109,16 @@ void replica_apply_clock(struct replica *replica, struct bytes body);
 /* The offset that an entry CLOCK says; false: it says none. */
 bool replica_read_clock(struct bytes body, int64_t *offset_ms);
 
+/* --- delays.c --------------------------------------------------------------------------------- */
+/* `until_us` is the present. */
+void replica_note_delay(struct replica *replica, uint64_t from_us, uint64_t until_us);
+void replica_note_busy(struct replica *replica, const struct raft_message *message);
+
 /* Every call that brings an event begins with this. */
 static inline void replica_begin_event(struct replica *replica, struct replica_moment moment) {
+    if (UNLIKELY(moment.now_us >= replica->now.now_us + OWN_DELAY_MIN_US) &&
+        replica->state == REPLICA_RUNNING)
+        replica_note_delay(replica, replica->now.now_us, moment.now_us);
     if (moment.now_us > replica->now.now_us) replica->now.now_us = moment.now_us;
     replica->now.wall_ms = moment.wall_ms;
     if (!replica->turn_begun) {

@@ -97,7 +97,7 @@ static void report_own_disk(struct replica *replica, uint64_t limit_us) {
 
 /* --- consequences ----------------------------------------------------------------------------- */
 
-static uint32_t reachable_nodes(const struct replica *replica) {
+uint32_t disk_watch_reachable_nodes(const struct replica *replica) {
     uint32_t nodes = 1u << replica->config.raft.id;
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
         uint64_t heard_us = replica->availability.members[id].heard_us;
@@ -132,7 +132,7 @@ static void assess_stalled_nodes(struct replica *replica, uint64_t limit_us) {
     uint32_t members = members_all(raft_members(replica->raft)) | 1u << replica->config.raft.id;
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
         if ((members & 1u << id) == 0) disk_watch_forget_report(replica, id);
-    uint32_t reachable = reachable_nodes(replica);
+    uint32_t reachable = disk_watch_reachable_nodes(replica);
     bool works = raft_is_quorum(replica->raft, replica_available_nodes(replica, reachable));
     availability->lacks_disk_quorum = !works && raft_is_quorum(replica->raft, reachable);
     plan_releases(replica, works ? availability->stalled : 0, limit_us);

@@ -52,8 +52,7 @@ enum replica_obstacle replica_obstacle(const struct replica *replica) {
 }
 
 bool replica_is_cut_off(const struct replica *replica) {
-    return replica->obstacle_us != 0 &&
-           replica->now.now_us - replica->obstacle_us >= replica->config.unsealed_wait_us;
+    return replica->obstacle_us != 0 && replica_is_overdue(replica, replica->obstacle_us);
 }
 
 bool replica_can_seal(const struct replica *replica) {

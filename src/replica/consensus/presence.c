@@ -9,18 +9,20 @@ struct replica_presence replica_presence(const struct replica *replica) {
     if (replica->state != REPLICA_RUNNING || replica->stopping) return presence;
     presence.term = raft_term(replica->raft);
     presence.leads = raft_role(replica->raft) == RAFT_LEADER;
+    presence.commit_index = raft_commit_index(replica->raft);
     return presence;
 }
 
 void replica_write_busy(struct buffer *packet, const struct replica_presence *presence, uint32_t to,
                         uint64_t busy_us) {
+    uint64_t of_leader = RAFT_BUSY_LEADS | presence->commit_index << RAFT_BUSY_COMMIT_SHIFT;
     struct raft_message message = {
         .type = RAFT_BUSY,
         .from = presence->id,
         .to = to,
         .term = presence->term,
         .as.busy = {.busy_us = busy_us,
-                    .flags = (presence->leads ? RAFT_BUSY_LEADS : 0u) |
+                    .flags = (presence->leads ? of_leader : 0u) |
                              (presence->works ? RAFT_BUSY_WORKS : 0u)},
     };
     buffer_append_byte(packet, (char)PACKET_RAFT);

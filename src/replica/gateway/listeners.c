@@ -267,7 +267,7 @@ void listeners_lose_origin(struct replica *replica, const struct route *route) {
 static void check_silence(struct replica *replica, const struct route *route,
                           struct listened_shard *shard) {
     if (shard->is_given_up || route->unanswered_us == 0 ||
-        replica->now.now_us - route->unanswered_us < replica->config.silence_us)
+        !replica_has_waited(replica, route->unanswered_us, replica->config.silence_us))
         return;
     shard->is_given_up = true;
     end_subscribers(replica, route->shard, false);

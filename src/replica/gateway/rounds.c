@@ -179,8 +179,8 @@ static bool is_overdue(const struct replica *replica, const struct unit *unit, u
     if (patience == PATIENCE_NONE || patience == PATIENCE_ENDLESS) return patience == PATIENCE_NONE;
     uint64_t limit_us = patience == PATIENCE_SHORT ? replica->config.unsealed_wait_us
                                                    : replica->config.give_up_wait_us;
-    uint64_t now_us = replica->now.now_us;
-    return now_us - unit->client->stalled_us >= limit_us && now_us - unit->parsed_us >= limit_us;
+    return replica_has_waited(replica, unit->client->stalled_us, limit_us) &&
+           replica_has_waited(replica, unit->parsed_us, limit_us);
 }
 
 /* The rest grows with the time waited, because each try may cost the shard a log entry. */

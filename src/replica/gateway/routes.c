@@ -341,10 +341,11 @@ static void fail_old_units(struct replica *replica, struct unit_queue *queue, si
         next = unit->next_at_route;
         unit->next_at_route = NULL;
         if (unit->is_departure)
-            fails = replica->now.now_us - unit->parsed_us >= limit_us;
+            fails = replica_has_waited(replica, unit->parsed_us, limit_us);
         else if (unit->client == NULL || unit->client != client)
-            fails = unit->client == NULL || (unit->client->session != NULL &&
-                                             replica->now.now_us - unit->parsed_us >= limit_us);
+            fails =
+                unit->client == NULL || (unit->client->session != NULL &&
+                                         replica_has_waited(replica, unit->parsed_us, limit_us));
         client = unit->client;
         if (fails) {
             if (queued_bytes != NULL) *queued_bytes -= unit->records.size;
@@ -362,14 +363,15 @@ static void tend_writes(struct replica *replica, struct route *route, bool is_ti
     uint64_t now_us = replica->now.now_us, limit_us = replica->config.unsealed_wait_us;
     bool is_reachable = !route_is_unreachable(replica, route) && !route->is_stalled;
     if (is_reachable && route->origin != 0 && !route->is_full) seal_writes(replica, route);
-    bool is_held_up = route->writes.first != NULL &&
-                      (route->origin == 0 || (route->batch_count == BATCHES_MAX &&
-                                              now_us - route->batches->began_us >= limit_us));
+    bool is_held_up =
+        route->writes.first != NULL &&
+        (route->origin == 0 || (route->batch_count == BATCHES_MAX &&
+                                replica_is_overdue(replica, route->batches->began_us)));
     if (is_reachable && !is_held_up)
         route->unusable_us = 0;
     else if (route->unusable_us == 0)
         route->unusable_us = now_us;
-    bool is_overdue = route->unusable_us != 0 && now_us - route->unusable_us >= limit_us;
+    bool is_overdue = route->unusable_us != 0 && replica_is_overdue(replica, route->unusable_us);
     if (is_reachable && route->is_full)
         fail_old_units(replica, &route->writes, &route->write_bytes, 0, no_disk);
     else if (is_timed) /* It also frees the units of clients that have left. */
@@ -379,11 +381,11 @@ static void tend_writes(struct replica *replica, struct route *route, bool is_ti
 
 static void tend_reads(struct replica *replica, struct route *route) {
     uint64_t limit_us = replica->config.unsealed_wait_us;
-    if (silence_us(replica, route) >= limit_us)
+    if (silence_us(replica, route) >= replica_patience_us(replica, limit_us))
         fail_old_units(replica, &route->reads, NULL, limit_us, route_refusal(replica, route));
     send_reads(replica, route);
     while (route->read_flights != NULL &&
-           replica->now.now_us - route->read_flights->began_us >= limit_us)
+           replica_is_overdue(replica, route->read_flights->began_us))
         fail_flight(replica, &route->read_flights, OUTCOME_REFUSED, route_refusal(replica, route));
 }
 
@@ -393,9 +395,9 @@ static void tend_origin(struct replica *replica, struct route *route) {
         INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT)
             ? MISSED_HELLOS * replica->config.shards.retry_us
             : replica->config.sealed_wait_us;
-    if (route->batches != NULL && now_us - route->batches->began_us >= limit_us)
+    if (route->batches != NULL && replica_has_waited(replica, route->batches->began_us, limit_us))
         route_lose_origin(replica, route, "its shard did not answer in time");
-    if (silence_us(replica, route) >= replica->config.silence_us)
+    if (silence_us(replica, route) >= replica_patience_us(replica, replica->config.silence_us))
         blocking_release(replica, route,
                          "UNBLOCKED the shard of this key has not answered for too long");
     bool was_used = route->is_used; /* until now, even if this node has been stalled since */

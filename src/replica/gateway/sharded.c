@@ -185,7 +185,7 @@ void sharded_end_subscribers(struct replica *replica, uint8_t shard, bool is_ori
 static void prepare(struct replica *replica, struct subscription *subscription) {
     struct listeners *listeners = replica->gateway->listeners;
     uint64_t now_us = replica->now.now_us;
-    if (now_us - subscription->since_us >= replica->config.silence_us)
+    if (replica_has_waited(replica, subscription->since_us, replica->config.silence_us))
         note_gap(replica, subscription);
     if (subscription->is_sent || is_settled(subscription)) return;
     if (!subscription->is_registered) {
@@ -329,8 +329,7 @@ static void confirm(const struct fanout_step *step, const struct bytes *channel)
 }
 
 static bool is_overdue(const struct fanout_step *step) {
-    return step->replica->now.now_us - step->unit->parsed_us >=
-           step->replica->config.unsealed_wait_us;
+    return replica_is_overdue(step->replica, step->unit->parsed_us);
 }
 
 /* Returns the first channel's subscription that its shard has not confirmed, or NULL. */

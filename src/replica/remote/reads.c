@@ -171,8 +171,8 @@ bool remote_accept_reads(struct replica *replica, const struct remote_peer *from
 void remote_tend_reads(struct replica *replica) {
     for (struct waiting_request **at = &replica->remote->reads; *at != NULL;) {
         struct waiting_request *waiting = *at;
-        bool is_given_up = !shards_are_led(replica) || replica->now.now_us - waiting->since_us >=
-                                                           replica->config.unsealed_wait_us;
+        bool is_given_up =
+            !shards_are_led(replica) || replica_is_overdue(replica, waiting->since_us);
         bool is_ready = replica_barrier_is_passed(replica, waiting->barrier);
         if (is_ready && !is_given_up) (void)run_reads(replica, &waiting->from, &waiting->request);
         if (is_ready || is_given_up)

@@ -227,16 +227,10 @@ static void tend_origin(struct replica *replica, const struct origin *open,
     /* Results may hold replies that clients still wait for, or elements to be given back. */
     uint64_t limit_us =
         results_are_kept(origin) ? replica->config.sealed_wait_us : replica->config.silence_us;
-    if (!origin->is_closing && now_us - origin->heard_us >= limit_us)
+    uint64_t alive_us = replica->availability.members[origin->peer.node].busy_us;
+    if (alive_us < origin->heard_us) alive_us = origin->heard_us;
+    if (!origin->is_closing && replica_has_waited(replica, alive_us, limit_us))
         remote_propose_close(replica, origin);
-}
-
-/* After a stall of this node, the gateway's messages are still unread, or it has to reconnect. */
-static void excuse_stall(const struct replica *replica, struct remote_origin *origin,
-                         uint64_t late_us) {
-    uint64_t now_us = replica->now.now_us, half_us = replica->config.silence_us / 2;
-    if (late_us >= half_us && now_us - origin->heard_us > half_us)
-        origin->heard_us = now_us - half_us;
 }
 
 static bool is_heard(const struct replica *replica, const struct remote_origin *origin) {
@@ -260,8 +254,6 @@ void remote_tend(struct replica *replica) {
     if (remote->reads != NULL) remote_tend_reads(replica);
     if (remote->openings != NULL) tend_openings(replica);
     if (!remote->has_news && replica->now.now_us < remote->due_us) return;
-    uint64_t late_us =
-        replica->now.now_us > remote->due_us ? replica->now.now_us - remote->due_us : 0;
     remote->has_news = false;
     remote->due_us = UINT64_MAX;
     const struct waiters *waiters = storages_waiters(replica->storages);
@@ -273,7 +265,6 @@ void remote_tend(struct replica *replica) {
         wake_at(remote, replica->now.now_us + replica->config.shards.retry_us / 2);
         if (!shards_are_led(replica)) return;
         struct remote_origin *origin = led_origin(replica, open);
-        excuse_stall(replica, origin, late_us);
         tend_origin(replica, open, origin);
         if (gateway_room_bytes(origin->room_class) < gateway_room_bytes(least_class))
             least_class = origin->room_class;

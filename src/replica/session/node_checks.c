@@ -71,8 +71,7 @@ struct verdict check_unavailable_node(struct replica *replica, const struct comm
 struct verdict check_followed_source(struct replica *replica, struct session *session,
                                      const struct command *command) {
     bool may_write = (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
-    bool has_waited =
-        replica->now.now_us - session->last_active_us >= replica->config.unsealed_wait_us;
+    bool has_waited = replica_is_overdue(replica, session->last_active_us);
     if (may_write && source_is_changing_roles(storages_source(replica->storages)) && !has_waited)
         return verdict_wait(REASON_SOURCE);
     const char *text = storages_source_refusal(replica->storages, command);

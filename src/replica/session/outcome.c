@@ -75,7 +75,7 @@ void replica_give_up_sealed(struct replica *replica, uint64_t wait_us) {
     struct batch *batch = replica->proposer.oldest;
     while (batch != NULL && batch->instead != NULL)
         batch = batch->next;
-    if (batch == NULL || replica->now.now_us - batch->sealed_us < wait_us) return;
+    if (batch == NULL || !replica_has_waited(replica, batch->sealed_us, wait_us)) return;
     for (; batch != NULL; batch = batch->next)
         give_up(replica, batch);
     replica_resend(replica, 0);
@@ -144,7 +144,7 @@ static void tell_unknown(struct replica *replica, struct session *session, const
  * itself, and the connection ends. The batches stay in the window. */
 void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
     for (struct batch *batch = replica->proposer.oldest; batch != NULL; batch = batch->next) {
-        if (replica->now.now_us - batch->sealed_us < wait_us) return;
+        if (!replica_has_waited(replica, batch->sealed_us, wait_us)) return;
         if (batch->unknown) continue;
         batch->unknown = true;
         for (uint32_t i = 0; i < batch->count; i++) {

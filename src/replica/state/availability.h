@@ -38,7 +38,18 @@ struct progress_timer {
 struct member_availability {
     struct disk_report disk;
     uint64_t heard_us;   /* its last packet; 0: none */
+    uint64_t busy_us;    /* its last BUSY, of any term; 0: none */
     uint64_t release_us; /* when its clients are released; 0: not planned */
+};
+
+/* A period in which a slow command kept this node's clients waiting (SAFETY 16). */
+struct delay {
+    uint64_t from_us, until_us;
+};
+enum {
+    DELAYS_MAX = 8,
+    /* A running node has an event at least every 250 ms, so a longer gap is a delay. */
+    OWN_DELAY_MIN_US = 400 * 1000,
 };
 
 struct availability {
@@ -51,6 +62,7 @@ struct availability {
     bool lacks_disk_quorum; /* as in OUTAGE_DISKS, whatever the state of this node's disk */
     bool is_sidelined;      /* this node is in `released` */
     enum replica_outage outage;
+    struct delay delays[DELAYS_MAX]; /* disjoint, the newest first */
 };
 
 /* Of the nodes that the caller can reach, those that count as available. Whatever asks whether a
@@ -69,3 +81,11 @@ uint64_t replica_uncommitted_us(const struct replica *replica);
 bool replica_is_sidelined(const struct replica *replica);
 /* The error for a command that was not executed, because of an outage or for lack of a leader. */
 const char *replica_unavailable_error(const struct replica *replica);
+
+/* The elapsed time after which a time limit ends now: the limit, and the delays within it. */
+uint64_t replica_patience_us(const struct replica *replica, uint64_t limit_us);
+/* Whether this much time has passed, not counting delays. Every time limit that ends in an error or
+ * a disconnect for a client uses this. */
+bool replica_has_waited(const struct replica *replica, uint64_t since_us, uint64_t limit_us);
+/* Whether this node leads, and the others could elect a data node without it. */
+bool replica_is_replaceable(const struct replica *replica);

@@ -247,6 +247,9 @@ struct replica_config {
      * sent is to wait for the next one, since the peers have to hear something (SAFETY 16). It only
      * decides when commands run. `session` is NULL for a gateway's reads. NULL: never. */
     bool (*turn_is_long)(void *driver, const struct session *session);
+    /* A leader is about to apply entries, which its BUSY must announce if they are slow. The driver
+     * may call only replica_presence(). May be NULL. */
+    void (*note_commit)(void *driver);
     /* A monotonic clock that times each entry and the load of a snapshot. It only decides when a
      * snapshot is due (replica_snapshot_limits.replay_ms), how much one event-loop iteration
      * applies and indexes, and when a search query times out. NULL: they take no time. */
@@ -439,6 +442,7 @@ bool replica_read_profile_packet(struct bytes packet, struct bytes *body);
  * needs no replica, so any thread may. */
 struct replica_presence {
     uint64_t term; /* 0: nothing to say */
+    uint64_t commit_index;
     uint32_t id;
     bool leads;
     bool works; /* the driver sets it: see RAFT_BUSY_WORKS */

@@ -446,11 +446,6 @@ struct replica {
     /* Written by: consensus/held_writes.c */
     bool may_drop_writes;
 
-    /* Written by: events.c */
-    uint64_t
-        leader_busy_us; /* when the leader last put off an election by saying that it is busy */
-    uint64_t leader_work_us; /* for how long it had reported progress by then: RAFT_BUSY_WORKS */
-
     /* Written by: search/ */
     struct search_link search;
 
@@ -632,18 +627,9 @@ static inline bool replica_turn_is_long(const struct replica *replica,
     return config->turn_is_long != NULL && config->turn_is_long(config->driver, session);
 }
 
-/* The time limit of a command that waits for the cluster. A busy leader puts off the election
- * (SAFETY 16), so the limit begins again when it has last said so, within a bound. */
-static inline uint64_t replica_patience_us(const struct replica *replica, uint64_t limit_us) {
-    bool is_excused =
-        replica->leader_busy_us != 0 && replica->now.now_us - replica->leader_busy_us < limit_us;
-    return is_excused ? limit_us + RAFT_BUSY_MAX_US + replica->leader_work_us : limit_us;
-}
-
 /* Whether a command that has waited for the cluster since then gets its error. */
 static inline bool replica_is_overdue(const struct replica *replica, uint64_t since_us) {
-    return replica->now.now_us - since_us >=
-           replica_patience_us(replica, replica->config.unsealed_wait_us);
+    return replica_has_waited(replica, since_us, replica->config.unsealed_wait_us);
 }
 
 /* --- replica_state.c -------------------------------------------------------------------------- */

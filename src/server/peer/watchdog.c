@@ -29,6 +29,8 @@ struct watchdog {
     int loop_state;                 /* thread_open_state() */
     _Atomic uint64_t turn_began_us; /* 0: the loop waits */
     _Atomic uint64_t progress_us;   /* watchdog_note_progress() */
+    _Atomic uint64_t leading_us;    /* likewise, with `keeps_lead` */
+    _Atomic uint64_t commit_index;  /* in place of that of `presence` */
     _Atomic uint64_t said;
     _Atomic bool turn_is_long;
     uint64_t said_before; /* this turn */
@@ -43,15 +45,14 @@ struct watchdog {
 /* --- the thread ------------------------------------------------------------------------------ */
 
 /* What the socket does not take at once is left to the loop, if a part of it is on its way. */
-static void say(struct watchdog *watchdog, uint32_t node, uint64_t busy_us, bool works) {
+static void say(struct watchdog *watchdog, uint32_t node, const struct replica_presence *presence,
+                uint64_t busy_us) {
     struct line *line = &watchdog->lines[node];
     if (line->stream == NULL || line->broken || line->rest.size > 0) return;
     struct buffer *frame = &watchdog->frame;
     frame->size = 0;
     frame_begin(frame);
-    struct replica_presence presence = watchdog->presence;
-    presence.works = works;
-    replica_write_busy(frame, &presence, node, busy_us);
+    replica_write_busy(frame, presence, node, busy_us);
     frame_end(frame, FRAME_PACKET, 0);
     ssize_t sent = stream_write(line->stream, frame->data, frame->size);
     if (sent <= 0) return;
@@ -62,19 +63,23 @@ static void say(struct watchdog *watchdog, uint32_t node, uint64_t busy_us, bool
 static void look(struct watchdog *watchdog) {
     uint64_t began_us = atomic_load_explicit(&watchdog->turn_began_us, memory_order_relaxed);
     uint64_t progress_us = atomic_load_explicit(&watchdog->progress_us, memory_order_relaxed);
+    uint64_t leading_us = atomic_load_explicit(&watchdog->leading_us, memory_order_relaxed);
     uint64_t now_us = clock_us();
     if (began_us == 0 || now_us < began_us) return;
     /* Less than a heartbeat: the one that was due may be missed already. */
     uint64_t busy_us = now_us - began_us;
     if (busy_us < watchdog->heartbeat_us / 2) return;
     atomic_store_explicit(&watchdog->turn_is_long, true, memory_order_relaxed);
-    bool works = progress_us > began_us;
-    if (works) busy_us = now_us - progress_us;
-    if (busy_us > RAFT_BUSY_MAX_US || watchdog->presence.term == 0) return;
+    struct replica_presence presence = watchdog->presence;
+    presence.commit_index = atomic_load_explicit(&watchdog->commit_index, memory_order_relaxed);
+    presence.leads &= now_us - (leading_us > began_us ? leading_us : began_us) <= RAFT_BUSY_MAX_US;
+    presence.works = progress_us > began_us;
+    if (presence.works) busy_us = now_us - progress_us;
+    if (busy_us > RAFT_BUSY_MAX_US || presence.term == 0) return;
     /* A command ends, but a disk may never answer. A short wait costs one message of several. */
     if (thread_read_state(watchdog->loop_state) == THREAD_IN_IO) return;
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
-        say(watchdog, node, busy_us, works);
+        say(watchdog, node, &presence, busy_us);
 }
 
 static void sleep_for(struct watchdog *watchdog, uint64_t us) {
@@ -145,9 +150,9 @@ void watchdog_turn_begins(struct watchdog *watchdog, uint64_t now_us) {
     atomic_store_explicit(&watchdog->turn_began_us, now_us, memory_order_relaxed);
 }
 
-uint64_t watchdog_turn_ends(struct watchdog *watchdog, const struct replica_presence *presence) {
-    if (watchdog == NULL) return 0;
-    atomic_store_explicit(&watchdog->turn_began_us, 0, memory_order_relaxed);
+/* The commit index follows its term, so that it is never sent with an earlier one. */
+void watchdog_note_presence(struct watchdog *watchdog, const struct replica_presence *presence) {
+    if (watchdog == NULL) return;
     /* Only this thread writes it, so it may look without the lock. */
     const struct replica_presence *known = &watchdog->presence;
     bool is_news = presence->id != known->id || presence->term != known->term ||
@@ -157,12 +162,21 @@ uint64_t watchdog_turn_ends(struct watchdog *watchdog, const struct replica_pres
         watchdog->presence = *presence;
         pthread_mutex_unlock(&watchdog->lock);
     }
+    atomic_store_explicit(&watchdog->commit_index, presence->commit_index, memory_order_relaxed);
+}
+
+uint64_t watchdog_turn_ends(struct watchdog *watchdog, const struct replica_presence *presence) {
+    if (watchdog == NULL) return 0;
+    atomic_store_explicit(&watchdog->turn_began_us, 0, memory_order_relaxed);
+    watchdog_note_presence(watchdog, presence);
     return watchdog_said(watchdog) - watchdog->said_before;
 }
 
-void watchdog_note_progress(struct watchdog *watchdog) {
-    if (watchdog != NULL)
-        atomic_store_explicit(&watchdog->progress_us, clock_us(), memory_order_relaxed);
+void watchdog_note_progress(struct watchdog *watchdog, bool keeps_lead) {
+    if (watchdog == NULL) return;
+    uint64_t now_us = clock_us();
+    atomic_store_explicit(&watchdog->progress_us, now_us, memory_order_relaxed);
+    if (keeps_lead) atomic_store_explicit(&watchdog->leading_us, now_us, memory_order_relaxed);
 }
 
 bool watchdog_turn_is_long(const struct watchdog *watchdog) {

@@ -29,9 +29,13 @@ void watchdog_set_heartbeat(struct watchdog *watchdog, uint64_t heartbeat_us);
 void watchdog_turn_begins(struct watchdog *watchdog, uint64_t now_us);
 uint64_t watchdog_turn_ends(struct watchdog *watchdog, const struct replica_presence *presence);
 
-/* The loop is in work with a time limit of its own, so RAFT_BUSY_MAX_US counts from now. All peers
- * must know RAFT_BUSY_WORKS. */
-void watchdog_note_progress(struct watchdog *watchdog);
+/* Within a turn: the leader is about to apply entries, so BUSY must carry their commit index. */
+void watchdog_note_presence(struct watchdog *watchdog, const struct replica_presence *presence);
+
+/* The loop is in work with a time limit of its own, so RAFT_BUSY_MAX_US counts from now. Without
+ * `keeps_lead` that holds only for BUSY itself, and the node stops calling itself the leader at the
+ * usual time, so that the others elect one. All peers must know RAFT_BUSY_WORKS. */
+void watchdog_note_progress(struct watchdog *watchdog, bool keeps_lead);
 
 /* This turn has lasted for most of a heartbeat. Costs next to nothing, and may be late by one. */
 bool watchdog_turn_is_long(const struct watchdog *watchdog);

@@ -1,7 +1,6 @@
 /* search_setup.c: see search_setup.h. */
 #include "src/server/search/search_setup.h"
 
-#include "src/server/peer/watchdog.h"
 #include "src/server/state/process_memory.h"
 #include "storages/generic/eviction.h"
 #include "storages/search/vector/vector.h"
@@ -82,11 +81,6 @@ static bool awaits_graphs(void *driver) {
     return server->indexes.awaits_graphs;
 }
 
-static void note_progress(void *driver) {
-    const struct server *server = driver;
-    watchdog_note_progress(server->watchdog);
-}
-
 static const struct vector_kernels *choose_kernels(void) {
 #if defined(__x86_64__)
     /* Clang 14 does not know F16C by name. */
@@ -105,7 +99,6 @@ struct search_config search_setup(const struct config *config) {
                                   .has_room = has_room,
                                   .may_grow = may_grow,
                                   .awaits_graphs = awaits_graphs,
-                                  .note_progress = note_progress,
                                   .crashing_index = is_debug_allowed ? "raft:crash" : NULL,
                                   .crashing_graph = is_debug_allowed ? "raft:crash-graph" : NULL,
                                   .omits_graphs = !CONFIG_IS_ON(config, SEARCH_VECTOR_GRAPHS),

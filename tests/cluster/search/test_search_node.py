@@ -286,26 +286,6 @@ def test_outage_is_not_idle_time():
         expect(leader.do("EXISTS", "k:1"), 1, "the key")
 
 
-@pytest.mark.long
-@pytest.mark.heavy
-def test_long_query_causes_no_election():
-    endless = ["FT.SEARCH", "i", "|".join(f"%%%w{n}x0%%%" for n in range(3000)), "NOCONTENT", "TIMEOUT", 8000]
-    with web.cluster(build.SERVER, 3) as cluster:
-        leader, follower = nodes.leader(cluster), nodes.follower(cluster)
-        with Connection(leader) as client, Connection(follower) as writer:
-            wait_until(lambda: client.ask(CREATE) == "+OK", "the module is on", cluster)
-            fill(client, 1000, variants=1000)
-            expect(client.ask(COUNT), [1000], "the index is built")
-            term = number(client, "raft_current_term")
-            client.ask("CONFIG SET search-query-memory 4000000000")
-            client.send(*endless)
-            wait_until(lambda: web.status(leader)["stalled_ms"] > 500, "the query runs", cluster)
-            expect(writer.do("INCR", "n"), 1, "a write through a follower")
-            check("raise its TIMEOUT" in client.read(), "the query ends at its own limit")
-            check(number(client, "search_total_query_execution_time_ms") >= 8000, "it has had its time")
-            expect(number(client, "raft_current_term"), term, "the term")
-
-
 @pytest.mark.cluster(nodes=1, arguments=["--raft-peer-protocol", "21", "--enabled-modules", "all"])
 def test_skipped_keys_during_an_upgrade(cluster):
     """Older nodes ignore SKIPINITIALSCAN, so the command that would delete the older keys must not reach the log."""

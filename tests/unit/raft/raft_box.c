@@ -660,6 +660,7 @@ void box_say_busy(struct box *box, uint32_t id) {
     if (node->raft == NULL || !node->busy || node->silent || busy_us > RAFT_BUSY_MAX_US) return;
     if (box->now_us - node->busy_said_us < node->config.heartbeat_us) return;
     node->busy_said_us = box->now_us;
+    uint64_t of_leader = RAFT_BUSY_LEADS | raft_commit_index(node->raft) << RAFT_BUSY_COMMIT_SHIFT;
     for (uint32_t to = 1; to <= box->count; to++) {
         if (to == id) continue;
         struct raft_message message = {
@@ -668,7 +669,7 @@ void box_say_busy(struct box *box, uint32_t id) {
             .to = to,
             .term = raft_term(node->raft),
             .as.busy = {.busy_us = busy_us,
-                        .flags = (raft_role(node->raft) == RAFT_LEADER ? RAFT_BUSY_LEADS : 0u) |
+                        .flags = (raft_role(node->raft) == RAFT_LEADER ? of_leader : 0u) |
                                  (node->works ? RAFT_BUSY_WORKS : 0u)},
         };
         trace(box, "send", &message);

@@ -191,25 +191,34 @@ struct group_outline {
     /* The bytes of the queue behind the last command that acts early. A command before it cannot
      * wait for the apply, because it would be overtaken. */
     size_t deferrable_bytes;
+    size_t deferrable_users_bytes; /* for commands that show users: only ACL LOAD overtakes them */
 };
 
 static struct group_outline outline_group(const struct replica *replica,
                                           const struct session *session) {
     struct bytes rest = buffer_bytes(&session->multi);
-    struct group_outline outline = {.deferrable_bytes = rest.size};
+    struct group_outline outline = {.deferrable_bytes = rest.size,
+                                    .deferrable_users_bytes = rest.size};
     for (struct queued queued; multi_next(replica, session, &rest, &queued);) {
         outline.writes |= queued.request.command->place == COMMAND_LOG;
         if (acts_early(&queued)) outline.deferrable_bytes = rest.size;
+        if (strcmp(queued.request.command->name, "acl|load") == 0)
+            outline.deferrable_users_bytes = rest.size;
         request_args_clear(&queued.args);
     }
     return outline;
 }
 
-/* BGSAVE and BGREWRITEAOF. As in Redis, they store the whole transaction, wherever they are in it.
- */
-static bool schedules_snapshot(const struct command *command) {
-    const uint64_t flags = COMMAND_FOLLOWS_WRITES | COMMAND_NO_ASYNC_LOADING;
-    return (command->flags & flags) == flags;
+/* Whether a node-local command waits for the apply. `later_bytes` of the queue follow it. */
+static bool is_deferred(const struct group_outline *outline, const struct command *command,
+                        bool follows_write, size_t later_bytes) {
+    if ((command->flags & COMMAND_FOLLOWS_WRITES) == 0) return false;
+    /* As in Redis, BGSAVE and BGREWRITEAOF store the whole transaction, wherever they are in it. */
+    if ((command->flags & COMMAND_NO_ASYNC_LOADING) != 0 && (outline->writes || follows_write))
+        return true;
+    bool shows_users = (command->flags & COMMAND_LOGS_IN) != 0;
+    return follows_write && later_bytes < (shows_users ? outline->deferrable_users_bytes
+                                                       : outline->deferrable_bytes);
 }
 
 static void append_guard(struct replica *replica, const struct session *session,
@@ -300,9 +309,7 @@ static void append_group(struct replica *replica, struct session *session,
             multi_append_record(replica, session, &queued.request);
             has_write |= queued.request.command->place == COMMAND_LOG;
         } else if (reads_slot(replica, &queued.request) ||
-                   (outline.writes && schedules_snapshot(queued.request.command)) ||
-                   (has_write && rest.size < outline.deferrable_bytes &&
-                    (queued.request.command->flags & COMMAND_FOLLOWS_WRITES) != 0)) {
+                   is_deferred(&outline, queued.request.command, has_write, rest.size)) {
             append_own(replica, session, &queued.request, session->user);
         } else {
             has_write |= append_literal(replica, session, &queued.request, &literal_bytes);

@@ -1088,7 +1088,6 @@ void client_append_flags(const struct client *client, struct buffer *out) {
     if (session->tracking & TRACKING_BROADCAST) buffer_append_byte(out, 'B');
     if (session->watch_is_hit) buffer_append_byte(out, 'd');
     if (session->ending == SESSION_ENDS_AFTER_OUTPUT) buffer_append_byte(out, 'c');
-    if (client->closing) buffer_append_byte(out, 'A');
     if (client->door != DOOR_PORT) buffer_append_byte(out, 'U');
     if (session->memory.no_evict) buffer_append_byte(out, 'e');
     if (session->no_touch) buffer_append_byte(out, 'T');

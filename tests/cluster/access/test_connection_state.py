@@ -142,6 +142,12 @@ def test_transaction_shows_its_writes_before_a_login(node):
         check("db9:keys=1," in replies[-1][1], f"INFO before {later}: {replies[-1]}")
 
 
+def test_transaction_shows_its_users_before_a_node_setting(node):
+    replies = pipeline(connect(node), "ACL DELUSER new", "MULTI", "ACL SETUSER new", "ACL USERS",
+                       "CONFIG SET timeout 0", "EXEC")
+    check("new" in replies[-1][1], f"ACL USERS: {replies[-1]}")
+
+
 def test_transaction_is_in_its_snapshot(node):
     client = connect(node)
     for number, lines in enumerate((["SET a 1", "BGSAVE", "AUTH pw"], ["BGSAVE", "SET a 1"],

@@ -525,7 +525,7 @@ Test(shown, flags_a_client_that_goes, .init = begin, .fini = end) {
     redisContext *victim = node_connect(cluster, 0);
     cr_assert(ask_is(victim, "OK", "CLIENT SETNAME victim"));
     long long id = ask_integer(victim, "CLIENT ID");
-    /* In one turn: it is marked, and closed when the turn ends. */
+    /* It is closed only when the iteration ends, but as in Redis it is no longer listed. */
     redisAppendCommand(client, "CLIENT KILL ID %lld", id);
     redisAppendCommand(client, "CLIENT LIST");
     redisReply *reply;
@@ -533,7 +533,7 @@ Test(shown, flags_a_client_that_goes, .init = begin, .fini = end) {
     cr_expect_eq(reply->integer, 1);
     freeReplyObject(reply);
     cr_assert_eq(redisGetReply(client, (void **)&reply), REDIS_OK);
-    cr_expect_not_null(strstr(reply->str, " flags=A "), "%s", reply->str);
+    cr_expect_null(strstr(reply->str, " name=victim "), "%s", reply->str);
     freeReplyObject(reply);
     redisFree(victim);
 

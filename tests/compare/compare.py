@@ -1,5 +1,6 @@
 """Sequences put to both servers, and the shortest that still shows a difference."""
 import contextlib
+import itertools
 
 from compare import sides
 from compare.grammar import read_commands
@@ -30,27 +31,36 @@ class Comparison:
         return self.judge.first_difference(all_asked, self.redis.run(protocol, words), self.ours.run(protocol, words))
 
     def shrink(self, steps, protocol, found):
-        """The steps without those, and then the words, that the difference can do without."""
-        while found.at + 1 < len(flatten(steps)) and len(steps) > 1 and (
-                again := self.difference(steps[:-1], protocol)):
-            steps, found = steps[:-1], again
+        """The steps without those, and then the random commands and their words, that the difference can do without."""
+        def repeated(steps):
+            again = self.difference(steps, protocol)
+            return again if again and again.asked.name == found.asked.name else None
+
+        ends = itertools.accumulate(map(len, steps))
+        fewer = steps[:1 + sum(end <= found.at for end in ends)]
+        if again := repeated(fewer):
+            steps, found = fewer, again
         size = len(steps) // 2
         while size > 0:
             at = 0
             while at < len(steps):
                 fewer = steps[:at] + steps[at + size:]
-                again = self.difference(fewer, protocol) if fewer else None
+                again = repeated(fewer) if fewer else None
                 if again:
                     steps, found = fewer, again
                 else:
                     at += size
             size //= 2
+        for asked in [asked for step in steps for asked in step if asked.is_random and len(step) > 1]:
+            fewer = [[other for other in step if other is not asked] for step in steps]
+            if again := repeated(fewer):
+                steps, found = fewer, again
         for asked in flatten(steps):
-            at = 1
+            at = 1 + ("|" in asked.name and asked.client is not None)
             while asked.is_random and at < len(asked.words):
                 words = asked.words
                 asked.words = words[:at] + words[at + 1:]
-                again = self.difference(steps, protocol)
+                again = repeated(steps)
                 found = again or found
                 if not again:
                     asked.words = words
@@ -65,11 +75,11 @@ class Comparison:
         if found is None:
             return None
         steps, found = self.shrink(steps, protocol, found)
-        return describe(steps, protocol, found)
+        return describe(steps, found, lambda asked: f"RESP{protocol}>")
 
 
-def describe(steps, protocol, found):
-    lines = [f"  RESP{protocol}> {corpus.join_words(asked.words)}"[:SHOWN_MAX] for asked in flatten(steps)]
+def describe(steps, found, prompt):
+    lines = [f"  {prompt(asked)} {corpus.join_words(asked.words)}"[:SHOWN_MAX] for asked in flatten(steps)]
     return "\n".join([*lines, f"  {found.asked.name}:",
                       f"    redis: {corpus.escape(found.wanted)[:SHOWN_MAX]}",
                       f"    here:  {corpus.escape(found.got)[:SHOWN_MAX]}"])

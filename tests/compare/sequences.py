@@ -39,8 +39,9 @@ READERS = [["OBJECT ENCODING {}", "SMEMBERS {}"], ["OBJECT ENCODING {}", "HGETAL
 class Asked:
     """A command as it is sent, and the name by which its reply is judged."""
 
-    def __init__(self, words, name=None, is_random=False, is_probe=False):
+    def __init__(self, words, name=None, is_random=False, is_probe=False, client=None):
         self.words, self.is_random, self.is_probe = words, is_random, is_probe
+        self.client, self.is_pipelined, self.begins_step = client, False, False  # for admin_sequences.py
         self.name = name or words[0].decode("latin-1").lower()
 
     @classmethod

@@ -216,7 +216,7 @@ static void choose_config(struct world *world) {
     config->snapshot_part_size = 64u << world_below(world, 7);
     if (world->node_count == 1 && random_mix(world->options->seed ^ 0x5ec) % 2 == 0)
         config->sync = JOURNAL_SYNC_EVERYSEC;
-    if (random_mix(world->options->seed ^ 0xf5c) % 16 == 0) /* raft-fsync no */
+    if (world->options->seed % 17 == 9) /* raft-fsync no */
         config->sync = config->sync_shared = JOURNAL_SYNC_EVERYSEC;
     if (!has_cloud_disks(world)) return;
     /* Padding makes each write a block. */

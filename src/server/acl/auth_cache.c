@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "src/server/config/log_arguments.h"
 #include "src/server/os/text_file.h"
-#include "src/server/persistence/after_sync.h"
+#include "src/server/state/after_sync.h"
 #include "storages/core/keyspace/storages.h"
 
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;

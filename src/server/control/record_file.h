@@ -2,7 +2,7 @@
  */
 #pragma once
 
-#include "src/server/persistence/after_sync.h"
+#include "src/server/state/after_sync.h"
 #include "src/server/state/server_state.h"
 
 struct record_file {

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/cluster.h"
+#include "src/server/cluster/membership.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
@@ -65,7 +66,7 @@ DEFINE_STATUS(serves, status_is_serving(page->server))
 DEFINE_STATUS(participates, status_participates(page->server))
 DEFINE_STATUS(first_index, page->is_up ? page->raft.base_index + 1 : 0)
 DEFINE_STATUS(last_index, page->raft.last_index)
-DEFINE_STATUS(durable_index, page->raft.persisted_index)
+DEFINE_STATUS(durable_index, replica_synced_index(page->server->replica))
 DEFINE_STATUS(commit_index, page->raft.commit_index)
 DEFINE_STATUS(applied_index, status_applied_index(page->server))
 DEFINE_STATUS(snapshot_index, page->snapshot.position.index)
@@ -120,6 +121,13 @@ static void print_trouble(const struct page *page, struct buffer *out) {
     halt_describe(page->server, out);
     if (out->size == 0) outage_describe_witness(page->server, out);
     if (out->size == 0) outage_describe(page->server, out);
+    enum error level_error = membership_level_error(page->server);
+    if (out->size == 0 && level_error != ERROR_NONE)
+        buffer_append_format(
+            out,
+            "the feature level can't be stored in the file node: %s. Snapshots are "
+            "suspended: free disk space or repair the disk",
+            error_text(level_error));
 }
 static void print_catch_ups(const struct page *page, struct buffer *out) {
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {

@@ -305,6 +305,10 @@ static struct health assess_resources(const struct health_facts *facts) {
     if (facts->is_disk_low)
         return (struct health){"warning", "This node's disk is almost full.",
                                "Free disk space or enlarge the volume.", "operate/disks.md"};
+    if (facts->cannot_store_level)
+        return (struct health){
+            "warning", "This node cannot store its feature level, so it writes no snapshots.",
+            "RAFT STATUS has the error. Free disk space or repair the disk.", "operate/disks.md"};
     if (facts->is_witness && (facts->has_failed_save || facts->lacks_snapshot_source))
         return (struct health){
             "warning", "This witness cannot fetch a snapshot, so its Raft log keeps growing.",

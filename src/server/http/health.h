@@ -31,6 +31,7 @@ struct health_facts {
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */
     bool exceeds_memory_limit;
+    bool cannot_store_level; /* in the file `node` */
     bool is_disk_low, is_out_of_memory, has_unenforced_maxmemory, has_failed_save,
         has_expiring_certificate;
     /* The id of the fullest member if it is nearly full, and if writes are refused for it; or 0. */

@@ -7,6 +7,7 @@
 #include "src/replica/search/search.h"
 #include "src/replica/source/source_link.h"
 #include "src/replica/state/free_memory.h"
+#include "src/server/cluster/membership.h"
 #include "src/server/cluster/status.h"
 #include "src/server/http/health.h"
 #include "src/server/http/quoted.h"
@@ -239,6 +240,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .lacks_replicas = server->lacks_replicas,
         .is_fenced = min_replicas_refuses_writes(server),
         .has_crashed_graphs = replica_search_graphs_crashed(server->replica),
+        .cannot_store_level = membership_level_error(server) != ERROR_NONE,
         .has_failed_save =
             bytes_equal(info_values_text(&now->info, "rdb_last_bgsave_status"), BYTES("err")),
         .has_expiring_certificate =

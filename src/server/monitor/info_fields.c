@@ -478,6 +478,7 @@ static void print_save_status(const struct info_facts *facts, struct buffer *out
     bool good = figures->last_error == ERROR_NONE && figures->last_save_error == ERROR_NONE;
     if (facts->is_witness)
         good = replica_snapshot_status(facts->server->replica).last_error == ERROR_NONE;
+    good &= membership_level_error(facts->server) == ERROR_NONE;
     buffer_append_format(out, "%s", good ? "ok" : "err");
 }
 
@@ -1085,7 +1086,7 @@ static struct raft_status raft_status_of(const struct info_facts *facts) {
     return status;
 }
 DEFINE_NUMBER(raft_voted_for_id, raft_status_of(facts).voted_for)
-DEFINE_NUMBER(raft_persisted, raft_status_of(facts).persisted_index)
+DEFINE_NUMBER(raft_persisted, replica_synced_index(facts->server->replica))
 DEFINE_NUMBER(raft_first_index, facts->raft == NULL ? 0 : raft_base_index(facts->raft) + 1)
 DEFINE_NUMBER(raft_transfer_to, raft_status_of(facts).transfer_target)
 

@@ -237,9 +237,11 @@ def test_unwritable_feature_level():
             witness.start()
             for node in (leader, follower):
                 await_fact(lambda node=node: "compaction are suspended" in node.log(), "the level is not stored")
+                await_verdict(node, "^This node cannot store its feature level")
+                check("feature level can't be stored" in status_row(node, "trouble"), "RAFT STATUS gives the reason")
+                await_metrics(node, {"redis_rdb_last_bgsave_status": 0, "hamok_participates": 1})
                 expect(ask(node, "BGSAVE"), "+Background saving started", "BGSAVE")
                 await_info(node, {"rdb_bgsave_in_progress": "0", "rdb_last_bgsave_status": "err"})
-                await_verdict(node, "^The last snapshot or backup on this node failed")
             with Connection(witness) as operator:
                 operator.send("RAFT", "SNAPSHOT")
                 await_verdict(witness, "cannot fetch a snapshot")
@@ -247,6 +249,7 @@ def test_unwritable_feature_level():
         await_verdict(witness, "^Healthy")
         for node in (leader, follower):
             await_fact(lambda node=node: ask(node, "SAVE") == "+OK", "snapshots are written again")
+            expect(status_row(node, "trouble"), "", "the trouble in RAFT STATUS")
             await_verdict(node, "^Healthy")
 
 

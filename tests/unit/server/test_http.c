@@ -76,6 +76,7 @@ static const struct {
     {{THREE_UP, .lacks_replicas = true}, "warning", "fewer replicas"},
     {{THREE_UP, .has_crashed_graphs = true}, "warning", "Vector graphs are disabled"},
     {{THREE_UP, .has_failed_save = true}, "warning", "backup"},
+    {{THREE_UP, .has_failed_save = true, .cannot_store_level = true}, "warning", "feature level"},
     {{THREE_UP, .has_expiring_certificate = true}, "warning", "certificate"},
     {{THREE_UP, .unreachable_shards = 1}, "warning", "1 other shard is unreachable, with 0 slots"},
     {{THREE_UP, .unreachable_shards = 2, .unavailable_slots = 1, .lagging = 2},

@@ -368,7 +368,7 @@ Test(requests, a_repeated_request_opens_one_origin) {
 
 Test(requests, a_status_reports_the_copies_that_are_not_synced) {
     cr_expect(peer.status.copies == 1 && peer.status.synced_copies == 1);
-    target()->config.sync = JOURNAL_SYNC_EVERYSEC;
+    replica_set_sync(target(), JOURNAL_SYNC_EVERYSEC);
     EXPECT(exchange(REMOTE_HELLO), "");
     cr_expect(peer.status.copies == 1 && peer.status.synced_copies == 0);
 }

@@ -7,7 +7,7 @@ import pytest
 
 from harness import build, nodes, programs
 from harness.checks import check, expect
-from harness.connection import Connection
+from harness.connection import Connection, request
 from harness.waits import await_fact, poll
 
 with_references = programs.with_reference("debian", "redis_8", "valkey")
@@ -198,6 +198,14 @@ def test_fields_of_expiry_and_eviction():
             client.do("EVAL", f"return redis.call('set', 'a', {number})", 0)
         expect(sum(numbers(client, "evicted_scripts", "number_of_cached_scripts")), 511, "each script is counted")
         check(numbers(client, "evicted_scripts")[0] > 0, "some are evicted")
+
+
+def test_maxmemory_right_after_a_transaction():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        client = Connection(node)
+        lines = "MULTI", "CONFIG SET maxmemory 500mb", "EXEC", "INFO memory"
+        client.socket.sendall(b"".join(request(*line.split()) for line in lines))
+        check(f"maxmemory:{500 << 20}\r\n" in [client.read() for _ in lines][-1], "INFO shows the new limit")
 
 
 def test_fields_of_a_lost_leader(cluster):

@@ -1571,6 +1571,7 @@ const struct info_section info_sections[] = {
 const size_t info_section_count = COUNT_OF(info_sections);
 
 void info_gather(struct server *server, struct info_facts *facts) {
+    process_memory_refresh_maxmemory(server); /* A transaction may just have set it. */
     memset(facts, 0, sizeof(*facts));
     facts->server = server;
     facts->config = &server->config;

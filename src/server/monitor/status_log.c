@@ -63,8 +63,11 @@ bool status_log_trouble(const struct server *server, const char *trouble) {
         log_line(&server->log, LOG_LEVEL_WARNING, "This node can't be a witness: %s", trouble);
         return true;
     }
+    enum error error = journal_error(replica_journal(server->replica));
+    bool may_be_intact = mend != NULL && (error == ERROR_VERSION || error == ERROR_FOREIGN ||
+                                          replica_could_not_read(server->replica));
     bool has_run = server->log.role != 'X';
-    if (!has_run && identity_known(&server->identity).count == 1) {
+    if (!may_be_intact && !has_run && identity_known(&server->identity).count == 1) {
         log_failed_start(server, trouble, mend);
         return true;
     }
@@ -73,9 +76,7 @@ bool status_log_trouble(const struct server *server, const char *trouble) {
         return false;
     }
     log_line(&server->log, LOG_LEVEL_WARNING, "%s/%s: %s", server->directory, trouble, mend);
-    enum error error = journal_error(replica_journal(server->replica));
-    return error == ERROR_VERSION || error == ERROR_FOREIGN ||
-           replica_could_not_read(server->replica);
+    return may_be_intact;
 }
 
 static uint64_t megabytes(uint64_t bytes) {

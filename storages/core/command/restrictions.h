@@ -5,7 +5,7 @@
  * carries the restrictions, so that every node refuses its calls alike. */
 #pragma once
 
-#include "storages/core/keyspace/keyspace.h"
+#include "storages/core/command/command.h"
 
 enum restriction {
     RESTRICT_WRITES = 1,  /* CONFIG SET min-replicas-to-write, to a value that cannot be met */
@@ -21,7 +21,7 @@ static inline const char *restriction_refusal(uint8_t restrictions, const struct
     if ((restrictions & RESTRICT_WRITES) != 0 && (command->flags & COMMAND_WRITE) != 0)
         return REPLY_NO_REPLICAS;
     if ((restrictions & RESTRICT_FLUSHES) != 0 &&
-        (command->id == COMMAND_ID_FLUSHALL || command->id == COMMAND_ID_FLUSHDB))
+        (strcmp(command->name, "flushall") == 0 || strcmp(command->name, "flushdb") == 0))
         return "ERR REPLICAOF NO ONE does not detach this node, so the flush would empty the whole "
                "cluster: use RAFT LEAVE to remove the node. To flush the cluster, use another "
                "node, or first send this one REPLICAOF with the address of any member";

@@ -74,6 +74,7 @@ static const struct {
     {{THREE_UP, .config_differs = true}, "warning", "configuration differs"},
     {{THREE_UP, .awaits_edits = true}, "starting", "edited configuration"},
     {{THREE_UP, .lacks_replicas = true}, "warning", "fewer replicas"},
+    {{THREE_UP, .is_fenced = true}, "warning", "refuses writes"},
     {{THREE_UP, .has_crashed_graphs = true}, "warning", "Vector graphs are disabled"},
     {{THREE_UP, .has_failed_save = true}, "warning", "backup"},
     {{THREE_UP, .has_failed_save = true, .cannot_store_level = true}, "warning", "feature level"},

@@ -232,6 +232,37 @@ def test_workers_leave_during_an_election():
         await_fact(lambda: [port.observer.do("LLEN", key) for key in keys] == [1] * 4, "the jobs are in their lists")
 
 
+def test_job_is_pushed_during_an_election():
+    """Each follower has workers that leave, and pushes the jobs for those of the other one."""
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster, contextlib.ExitStack() as stack:
+        leader = nodes.leader(cluster)
+        ports = [Port(node) for node in cluster if node is not leader]
+        jobs = []
+        for (port, other), commands, is_blocked in itertools.product(
+                (ports, ports[::-1]), (MOVE, WAITS[-1]), (True, False)):
+            worker, key = port.connect(), next(KEYS)
+            if commands[1:] == STREAM:
+                port.observer.ask(f"XGROUP CREATE {key} g $ MKSTREAM")
+            if is_blocked:
+                send(worker, key, commands[0])
+                port.await_listed(worker, "flags=b")
+            jobs.append((port, worker, stack.enter_context(other.connect()), key, commands, is_blocked))
+        suspend(leader)
+        for port, worker, _, key, commands, is_blocked in jobs:
+            if not is_blocked:
+                send(worker, key, commands[0])
+                port.await_listed(worker, f"cmd={commands[0].split()[0].lower()}")
+            worker.close()
+            port.observer.ask("PING")
+        for _, _, producer, key, commands, _ in jobs:
+            send(producer, key, commands[1])
+        leader.kill()
+        for _, _, producer, key, commands, is_blocked in jobs:
+            producer.read()
+            send(producer, key, commands[2])
+            check("job" in str(producer.read()), f"{commands[0]}, blocked: {is_blocked}: the job is gone")
+
+
 def test_worker_connects_during_a_failover():
     """The node holds its command back, and does not read the end of its input."""
     with nodes.Cluster(build.SERVER, 3) as cluster:

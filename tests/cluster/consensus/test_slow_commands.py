@@ -140,7 +140,7 @@ def test_script_of_eight_seconds(witnesses):
 
 @pytest.mark.long
 @pytest.mark.heavy
-@pytest.mark.parametrize(("place", "seconds"), [("leader", 20), ("only_candidate", 12), ("follower", 12)])
+@pytest.mark.parametrize(("place", "seconds"), [("leader", 60), ("only_candidate", 12), ("follower", 12)])
 def test_long_query(place, seconds):
     with nodes.Cluster(build.SERVER, 3, ["--search-query-memory", "4000000000"]) as cluster:
         leader = cluster.leader()
@@ -167,5 +167,5 @@ def test_long_query(place, seconds):
                     await_fact(lambda: has_reply(writers[followers[1]]), "a write through another node")
                     print(f"the others serve after {time.monotonic() - began:.1f} s")
                     check(not has_reply(runner), "it has not waited for the query")
-                check("raise its TIMEOUT" in runner.read(), "the query ends at its own limit")
+                check("Timeout limit was reached" in runner.read(), "the query ends at its own limit")
             expect(term_of(leader) != term, place == "leader", "whether there was an election")

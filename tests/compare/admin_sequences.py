@@ -163,7 +163,8 @@ class Sequence:
         self.subjects = SERVER_COMMANDS + self.chance.sample(SERVER_COMMANDS, 2) * 3
         kinds = {self.single: 12, self.pipelined: 6, self.transaction: 6, self.interrupted_transaction: 2,
                  self.lone: 1.5, self.silent: 0.5, self.blocked: 1, self.edited_file: self.has_acl_file,
-                 self.full_memory: 0.7, self.logins: 1.5, self.failover: 1.5, self.restart: 0.5, self.crash: 0.5,
+                 self.full_memory: 0.7, self.subscriber: 0.7, self.changing_password: 0.7,
+                 self.logins: 1.5, self.failover: 1.5, self.restart: 0.5, self.crash: 0.5,
                  lambda: audit_logins(VISITOR): 0.5}
         self.steps = [[self.random(KEEPER, f"ACL SETUSER {user} on >one ~app:* +@all {{rule}}")]
                       for user in ("alice", "bob")]
@@ -243,6 +244,20 @@ class Sequence:
         return [ask(client, "@block BLPOP app:queue 0"), self.random(KEEPER, change), ask(KEEPER, "PING"),
                 *fixed(KEEPER, "RPUSH app:queue x", f"CLIENT UNBLOCK <id:{client}>"), ask(client, "@read"),
                 ask(KEEPER, "DEL app:queue")]
+
+    def subscriber(self):
+        client, user = self.chance.choice(CLIENTS), self.fill("{user}")
+        return [self.random(KEEPER, f"ACL SETUSER {user} on >one resetchannels &news.* &chat.* +@pubsub"),
+                ask(client, f"AUTH {user} one"), ask(client, self.chance.choice(LONE_COMMANDS[:3])),
+                self.random(KEEPER, f"ACL SETUSER {user} {{scope*}}"), *roll_call(), ask(client, "RESET")]
+
+    def changing_password(self):
+        """A client that does not log in sends a command after each change."""
+        client, step = self.chance.choice(CLIENTS), []
+        for password in ("three", '""', "{password}"):
+            step += [self.random(KEEPER, "CONFIG SET requirepass " + password),
+                     ask(client, "RESET") if password == "three" else self.random(client, "{data}")]
+        return step
 
     def full_memory(self):
         return [ask(KEEPER, "CONFIG SET maxmemory 1"), *self.pipelined(), ask(KEEPER, "PING"),

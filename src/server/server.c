@@ -265,7 +265,7 @@ static void note_state(struct server *server) {
     membership_note(server);
     if (runs) note_transfers(server);
     if (runs) witness_log_update(&state->witness_log, server);
-    if (server->promotions != NULL) promotions_tend(server);
+    promotions_tend(server);
     auth_cache_tend(server);
 }
 
@@ -448,7 +448,6 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     saver_cron(server->saver);
     psync_cron(server);
     min_replicas_update(server);
-    promotion_cron(server);
     server_tell_unfit(server);
     history_update(server->history);
     membership_cron(server);

@@ -130,12 +130,9 @@ static void await_leadership(struct server *server, struct promotion *promotion)
     }
 }
 
-void promotion_cron(struct server *server) {
-    if (source_is_followed(server_source(server)))
-        replica_restrict(server->replica, RESTRICT_FLUSHES, false);
-}
-
 void promotions_tend(struct server *server) {
+    if (UNLIKELY(source_is_followed(server_source(server))))
+        replica_restrict(server->replica, RESTRICT_FLUSHES, false);
     struct promotion *next;
     for (struct promotion *promotion = server->promotions; promotion != NULL; promotion = next) {
         next = promotion->next;

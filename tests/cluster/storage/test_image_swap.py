@@ -186,7 +186,9 @@ def test_single_replica(reference, directive, lines):
             node.kill()
             node.start()
             expect(first_reply(node, "APPEND key !"), b":5\r\n", "a restart does not undo the cut-over")
-            check(before.items() <= files_in(replica.directory).items(), "Redis's files are kept")
+            after = files_in(replica.directory)
+            after.update({path.with_suffix(""): data for path, data in after.items() if path.suffix == ".imported"})
+            check(before.items() <= after.items(), "Redis's files are kept")
 
 
 @with_each_reference

@@ -125,4 +125,4 @@ def test_only_changed_files_are_chosen_unless_git_cannot_tell(directory):
 def test_the_list_of_released_files_is_closed():
     with open(os.path.join(ROOT, lint.RELEASED), encoding="utf-8") as file:
         rows = [line for line in file if not line.startswith("#")]
-    expect(len(rows), 430, "the number of rows")
+    expect(len(rows), 429, "the number of rows")

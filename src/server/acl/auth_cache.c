@@ -305,7 +305,9 @@ static bool is_in_force(const struct user *user, struct bytes password) {
     bool needs_none = (user->flags & USER_NEEDS_NO_PASSWORD) != 0;
     if (needs_none || password.size == 0) return needs_none && password.size == 0;
     password_digest(password, digest);
-    return user_accepts(user, bytes_of(digest, sizeof(digest)));
+    struct user enabled = *user; /* A disabled user has its password too. */
+    enabled.flags &= ~(uint32_t)USER_OFF;
+    return user_accepts(&enabled, bytes_of(digest, sizeof(digest)));
 }
 
 void auth_cache_refresh_password(struct server *server) {

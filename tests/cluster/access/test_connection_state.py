@@ -192,6 +192,12 @@ def test_empty_requirepass_warns():
         await_fact(lambda: "removes the default user's passwords" in node.log(), "one of ACL SETUSER is not")
 
 
+def test_password_of_disabled_user_reads_back():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
+        replies = pipeline(client, "ACL SETUSER default off", "CONFIG SET requirepass pw", "CONFIG GET requirepass")
+        expect(replies, ["+OK", "+OK", ["requirepass", "pw"]], "the replies")
+
+
 def test_killed_client_is_not_listed(node):
     victim = connect(node)
     number = victim.ask("CLIENT ID")

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -137,10 +138,39 @@ static bool put_stub(const char *name, const char *retired) {
     return false;
 }
 
+/* The kernel refuses a read lease on a file that is open for writing, also in another container.
+ * It reports a broken lease with a signal, and SIGURG is ignored by default. */
+static bool has_writer(const char *path) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return false;
+    bool is_refused =
+        fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
+    close(fd);
+    return is_refused;
+}
+
+static bool is_in_use(const char *name) {
+    struct buffer parts = {0}, wrong = {0};
+    uint64_t size;
+    bool is_used = !aof_import_parts(name, &parts, &size, &wrong); /* A rewrite has removed one. */
+    for (size_t at = 0; at < parts.size && !is_used; at += sizeof(struct aof_part))
+        is_used = has_writer(((const struct aof_part *)(void *)(parts.data + at))->name);
+    buffer_clear(&parts);
+    buffer_clear(&wrong);
+    return is_used;
+}
+
 void aof_import_retire(const struct server *server) {
     const char *name = server->redis_log;
     /* The files behind a symbolic link are not this directory's. */
     if (is_link(name) || is_link(CONFIG_STRING(&server->config, APPENDDIRNAME))) return;
+    if (is_in_use(name)) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "A Redis may still be writing to %s/%s, and this node lacks its later writes: "
+                 "give each server its own dir",
+                 server->directory, name);
+        return;
+    }
     char retired[sizeof(server->redis_log_name) + sizeof(AOF_RETIRED_SUFFIX)];
     snprintf(retired, sizeof(retired), "%s" AOF_RETIRED_SUFFIX, name);
     if (put_stub(name, retired))

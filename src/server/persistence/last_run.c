@@ -179,8 +179,8 @@ bool last_run_check_instance(const struct server *server, struct buffer *error) 
     buffer_append_format(error,
                          "%s holds the data of another instance (%s, %s), and instances can't "
                          "share a directory: set dir to a new directory for this one, and move its "
-                         "%s there. If it is the same instance, change dbfilename and the address "
-                         "in two separate starts",
+                         "%s and any AOF there. If it is the same instance, change dbfilename and "
+                         "the address in two separate starts",
                          server->directory, last->dump, last->address, server->last_run->dump_name);
     return false;
 }

@@ -83,7 +83,8 @@ def test_two_instances_in_one_directory(end):
     check("choose another --dir" in refusal(second), "while the first runs")
     end(first)
     for _ in range(2):
-        dump = find(r"set dir to a new directory for this one, and move its (\S+) there", refusal(second))[1]
+        dump = find(r"set dir to a new directory for this one, and move its (\S+) and any AOF there",
+                    refusal(second))[1]
     shutil.move(path(first, dump), own_directory)
     set_option(second, "--dir", own_directory)
     for node in instances:
@@ -273,6 +274,20 @@ def test_back_to_redis_without_a_write(form):
     expect(node.do("GET", "key"), "old", "the import")
     stop(node)
     expect(read_from_redis(redis), "old", "the AOF is still current")
+
+
+def test_trial_beside_a_running_redis():
+    """That Redis has the later writes, and must be able to restart."""
+    redis, node = redis_files("old"), new_node("--appendonly", "yes")
+    expect(read_from_redis(redis), "old", "Redis runs")
+    set_option(node, "--dir", redis.directory)
+    start(node)
+    expect(node.do("GETSET", "key", "trial"), "old", "the import")
+    stop(node)
+    with Connection(redis) as client:
+        client.do("SET", "key", "new")
+    stop(redis)
+    expect(read_from_redis(redis), "new", "the AOF is still current")
 
 
 @pytest.mark.parametrize("form", ["manifest", "single_file"])

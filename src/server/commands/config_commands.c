@@ -262,6 +262,27 @@ static const char *why_not_yet(const struct command_call *call) {
     return is_early ? commands_still_loading : NULL;
 }
 
+static bool has_line_for_default(const struct config *config) {
+    struct bytes rest = CONFIG_BYTES(config, USER);
+    for (struct bytes line; config_next_line(&rest, &line);)
+        if (bytes_equal(user_line_name(line), BYTES("default"))) return true;
+    return false;
+}
+
+/* Redis ignores an empty requirepass that is already empty, so tools send it to servers whose
+ * password is in an ACL. Without such files, it has more likely been set through another node. */
+static const char *why_password_stays(const struct command_call *call) {
+    const struct server *server = call_server(call);
+    const struct config *config = &server->config;
+    bool is_unchanged = sets_password(call) && find_password(call)->size == 0 &&
+                        CONFIG_BYTES(config, REQUIREPASS).size == 0;
+    if (!is_unchanged || !server_has_password(server) ||
+        (CONFIG_BYTES(config, ACLFILE).size == 0 && !has_line_for_default(config)))
+        return NULL;
+    return "ERR requirepass is already empty on this node, and the default user's password may "
+           "come from its aclfile or user line: to remove it, use ACL SETUSER default nopass";
+}
+
 /* Both are entries of the log, and one command brings one. */
 static const char *why_not_together(const struct command_call *call) {
     if (call->instead_count == 0 || !sets_password(call)) return NULL;
@@ -427,6 +448,7 @@ static void try_set(struct file_work *tls_files, struct command_call *call) {
     wanted.system_memory = server->config.system_memory;
     bool is_taken = take_pairs(call, &wanted);
     const char *problem = is_taken ? why_not_yet(call) : NULL;
+    if (is_taken && problem == NULL) problem = why_password_stays(call);
     if (is_taken && problem == NULL) problem = cluster_settings_problem(server, &wanted);
     if (problem != NULL) {
         reply_error(call->reply, problem);
@@ -478,13 +500,6 @@ static void run_set(struct command_call *call) {
 static void run_resetstat(struct command_call *call) {
     server_reset_statistics(call_server(call));
     reply_ok(call->reply);
-}
-
-static bool has_line_for_default(const struct config *config) {
-    struct bytes rest = CONFIG_BYTES(config, USER);
-    for (struct bytes line; config_next_line(&rest, &line);)
-        if (bytes_equal(user_line_name(line), BYTES("default"))) return true;
-    return false;
 }
 
 /* A line for "default" would override a later edit of requirepass, so it is not added needlessly.

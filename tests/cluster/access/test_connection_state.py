@@ -198,6 +198,23 @@ def test_password_of_disabled_user_reads_back():
         expect(replies, ["+OK", "+OK", ["requirepass", "pw"]], "the replies")
 
 
+@pytest.mark.parametrize("has_acl_file", [False, True])
+def test_empty_requirepass_keeps_the_password_of_a_file(has_acl_file, tmp_path):
+    line = "user default on >pw ~* &* +@all"
+    path = tmp_path / "users.acl"
+    path.write_text(line + "\n")
+    arguments = ["--aclfile", str(path)] if has_acl_file else f"--{line}".split()
+    node = nodes.Node(build.SERVER, nodes.free_port([]), str(tmp_path / "data"), arguments)
+    node.start()
+    await_fact(node.has_logged_ready, "the start")
+    with Connection(node) as client:
+        expect(client.ask("AUTH pw"), "+OK", "the password of the file")
+        check("ACL SETUSER default nopass" in client.do("CONFIG", "SET", "requirepass", ""), "the remedy")
+        check(node.do("GET", "key").startswith("-NOAUTH"), "the password is still required")
+        replies = [client.do("CONFIG", "SET", "requirepass", password) for password in ("new", "", "")]
+        expect([replies, node.do("PING")], [["+OK"] * 3, "+PONG"], "a password that CONFIG GET shows is removed")
+
+
 def test_killed_client_is_not_listed(node):
     victim = connect(node)
     number = victim.ask("CLIENT ID")

@@ -274,6 +274,16 @@ void replica_resend(struct replica *replica, uint64_t from_number) {
     }
 }
 
+/* XREADGROUP without BLOCK does not hold back its client's later writes, which depend on it. */
+static bool may_block(const struct command *command, const struct command_record *record) {
+    if (command == NULL || command->blocks_on == 0) return false;
+    struct request_args args;
+    struct request request = request_of_record(command, record, request_args_init(&args, record));
+    bool blocks = command_may_block(command, request.args, request.count);
+    request_args_clear(&args);
+    return blocks;
+}
+
 /* A client that has closed only its sending side may still read. It is disconnected only if it
  * waits for no other reply. Speculative commands need the outcome of the command before them. */
 static bool is_abandoned_wait(void *context, const struct batch *batch, uint32_t ordinal,
@@ -283,7 +293,7 @@ static bool is_abandoned_wait(void *context, const struct batch *batch, uint32_t
     if (session == NULL || (record->flags & RECORD_IN_GROUP) != 0) return false;
     const struct command *command = command_by_id(replica->config.registry, record->id);
     bool is_last = ordinal + 1 == batch->count || batch->slots[ordinal + 1].session != session;
-    if (command == NULL || command->blocks_on == 0 || !is_last) return false;
+    if (!is_last || !may_block(command, record)) return false;
     if (session->closed) return true;
     bool has_left = session->departure != DEPARTURE_NONE && session->queue.count == 1 &&
                     session->queue.waiting > 0;

@@ -489,6 +489,21 @@ Test(parked, a_client_that_departs_during_an_election_takes_nothing) {
     }
 }
 
+/* Without BLOCK, the client's next write may already be in a later batch. */
+Test(parked, an_election_leaves_no_gap_in_a_departed_pipeline, .init = begin, .fini = end) {
+    exchange(pushing, "XGROUP CREATE s g $ MKSTREAM\r\nXADD s 1-1 job 1\r\n",
+             "+OK\r\n$3\r\n1-1\r\n");
+    struct box_client *worker = replica_box_client(&box, waiting->node);
+    replica_box_kill(&box, leader);
+    box_client_send(&box, worker, "XREADGROUP GROUP g gone STREAMS s >\r\n");
+    box_client_send(&box, waiting, "SET other 1\r\n");
+    box_client_send(&box, worker, "XACK s g 1-1\r\nXDEL s 1-1\r\n");
+    replica_box_run(&box, 20L * 1000);
+    box_client_close(&box, worker);
+    replica_box_run(&box, 2000L * 1000);
+    exchange(pushing, "XLEN s\r\nXGROUP CREATECONSUMER s g gone\r\n", ":0\r\n:0\r\n");
+}
+
 Test(parked, a_half_closed_client_pops_but_does_not_wait, .init = begin, .fini = end) {
     depart(waiting, DEPARTURE_HUNG_UP);
     exchange(waiting, "RPUSH k x\r\nBLPOP k 0\r\nLLEN k\r\n" MOVE, ":1\r\n" TOOK_X ":0\r\n");

@@ -97,7 +97,7 @@ static void limit_backlog(struct replica *replica, struct outgoing *out,
     struct shard_relay *relay = replica->shard_relay;
     uint64_t limit = record->is_unreachable ? UNREACHABLE_BACKLOG_BYTES : BACKLOG_BYTES;
     while (out->first != NULL && (relay->end_offset - out->first->offset > limit ||
-                                  replica->now.now_us - out->first->created_us >= BACKLOG_US))
+                                  replica_has_waited(replica, out->first->created_us, BACKLOG_US)))
         replica->statistics.publish_relay_dropped += pop_segment(relay, out);
 }
 

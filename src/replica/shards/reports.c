@@ -157,8 +157,10 @@ static void tend_health(struct replica *replica, uint8_t shard) {
     const struct shard_record *record = &storages_shards(replica->storages)->records[shard];
     struct shard_link *link = shards_link(replica, shard);
     uint64_t since_us = link->reported_us != 0 ? link->reported_us : link->known_us;
-    bool is_silent =
-        replica->now.now_us - since_us >= UNREACHABLE_REPORTS * replica->config.shards.report_us;
+    uint64_t limit_us = UNREACHABLE_REPORTS * replica->config.shards.report_us;
+    /* Reports stay unread during this node's slow command. Only a report ends a silence. */
+    bool is_silent = record->is_unreachable ? replica->now.now_us - since_us >= limit_us
+                                            : replica_has_waited(replica, since_us, limit_us);
     bool is_certain = is_silent || link->reported_us != 0;
     if (!is_certain || is_silent == record->is_unreachable) return;
     if (link->health_index > replica->applied_index) return;

@@ -236,6 +236,22 @@ Test(relay, does_not_send_the_log_again_after_a_restart) {
     end();
 }
 
+Test(relay, does_not_blame_another_shard_for_its_own_slow_command) {
+    begin(2, 1);
+    struct client *reader = subscribe(B, 1);
+    box.is_cut[B] = true;
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("1")), ":0");
+    box.groups[A].now_us += 12L * SECOND;
+    shard_box_run(&box, 100L * MS);
+    cr_expect_not(shard_box_state(&box, A)->records[1].is_unreachable);
+    shard_box_run(&box, 3L * SECOND);
+    cr_expect(shard_box_state(&box, A)->records[1].is_unreachable);
+    box.is_cut[B] = false;
+    shard_box_run(&box, SECOND);
+    EXPECT(received(reader), MESSAGE("1"));
+    end();
+}
+
 static void publish_bytes(size_t size) {
     char *text = memory_allocate(size);
     memset(text, 'x', size);

@@ -10,6 +10,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/subscribers/emitter.h"
+#include "storages/generic/user_commands.h"
 
 /* Literals stand in the log: a group's long ones end where its body has this size. */
 enum { LITERALS_UNTIL_BYTES = 256 << 20 };
@@ -122,9 +123,11 @@ void multi_append_record(struct replica *replica, struct session *session,
 }
 
 /* A command of the group that touches only this node runs now; its reply travels as a literal.
- * Returns true if it has logged a substitute instead. */
-static bool append_literal(struct replica *replica, struct session *session,
-                           const struct request *request, size_t *literal_bytes) {
+ * Returns the substitute that it has logged instead, or NULL. `misses_users`: the group has changed
+ * users, which the command cannot see yet. */
+static const struct command *append_literal(struct replica *replica, struct session *session,
+                                            const struct request *request, bool misses_users,
+                                            size_t *literal_bytes) {
     struct buffer text = {0};
     struct reply reply = {.out = &text,
                           .protocol = session->protocol,
@@ -132,14 +135,17 @@ static bool append_literal(struct replica *replica, struct session *session,
                           .limit_bytes = session_output_limit(replica, session),
                           .guard = &session->memory.guard};
     struct command_call call = {0};
-    if (run_begin(replica, RUN_IN_EXEC, run_caller_of(session), request, &reply, &call) ==
-        RUN_ALLOWED)
+    if (misses_users && strcmp(request->command->name, "acl|save") == 0)
+        reply_error(&reply, "ERR ACL SAVE cannot save this transaction's changes of users, because "
+                            "ACL LOAD follows: send these commands outside of MULTI");
+    else if (run_begin(replica, RUN_IN_EXEC, run_caller_of(session), request, &reply, &call) ==
+             RUN_ALLOWED)
         session_run_call(replica, &call, request->name_case, NULL);
     replica->statistics.error_replies += reply.errors;
     if (call.instead != NULL) {
         (void)session_log_substitute(replica, session, request, &call);
         buffer_clear(&text);
-        return true;
+        return call.instead;
     }
     struct command_record fields = {
         .id = RECORD_LITERAL, .flags = RECORD_IN_GROUP, .client = session->id, .count = 1};
@@ -156,7 +162,12 @@ static bool append_literal(struct replica *replica, struct session *session,
     struct bytes literal = fits ? buffer_bytes(&text) : too_large;
     batch_append(replica->proposer.open, &fields, &literal, NULL);
     buffer_clear(&text);
-    return false;
+    return NULL;
+}
+
+static bool changes_users(const struct command *logged) {
+    return logged->id == COMMAND_ID_RAFT_USER || logged->id == COMMAND_ID_RAFT_USERS ||
+           logged->id == COMMAND_ID_RAFT_PASSWORD || logged->run == users_run_delete;
 }
 
 /* The session keeps a node-local command, and runs it when the apply reaches this record. */
@@ -301,18 +312,22 @@ static void append_group(struct replica *replica, struct session *session,
     size_t literal_bytes = 0;
     struct group_outline outline = {0};
     if (session->multi_runs_alone) outline = outline_group(replica, session);
-    bool has_write = false;
+    bool has_write = false, has_changed_users = false;
     if (session->multi_runs_alone) session_drop_own(session); /* as in append_guarded() */
     while (multi_next(replica, session, &rest, &queued)) {
         if (!queued.is_local) {
             session_plan(replica, session, &queued.request);
             multi_append_record(replica, session, &queued.request);
             has_write |= queued.request.command->place == COMMAND_LOG;
+            has_changed_users |= session->multi_runs_alone && changes_users(queued.request.command);
         } else if (reads_slot(replica, &queued.request) ||
                    is_deferred(&outline, queued.request.command, has_write, rest.size)) {
             append_own(replica, session, &queued.request, session->user);
         } else {
-            has_write |= append_literal(replica, session, &queued.request, &literal_bytes);
+            const struct command *logged = append_literal(replica, session, &queued.request,
+                                                          has_changed_users, &literal_bytes);
+            has_write |= logged != NULL;
+            has_changed_users |= logged != NULL && changes_users(logged);
         }
         request_args_clear(&queued.args);
     }

@@ -158,6 +158,10 @@ struct verdict commands_admit(struct session *session, const struct command *com
             "ERR DEBUG command not allowed. If the enable-debug-command option is set to "
             "\"local\", you can run it from a local connection, otherwise you need to set this "
             "option in the configuration file, and then restart the server.");
+    /* Otherwise its other name, RAFT POPULATE, would get around rename-command. */
+    if (UNLIKELY(command->id == COMMAND_ID_RAFT_POPULATE) && session->names != server->registry &&
+        registry_is_renamed(server->registry, "debug"))
+        return not_allowed("ERR DEBUG POPULATE is disabled because DEBUG is renamed");
     struct client *client = session->owner;
     if (client != NULL && UNLIKELY(client->is_replica) &&
         !commands_admit_from_replica(client, command))

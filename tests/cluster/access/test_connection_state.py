@@ -215,6 +215,24 @@ def test_empty_requirepass_keeps_the_password_of_a_file(has_acl_file, tmp_path):
         expect([replies, node.do("PING")], [["+OK"] * 3, "+PONG"], "a password that CONFIG GET shows is removed")
 
 
+def test_acl_save_that_would_miss_a_change(tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("user app on >pw +get\n")
+    with nodes.Cluster(build.SERVER, 1, ["--aclfile", str(path)]) as (node,), Connection(node) as client:
+        for change in ("ACL SETUSER app off", "ACL DELUSER app", "CONFIG SET requirepass pw"):
+            saved = pipeline(client, "MULTI", change, "ACL SAVE", "ACL LOAD", "EXEC")[-1][1]
+            check("outside of MULTI" in saved, f"after {change}: {saved}")
+        replies = pipeline(client, "MULTI", "SET key 1", "ACL SAVE", "ACL LOAD", "EXEC")
+        expect(replies[-1], ["+OK"] * 3, "without a change of users")
+
+
+def test_populate_with_renamed_debug():
+    arguments = ["--enable-debug-command", "yes", "--rename-command", "DEBUG", ""]
+    with nodes.Cluster(build.SERVER, 1, arguments) as (node,):
+        check("DEBUG is renamed" in node.do("RAFT", "POPULATE", 1), "the command's other name")
+        expect(node.do("DBSIZE"), 0, "the keys")
+
+
 def test_killed_client_is_not_listed(node):
     victim = connect(node)
     number = victim.ask("CLIENT ID")

@@ -8,6 +8,7 @@
 #include "src/replica/shards/relay.h"
 #include "src/replica/state/task.h"
 #include "storages/core/scripts/scripts.h"
+#include "storages/core/structures/scan_memory.h"
 
 void replica_config_defaults(struct replica_config *config) {
     *config = (struct replica_config){
@@ -60,6 +61,8 @@ static void take_raft_config(struct replica *replica) {
     if (replica->config.is_witness) raft->unfit |= RAFT_UNFIT_WITNESS;
     replica->disk_full->unfit_told = raft->unfit; /* as the core is created */
     replica->own_timing = replica_timing(replica);
+    replica->scans->node = raft->id;
+    replica->scans->seed = replica->config.hash_seed;
     if (raft->members == NULL) return;
     replica->founders = *raft->members;
     raft->members = &replica->founders;
@@ -119,6 +122,7 @@ static struct replica *allocate(void) {
         struct witness_scrub scrub;
         struct admin_requests admin;
         struct pre_votes pre_votes;
+        struct scan_memory scans;
     } *all = memory_allocate_zeroed(sizeof(*all));
     all->replica.reports = &all->reports;
     all->replica.disk_full = &all->disk_full;
@@ -135,6 +139,7 @@ static struct replica *allocate(void) {
     all->replica.scrub = &all->scrub;
     all->replica.admin = &all->admin;
     all->replica.pre_votes = &all->pre_votes;
+    all->replica.scans = &all->scans;
     return &all->replica;
 }
 
@@ -188,6 +193,7 @@ void replica_found(struct replica *replica, const struct replica_config *config)
 void replica_destroy(struct replica *replica) {
     if (replica == NULL) return;
     proposer_clear(&replica->proposer, session_let_go);
+    scan_memory_clear(replica->scans);
     while (replica_next_dirty(replica) != NULL) {
     }
     session_list_clear(&replica->readers);

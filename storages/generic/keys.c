@@ -106,17 +106,17 @@ static void run_scan(struct command_call *call) {
     if (!scan_parse_options(call, 2, true, &request)) return;
     const struct table *table = call_table(call);
     struct scan_range range = scan_range(&request, table_span(table));
-    reply_array(call->reply, 2);
-    reply_bulk_integer(call->reply, range.end);
+    scan_reply_open(&request, (struct bytes){0}, range.end);
     uint64_t count = 0;
-    size_t mark = reply_deferred_open(call->reply);
     for (uint32_t i = range.start; i > range.end; i--) {
         const struct item *item = table_at(table, i - 1);
-        if (item == NULL || !keys_scan_selects(&request, item)) continue;
+        if (item == NULL || !keys_scan_selects(&request, item) ||
+            !scan_is_new(&request, item_key(item)))
+            continue;
         reply_bulk(call->reply, item_key(item));
         count++;
     }
-    reply_deferred_array(call->reply, mark, count);
+    scan_reply_close(&request, count);
 }
 
 static void run_randomkey(struct command_call *call) {

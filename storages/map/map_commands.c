@@ -417,7 +417,7 @@ static void run_hrandfield(struct command_call *call) {
 /* Replies with the pair if it matches; returns how many elements that were. */
 static uint64_t scan_pair(const struct scan_request *request, struct reply *reply,
                           const struct map_pair *pair) {
-    if (!scan_matches(request, pair->field)) return 0;
+    if (!scan_matches(request, pair->field) || !scan_is_new(request, pair->field)) return 0;
     reply_bulk(reply, pair->field);
     if (request->names_only) return 1;
     reply_bulk(reply, pair->value);
@@ -449,16 +449,14 @@ static void run_hscan(struct command_call *call) {
 
     struct scan_range range = {0, 0};
     if (!map_is_packed(map)) range = scan_range(&request, map_span(map));
-    reply_array(call->reply, 2);
-    reply_bulk_integer(call->reply, range.end);
-    size_t mark = reply_deferred_open(call->reply);
+    scan_reply_open(&request, call->args[1], range.end);
     uint64_t elements = map_is_packed(map) ? scan_packed(&request, call->reply, map) : 0;
     for (uint32_t position = range.start; position > range.end; position--) {
         struct map_pair pair;
         if (map_at(map, position - 1, &pair) && map_is_live_at(call, map, position - 1))
             elements += scan_pair(&request, call->reply, &pair);
     }
-    reply_deferred_array(call->reply, mark, elements);
+    scan_reply_close(&request, elements);
 }
 
 /* --- rows ---------------------------------------------------------------------------------- */

@@ -383,7 +383,9 @@ static uint64_t scan_position(const struct scan_request *request, struct reply *
                               const struct set *set, uint32_t position) {
     struct bytes member;
     char scratch[NUMBER_TEXT_MAX];
-    if (!set_at(set, position, &member, scratch) || !scan_matches(request, member)) return 0;
+    if (!set_at(set, position, &member, scratch) || !scan_matches(request, member) ||
+        !scan_is_new(request, member))
+        return 0;
     reply_bulk(reply, member);
     return 1;
 }
@@ -405,15 +407,13 @@ static void run_sscan(struct command_call *call) {
         work_add(call->storages, (uint64_t)set_span(set) * COST_VISIT);
     else
         range = scan_range(&request, set_span(set));
-    reply_array(call->reply, 2);
-    reply_bulk_integer(call->reply, range.end);
-    size_t mark = reply_deferred_open(call->reply);
+    scan_reply_open(&request, call->args[1], range.end);
     uint64_t elements = 0;
     for (uint32_t i = 0; set_is_integers(set) && i < set_span(set); i++)
         elements += scan_position(&request, call->reply, set, i);
     for (uint32_t i = range.start; i > range.end; i--)
         elements += scan_position(&request, call->reply, set, i - 1);
-    reply_deferred_array(call->reply, mark, elements);
+    scan_reply_close(&request, elements);
 }
 
 /* --- rows ---------------------------------------------------------------------------------- */

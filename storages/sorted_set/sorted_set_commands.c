@@ -508,21 +508,19 @@ static void run_zscan(struct command_call *call) {
     bool is_packed = sorted_set_is_packed(opened.set);
     struct scan_range range = scan_range(&request, sorted_set_span(opened.set));
     if (is_packed) range = (struct scan_range){sorted_set_size(opened.set), 0};
-    reply_array(call->reply, 2);
-    reply_bulk_integer(call->reply, range.end);
-    size_t mark = reply_deferred_open(call->reply);
+    scan_reply_open(&request, call->args[1], range.end);
     uint64_t replied = 0;
     for (uint32_t i = 0; i < range.start - range.end; i++) {
         struct sorted_set_entry entry;
         uint32_t position = is_packed ? i : range.start - 1 - i;
         if (!sorted_set_at(opened.set, position, &entry)) continue;
         if (is_packed) work_add(call->storages, cost_of_sorted_set_seek(opened.set) / 2);
-        if (!scan_matches(&request, entry.member)) continue;
+        if (!scan_matches(&request, entry.member) || !scan_is_new(&request, entry.member)) continue;
         reply_bulk(call->reply, entry.member);
         if (!request.names_only) reply_scanned_score(call, entry.score, is_packed);
         replied += request.names_only ? 1 : 2;
     }
-    reply_deferred_array(call->reply, mark, replied);
+    scan_reply_close(&request, replied);
 }
 
 /* --- tables -------------------------------------------------------------------------------- */

@@ -356,6 +356,7 @@ struct replica {
     uint64_t persisted_told;
     bool link_up[RAFT_NODES_MAX + 1];
     struct pre_votes *pre_votes;
+    struct scan_memory *scans;
 
     /* Written by: snapshot/, recovery.c */
     struct raft *raft; /* NULL until the hard state is recovered */

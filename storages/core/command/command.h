@@ -16,6 +16,7 @@ struct command;
 struct command_family;
 struct command_registry;
 struct command_call;
+struct scan_memory;
 
 /* Flags as COMMAND INFO shows them (names in command_docs.c), and where a command runs. A row has
  * 64 of them: write those from bit 32 on as UINT64_C(1) << n. They are never stored. */
@@ -140,19 +141,20 @@ struct command_call {
     uint32_t count;           /* of args, the name included; the arity has been checked */
     uint8_t db;
     struct reply *reply;
-    uint64_t key_hash;       /* storages_key_hash() of args[1], if the caller knows it; or 0 */
-    int64_t now_ms;          /* the entry's stamp (a write) or the last applied stamp (a read) */
-    int64_t present_ms;      /* log time as replies tell it: in an entry its stamp, else later */
-    int64_t own_ms;          /* a READ's: its node's own clock, for whoever waits there alone */
-    uint64_t seed;           /* H(entry seed, ordinal): LOG only; command_random() draws */
-    uint64_t origin;         /* the client's node, as an origin id; 0 when unknown (reads) */
-    uint64_t client;         /* the client's id on that node */
-    uint32_t user;           /* the client's, as a number (users.h) */
-    void *session;           /* SESSION and LOCAL only: the caller's object (src/) */
-    int64_t deadline_met_ms; /* out, 0 when none: the earliest deadline, later than now_ms, of a
-                                key that a READ met (SAFETY 3); the caller sets it to 0 before */
-    uint32_t letters;        /* out: how many the outbox has by what was read or missed */
-    bool notes_reads;        /* letters are to say which keys its client was shown */
+    uint64_t key_hash;         /* storages_key_hash() of args[1], if the caller knows it; or 0 */
+    int64_t now_ms;            /* the entry's stamp (a write) or the last applied stamp (a read) */
+    int64_t present_ms;        /* log time as replies tell it: in an entry its stamp, else later */
+    int64_t own_ms;            /* a READ's: its node's own clock, for whoever waits there alone */
+    uint64_t seed;             /* H(entry seed, ordinal): LOG only; command_random() draws */
+    uint64_t origin;           /* the client's node, as an origin id; 0 when unknown (reads) */
+    uint64_t client;           /* the client's id on that node */
+    uint32_t user;             /* the client's, as a number (users.h) */
+    void *session;             /* SESSION and LOCAL only: the caller's object (src/) */
+    int64_t deadline_met_ms;   /* out, 0 when none: the earliest deadline, later than now_ms, of a
+                                  key that a READ met (SAFETY 3); the caller sets it to 0 before */
+    uint32_t letters;          /* out: how many the outbox has by what was read or missed */
+    struct scan_memory *scans; /* of a READ outside the log, or NULL */
+    bool notes_reads;          /* letters are to say which keys its client was shown */
     /* Out, SESSION, and LOCAL where the row `waits`: this row runs instead, through the log, with
      * these arguments; the array is the callee's and has to last until its next call. */
     const struct command *instead;

@@ -102,5 +102,6 @@ enum storages_level {
     LEVEL_OF_SEEN_CONSUMERS = 23,  /* where the version is 8, consumers and lag follow Redis 8 */
     LEVEL_OF_SYNCED_FILES = 23,    /* a snapshot waits for the sync of the log in every mode */
     LEVEL_OF_RESTRICTIONS = 23,    /* a script's record has its node's restrictions */
+    LEVEL_OF_SCAN_MEMORY = 23,     /* a cursor may name the node that remembers its scan */
     LEVEL_NEWEST = LEVEL_OF_AGREED_REMOVALS,
 };

@@ -1,9 +1,11 @@
 /* scan.c: the parsing that SCAN and its relatives have in common, in Redis's order of errors. */
 #include "storages/core/keyspace/scan.h"
 
+#include "base/hash.h"
 #include "base/number.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/work.h"
+#include "storages/core/structures/scan_memory.h"
 #include "storages/core/structures/settings.h"
 
 static const int64_t default_count = 10;
@@ -73,11 +75,39 @@ bool scan_matches(const struct scan_request *request, struct bytes text) {
 }
 
 struct scan_range scan_range(const struct scan_request *request, uint32_t span) {
-    bool from_end = request->cursor == 0 || request->cursor > span;
-    uint32_t start = from_end ? span : (uint32_t)request->cursor;
+    uint64_t position = request->cursor;
+    if (command_has_level(request->call, LEVEL_OF_SCAN_MEMORY))
+        position = scan_cursor_position(position);
+    uint32_t start = position == 0 || position > span ? span : (uint32_t)position;
     uint32_t end = request->count < start ? start - (uint32_t)request->count : 0;
     work_add(request->call->storages, (uint64_t)(start - end) * COST_VISIT);
     return (struct scan_range){start, end};
+}
+
+void scan_reply_open(struct scan_request *request, struct bytes key, uint32_t end) {
+    struct command_call *call = request->call;
+    uint64_t cursor = end;
+    if (command_has_level(call, LEVEL_OF_SCAN_MEMORY)) {
+        if (call->scans != NULL) {
+            uint64_t subject =
+                hash_bytes(key, call->scans->seed + (call->command->id << 8 | call->db));
+            request->record = scan_memory_open(call->scans, subject, request->cursor, end);
+        }
+        cursor = request->record == NULL ? scan_cursor_of(end)
+                                         : scan_memory_cursor(call->scans, request->record);
+    }
+    reply_array(call->reply, 2);
+    reply_bulk_integer(call->reply, (int64_t)cursor);
+    request->mark = reply_deferred_open(call->reply);
+}
+
+bool scan_is_new(const struct scan_request *request, struct bytes name) {
+    return request->record == NULL || scan_memory_add(request->call->scans, request->record, name);
+}
+
+void scan_reply_close(const struct scan_request *request, uint64_t count) {
+    reply_deferred_array(request->call->reply, request->mark, count);
+    if (request->record != NULL) scan_memory_close(request->call->scans, request->record);
 }
 
 void scan_reply_empty(struct command_call *call) {

@@ -2,7 +2,8 @@
  *
  * A cursor is a position: the walk goes from the end of a dense table to its start, so the
  * positions below the cursor are still to come; 0 asks for the end and says "done" (SAFETY 25).
- * Packed values answer whole, with cursor 0, whatever cursor came in. */
+ * Packed values answer whole, with cursor 0, whatever cursor came in. A read outside the log may
+ * add the number of a record that keeps it from repeating elements (scan_memory.h). */
 #pragma once
 
 #include "storages/core/command/command.h"
@@ -17,6 +18,8 @@ struct scan_request {
      * scan_parse_options(). `names_only`: it was given. */
     const char *names_only_option;
     bool names_only;
+    struct scan_record *record; /* NULL: this node does not remember the scan */
+    size_t mark;                /* of the reply's array of elements */
 };
 
 /* Reads argument `at` as the cursor and sets the other fields to their defaults; false after an
@@ -33,11 +36,17 @@ bool scan_parse_options(struct command_call *call, uint32_t at, bool type_allowe
 bool scan_matches(const struct scan_request *request, struct bytes text);
 
 /* The part of a table that one call visits: the positions below start, downward, that are not
- * below end. `end` is the next cursor. */
+ * below end. */
 struct scan_range {
     uint32_t start, end;
 };
 struct scan_range scan_range(const struct scan_request *request, uint32_t span);
+
+/* The reply of a call that visits a table down to the position `end`. `key` is empty for SCAN. In
+ * between, reply with each element for which scan_is_new() returns true. */
+void scan_reply_open(struct scan_request *request, struct bytes key, uint32_t end);
+bool scan_is_new(const struct scan_request *request, struct bytes name);
+void scan_reply_close(const struct scan_request *request, uint64_t count);
 
 /* "[cursor, []]": what a missing key answers. */
 void scan_reply_empty(struct command_call *call);

@@ -1,0 +1,61 @@
+"""A scan repeats no element while others are deleted, and its cursor is valid everywhere."""
+import random
+
+import pytest
+
+from harness import nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+
+NAMES = [f"file-{number}" for number in range(3000)]
+# The command that adds a name, the one that deletes it, and the scan.
+KINDS = [(lambda name: ["SET", name, 1], ["DEL"], ["SCAN"]),
+         (lambda name: ["SADD", "key", name], ["SREM", "key"], ["SSCAN", "key"]),
+         (lambda name: ["HSET", "key", name, 1], ["HDEL", "key"], ["HSCAN", "key"]),
+         (lambda name: ["ZADD", "key", 1, name], ["ZREM", "key"], ["ZSCAN", "key"])]
+
+
+def scan_while_deleting(client, kind, run_page):
+    """Returns the number of repeats."""
+    add, delete, scan = kind
+    client.ask("FLUSHALL")
+    words = add(NAMES[0])
+    client.do("EVAL", "for i = 0, 2999 do ARGV[KEYS[1] + 0] = 'file-' .. i redis.call(unpack(ARGV)) end",
+              1, words.index(NAMES[0]) + 1, *words)
+    chance, present, returned, cursor = random.Random(1), set(NAMES), [], None
+    while cursor != "0":
+        cursor, page = run_page(*scan, cursor or 0, "COUNT", 100)
+        check(int(cursor) < 2 ** 31, f"{cursor} fits an int")
+        returned += [name for name in page if name != "1"]
+        victims = chance.sample(sorted(present), 10)
+        present -= set(victims)
+        expect(client.do(*delete, *victims), 10, "the deletion")
+    expect(present - set(returned), set(), f"elements that {scan[0]} has hidden")
+    return len(returned) - len(set(returned))
+
+
+@pytest.mark.smoke
+def test_no_repeats(cluster):
+    node = cluster.follower()
+    with Connection(node) as first, Connection(node) as second:
+        chance = random.Random(1)
+        for kind in KINDS:
+            repeats = scan_while_deleting(first, kind, lambda *words: chance.choice([first, second]).do(*words))
+            expect(repeats, 0, f"repeats of {kind[2][0]} through a pool")
+
+
+def test_cursor_is_valid_everywhere(cluster):
+    with Connection(cluster.follower()) as client, Connection(cluster.leader()) as other:
+        def in_script(*words):
+            return client.do("EVAL", "local page = redis.call(unpack(ARGV)) redis.call('SELECT', 1) "
+                                     "redis.call('SET', 'page', cmsgpack.pack(page)) return page", 0, *words)
+
+        def in_transaction(*words):
+            for queued in (["MULTI"], ["PUBLISH", "channel", "message"], words):
+                client.do(*queued)
+            return client.ask("EXEC")[1]
+
+        for kind, way in zip(KINDS, (other.do, in_script, in_transaction, other.do)):
+            ways = [client.do] * 10 + [way] + [client.do] * 100
+            scan_while_deleting(client, kind, lambda *words, ways=ways: ways.pop(0)(*words))
+            check(nodes.equal_states(cluster), "the nodes have one state")

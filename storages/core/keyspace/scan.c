@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/structures/scan_memory.h"
@@ -84,15 +85,21 @@ struct scan_range scan_range(const struct scan_request *request, uint32_t span) 
     return (struct scan_range){start, end};
 }
 
+/* The numbers are not part of the seed, because similar short keys collide under similar seeds. */
+static uint64_t subject_of(const struct command_call *call, struct bytes key) {
+    const struct shard_state *shards = storages_shards(call->storages);
+    uint64_t epoch = shards == NULL ? 0 : shards->epochs[key_slot(key)];
+    return hash_bytes(key, call->scans->seed) ^
+           (epoch << 32 | (uint64_t)call->command->id << 8 | call->db);
+}
+
 void scan_reply_open(struct scan_request *request, struct bytes key, uint32_t end) {
     struct command_call *call = request->call;
     uint64_t cursor = end;
     if (command_has_level(call, LEVEL_OF_SCAN_MEMORY)) {
-        if (call->scans != NULL) {
-            uint64_t subject =
-                hash_bytes(key, call->scans->seed + (call->command->id << 8 | call->db));
-            request->record = scan_memory_open(call->scans, subject, request->cursor, end);
-        }
+        if (call->scans != NULL)
+            request->record =
+                scan_memory_open(call->scans, subject_of(call, key), request->cursor, end);
         cursor = request->record == NULL ? scan_cursor_of(end)
                                          : scan_memory_cursor(call->scans, request->record);
     }

@@ -13,7 +13,7 @@ enum {
 };
 
 struct scan_record {
-    uint64_t subject;  /* a hash of the command, the database and the key */
+    uint64_t subject;  /* a hash of the command, the database, the key and its slot's epoch */
     uint64_t used;     /* scan_memory.uses at its last page; 0: the record is free */
     uint32_t position; /* where the scan continues */
     uint32_t count, capacity;

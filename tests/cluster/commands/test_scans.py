@@ -3,7 +3,7 @@ import random
 
 import pytest
 
-from harness import nodes
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 
@@ -59,3 +59,35 @@ def test_cursor_is_valid_everywhere(cluster):
             ways = [client.do] * 10 + [way] + [client.do] * 100
             scan_while_deleting(client, kind, lambda *words, ways=ways: ways.pop(0)(*words))
             check(nodes.equal_states(cluster), "the nodes have one state")
+
+
+def test_similar_keys_share_no_record(cluster):
+    """The record of a paused scan passes to the scan of another key, which has the same names in reverse order.
+    The keys differ in the same bits as the databases, which a weak hash would cancel."""
+    names = NAMES[:20]
+    with Connection(cluster.leader()) as client, Connection(cluster.leader()) as other:
+        client.do("SELECT", 2)
+        client.do("SADD", "k:0", *names)
+        for db, key in ((1, "k:1"), (1, "k:3"), (3, "k:1"), (3, "k:3"), (4, "k:2"), (4, "k:6"), (0, "k:2"), (0, "k:6")):
+            other.do("SELECT", db)
+            other.do("SADD", key, *reversed(names))
+            cursor, first = client.ask("SSCAN k:0 0")
+            for _ in range(64):
+                other.do("SSCAN", key, 0)
+            cursor, second = client.do("SSCAN", "k:0", cursor)
+            expect((cursor, sorted(first + second)), ("0", sorted(names)), f"the scan beside {key} in database {db}")
+
+
+@pytest.mark.no_sanitizers
+def test_slot_returns_to_an_old_record():
+    slots = (shards.key_slot("key"),) * 2
+    with shards.Shards(build.SERVER, [1, 1]) as (home, away):
+        home.do("SADD", "key", *NAMES[:20])
+        home.do("SSCAN", "key", 0)
+        home.do("SREM", "key", NAMES[0])  # moves a name that this scan has returned
+        home.do("SADD", "key", NAMES[0])
+        shards.migrate(home, away, slots)
+        cursor, first = away.do("SSCAN", "key", 0)
+        shards.migrate(away, home, slots)
+        cursor, second = home.do("SSCAN", "key", cursor)
+        expect((cursor, sorted(first + second)), ("0", sorted(NAMES[:20])), "the scan across the move")

@@ -128,23 +128,25 @@ static bool is_accepted(const struct server *server, const struct probe_record *
 /* Any build may have written this log. The releases opened such a directory, so theirs still open.
  */
 static bool take_over_unrecorded(struct server *server, const struct probe_record *own,
-                                 struct buffer *error) {
+                                 enum error problem, struct buffer *error) {
+    const char *state = problem == ERROR_NOT_FOUND ? "missing" : "corrupt";
     struct script_search search = {.matches = batch_depends_on_architecture};
     (void)search_log(server, &search); /* The recovery reports an unreadable log. */
     if (search.first_replayed == 0) return true;
     if (server->identity.level < LEVEL_OF_PROBE_RECORDS || is_accepted(server, own)) {
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%s/" PROBE_FILE_NAME " is missing or corrupt. If the Raft log was written on "
+                 "%s/" PROBE_FILE_NAME " is %s. If the Raft log was written on "
                  "another architecture, the data may change from index %" PRIu64 " on",
-                 server->directory, search.first_replayed);
+                 server->directory, state, search.first_replayed);
         return true;
     }
     buffer_append_format(error,
-                         "%s/" PROBE_FILE_NAME " is missing or corrupt, and another architecture "
+                         "%s/" PROBE_FILE_NAME " is %s, and another architecture "
                          "or Lua could compute other results from index %" PRIu64 " on: restore "
                          "that file, or, if this machine and build wrote the Raft log, start once "
                          "with --lua-accept-probe %08x",
-                         server->directory, search.first_replayed, own->probes[LEVEL_NEWEST]);
+                         server->directory, state, search.first_replayed,
+                         own->probes[LEVEL_NEWEST]);
     return false;
 }
 
@@ -205,7 +207,7 @@ bool probe_check(struct server *server, uint64_t *foreign_script_index, struct b
     }
     struct probe_record own = with_own_probes(stored, server);
     bool is_unrecorded = problem != ERROR_NONE && server->identity.phase == IDENTITY_VOTING;
-    if (is_unrecorded && !take_over_unrecorded(server, &own, error)) return false;
+    if (is_unrecorded && !take_over_unrecorded(server, &own, problem, error)) return false;
     if (own.period_count == 0) probe_record_begin_period(&own, 0);
     const char *architecture = probe_record_other_architecture(&stored, UINT64_MAX);
     bool is_alike = architecture == NULL && compute_alike(&stored, &own);

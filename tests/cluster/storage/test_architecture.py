@@ -175,7 +175,7 @@ def test_lost_record(cluster, text):
     check("if another architecture wrote the log" in export(node)[1], "an export warns")
     node.start()
     expect(node.process.wait(PATIENCE_SECONDS), 1, "with a command that depends on the architecture, the start fails")
-    node.command += re.search(r"lua-probe is missing or corrupt.* start once with (.*)", node.log())[1].split()
+    node.command += re.search(r"lua-probe is (?:missing|corrupt), .* start once with (.*)", node.log())[1].split()
     start(node)
     node.kill()
     del node.command[-2:]

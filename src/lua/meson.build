@@ -42,7 +42,9 @@ has_stack_fix = '''
   }'''
 if meson.can_run_host_binaries()
   stack_check = meson.get_compiler('c').run(has_stack_fix, dependencies: lua51, name: 'fix of CVE-2014-5461')
-  if not stack_check.compiled() or stack_check.returncode() != 0
+  if not stack_check.compiled()
+    error('A program that uses Lua 5.1 does not compile. Check the Cflags and Libs of its pkg-config file.')
+  elif stack_check.returncode() != 0
     error('''This Lua lacks the fix of CVE-2014-5461, so any script could corrupt the server's memory.
 Follow "Build a static Lua" in docs/start/install.md, which applies it.''')
   endif

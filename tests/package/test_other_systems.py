@@ -81,7 +81,7 @@ def test_plain_meson_with_another_lua(directory):
 
     shutil.copy(variable("lua5.1", "libdir") / "liblua5.1.a", directory / "libother.a")
     with open(directory / "lua-5.1.pc", "a", encoding="utf-8") as file:
-        file.write("Libs.private: -lm\n")
+        file.write(f"Libs.private: -lm\nCflags: {run('pkg-config', '--cflags', 'lua5.1')[1].strip()}\n")
     status, output = run(*setup, PKG_CONFIG_LIBDIR=str(directory))
     check(status == 0, output)
     commands = json.loads((directory / "build/compile_commands.json").read_text())

@@ -71,6 +71,7 @@ WITHOUT_DATA = {
     "pubsub": "channels help numpat numsub shardchannels shardnumsub",
 }
 NOT_FOR_CLIENTS = "edit handover kill password replicaof shards slaveof user users"  # of RAFT
+OF_DEBUG = {"raft|populate"}  # As in Redis, the permission for DEBUG covers all keys.
 IN_CLUSTER_MODE = pytest.mark.cluster(nodes=1, arguments=["--cluster-enabled", "yes"])
 
 
@@ -165,7 +166,7 @@ def test_completeness(cluster):
     listed = {"|".join(command.lower().split()[:2]) for command, _, _ in STANDALONE + CLUSTER_MODE}
     listed |= {f"{container}|{name}" for container, names in WITHOUT_DATA.items() for name in names.split()}
     listed |= {f"raft|{name}" for name in NOT_FOR_CLIENTS.split()}
-    expect(known - listed, set(), "commands that are not classified")
+    expect(known - listed - OF_DEBUG, set(), "commands that are not classified")
     for name in NOT_FOR_CLIENTS.split():
         reply = admin.do("RAFT", name, *["a"] * (abs(admin.do("COMMAND", "INFO", f"raft|{name}")[0][1]) - 2))
         check("nodes write this" in reply, f"RAFT {name}: {reply}")

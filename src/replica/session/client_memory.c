@@ -9,6 +9,7 @@
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/core/structures/scan_memory.h"
 
 enum {
     SMALL_CLIENT_BYTES = 64 * 1024,
@@ -504,7 +505,7 @@ void replica_client_stop_counting(struct session *session) {
 
 uint64_t replica_clients_memory(const struct replica *replica) {
     return replica->client_memory.allocated_bytes + replica_cursors_memory(replica) +
-           replica->remote_bytes;
+           replica->remote_bytes + replica->scans->bytes;
 }
 
 uint64_t replica_owed_memory(const struct replica *replica) {

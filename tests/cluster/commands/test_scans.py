@@ -6,6 +6,7 @@ import pytest
 from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.waits import await_fact
 
 NAMES = [f"file-{number}" for number in range(3000)]
 # The command that adds a name, the one that deletes it, and the scan.
@@ -91,3 +92,15 @@ def test_slot_returns_to_an_old_record():
         shards.migrate(away, home, slots)
         cursor, second = home.do("SSCAN", "key", cursor)
         expect((cursor, sorted(first + second)), ("0", sorted(NAMES[:20])), "the scan across the move")
+
+
+@pytest.mark.no_sanitizers
+@pytest.mark.cluster(nodes=1)
+def test_records_do_not_count_for_maxmemory(cluster):
+    with Connection(cluster[0]) as client:
+        client.do("MSET", *(word for number in range(14000) for word in (number, 1)))
+        client.ask("SCAN 0 COUNT 14000")
+        before = client.counted_memory()
+        for _ in range(4):
+            client.ask("SCAN 0 COUNT 13000")
+        await_fact(lambda: client.counted_memory() < before + 500_000, "1 MB of records does not count")

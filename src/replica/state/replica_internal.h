@@ -333,6 +333,7 @@ struct replica {
     struct members founders;          /* config.raft.members points here */
     struct random random;
     struct table *sessions; /* by id */
+    struct scan_memory *scans;
 
     /* Written by: replica.c, consensus/consensus_internal.h, cluster/changes.c,
      * snapshot/snapshots.c */
@@ -356,7 +357,6 @@ struct replica {
     uint64_t persisted_told;
     bool link_up[RAFT_NODES_MAX + 1];
     struct pre_votes *pre_votes;
-    struct scan_memory *scans;
 
     /* Written by: snapshot/, recovery.c */
     struct raft *raft; /* NULL until the hard state is recovered */

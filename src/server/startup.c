@@ -39,7 +39,6 @@
 #include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
 #include "src/server/peer/watchdog.h"
-#include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/import.h"
@@ -394,7 +393,6 @@ void server_close(struct server *server) {
     graph_files_destroy(server->graph_files);
     import_destroy(server->import);
     marker_file_close(server);
-    if (is_clean) aof_import_close(server);
     last_run_close(server, is_clean, is_dump_current);
     if (server->disk != NULL) disk_close(server->disk);
     history_destroy(server->history);

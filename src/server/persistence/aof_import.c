@@ -161,7 +161,10 @@ static bool is_in_use(const char *name) {
 }
 
 void aof_import_retire(const struct server *server) {
-    const char *name = server->redis_log;
+    char name[sizeof(server->redis_log_name)];
+    name_manifest(&server->config, name, sizeof(name));
+    if (!is_filled_file(name))
+        snprintf(name, sizeof(name), "%s", CONFIG_STRING(&server->config, APPENDFILENAME));
     /* The files behind a symbolic link are not this directory's. */
     if (is_link(name) || is_link(CONFIG_STRING(&server->config, APPENDDIRNAME))) return;
     if (is_in_use(name)) {
@@ -180,16 +183,6 @@ void aof_import_retire(const struct server *server) {
     else
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't mark %s/%s as outdated: %s",
                  server->directory, name, strerror(errno));
-}
-
-void aof_import_close(const struct server *server) {
-    const char *name = server->redis_log;
-    if (name == NULL || identity_known(&server->identity).count > 1 ||
-        replica_statistics(server->replica)->commands_changing > 0 || !is_stub(name))
-        return;
-    char retired[sizeof(server->redis_log_name) + sizeof(AOF_RETIRED_SUFFIX)];
-    snprintf(retired, sizeof(retired), "%s" AOF_RETIRED_SUFFIX, name);
-    (void)!file_move(retired, name); /* Otherwise the stub names this step. */
 }
 
 /* --- its parts -------------------------------------------------------------------------------- */

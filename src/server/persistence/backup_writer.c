@@ -119,7 +119,7 @@ static bool keep_foreign(struct backup_writer *backup, enum known_dump_kind kind
     bool done = known_dumps_keep(backup->name, &kept);
     if (done)
         log_line(&backup->server->log, LOG_LEVEL_WARNING, "%s, %s, is kept as %s", backup->name,
-                 kind == DUMP_TAKEN ? "which this node imported"
+                 kind == DUMP_TAKEN ? "which was here at the import"
                                     : "which this server did not write",
                  kept.data);
     buffer_clear(&kept);

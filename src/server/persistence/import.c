@@ -525,7 +525,7 @@ static bool fail_writing(struct import *import) {
 static bool finish_writing(struct import *import) {
     if (!durable_file_commit(&import->snapshot, SNAPSHOT_NAME)) return fail_writing(import);
     restore_finish(import->server);
-    if (import->log_reader != NULL) aof_import_retire(import->server);
+    last_run_retire_aof(import->server);
     return true;
 }
 
@@ -555,8 +555,9 @@ bool import_write(struct server *server, struct buffer *error) {
     import->error = error;
     if (import->fd >= 0) close(import->fd);
     import->fd = -1;
-    /* Before there is a snapshot: from then on starts ask about dumps that they don't know. */
-    if (strcmp(import->name, dump) == 0) known_dumps_note_taken(dump);
+    /* Before there is a snapshot: from then on starts ask about dumps that they don't know. A
+     * dump beside an imported AOF belongs to the same seed. */
+    if (import->log_reader != NULL || strcmp(import->name, dump) == 0) known_dumps_note_taken(dump);
     if (!durable_file_begin(&import->snapshot, TEMPORARY_NAME, 0600)) {
         (void)fail_writing(import);
         return false;

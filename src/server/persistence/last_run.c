@@ -1,5 +1,6 @@
-/* last_run.c: see last_run.h. The file has a line for each field, then `replicaof`, and then the
- * two lines of struct instance, which releases before 0.23 ignore and drop. */
+/* last_run.c: see last_run.h. The file has a line for each field and one for `replicaof`. Then come
+ * the two lines of struct instance and `imported_aof`, which releases before 0.23 ignore and drop.
+ */
 #include "src/server/persistence/last_run.h"
 
 #include <dirent.h>
@@ -41,6 +42,7 @@ struct last_run {
     char dump_name[FILE_PATH_SIZE]; /* as at start-up: the next start forgets a CONFIG SET */
     struct buffer source;           /* with a final zero byte */
     struct instance instance;       /* of the last run */
+    uint64_t imported_aof;          /* its contents at the import; 0: none, or not known */
     struct buffer stored;           /* the file's contents */
 };
 
@@ -142,6 +144,12 @@ bool last_run_has_new_aof(const struct server *server) {
     return is_new(server->last_run, FIELD_AOF, find_aof(server));
 }
 
+/* FIELD_AOF would not do: it also records an AOF to which a Redis has added writes. */
+void last_run_retire_aof(const struct server *server) {
+    uint64_t imported = server->last_run->imported_aof;
+    if (imported != 0 && find_aof(server).contents == imported) aof_import_retire(server);
+}
+
 void last_run_warn_of_aof(const struct server *server) {
     if (server->last_run->fields[FIELD_AOF] == 0) return;
     log_line(&server->log, LOG_LEVEL_WARNING,
@@ -205,6 +213,8 @@ static bool load(struct last_run *run) {
         snprintf(last->dump, sizeof(last->dump), "%.*s", (int)line.size, line.data);
     if (config_next_line(&rest, &line))
         snprintf(last->address, sizeof(last->address), "%.*s", (int)line.size, line.data);
+    if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->imported_aof))
+        run->imported_aof = 0;
     return true;
 }
 
@@ -214,7 +224,8 @@ static void store(struct server *server) {
     struct instance own = own_instance(server);
     for (enum field field = 0; field < FIELD_COUNT; field++)
         buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
-    buffer_append_format(&text, "%s\n%s\n%s\n", run->source.data, own.dump, own.address);
+    buffer_append_format(&text, "%s\n%s\n%s\n%" PRIu64 "\n", run->source.data, own.dump,
+                         own.address, run->imported_aof);
     bool is_stored =
         bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
         durable_file_replace(LAST_RUN_NAME, buffer_bytes(&text), LAST_RUN_NAME ".new", 0600);
@@ -249,6 +260,7 @@ void last_run_begin(struct server *server) {
     run->has_begun = true;
     if (!run->is_known || server->founded_now)
         set_source(run, CONFIG_BYTES(&server->config, REPLICAOF));
+    if (server->redis_log == NULL) last_run_retire_aof(server); /* An import has tried already. */
     bool had_dump = run->fields[FIELD_DUMP] != 0;
     find_files(server);
     store(server);
@@ -262,6 +274,7 @@ void last_run_begin(struct server *server) {
 
 static void record_shutdown(struct server *server, bool is_dump_current) {
     struct last_run *run = server->last_run;
+    last_run_retire_aof(server);
     find_files(server);
     run->fields[FIELD_IDENTITY_WRITTEN] = written_ns("node");
     if (run->fields[FIELD_DUMP] != 0 && !is_dump_current) {
@@ -293,8 +306,10 @@ void last_run_note_source(struct server *server, struct bytes source) {
 }
 
 void last_run_note_import(struct server *server) {
-    server->last_run->fields[FIELD_INHERITS_DUMP] = find_dump(server).contents != 0;
-    server->last_run->fields[FIELD_AOF] = find_aof(server).contents;
+    struct last_run *run = server->last_run;
+    run->fields[FIELD_INHERITS_DUMP] = find_dump(server).contents != 0;
+    run->fields[FIELD_AOF] = find_aof(server).contents;
+    run->imported_aof = server->redis_log != NULL ? run->fields[FIELD_AOF] : 0;
 }
 
 bool last_run_inherits_dump(const struct server *server) {

@@ -24,6 +24,9 @@ void last_run_close(struct server *server, bool is_clean, bool is_dump_current);
  * by known_dumps_judge_strictly(). */
 bool last_run_has_new_dump(const struct server *server);
 bool last_run_has_new_aof(const struct server *server);
+/* Retires the AOF (aof_import.h) if it is exactly the one that this node has imported. Call it when
+ * the first snapshot is stored. Each later start and clean shutdown does it again. */
+void last_run_retire_aof(const struct server *server);
 /* Logs it if the directory has had an AOF of Redis since the start. No file is accessed. */
 void last_run_warn_of_aof(const struct server *server);
 

@@ -30,7 +30,6 @@
 #include "src/server/os/version.h"
 #include "src/server/server.h"
 #include "src/server/startup_check.h"
-#include "src/server/state/startup_report.h"
 #include "storages/core/keyspace/compatibility.h"
 
 /* Whether the program was started through a link with this name. */
@@ -373,7 +372,6 @@ int main(int count, char **arguments) {
         printf("The configuration is valid\n");
         status = 0;
     } else if (is_loaded && !only_checks && start(server, &error)) {
-        server_let_parent_go(server);
         status = server_run(server);
     } else {
         tell_failure(server, buffer_bytes(&error));

@@ -58,6 +58,7 @@
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
+#include "src/server/state/startup_report.h"
 #include "src/server/state/submission.h"
 
 /* A turn may give rise to more output and more requests; after so many rounds the sockets get
@@ -68,6 +69,10 @@ enum { ROUNDS_MAX = 4 };
  * slices, with a poll after each, until the next batch is sealed or the slices are used up. With
  * I/O threads the loop does not spend time on sending, so there are no slices. */
 enum { SLICE_SESSIONS = 16, SLICES_MAX = 4 };
+
+/* A daemon's parent waits while a single node reads its files, so that it can report a failure. An
+ * init system must not time out on a large data set, however. */
+static const uint64_t parent_wait_us = 10L * 1000 * 1000;
 
 struct event_loop {
     struct ev_prepare end_watcher;
@@ -84,6 +89,7 @@ struct event_loop {
     bool unloaded_data_is_purged;
     bool trouble_told;
     int exit_status;
+    uint64_t parent_deadline_us; /* 0: before server_run() */
 
     struct status_log status_log;
     struct catch_up_log catch_up_log;
@@ -190,6 +196,12 @@ static void note_trouble(struct server *server) {
     ev_break(server->loop, EVBREAK_ALL);
 }
 
+static void note_parent(struct server *server, bool runs) {
+    const struct event_loop *state = server->event_loop;
+    if (server->has_begun || state->parent_deadline_us == 0 || state->exit_status != 0) return;
+    if (runs || clock_us() >= state->parent_deadline_us) server_let_parent_go(server);
+}
+
 /* The log has been read. */
 static void note_recovery(struct server *server) {
     if (CONFIG_IS_ON(&server->config, RAFT_FSYNC)) unsynced_end();
@@ -254,6 +266,7 @@ static void note_state(struct server *server) {
     bool leads = runs && raft_role(replica_raft(server->replica)) == RAFT_LEADER;
     if (replica_state(server->replica) == REPLICA_RECOVERING)
         status_log_progress(&state->status_log, server);
+    note_parent(server, runs);
     if (runs && server->log.role == 'X') note_recovery(server);
     server->log.role = !runs ? 'X' : leads ? 'M' : 'S';
     server->write_refusal = replica_write_refusal(server->replica);
@@ -549,6 +562,9 @@ void event_loop_destroy(struct event_loop *event_loop) {
 }
 
 int server_run(struct server *server) {
+    server->event_loop->parent_deadline_us = clock_us() + parent_wait_us;
+    if (server->report < 0 || identity_known(&server->identity).count != 1)
+        server_let_parent_go(server);
     ev_run(server->loop, 0);
     log_line(&server->log, LOG_LEVEL_WARNING, "Hamok is now ready to exit, bye bye...");
     return server->event_loop->exit_status;

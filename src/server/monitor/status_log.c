@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "src/replica/state/free_memory.h"
+#include "src/server/config/daemon.h"
 #include "src/server/monitor/catch_up_log.h"
 #include "src/server/persistence/restore.h"
 
@@ -35,32 +36,30 @@ static const char *mend_of_log(const struct server *server) {
     return "no file was modified";
 }
 
-/* Like other start-up errors, it also goes to standard error. A daemon's is its log file. */
-static void log_failed_start(const struct server *server, const char *trouble, const char *mend) {
-    struct buffer text = {0};
-    buffer_append_format(&text, "Can't start from %s: %s", server->directory, trouble);
-    if (mend != NULL) buffer_append_format(&text, ": %s", mend);
-    buffer_append_format(&text, ". ");
-    restore_describe_step(server, &text);
+/* Like other start-up errors, the reason for an exit also goes to whoever started the node. */
+static void log_exit(const struct server *server, struct bytes text) {
     log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
+    if (!server->has_begun && server->report >= 0)
+        daemon_report(server->report, text, server->log.path);
     if (server->log.path != NULL && server->report < 0)
         fprintf(stderr, "hamok-server: %.*s\n", (int)text.size, text.data);
-    buffer_clear(&text);
 }
 
 /* A disk that failed, a log of others or of the future and a file that could not be read end the
  * process. So does any failed start of a single node. A member only stops participating. */
-bool status_log_trouble(const struct server *server, const char *trouble) {
+static bool describe_trouble(const struct server *server, const char *trouble,
+                             struct buffer *text) {
     const char *mend = mend_of_log(server);
     if (journal_state(replica_journal(server->replica)) == JOURNAL_FAILED) {
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%s. The state of the disk is unknown, so this node exits. Repair the disk and "
-                 "restart the node.",
-                 trouble);
+        buffer_append_format(
+            text,
+            "%s. The state of the disk is unknown, so this node exits. Repair the disk and "
+            "restart the node.",
+            trouble);
         return true;
     }
     if (replica_role_is_rejected(server->replica)) {
-        log_line(&server->log, LOG_LEVEL_WARNING, "This node can't be a witness: %s", trouble);
+        buffer_append_format(text, "This node can't be a witness: %s", trouble);
         return true;
     }
     enum error error = journal_error(replica_journal(server->replica));
@@ -68,15 +67,29 @@ bool status_log_trouble(const struct server *server, const char *trouble) {
                                           replica_could_not_read(server->replica));
     bool has_run = server->log.role != 'X';
     if (!may_be_intact && !has_run && identity_known(&server->identity).count == 1) {
-        log_failed_start(server, trouble, mend);
+        buffer_append_format(text, "Can't start from %s: %s", server->directory, trouble);
+        if (mend != NULL) buffer_append_format(text, ": %s", mend);
+        buffer_append_format(text, ". ");
+        restore_describe_step(server, text);
         return true;
     }
     if (mend == NULL) {
-        log_line(&server->log, LOG_LEVEL_WARNING, "Stopped participating: %s", trouble);
+        buffer_append_format(text, "Stopped participating: %s", trouble);
         return false;
     }
-    log_line(&server->log, LOG_LEVEL_WARNING, "%s/%s: %s", server->directory, trouble, mend);
+    buffer_append_format(text, "%s/%s: %s", server->directory, trouble, mend);
     return may_be_intact;
+}
+
+bool status_log_trouble(const struct server *server, const char *trouble) {
+    struct buffer text = {0};
+    bool exits = describe_trouble(server, trouble, &text);
+    if (exits && server->log.role == 'X')
+        log_exit(server, buffer_bytes(&text));
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
+    buffer_clear(&text);
+    return exits;
 }
 
 static uint64_t megabytes(uint64_t bytes) {

@@ -108,7 +108,7 @@ def test_one_instance_with_new_names(option, tmp_path):
         expect(node.do("GET", "key"), "own", "one change at a time")
         stop(node)
     record = path(node, "last-run")
-    record.write_text("".join(record.read_text().splitlines(keepends=True)[:-2]))  # as 0.22 writes it
+    record.write_text("".join(record.read_text().splitlines(keepends=True)[:6]))  # as 0.22 writes it
     set_option(node, "--port", nodes.free_port([]))
     set_option(node, "--dbfilename", "c.rdb")
     start(node)
@@ -171,6 +171,20 @@ def test_corrupt_log_without_a_dump(tmp_path):
     node.start()
     nodes.wait_until_served([node])
     expect(node.do("GET", "key"), "saved", "the data of the backup")
+
+
+@pytest.mark.parametrize("is_foreign, reason", [(False, "To restore"), (True, "belongs to another cluster or node")])
+def test_daemon_that_cannot_read_its_log(is_foreign, reason):
+    node, other = pair = new_node(), new_node()
+    for server in pair:
+        start(server)
+        stop(server)
+    path(node, "log-0000000001").unlink()
+    if is_foreign:
+        shutil.copy(path(other, "log-0000000001"), node.directory)
+    options = ["--daemonize", "yes", "--pidfile", path(node, "pid"), "--logfile", path(node, "server.log")]
+    done = subprocess.run(node.command + options, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False)
+    expect((done.returncode, reason in done.stderr), (1, True), f"the parent reports the failure: {done.stderr}")
 
 
 @pytest.mark.smoke
@@ -269,20 +283,50 @@ def test_back_to_redis_with_the_old_data():
 
 
 @pytest.mark.parametrize("form", ["manifest", "single_file"])
-def test_back_to_redis_without_a_write(form):
-    node, redis, _ = import_aof(form)
-    expect(node.do("GET", "key"), "old", "the import")
+@pytest.mark.parametrize("is_renamed_back", [False, True])
+def test_first_write_in_the_second_run(form, is_renamed_back):
+    node, redis, name = import_aof(form)
     stop(node)
-    expect(read_from_redis(redis), "old", "the AOF is still current")
+    if is_renamed_back:
+        path(node, name + ".imported").rename(path(node, name))
+    start(node)
+    expect(node.do("GETSET", "key", "new"), "old", "the import")
+    node.kill()
+    check("OUTDATED AOF" in refusal(redis), "Redis does not serve the old data")
 
 
-def test_trial_beside_a_running_redis():
-    """That Redis has the later writes, and must be able to restart."""
+def start_beside_redis():
     redis, node = redis_files("old"), new_node("--appendonly", "yes")
     expect(read_from_redis(redis), "old", "Redis runs")
     set_option(node, "--dir", redis.directory)
     start(node)
     expect(node.do("GETSET", "key", "trial"), "old", "the import")
+    return node, redis
+
+
+def test_redis_stops_after_the_import():
+    node, redis = start_beside_redis()
+    stop(redis)
+    stop(node)
+    check("OUTDATED AOF" in refusal(redis), "only the node has later writes")
+
+
+def test_aof_that_changed_after_the_import():
+    node, redis = start_beside_redis()
+    with Connection(redis) as client:
+        client.do("SET", "key", "new")
+    stop(redis)
+    stop(node)
+    start(node)
+    stop(node)
+    expect(read_from_redis(redis), "new", "the writes of Redis")
+
+
+def test_trial_beside_a_running_redis():
+    """That Redis has the later writes, and must be able to restart."""
+    node, redis = start_beside_redis()
+    stop(node)
+    start(node)
     stop(node)
     with Connection(redis) as client:
         client.do("SET", "key", "new")
@@ -313,3 +357,16 @@ def test_aof_as_a_seed():
     shutil.copy(path(node), path(node, "restore.rdb"))
     start(node)
     expect(node.do("GET", "starts"), "3", "a restore does not ask which of the two to import")
+
+
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_aof_and_dump_as_a_seed(appendonly):
+    node, seed = new_node("--appendonly", appendonly), redis_files("seed")
+    for count, end in enumerate((stop, stop, nodes.Node.kill, stop), 1):
+        subprocess.run(["cp", "-r", path(seed), path(seed, "appendonlydir"), node.directory], check=True)
+        start(node)
+        expect([node.do("GET", "key"), node.do("INCR", "starts")], ["seed", count], "the seed and all later writes")
+        expect("OUTDATED" in path(node, MANIFEST).read_text(), appendonly == "yes", "an imported AOF is retired")
+        end(node)
+    shutil.copy(path(redis_files("other")), node.directory)
+    check("move it away" in refusal(node), "another dump is still refused")

@@ -111,8 +111,9 @@ static bool give_up(struct command_call *call, const struct shard_address *addre
         reply_error_format(call->reply,
                            "ERR no answer from %s:%u, although it is connected: check that its "
                            "group has a leader and is fully upgraded, and "
-                           "see its server log for whether it can reach this node",
-                           address->host, address->port);
+                           "that it can reach this node's peer port %lld",
+                           address->host, address->port,
+                           (long long)config_own_port(&server->config) + PEER_PORT_OFFSET);
     else if (link.is_refused)
         reply_error_format(call->reply, "ERR can't meet %s:%u: %s", address->host, address->port,
                            link.problem);

@@ -144,7 +144,7 @@ static bool poll_shutdown(struct task *task, struct command_call *call) {
         server_stop(server, shutdown->options);
     }
     if (server->stop_phase != STOP_NONE) return false;
-    reply_error(call->reply, shutdown_failed);
+    reply_error_format(call->reply, "%s (another client sent SHUTDOWN ABORT)", shutdown_failed);
     return true;
 }
 

@@ -151,7 +151,7 @@ static struct health describe_leaderless(const struct health_facts *facts) {
         return describe_wait_for_data_node(facts);
     if (has_quorum)
         return (struct health){"warning", "The cluster is electing a leader.",
-                               "If this lasts, check the server logs for nodes that are loading, "
+                               "If this lasts, check for nodes that are loading, "
                                "slow disks and a slow network.",
                                "operate/membership.md"};
     struct health health = {"critical", "",
@@ -274,13 +274,71 @@ static struct health describe_memory(uint32_t node, const char *level, const cha
     return health;
 }
 
+/* The node cannot tell the two causes apart. */
+static const char retry_indexing[] =
+    "Check the memory limit and the liveness probe, because a kill counts as a crash. Then restart "
+    "the node to try again.";
+
+static struct health describe_failed_save(const struct health_facts *facts) {
+    struct health health = {"warning", "", "Free disk space or repair the disk, and run BGSAVE.",
+                            "operate/backup-and-restore.md"};
+    snprintf(health.summary, sizeof(health.summary),
+             "The last snapshot or backup on this node failed: %s.", error_text(facts->save_error));
+    return health;
+}
+
+static struct health describe_failed_fetch(const struct health_facts *facts) {
+    bool lacks_source = facts->lacks_snapshot_source || facts->save_error == ERROR_NOT_FOUND;
+    struct health health = {"warning", "",
+                            lacks_source ? "Check that the data nodes can write snapshots."
+                                         : "Check its disk and its links to the data nodes.",
+                            "operate/monitoring.md"};
+    snprintf(health.summary, sizeof(health.summary),
+             "This witness cannot fetch a snapshot, so its Raft log keeps growing: %s.",
+             lacks_source ? "no data node can supply one" : error_text(facts->save_error));
+    return health;
+}
+
+static struct health describe_expiry(const struct health_facts *facts) {
+    struct health health = {"warning", "",
+                            "Replace its file, which the node reloads automatically.",
+                            "operate/acl-and-tls.md"};
+    snprintf(health.summary, sizeof(health.summary), "%s %s has expired or expires within 14 days.",
+             facts->is_ca_expiring ? "A CA certificate that is used with"
+                                   : "The TLS certificate in",
+             facts->expiring_certificate);
+    return health;
+}
+
+static struct health describe_difference(const struct health_facts *facts) {
+    struct health health = {
+        "warning", "",
+        "The cluster's value applies. Change it with a command, or update the files.",
+        "operate/configuration.md"};
+    snprintf(health.summary, sizeof(health.summary),
+             "This node's configuration differs from the cluster's in the directive %s.",
+             facts->differing_directive);
+    return health;
+}
+
+static struct health describe_edits(const struct health_facts *facts) {
+    struct health health = {"starting", "This node is applying its edited configuration.",
+                            "No action is needed. Clients wait until it has finished.",
+                            "operate/configuration.md"};
+    if (facts->edit_error == NULL) return health;
+    health.advice = "Remove the cause of that error, or undo the edit and restart the node.";
+    snprintf(health.summary, sizeof(health.summary),
+             "This node is retrying its edited configuration after the error %s.",
+             facts->edit_error);
+    return health;
+}
+
 /* The cluster has a leader, and all members are in order. */
 static struct health assess_resources(const struct health_facts *facts) {
     if (facts->has_disabled_index)
         return (struct health){
             "warning", "A search index is disabled on this node, because indexing crashed twice.",
-            "Read the server log for the cause, then restart the node to try again.",
-            "operate/search-indexes.md"};
+            retry_indexing, "operate/search-indexes.md"};
     if (facts->has_oversized_index)
         return (struct health){"warning", "A search index does not fit in this node's memory.",
                                "Delete keys, raise the memory limit, or drop the index.",
@@ -290,8 +348,7 @@ static struct health assess_resources(const struct health_facts *facts) {
             "warning",
             "Vector graphs are disabled on this node after two crashes, so vector queries are "
             "slow.",
-            "Read the server log for the cause, then restart the node to try again.",
-            "operate/search-indexes.md"};
+            retry_indexing, "operate/search-indexes.md"};
     if (facts->exceeds_memory_limit)
         return (struct health){"warning", "The data do not fit this node's memory limit.",
                                "Delete keys, add memory, or set memory-limit.",
@@ -309,25 +366,14 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){
             "warning", "This node cannot store its feature level, so it writes no snapshots.",
             "RAFT STATUS has the error. Free disk space or repair the disk.", "operate/disks.md"};
-    if (facts->is_witness && (facts->has_failed_save || facts->lacks_snapshot_source))
-        return (struct health){
-            "warning", "This witness cannot fetch a snapshot, so its Raft log keeps growing.",
-            "Read its server log, and check that the data nodes can write snapshots.",
-            "operate/monitoring.md"};
-    if (facts->has_failed_save)
-        return (struct health){"warning", "The last snapshot or backup on this node failed.",
-                               "Read the server log for the cause, fix it, and run BGSAVE.",
-                               "operate/backup-and-restore.md"};
+    if (facts->is_witness && (facts->save_error != ERROR_NONE || facts->lacks_snapshot_source))
+        return describe_failed_fetch(facts);
+    if (facts->save_error != ERROR_NONE) return describe_failed_save(facts);
     if (facts->is_fenced)
         return (struct health){
             "warning", "This node refuses writes, because min-replicas-to-write cannot be met.",
             "Lower it with CONFIG SET on this node.", "operate/configuration.md"};
-    if (facts->has_expiring_certificate)
-        return (struct health){
-            "warning",
-            "A TLS certificate or CA of this node has expired or expires within 14 days.",
-            "The server log names it. Replace its file, which the node reloads automatically.",
-            "operate/acl-and-tls.md"};
+    if (facts->expiring_certificate != NULL) return describe_expiry(facts);
     if (facts->lacks_replicas)
         return (struct health){
             "warning", "Writes are accepted with fewer replicas than min-replicas-to-write.",
@@ -341,12 +387,7 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){"warning", "A line was removed from only some of the nodes' files.",
                                "It stays in force. Restore it, or remove it on all data nodes.",
                                "operate/configuration.md"};
-    if (!facts->config_differs) return health;
-    return (struct health){
-        "warning", "This node's configuration differs from the cluster's settings or users.",
-        "Search the server log for \"Without effect\". Then change the cluster, or update the "
-        "files.",
-        "operate/configuration.md"};
+    return facts->differing_directive != NULL ? describe_difference(facts) : health;
 }
 
 static struct health describe_vacant_slots(const struct health_facts *facts) {
@@ -382,7 +423,7 @@ static struct health assess_shards(const struct health_facts *facts) {
 static struct health advise_on_catch_up(const struct catch_up_status *status, const char *level) {
     struct health health = {"warning", "", "", "operate/membership.md"};
     if (status->is_stalled) {
-        health.advice = "The catch-up has stalled. Check that node's server log, its disk and its "
+        health.advice = "The catch-up has stalled. Check that node's status page, its disk and its "
                         "link to the leader.";
     } else if (status->lacks_space) {
         health.advice = "The leader lacks the disk space to keep what that node needs. Enlarge its "
@@ -527,10 +568,7 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){"starting", "This node is building its search indexes.",
                                "No action is needed. It serves keys, and queries wait.",
                                "operate/search-indexes.md"};
-    if (facts->awaits_edits)
-        return (struct health){"starting", "This node is applying its edited configuration.",
-                               "If this lasts, read the server log for the cause.",
-                               "operate/configuration.md"};
+    if (facts->awaits_edits) return describe_edits(facts);
     if (!facts->is_ready)
         return (struct health){"starting", "This node is catching up with the leader.",
                                "If this lasts, check its disk and its connection to the leader.",

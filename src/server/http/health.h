@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "base/error.h"
 #include "src/replica/state/availability.h"
 #include "src/replica/state/catch_up_status.h"
 
@@ -32,8 +33,10 @@ struct health_facts {
     bool refuses_writes; /* for lack of disk space */
     bool exceeds_memory_limit;
     bool cannot_store_level; /* in the file `node` */
-    bool is_disk_low, is_out_of_memory, has_unenforced_maxmemory, has_failed_save,
-        has_expiring_certificate;
+    bool is_disk_low, is_out_of_memory, has_unenforced_maxmemory;
+    enum error save_error;            /* of the last snapshot or backup */
+    const char *expiring_certificate; /* its directive, or NULL */
+    bool is_ca_expiring;              /* and not that certificate itself */
     /* The id of the fullest member if it is nearly full, and if writes are refused for it; or 0. */
     uint32_t low_on_memory, full_memory;
     /* Nodes that are catching up, and the failed nodes that they will replace. */
@@ -43,10 +46,10 @@ struct health_facts {
     /* Search indexes on this node. */
     bool awaits_indexes; /* it is not ready before they are built */
     bool has_disabled_index, has_oversized_index;
-    bool awaits_edits, config_differs; /* struct startup_status */
-    bool awaits_removal;
-    bool lacks_replicas;     /* for min-replicas-to-write */
-    bool is_fenced;          /* it refuses writes for that reason */
+    bool awaits_edits, awaits_removal;            /* struct startup_status */
+    const char *edit_error, *differing_directive; /* or NULL */
+    bool lacks_replicas;                          /* for min-replicas-to-write */
+    bool is_fenced;                               /* it refuses writes for that reason */
     bool has_crashed_graphs; /* vector graphs are disabled, and not by the configuration */
     /* With several shards. */
     uint32_t unreachable_shards, unavailable_slots;

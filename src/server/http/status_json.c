@@ -14,6 +14,8 @@
 #include "src/server/monitor/elections.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/outage.h"
+#include "src/server/net/credentials.h"
+#include "src/server/persistence/saver.h"
 #include "src/server/psync/min_replicas.h"
 #include "src/server/psync/psync.h"
 #include "src/server/shards/migration_replies.h"
@@ -211,10 +213,16 @@ static bool is_far_above_maxmemory(const struct server *server) {
     return max != 0 && used > max && used - max > max / 4 + SLACK_BYTES;
 }
 
+static enum error last_save_error(const struct server *server) {
+    if (replica_is_witness(server->replica))
+        return replica_snapshot_status(server->replica).last_error;
+    const struct saver_figures *figures = saver_figures(server->saver);
+    return figures->last_error != ERROR_NONE ? figures->last_error : figures->last_save_error;
+}
+
 static void put_health(const struct observation *now, const struct charts *charts,
                        struct buffer *out) {
     const struct server *server = now->server;
-    uint64_t expiry_s = info_values_number(&now->info, "tls_certificate_expires");
     struct health_facts facts = {
         .state = status_state_name(server),
         .is_stopping = server->stop_phase != STOP_NONE,
@@ -235,17 +243,19 @@ static void put_health(const struct observation *now, const struct charts *chart
         .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled") != 0,
         .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") != 0,
         .awaits_edits = server->startup->has_edits,
-        .config_differs = server->startup->differs,
+        .edit_error = server->startup->edit_error[0] != '\0' ? server->startup->edit_error : NULL,
+        .differing_directive = server->startup->differing_directive,
         .awaits_removal = server->startup->removal[0] != '\0',
         .lacks_replicas = server->lacks_replicas,
         .is_fenced = min_replicas_refuses_writes(server),
         .has_crashed_graphs = replica_search_graphs_crashed(server->replica),
         .cannot_store_level = membership_level_error(server) != ERROR_NONE,
-        .has_failed_save =
-            bytes_equal(info_values_text(&now->info, "rdb_last_bgsave_status"), BYTES("err")),
-        .has_expiring_certificate =
-            expiry_s != 0 && expiry_s < server->wall_ms / 1000 + CERTIFICATE_WARNING_SECONDS,
+        .save_error = last_save_error(server),
     };
+    struct credentials_expiry expiry = credentials_expiry(server->credentials);
+    if ((uint64_t)expiry.at_s < server->wall_ms / 1000 + CERTIFICATE_WARNING_SECONDS)
+        facts.expiring_certificate = expiry.directive;
+    facts.is_ca_expiring = expiry.is_ca;
     enum memory_condition memory = server_memory_condition(server);
     if (memory != MEMORY_IS_OK) facts.low_on_memory = replica_fullest_member(server->replica)->node;
     if (memory >= MEMORY_IS_FULL) facts.full_memory = facts.low_on_memory;

@@ -58,7 +58,8 @@ static void append_remedy(const struct server *server, const struct halt_status 
     case HALT_SOURCE_FAILS:
         buffer_append_format(out,
                              "Node %u got past it, but cannot write the snapshot that this node "
-                             "needs. Give that node more memory or disk space: its log says which",
+                             "needs. Give that node more memory or disk space: RAFT SNAPSHOT there "
+                             "returns the error",
                              status->node);
         break;
     case HALT_WAITS_FOR_PROMISE:

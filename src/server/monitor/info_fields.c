@@ -123,7 +123,7 @@ static void print_supervised(const struct info_facts *facts, struct buffer *out)
 DEFINE_NUMBER(process_id, getpid())
 DEFINE_NUMBER(tcp_port, appearance_own_port(facts->server, facts->client))
 static uint64_t certificate_expires(const struct info_facts *facts) {
-    return (uint64_t)credentials_expiry(facts->server->credentials);
+    return (uint64_t)credentials_expiry(facts->server->credentials).at_s;
 }
 DEFINE_NUMBER(uptime_seconds, (facts->now_us - facts->server->started_us) / 1000000)
 DEFINE_NUMBER(uptime_days, (facts->now_us - facts->server->started_us) / 1000000 / 86400)

@@ -182,13 +182,16 @@ static const struct chain_expiry *expiry_of(const struct credentials_contexts *c
     return context == NULL ? NULL : tls_context_chain_expiry(context);
 }
 
-int64_t credentials_expiry(const struct credentials *credentials) {
-    int64_t first_s = 0;
+struct credentials_expiry credentials_expiry(const struct credentials *credentials) {
+    struct credentials_expiry first = {0};
     for (enum certificate which = 0; which < CERTIFICATES; which++) {
         const struct chain_expiry *expiry = expiry_of(&credentials->contexts, which);
-        if (expiry != NULL && (first_s == 0 || expiry->at_s < first_s)) first_s = expiry->at_s;
+        if (expiry != NULL && (first.at_s == 0 || expiry->at_s < first.at_s))
+            first =
+                (struct credentials_expiry){expiry->at_s, config_rows[certificate_rows[which]].name,
+                                            expiry->authority[0] != '\0'};
     }
-    return first_s;
+    return first;
 }
 
 /* Even if it could not be used so far. */

@@ -50,9 +50,13 @@ void credentials_clear(struct credentials_contexts *contexts);
 void credentials_use(struct credentials *credentials, const struct credentials_contexts *contexts);
 
 const struct credentials_contexts *credentials_contexts(const struct credentials *credentials);
-/* The first expiry among this node's certificates and the CAs that they depend on: Unix time in
- * seconds, or 0 without a certificate. */
-int64_t credentials_expiry(const struct credentials *credentials);
+/* The first expiry among this node's certificates and the CAs that they depend on. */
+struct credentials_expiry {
+    int64_t at_s;          /* Unix time; 0 without a certificate */
+    const char *directive; /* that names the certificate; NULL without one */
+    bool is_ca;
+};
+struct credentials_expiry credentials_expiry(const struct credentials *credentials);
 /* SIGHUP. */
 void credentials_renew(struct credentials *credentials);
 /* About once a second: has a thread look at the files, and tells of a certificate that soon

@@ -91,10 +91,12 @@ static bool setting_differs(const struct step *step, enum config_id id, bool log
     return true;
 }
 
-bool files_differ(const struct step *step, bool logs) {
-    bool differs = users_differ(step, logs);
-    differs |= password_differs(step, logs);
+const char *find_difference(const struct step *step, bool logs) {
+    const char *name = NULL;
+    if (users_differ(step, logs)) name = step->startup->files.has_acl_file ? "aclfile" : "user";
+    if (password_differs(step, logs)) name = "requirepass";
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
-        if (id != CONFIG_RENAME_COMMAND_ROW) differs |= setting_differs(step, id, logs);
-    return differs;
+        if (id != CONFIG_RENAME_COMMAND_ROW && setting_differs(step, id, logs))
+            name = config_rows[id].name;
+    return name;
 }

@@ -1,5 +1,7 @@
 /* edits.c: finds what has changed in the files since the previous start, takes it through the log
  * one item at a time, and keeps the record for the next start. */
+#include <stdio.h>
+
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/server/startup/machine.h"
@@ -293,7 +295,7 @@ static void finish_item(const struct step *step) {
     struct edit_queue *queue = &startup->edits;
     struct config_item *item = queue->items[queue->next++];
     struct edit_decision decision = queue->decision;
-    queue->has_failed = false;
+    startup->status.edit_error[0] = '\0';
     log_outcome(step, buffer_bytes(&item->name), decision);
     keep_line(startup, item,
               (decision.is_omission && (decision.removed | decision.outdated) != 0) ||
@@ -306,6 +308,7 @@ static void note_error(const struct step *step, struct bytes reply) {
     struct edit_queue *queue = &step->startup->edits;
     struct bytes name = buffer_bytes(&queue->items[queue->next]->name);
     struct bytes error = bytes_slice(reply, 1, SIZE_MAX);
+    char *code = step->startup->status.edit_error;
     struct buffer edit = {0}, remedy = {0};
     enum config_id id = item_setting(name);
     edit_print(step, name, queue->decision.applied, &edit);
@@ -320,12 +323,14 @@ static void note_error(const struct step *step, struct bytes reply) {
                  "Configuration edit refused, so this node exits: %.*s (%.*s). To start, %.*s",
                  (int)edit.size, edit.data, (int)error.size, error.data, (int)remedy.size,
                  remedy.data);
-    } else if (!queue->has_failed) {
+    } else if (code[0] == '\0') {
         step_log(step, LOG_LEVEL_WARNING,
                  "Configuration edit failed, and is retried while clients wait: %.*s (%.*s)",
                  (int)edit.size, edit.data, (int)error.size, error.data);
     }
-    queue->has_failed = true;
+    /* The rest of the error may quote a user's rules, which the status page must not show. */
+    snprintf(code, sizeof(step->startup->status.edit_error), "%.*s", (int)error.size, error.data);
+    code[strcspn(code, " \r")] = '\0';
     buffer_clear(&edit);
     buffer_clear(&remedy);
 }
@@ -451,7 +456,7 @@ void edits_follow(const struct step *step) {
         for (uint64_t number = history->count;
              number > position->seen && (edit = edit_history_at(history, number)) != NULL; number--)
             has_edit |= !edit_is_note(edit);
-        startup->compares |= has_edit && !startup->status.differs;
+        startup->compares |= has_edit && startup->status.differing_directive == NULL;
         /* A group that joins other shards takes their history, which may be shorter. */
         if (history->count < position->started) position->started = history->count;
         position->seen = history->count;

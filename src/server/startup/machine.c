@@ -232,11 +232,13 @@ static void compare_files(const struct step *step) {
     bool is_bootstrapping = startup->status.is_closed || is_bootstrap_due(step) ||
                             (startup->settings.is_open && startup->status.plan != NULL);
     bool logs = startup->compares && !is_bootstrapping;
-    if (!logs && (!startup->status.differs || step->facts->now_us < startup->compare_us)) return;
+    if (!logs &&
+        (startup->status.differing_directive == NULL || step->facts->now_us < startup->compare_us))
+        return;
     startup->compare_us = step->facts->now_us + compare_interval_us;
     startup->compares &= !logs;
     if (logs) script_names_warn(step);
-    startup->status.differs = files_differ(step, logs);
+    startup->status.differing_directive = find_difference(step, logs);
 }
 
 /* The file `access` has the new users before the record says that they apply. */

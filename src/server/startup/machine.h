@@ -78,7 +78,6 @@ struct edit_queue {
     struct config_item **items; /* of the record; "user:default" stands for requirepass too */
     uint32_t count, next;
     struct edit_decision decision; /* of the next one */
-    bool has_failed;               /* it has, and is being retried */
 };
 
 struct removal_state {
@@ -275,5 +274,5 @@ void removals_report(const struct step *step);
 
 /* Whether these lines of an ACL file describe exactly the cluster's users. */
 bool users_match_cluster(const struct step *step, const struct log_arguments *users);
-/* Whether the cluster differs from something that is configured. */
-bool files_differ(const struct step *step, bool logs);
+/* The name of a configured directive from which the cluster differs, or NULL. */
+const char *find_difference(const struct step *step, bool logs);

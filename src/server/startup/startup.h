@@ -35,10 +35,11 @@ struct startup_status {
     int64_t configured_maxmemory, deferred_maxmemory;
 
     bool has_edits;             /* they are not applied yet */
+    char edit_error[16];        /* the error code of one that is being retried, or empty */
     struct buffer edited_users; /* of struct bytes: they cannot log in until then */
     bool keeps_password;        /* requirepass was removed, and still is this node's own password */
-    bool differs;               /* the files differ from the cluster */
-    char removal[384];          /* describes a pending removal, without a user's name; or empty */
+    const char *differing_directive; /* one in which the files differ from the cluster, or NULL */
+    char removal[384]; /* describes a pending removal, without a user's name; or empty */
 };
 
 /* Whether this user cannot log in yet, because its configured rules are on their way to the log. */

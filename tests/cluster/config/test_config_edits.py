@@ -148,7 +148,7 @@ def test_unchanged_line_undoes_nothing():
         expect(setting(node, "lfu-log-factor"), "10", "a new line with the default value is an edit")
         for what in ("maxmemory-samples 6", "user directives"):
             await_fact(lambda what=what: f"# Without effect: {what} (" in log(node), f"a warning about {what}")
-        await_fact(lambda: "configuration differs" in web.summary(node), "the status page warns")
+        await_fact(lambda: "in the directive maxmemory-samples" in web.summary(node), "the status page warns")
         do(node, "CONFIG SET maxmemory-samples 6")
         do(node, "ACL SETUSER a resetpass >1 allchannels")
         await_fact(lambda: "configuration differs" not in web.summary(node), "until they agree")

@@ -671,7 +671,9 @@ Test(operations, a_shutdown_is_aborted_while_it_hands_over, .fini = end) {
     cr_expect(ask_is(client, "OK", "SHUTDOWN ABORT"));
     redisReply *reply = NULL;
     cr_assert_eq(redisGetReply(asks, (void **)&reply), REDIS_OK);
-    cr_expect_str_eq(reply->str, "ERR Errors trying to SHUTDOWN. Check logs.");
+    cr_expect_str_eq(
+        reply->str,
+        "ERR Errors trying to SHUTDOWN. Check logs. (another client sent SHUTDOWN ABORT)");
     freeReplyObject(reply);
     node_signal(cluster, follower, SIGCONT);
     node_signal(cluster, other, SIGCONT);

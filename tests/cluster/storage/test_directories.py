@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from harness import build, nodes
+from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -370,3 +370,11 @@ def test_aof_and_dump_as_a_seed(appendonly):
         end(node)
     shutil.copy(path(redis_files("other")), node.directory)
     check("move it away" in refusal(node), "another dump is still refused")
+
+
+@pytest.mark.http
+def test_directory_in_place_of_the_dump():
+    with web.cluster(build.SERVER, 1) as (node,):
+        path(node).mkdir()
+        check(node.ask("SAVE").startswith(b"-"), "the save fails")
+        wait_until(lambda: "failed: input or output failed" in web.summary(node), "the status page says why", [node])

@@ -197,6 +197,19 @@ def test_restrictions_that_are_not_enforced_cause_warnings():
            "the warnings")
 
 
+def test_rewrite_overrides_an_included_file(monkeypatch, tmp_path):
+    """Also with a value that equals the environment's or the built-in default, unless it is the environment's secret."""
+    monkeypatch.setenv("HAMOK_DEFAULTS", "appendfsync always\nmasterauth hidden\nhz 11")
+    included = tmp_path / "included.conf"
+    included.write_text("appendfsync everysec\ntimeout 5\nmasterauth other\n")
+    (node,), path = start(1, f"include {included}")
+    for command in ("CONFIG SET appendfsync always timeout 0 masterauth hidden hz 11", "CONFIG REWRITE"):
+        nodes.await_ok(node, command)
+    added = path.read_text(encoding="utf-8").splitlines()[3:]
+    expect(sorted(line for line in added if not line.startswith(("port", "dir"))), ["appendfsync always", "timeout 0"],
+           "the added lines")
+
+
 def test_rewrite_overrides_the_environment(monkeypatch):
     """As in the container image. A value that returns to the built-in default needs a line."""
     monkeypatch.setenv("HAMOK_DEFAULTS", "protected-mode no\nadmin-socket yes")

@@ -322,6 +322,27 @@ static bool would_load(const struct config_validator *validator, struct bytes te
     return loads;
 }
 
+/* An included file may override the environment or a default. For a value that CONFIG SET has
+ * assigned, that file's value then counts, unless the line would hold a secret of the environment.
+ */
+static void add_included_values(struct config *environment, const struct config *config,
+                                const struct config_validator *validator, const char *path) {
+    struct config next;
+    struct buffer ignored = {0}; /* What was read before an error still counts. */
+    config_init(&next);
+    next.system_memory = config->system_memory;
+    if (read_defaults(&next, validator, &ignored))
+        (void)read_file(&next, validator, path, 1, &ignored);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        bool is_hidden = (config_rows[id].flags & CONFIG_SECRET) != 0 &&
+                         environment->values[id].given && config_is_equal(config, environment, id);
+        if (config->values[id].is_from_client && !is_hidden && !config_is_equal(config, &next, id))
+            config_copy_value(environment, &next, id);
+    }
+    buffer_clear(&ignored);
+    config_clear(&next);
+}
+
 bool config_store(const struct config *config, const struct config_validator *validator,
                   const char *path, struct buffer *error) {
     struct buffer old = {0}, text = {0};
@@ -340,6 +361,7 @@ bool config_store(const struct config *config, const struct config_validator *va
         config_init(&environment);
         environment.system_memory = config->system_memory;
         done = read_defaults(&environment, validator, &wrong);
+        add_included_values(&environment, config, validator, path);
         config_rewrite(config, &environment, lines, &text);
         config_clear(&environment);
         done = done && would_load(validator, buffer_bytes(&text), path, &wrong) &&

@@ -54,7 +54,7 @@ CONDITIONS = {
     "step": lambda when, asked, replies, story: not story.step.isdisjoint(when.split()[1:]),
     "before": lambda when, asked, replies, story: not story.later.isdisjoint(when.split()[1:]),
     "same-password": lambda when, asked, replies, story: (
-        story.password_is_stale and story.password == password_in(asked.words)),
+        story.password_is_stale and story.password != b"" and story.password == password_in(asked.words)),
     "redis": lambda when, asked, replies, story: fnmatch.fnmatchcase(corpus.escape(replies[0]), when.split(" ", 1)[1]),
     "encoding": lambda when, asked, replies, story: any(
         re.search(when.split(" ", 1)[1].encode(), encoding) for encoding in story.encodings),

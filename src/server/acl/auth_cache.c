@@ -13,6 +13,7 @@
 #include "src/server/os/text_file.h"
 #include "src/server/state/after_sync.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/generic/user_commands.h"
 
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
 
@@ -299,9 +300,39 @@ void auth_cache_expect_password(struct server *server, struct bytes password) {
     server->access->is_expected = true;
 }
 
-static bool is_in_force(const struct user *user, struct bytes password) {
+bool auth_cache_has_empty_password(const struct server *server) {
+    const struct auth_cache *cache = server->access;
+    if (cache->is_expected) return cache->expected.size == 0;
+    return CONFIG_BYTES(&server->config, REQUIREPASS).size == 0;
+}
+
+static const struct user *find_default(const struct server *server) {
+    return storages_user(replica_storages(server->replica), server->registry, USER_DEFAULT);
+}
+
+static bool keeps_own(const struct user *user) {
+    return user == NULL || (user->flags & USER_KEEPS_OWN) != 0;
+}
+
+bool auth_cache_has_own_password(const struct server *server) {
+    const struct auth_cache *cache = server->access;
+    struct buffer digest = {0};
+    digest_of_config(server, &digest);
+    bool has_own =
+        keeps_own(find_default(server))
+            ? digest.size > 0 || server->startup->keeps_password
+            : digest.size > 0 && !cache->is_expected && !is_same(&digest, &cache->of_client);
+    buffer_clear(&digest);
+    return has_own;
+}
+
+static bool is_in_force(const struct server *server, struct bytes password) {
+    const struct user *user = find_default(server);
     char digest[PASSWORD_SIZE];
-    if (user == NULL || (user->flags & USER_KEEPS_OWN) != 0) return false;
+    if (keeps_own(user)) return false;
+    if (password.size == 0 &&
+        users_requirepass(replica_storages(server->replica), server->registry) == REQUIREPASS_EMPTY)
+        return true;
     bool needs_none = (user->flags & USER_NEEDS_NO_PASSWORD) != 0;
     if (needs_none || password.size == 0) return needs_none && password.size == 0;
     password_digest(password, digest);
@@ -314,9 +345,7 @@ void auth_cache_refresh_password(struct server *server) {
     struct auth_cache *cache = server->access;
     if (cache == NULL || !cache->is_expected) return;
     struct bytes password = buffer_bytes(&cache->expected);
-    const struct user *user =
-        storages_user(replica_storages(server->replica), server->registry, USER_DEFAULT);
-    if (!is_in_force(user, password)) return;
+    if (!is_in_force(server, password)) return;
     config_set_password(&server->config, password);
     cache->is_expected = false;
     buffer_clear(&cache->expected);

@@ -41,6 +41,10 @@ void auth_cache_note_password(struct server *server);
 /* CONFIG SET asks the log to make this one the default user's. Until it has done so, the node's own
  * stays as it is. */
 void auth_cache_expect_password(struct server *server, struct bytes password);
+/* Whether this node's requirepass is empty, or will be after the CONFIG SET that is under way. */
+bool auth_cache_has_empty_password(const struct server *server);
+/* Whether this node has a requirepass that no CONFIG SET has brought into the log. */
+bool auth_cache_has_own_password(const struct server *server);
 /* Before the node's requirepass is shown. */
 void auth_cache_refresh_password(struct server *server);
 /* At the end of each turn. */

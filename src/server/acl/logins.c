@@ -6,6 +6,7 @@
 #include "src/server/state/server_state.h"
 #include "storages/core/acl/users.h"
 #include "storages/generic/user_commands.h"
+#include "storages/shards/catalog_changes.h"
 
 /* Each case names a source of the users, so a new state of the node lacks them by default. */
 bool logins_lack_users(const struct server *server) {
@@ -128,19 +129,30 @@ bool server_knows(const struct server *server, struct bytes name, uint32_t *numb
 /* --- requirepass --------------------------------------------------------------------------------
  */
 
+/* The apply decides, so this node can only warn about the state that it knows. */
+static void warn_of_removal(struct server *server, const struct command_call *call, bool has_own) {
+    enum requirepass_state state = users_requirepass(call->storages, call->registry);
+    bool may_be_of_acl =
+        has_own ? state == REQUIREPASS_EMPTY
+                : state == REQUIREPASS_UNKNOWN && auth_cache_has_empty_password(server);
+    const struct user *user = storages_user(call->storages, call->registry, USER_DEFAULT);
+    if (may_be_of_acl && user != NULL && (user->flags & USER_NEEDS_NO_PASSWORD) == 0)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Insecure: CONFIG SET requirepass \"\" removes the default user's passwords, "
+                 "which ACL SETUSER, a file or another node has set");
+}
+
 void logins_propose_password(struct command_call *call, struct bytes password) {
     struct session *session = call->session;
     struct server *server = session->server;
     struct log_arguments *arguments = server->user_arguments;
-    const struct bytes head[] = {BYTES("raft"), BYTES("password"), BYTES("default"),
-                                 BYTES("allchannels"), BYTES("resetpass")};
-    /* Redis ignores a value that CONFIG GET already shows. This node's may be out of date. */
     auth_cache_refresh_password(server);
-    if (password.size == 0 && CONFIG_BYTES(&server->config, REQUIREPASS).size == 0 &&
-        server_has_password(server))
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "Insecure: CONFIG SET requirepass \"\" removes the default user's passwords, "
-                 "which ACL SETUSER, a file or another node has set");
+    bool has_own = auth_cache_has_own_password(server);
+    struct bytes context = users_context_word(catalog_level(call->storages), true,
+                                              has_own ? ORIGIN_REQUIREPASS : ORIGIN_UNSTATED);
+    const struct bytes head[] = {BYTES("raft"), BYTES("password"), BYTES("default"), context,
+                                 BYTES("resetpass")};
+    if (password.size == 0) warn_of_removal(server, call, has_own);
     auth_cache_expect_password(server, password);
     log_arguments_clear(arguments);
     for (size_t i = 0; i < COUNT_OF(head); i++)

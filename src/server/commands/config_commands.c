@@ -23,6 +23,8 @@
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/command/module_table.h"
 #include "storages/generic/settings_commands.h"
+#include "storages/generic/user_commands.h"
+#include "storages/shards/catalog_changes.h"
 
 static void run_config(struct command_call *call) {
     CHECK(call == NULL && "the registry answers for the container itself");
@@ -262,22 +264,15 @@ static const char *why_not_yet(const struct command_call *call) {
     return is_early ? commands_still_loading : NULL;
 }
 
-static bool has_line_for_default(const struct config *config) {
-    struct bytes rest = CONFIG_BYTES(config, USER);
-    for (struct bytes line; config_next_line(&rest, &line);)
-        if (bytes_equal(user_line_name(line), BYTES("default"))) return true;
-    return false;
-}
-
 /* Redis ignores an empty requirepass that is already empty, so tools send it to servers whose
- * password is in an ACL. Without such files, it has more likely been set through another node. */
+ * password is in an ACL. Where the log cannot decide that, this node's files may show it. */
 static const char *why_password_stays(const struct command_call *call) {
     const struct server *server = call_server(call);
-    const struct config *config = &server->config;
-    bool is_unchanged = sets_password(call) && find_password(call)->size == 0 &&
-                        CONFIG_BYTES(config, REQUIREPASS).size == 0;
-    if (!is_unchanged || !server_has_password(server) ||
-        (CONFIG_BYTES(config, ACLFILE).size == 0 && !has_line_for_default(config)))
+    bool log_decides = catalog_level(call->storages) >= LEVEL_OF_EMPTY_PASSWORD &&
+                       users_requirepass(call->storages, call->registry) != REQUIREPASS_UNKNOWN;
+    if (!sets_password(call) || find_password(call)->size > 0 || log_decides ||
+        !auth_cache_has_empty_password(server) || !server_has_password(server) ||
+        !startup_driver_has_password_of_line(server))
         return NULL;
     return "ERR requirepass is already empty on this node, and the default user's password may "
            "come from its aclfile or user line: to remove it, use ACL SETUSER default nopass";
@@ -500,6 +495,13 @@ static void run_set(struct command_call *call) {
 static void run_resetstat(struct command_call *call) {
     server_reset_statistics(call_server(call));
     reply_ok(call->reply);
+}
+
+static bool has_line_for_default(const struct config *config) {
+    struct bytes rest = CONFIG_BYTES(config, USER);
+    for (struct bytes line; config_next_line(&rest, &line);)
+        if (bytes_equal(user_line_name(line), BYTES("default"))) return true;
+    return false;
 }
 
 /* A line for "default" would override a later edit of requirepass, so it is not added needlessly.

@@ -36,6 +36,8 @@ void startup_driver_defer_maxmemory(struct server *server, int64_t value, bool i
 
 /* Once the directive replicaof has been dealt with, sets it to the source that the cluster has. */
 void startup_driver_refresh_source(struct server *server);
+/* See startup_has_password_of_line(). */
+bool startup_driver_has_password_of_line(const struct server *server);
 /* After CONFIG REWRITE, with what the next start would read; and with the text of the ACL file. */
 void startup_driver_note_rewrite(struct server *server, const struct config *reloaded);
 void startup_driver_note_acl_save(struct server *server, struct bytes text);

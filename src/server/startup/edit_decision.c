@@ -9,6 +9,8 @@
 #include "storages/core/cluster/shard_state.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/edit_command.h"
+#include "storages/generic/user_commands.h"
+#include "storages/shards/catalog_changes.h"
 
 /* --- the history ------------------------------------------------------------------------------ */
 
@@ -240,6 +242,22 @@ static bool has_empty_password(const struct user *user) {
     return has_digest(user, bytes_of(digest, sizeof(digest)));
 }
 
+bool startup_has_password_of_line(const struct startup *startup, struct storages *storages) {
+    const struct bytes *line = configured_line(&startup->files, BYTES("default"));
+    const struct user *present = storages_user(storages, startup->registry, USER_DEFAULT);
+    if (line == NULL || present == NULL) return false;
+    struct user_rules by = {.rights = storages_rights(storages, startup->registry)};
+    struct buffer complaint = {0};
+    struct user wanted;
+    (void)user_line_read(*line, &by, &wanted, &complaint); /* A newer rule may end it early. */
+    bool has_it = user_hash_passwords(&wanted) == user_hash_passwords(present);
+    for (uint32_t i = 0; i < user_password_count(&wanted); i++)
+        has_it |= has_digest(present, user_password_at(&wanted, i));
+    user_clear(&wanted);
+    buffer_clear(&complaint);
+    return has_it;
+}
+
 struct user_edit {
     struct past past;
     bool is_default, has_line;
@@ -467,8 +485,12 @@ static void add_user_command(const struct step *step, struct bytes name, unsigne
     log_arguments_add_words(proposal, line.size == 0 ? BYTES("acl deluser") : BYTES("raft user"));
     log_arguments_add(proposal, name);
     if (line.size == 0) return;
-    log_arguments_add(proposal, step->startup->files.all_channels ? BYTES("allchannels")
-                                                                  : BYTES("resetchannels"));
+    const struct configured *files = &step->startup->files;
+    enum password_origin origin = ORIGIN_UNSTATED;
+    if (bytes_equal(name, BYTES("default")) && (parts & PART_PASSWORDS) != 0)
+        origin = configured_password(files).size > 0 ? ORIGIN_REQUIREPASS : ORIGIN_ACL;
+    log_arguments_add(
+        proposal, users_context_word(catalog_level(step->storages), files->all_channels, origin));
     if ((parts & PART_VALUE) != 0) {
         log_arguments_add(proposal, BYTES("reset"));
         log_arguments_add_words(proposal, bytes_slice(buffer_bytes(&line), name.size, SIZE_MAX));

@@ -3,6 +3,8 @@
 #include "base/hash.h"
 #include "src/server/startup/machine.h"
 #include "storages/core/acl/users.h"
+#include "storages/generic/user_commands.h"
+#include "storages/shards/catalog_changes.h"
 
 /* How long another bootstrap node leaves this to the leader. */
 static const uint64_t leader_wait_for_users_us = 3000L * 1000;
@@ -155,10 +157,20 @@ void first_users_tend(const struct step *step) {
     note_offer(step);
 }
 
+static struct bytes context_word(const struct step *step) {
+    const struct configured *files = &step->startup->files;
+    bool has_password = configured_password(files).size > 0;
+    enum password_origin origin = has_password ? ORIGIN_REQUIREPASS : ORIGIN_ACL;
+    if (configured_line(files, BYTES("default")) == NULL && (files->has_acl_file || !has_password))
+        origin = ORIGIN_UNSTATED;
+    return users_context_word(catalog_level(step->storages), files->all_channels, origin);
+}
+
 /* Over a backup, only what the files name is sent: a line implied for "default" would replace the
  * backup's rules for that user. */
-static void add_planned_users(const struct startup *startup, const struct bootstrap_plan *plan,
-                              struct log_arguments *proposal) {
+static void add_planned_users(const struct step *step, const struct bootstrap_plan *plan) {
+    const struct startup *startup = step->startup;
+    struct log_arguments *proposal = &step->actions->proposal;
     const struct log_arguments *command = &startup->users.command;
     uint32_t count = plan->restores_users ? startup->users.named : command->count;
     struct buffer rule = {0};
@@ -167,7 +179,7 @@ static void add_planned_users(const struct startup *startup, const struct bootst
         buffer_append_bytes(&rule, configured_password(&startup->files));
     }
     log_arguments_add_words(proposal, BYTES("raft users initial"));
-    log_arguments_add(proposal, command->args[USERS_HEAD - 1]);
+    log_arguments_add(proposal, context_word(step));
     log_arguments_add_number(proposal, (int64_t)changes_before(plan));
     log_arguments_add(proposal, buffer_bytes(&rule));
     log_arguments_add_all(proposal, command->args + USERS_HEAD, count - USERS_HEAD);
@@ -178,10 +190,15 @@ void first_users_propose(const struct step *step) {
     const struct startup *startup = step->startup;
     const struct first_users *users = &startup->users;
     if (!users->is_open || !users->are_own || !is_level_known(startup, step->storages)) return;
-    if (plan_of_users(startup) != NULL)
-        add_planned_users(startup, plan_of_users(startup), &step->actions->proposal);
-    else if (step->facts->leads || is_leader_late(step))
-        log_arguments_add_all(&step->actions->proposal, users->command.args, users->command.count);
+    struct log_arguments *proposal = &step->actions->proposal;
+    if (plan_of_users(startup) != NULL) {
+        add_planned_users(step, plan_of_users(startup));
+    } else if (step->facts->leads || is_leader_late(step)) {
+        log_arguments_add_all(proposal, users->command.args, USERS_HEAD - 1);
+        log_arguments_add(proposal, context_word(step));
+        log_arguments_add_all(proposal, users->command.args + USERS_HEAD,
+                              users->command.count - USERS_HEAD);
+    }
 }
 
 void first_users_done(const struct step *step, struct bytes reply) {

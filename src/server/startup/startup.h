@@ -137,6 +137,10 @@ enum startup_verdict {
 enum startup_verdict startup_admit(const struct startup *startup, const struct startup_facts *facts,
                                    const struct command *command, bool is_logged_in);
 
+/* Whether the default user has a password from its line in this node's files, or like that line has
+ * none. */
+bool startup_has_password_of_line(const struct startup *startup, struct storages *storages);
+
 /* For a CONFIG SET that cannot enter the log now; MAXMEMORY_UNSET withdraws it. `is_authorized` is
  * false if this node may have admitted the client by outdated users. */
 void startup_defer_maxmemory(struct startup *startup, const struct startup_facts *facts,

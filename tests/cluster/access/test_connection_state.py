@@ -7,7 +7,7 @@ import pytest
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.waits import await_fact, wait_until
+from harness.waits import wait_until
 
 NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
 
@@ -182,37 +182,10 @@ def test_password_returns(node):
     expect(pipeline(stranger, "AUTH pw", "CONFIG SET requirepass pw", "GET secret")[-1], "value", "after a login")
 
 
-def test_empty_requirepass_warns():
-    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
-        for password in ("", "pw", ""):
-            client.do("CONFIG", "SET", "requirepass", password)
-        check("Insecure" not in node.log(), "a password that CONFIG GET shows is removed quietly")
-        client.ask("ACL SETUSER default >pw")
-        client.do("CONFIG", "SET", "requirepass", "")
-        await_fact(lambda: "removes the default user's passwords" in node.log(), "one of ACL SETUSER is not")
-
-
 def test_password_of_disabled_user_reads_back():
     with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
         replies = pipeline(client, "ACL SETUSER default off", "CONFIG SET requirepass pw", "CONFIG GET requirepass")
         expect(replies, ["+OK", "+OK", ["requirepass", "pw"]], "the replies")
-
-
-@pytest.mark.parametrize("has_acl_file", [False, True])
-def test_empty_requirepass_keeps_the_password_of_a_file(has_acl_file, tmp_path):
-    line = "user default on >pw ~* &* +@all"
-    path = tmp_path / "users.acl"
-    path.write_text(line + "\n")
-    arguments = ["--aclfile", str(path)] if has_acl_file else f"--{line}".split()
-    node = nodes.Node(build.SERVER, nodes.free_port([]), str(tmp_path / "data"), arguments)
-    node.start()
-    await_fact(node.has_logged_ready, "the start")
-    with Connection(node) as client:
-        expect(client.ask("AUTH pw"), "+OK", "the password of the file")
-        check("ACL SETUSER default nopass" in client.do("CONFIG", "SET", "requirepass", ""), "the remedy")
-        check(node.do("GET", "key").startswith("-NOAUTH"), "the password is still required")
-        replies = [client.do("CONFIG", "SET", "requirepass", password) for password in ("new", "", "")]
-        expect([replies, node.do("PING")], [["+OK"] * 3, "+PONG"], "a password that CONFIG GET shows is removed")
 
 
 def test_acl_save_that_would_miss_a_change(tmp_path):

@@ -37,11 +37,52 @@ Test(accounts, get_one_password_by_settings) {
         {"RAFT PASSWORD default allchannels ~* nopass", "-ERR syntax error"},
         {"RAFT PASSWORD default allchannels resetpass +@all", "-ERR syntax error"},
         {"RAFT PASSWORD default allchannels resetpass \"\"", "-ERR syntax error"},
+        {"RAFT PASSWORD default allchannels:acl resetpass nopass", "-ERR syntax error"},
         {"RAFT PASSWORD default maybe resetpass nopass", "-ERR syntax error"},
         {"RAFT PASSWORD default allchannels resetpass nopass +@all",
          "-ERR wrong number of arguments for 'raft|password' command"},
     };
     RUN_CASES(cases);
+}
+
+static bool is_open_after(uint32_t level, const char *const *lines) {
+    struct fixture *fixture = fixture_create();
+    char raise[16];
+    snprintf(raise, sizeof(raise), "%%level %u", level);
+    (void)fixture_run(fixture, raise);
+    for (; *lines != NULL; lines++)
+        cr_expect_eq(fixture_run(fixture, *lines)[0], '+', "%s", *lines);
+    cr_expect_str_eq(fixture_run(fixture, "RAFT PASSWORD default allchannels resetpass nopass"),
+                     "+OK");
+    const struct user *user =
+        storages_user(fixture_storages(fixture), fixture_registry(fixture), USER_DEFAULT);
+    bool is_open = (user->flags & USER_NEEDS_NO_PASSWORD) != 0;
+    fixture_destroy(fixture);
+    return is_open;
+}
+
+#define BY_ACL "RAFT USER default allchannels " DIGEST
+#define BY_CONFIG "RAFT PASSWORD default allchannels resetpass " DIGEST
+
+Test(accounts, keep_passwords_of_acl_if_requirepass_is_empty) {
+    static const struct {
+        const char *lines[4];
+        uint32_t level;
+        bool opens;
+    } cases[] = {
+        {{BY_ACL}, 22, true},
+        {{BY_ACL, "%level 23"}, 22, true},
+        {{BY_CONFIG, "%level 23", BY_ACL}, 22, true},
+        {{BY_ACL}, 23, false},
+        {{BY_ACL, "RAFT USERS all allchannels \"default on " DIGEST " +@all\""}, 23, false},
+        {{BY_ACL, BY_CONFIG}, 23, true},
+        {{BY_CONFIG, "RAFT USER default allchannels reset on +@all"}, 23, true},
+        {{BY_CONFIG, "RAFT USER default allchannels:acl " DIGEST}, 23, false},
+        {{BY_ACL, "RAFT USER default allchannels:requirepass " DIGEST}, 23, true},
+        {{"RAFT USERS first allchannels:requirepass \"default on " DIGEST " +@all\""}, 23, true},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect_eq(is_open_after(cases[i].level, cases[i].lines), cases[i].opens, "case %zu", i);
 }
 
 Test(accounts, a_kill_needs_a_valid_time) {

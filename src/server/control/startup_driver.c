@@ -320,14 +320,14 @@ void startup_driver_refresh_source(struct server *server) {
     buffer_clear(&address);
 }
 
-/* A removal of replicaof is not recorded, so the line is no edit if a chart restores the file after
- * a cut-over. Another value than the one written comes from an included file, and may be an edit.
- */
 bool startup_driver_has_password_of_line(const struct server *server) {
     return startup_has_password_of_line(server->startup_driver->machine,
                                         replica_storages(server->replica));
 }
 
+/* A removal of replicaof is not recorded, so the line is no edit if a chart restores the file after
+ * a cut-over. Another value than the one written comes from an included file, and may be an edit.
+ */
 void startup_driver_note_rewrite(struct server *server, const struct config *reloaded) {
     struct startup_actions actions = {0};
     startup_note_rewrite(server->startup_driver->machine, reloaded, &actions);

@@ -265,12 +265,12 @@ static const char *why_not_yet(const struct command_call *call) {
 }
 
 /* Redis ignores an empty requirepass that is already empty, so tools send it to servers whose
- * password is in an ACL. Where the log cannot decide that, this node's files may show it. */
+ * password is in an ACL. Unless the log ignores it too, this node's files may show that case. */
 static const char *why_password_stays(const struct command_call *call) {
     const struct server *server = call_server(call);
-    bool log_decides = catalog_level(call->storages) >= LEVEL_OF_EMPTY_PASSWORD &&
-                       users_requirepass(call->storages, call->registry) != REQUIREPASS_UNKNOWN;
-    if (!sets_password(call) || find_password(call)->size > 0 || log_decides ||
+    bool is_ignored = catalog_level(call->storages) >= LEVEL_OF_EMPTY_PASSWORD &&
+                      users_requirepass(call->storages, call->registry) == REQUIREPASS_EMPTY;
+    if (!sets_password(call) || find_password(call)->size > 0 || is_ignored ||
         !auth_cache_has_empty_password(server) || !server_has_password(server) ||
         !startup_driver_has_password_of_line(server))
         return NULL;

@@ -132,6 +132,20 @@ def test_unknown_origin(tmp_path):
     check(not is_protected(node), "that one is removed")
 
 
+def test_password_that_acl_save_has_stored(tmp_path):
+    """After the restart, requirepass is empty and the password is the file's, so Redis keeps it."""
+    path = tmp_path / "users.acl"
+    path.write_text("user default on nopass ~* &* +@all\n")
+    node = create_node(tmp_path)
+    restart([node], f"aclfile {path}")
+    expect(run(node, "CONFIG SET requirepass pw", "ACL SAVE"), ["+OK"] * 2, "the password")
+    restart([node], f"aclfile {path}")
+    check("ACL SETUSER default nopass" in run(node, CLEAR)[0], "the error names the remedy")
+    check(is_protected(node), "the password stays")
+    expect(run(node, "CONFIG SET requirepass pw", CLEAR), ["+OK"] * 2, "the same password, and none")
+    check(not is_protected(node), "a password that CONFIG GET shows is removed")
+
+
 def test_shards():
     """The second shard does not change the catalog itself."""
     with shards.Shards(build.SERVER, [1, 1]) as ((home,), (other,)):

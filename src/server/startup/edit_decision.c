@@ -479,6 +479,34 @@ static void add_passwords(const struct user *user, struct log_arguments *proposa
     }
 }
 
+static bool is_rule(struct bytes rule, const char *word) {
+    return bytes_equal_ignoring_case(rule, bytes_of_text(word));
+}
+
+/* What `reset` does, except for the passwords. */
+static void add_reset_of_rules(const struct step *step) {
+    struct log_arguments *proposal = &step->actions->proposal;
+    log_arguments_add_words(proposal, BYTES("off sanitize-payload clearselectors resetkeys -@all"));
+    log_arguments_add(proposal, step->startup->files.all_channels ? BYTES("allchannels")
+                                                                  : BYTES("resetchannels"));
+    if (catalog_level(step->storages) >= LEVEL_OF_REDIS_8)
+        log_arguments_add(proposal, BYTES("alldbs"));
+}
+
+/* The command names no password, not even the present ones: another command may revoke them before
+ * this one is applied. */
+static void add_rules(const struct step *step, struct bytes rules) {
+    add_reset_of_rules(step);
+    for (struct bytes rule; user_line_next_rule(&rules, &rule);) {
+        bool is_password = rule.data[0] == '#' || rule.data[0] == '!' || is_rule(rule, "nopass") ||
+                           is_rule(rule, "resetpass");
+        if (is_rule(rule, "reset"))
+            add_reset_of_rules(step);
+        else if (!is_password)
+            log_arguments_add(&step->actions->proposal, rule);
+    }
+}
+
 static void add_user_command(const struct step *step, struct bytes name, unsigned parts) {
     struct log_arguments *proposal = &step->actions->proposal;
     struct buffer line = wanted_line(step->startup, name, parts);
@@ -491,14 +519,16 @@ static void add_user_command(const struct step *step, struct bytes name, unsigne
         origin = configured_password(files).size > 0 ? ORIGIN_REQUIREPASS : ORIGIN_ACL;
     log_arguments_add(
         proposal, users_context_word(catalog_level(step->storages), files->all_channels, origin));
-    if ((parts & PART_VALUE) != 0) {
-        log_arguments_add(proposal, BYTES("reset"));
-        log_arguments_add_words(proposal, bytes_slice(buffer_bytes(&line), name.size, SIZE_MAX));
-    }
+    struct bytes rules = bytes_slice(buffer_bytes(&line), name.size, SIZE_MAX);
     struct user user = {0};
-    if ((parts == PART_VALUE && load_present(step, name, &user)) ||
-        (parts == PART_PASSWORDS && read_wanted(step, name, parts, &user)))
+    if (parts == PART_ALL) {
+        log_arguments_add(proposal, BYTES("reset"));
+        log_arguments_add_words(proposal, rules);
+    } else if (parts == PART_VALUE) {
+        add_rules(step, rules);
+    } else if (read_wanted(step, name, parts, &user)) {
         add_passwords(&user, proposal);
+    }
     user_clear(&user);
     buffer_clear(&line);
 }

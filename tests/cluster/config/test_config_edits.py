@@ -661,3 +661,13 @@ def test_passwords_and_rules_are_decided_separately():
         expect(logins(node, "a 1", "a 2", "b 1", "b 2", "c any"), ["a 2", "b 2"], "the passwords")
         for user in "ab":
             check("no permissions" in do(node, f"ACL DRYRUN {user} SET k v"), f"the rules of {user}")
+
+
+@pytest.mark.parametrize("channels", ["resetchannels", "allchannels"])
+def test_edit_of_only_the_rules_replaces_all_of_them(channels):
+    rules = "on +set ~b nopass reset on >1 >2 <2 ~c +get"
+    before = "user a on >1 ~a resetchannels &a db=0 +@all (~* +ping)"
+    with cluster(1, before, arguments=["--acl-pubsub-default", channels]) as (node,):
+        edit(node, f"user a {rules}")
+        expect(do(node, f"ACL SETUSER model {rules}"), "+OK", "the same rules for a new user")
+        expect(do(node, "ACL GETUSER a"), do(node, "ACL GETUSER model"), "the edited user")

@@ -420,7 +420,7 @@ static void step_node(struct world *world, struct node *node, bool lags) {
     }
     startup_actions_clear(&actions);
     for (enum line line = 0; line < LINES; line++)
-        if (node->running.values[line] == 0 && is_changed(node, line))
+        if (node->running.values[line] == 0 && (is_changed(node, line) || node->has_edited[line]))
             world->is_blocked[line] = false;
 }
 
@@ -590,10 +590,9 @@ static struct storages *create_storages(uint32_t level) {
 }
 
 /* No client's command runs before the cluster has the files' users and settings. */
-static void bootstrap(struct world *world) {
+static void bootstrap(struct world *world, uint32_t level) {
     const struct bytes get[] = {BYTES("get"), BYTES("key")};
     const struct files files = {.values = {1, 1, 1}};
-    uint32_t level = chance(world, 3) ? LEVEL_OF_CONFIG_EDITS : LEVEL_NEWEST;
     world->truth = create_storages(level);
     world->has_tracking = level == LEVEL_NEWEST;
     for (int i = 0; i < NODES; i++) {
@@ -637,12 +636,17 @@ static void destroy_world(struct world *world) {
     memory_release(world);
 }
 
-static void run_seed(uint64_t seed) {
+static struct world *create_world(uint64_t seed) {
     struct world *world = memory_allocate_zeroed(sizeof(*world));
     world->seed = seed;
     world->now_us = 1;
     random_init(&world->random, seed);
-    bootstrap(world);
+    return world;
+}
+
+static void run_seed(uint64_t seed) {
+    struct world *world = create_world(seed);
+    bootstrap(world, chance(world, 3) ? LEVEL_OF_CONFIG_EDITS : LEVEL_NEWEST);
     for (int action = 0; action < 80; action++) {
         act_at_random(world);
         run_world(world, (int)random_below(&world->random, 16), true);
@@ -681,4 +685,29 @@ Test(startup, grants_only_what_the_operator_has_granted) {
 /* pytest marks: long */
 Test(startup, grants_only_that_with_many_seeds) {
     run_seeds(2000);
+}
+
+/* While a member runs 0.22, the history has no entry for a command, so nothing stops an edit that
+ * was decided before it. The command deletes the user, or replaces its password. */
+Test(startup, an_edit_of_rules_restores_no_password) {
+    registry = command_registry_create();
+    registry_fill(registry);
+    for (int password = 0; password <= 3; password += 3) {
+        struct world *world = create_world(1);
+        struct node *node = &world->nodes[0];
+        bootstrap(world, LEVEL_OF_CONFIG_EDITS);
+        set_by_command(world, LINE_USER, 1, true);
+        node->files.values[LINE_USER] = 2; /* The node skips this password, and drops +set. */
+        restart(world, node);
+        for (int round = 0; round < 100 && node->proposal.count == 0; round++)
+            step_node(world, node, false);
+        cr_assert_gt(node->proposal.count, 0);
+        set_by_command(world, LINE_USER, password, true);
+        run_world(world, 10, false);
+        struct rights_in_force rights = in_force(world->truth);
+        cr_assert_eq(rights.values[LINE_USER], password == 0 ? 0 : 1u << password);
+        cr_assert_not(rights.may_write);
+        destroy_world(world);
+    }
+    command_registry_destroy(registry);
 }

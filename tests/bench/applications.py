@@ -151,14 +151,14 @@ def run_once(options, cluster, program, requests):
     node.ask("CONFIG", "RESETSTAT")
     before = {each: each.cpu_s() for each in cluster.processes()}
     rate = program.load(node, requests)
-    contenders.await_idle(cluster)
+    contenders.await_finished(cluster)
     cpu_us = {each: (each.cpu_s() - cpu_s) * 1e6 / requests for each, cpu_s in before.items()}
     program.check(node, requests)
     # Now and not before the next run, so that no keys expire while another server is measured.
     node.ask("FLUSHALL")
     contenders.await_idle(cluster)
     return Run(rate, sum(cpu_us.values()), follower_cpu_us=mean(cpu_us, cluster.followers()),
-               witness_cpu_us=mean(cpu_us, cluster.witnesses))
+               witness_cpu_us=mean(cpu_us, cluster.witnesses), leader_cpu_us=cpu_us[cluster.leader()])
 
 
 def mean(values, keys):

@@ -43,6 +43,7 @@ import scripting
 import search
 import servers
 import sharding
+import stalls
 import standalone
 import streaming
 import string_memory
@@ -248,6 +249,12 @@ def measure_throughput(options, report):
 
 PARTS = {
     "workloads": workloads.measure_workloads,
+    "workloads-iops": workloads.measure_workloads_iops,
+    "bulk-load": stalls.measure_bulk_load,
+    "after-load": stalls.measure_after_load,
+    "write-cache": stalls.measure_write_cache,
+    "slow-script": stalls.measure_slow_script,
+    "disk-space": stalls.measure_disk_space,
     "witness": witness.measure_witness,
     "cloud": cloud.measure_cloud,
     "everysec": cloud.measure_everysec,
@@ -304,6 +311,9 @@ class Report:
     def judge(self, what, goal, seen, reached):
         self.goals.append([what, goal, seen, "yes" if reached else "no"])
 
+    def compare(self, goal, case, seen):
+        self.goals.append(goal.row(case, seen))
+
     def judge_cell(self, nodes, command, pipeline, rate, cpu):
         for goal in GOALS:
             if goal[:3] != (nodes, command, pipeline):
@@ -313,11 +323,10 @@ class Report:
             if goal[4] is not None:
                 self.judge(what + "CPU", f"at most {goal[4]}", f"{cpu:.2f}", cpu <= goal[4])
 
-    def judge_all(self):
-        for row in self.goals:
-            print("goal: " + "  ".join(row), flush=True)
+    def print_goals(self):
         if self.goals:
-            self.table("Against the goals", ["figure", "goal", "seen", "reached"], self.goals)
+            head = ["Figure", "Goal", "Reached", "This build", "The other build"][:max(map(len, self.goals))]
+            self.block("goals", "Goals", head, [row + [""] * (len(head) - len(row)) for row in self.goals])
 
     def void(self, text):
         print("VOID " + text, flush=True)
@@ -335,6 +344,13 @@ class Report:
         self.parts[-1] += f"\n{note}\n" if note else ""
         print(self.parts[-1], flush=True)
         self.blocks[name] = self.parts[-1].split("\n\n", 1)[1].rstrip()
+
+    def block_of_builds(self, name, title, head, rows):
+        """Each of `rows` has one row for each build. Only this build's table can go into the manual."""
+        ours, *others = zip(*rows)
+        self.block(name, title, head, ours)
+        for other in others:
+            self.block(f"{name}-beside", f"{title} (the other build)", head, other)
 
     def markdown(self, options, command):
         intro = (f"`{command}`\n\n{machine(options)}. Medians of alternating pairs with quartiles in "
@@ -490,7 +506,7 @@ def main(arguments):
     print(f"{machine(options)}. The redis-server in PATH is {contenders.version('redis-server')}.", flush=True)
     for part in options.parts:
         measure_part(options, report, part)
-    report.judge_all()
+    report.print_goals()
     print(f"took {(time.monotonic() - started_s) / 60:.0f} minutes", flush=True)
     if options.markdown:
         with open(options.markdown, "w", encoding="utf-8") as file:

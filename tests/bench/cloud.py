@@ -13,6 +13,7 @@ from typing import Any
 from unittest import mock
 
 import contenders
+import goals
 import servers
 from contenders import VALUE_SIZE, Contender, Run, ratio, thousands
 from figures import Void, expect
@@ -23,9 +24,13 @@ WRITERS, WRITES_PER_S = 20, 1500
 SAMPLES = 200
 WORKERS = 6
 EVERYSEC = ["--appendonly", "yes", "--appendfsync", "everysec"]
-# The least time of a request, and between the starts of two.
-DEVICES = {"2 ms": (DISK_US, 0), "2 ms, one request at a time": (DISK_US, DISK_US), "2 ms, 3,000 IOPS": (DISK_US, 333),
-           "0.7 ms, 3,000 IOPS": (700, 333)}
+IOPS_DEVICE = "2 ms, 3,000 IOPS"
+# The settings of slow_disk.c: the least time of a request and between the starts of two, and the MB per second at which
+# a write cache is flushed.
+Device = tuple[int, int, int]
+DEVICES = {"2 ms": (DISK_US, 0, 0), "2 ms, one request at a time": (DISK_US, DISK_US, 0),
+           IOPS_DEVICE: (DISK_US, 333, 0), "0.7 ms, 3,000 IOPS": (700, 333, 0)}
+CACHING_DEVICE = (5000, 0, 125)
 READ_SCRIPT = "return redis.call('get', KEYS[1])"
 # RQ forks for each job unless it is told otherwise, and that would measure the cores.
 RQ_WORKER = """import sys, redis, rq
@@ -39,11 +44,17 @@ Command = tuple[object, ...]
 Case = Callable[[Namespace, list[servers.Node]], str]
 
 
+def on_device(options: Namespace, contender: Contender, device: Device) -> Contender:
+    def start() -> servers.Cluster:
+        names = ("BENCH_DISK_US", "BENCH_DISK_GAP_US", "BENCH_DISK_FLUSH_MB")
+        with mock.patch.dict(os.environ, zip(names, map(str, device)), LD_PRELOAD=options.slow_disk):
+            return contender.start()
+    return contender._replace(start=start)
+
+
 @contextlib.contextmanager
-def on_slow_disk(options: Namespace, contender: Contender, device: tuple[int, int]) -> Iterator[servers.Cluster]:
-    variables = {"LD_PRELOAD": options.slow_disk, "BENCH_DISK_US": str(device[0]), "BENCH_DISK_GAP_US": str(device[1])}
-    with mock.patch.dict(os.environ, variables):
-        cluster = contender.start()
+def on_slow_disk(options: Namespace, contender: Contender, device: Device) -> Iterator[servers.Cluster]:
+    cluster = on_device(options, contender, device).start()
     try:
         yield cluster
     finally:
@@ -75,10 +86,12 @@ def round_trips(*commands: Command) -> Case:
     return measure
 
 
-def run_load(options: Namespace, node: servers.Node, clients: int, pipeline: int, *rate: int) -> Any:
+def run_load(options: Namespace, node: servers.Node, clients: int, pipeline: int, *rate: int,
+             seconds: float = 0) -> Any:
+    seconds = seconds or 3 * options.run_seconds
     words = [options.load, "resp", "set", node.port, clients, pipeline, options.keys, VALUE_SIZE,
-             round(options.run_seconds * 3000), *rate]
-    return contenders.run_load([str(word) for word in words], options.run_seconds * 3)
+             round(seconds * 1000), *rate]
+    return contenders.run_load([str(word) for word in words], seconds)
 
 
 def independent_writers(options: Namespace, nodes: list[servers.Node]) -> str:
@@ -223,17 +236,20 @@ def measure_cloud(options: Namespace, report: Any) -> None:
 
 
 def measure_everysec(options: Namespace, report: Any) -> None:
-    redis, hamok = contenders.redis(options, syncs="everysec"), contenders.hamok(options, 1, EVERYSEC)
+    redis = contenders.redis(options, syncs="everysec")
+    builds = [contenders.hamok(build, 1, EVERYSEC) for build in contenders.builds(options)]
     rows = []
-    with contenders.running(options, [redis, hamok]) as clusters:
+    with contenders.running(options, [redis, *builds]) as clusters:
         for clients, pipeline in ((1, 1), (1, 16), (contenders.CLIENTS, 1), (contenders.CLIENTS, 16)):
             def run(contender: Contender, clients: int = clients, pipeline: int = pipeline) -> Run:
-                result = run_load(options, clusters[contender].nodes[0], clients, pipeline)
+                result = run_load(options, clusters[contender].nodes[0], clients, pipeline, seconds=options.run_seconds)
                 contenders.await_idle(clusters[contender])
                 return Run(result["requests"] / result["seconds"], 0)
 
             runs = contenders.alternate(options, list(clusters), run)
-            rows.append([str(clients), str(pipeline), thousands(runs[redis]), thousands(runs[hamok]),
-                         ratio(runs[hamok], runs[redis]).text()])
-    report.block("everysec", "SETs per second with appendfsync everysec",
-                 ["Clients", "Pipeline", redis.name, "Hamok, 1 node, fsync everysec", "Ratio"], rows)
+            rows.append([[str(clients), str(pipeline), thousands(runs[redis]), thousands(runs[one]),
+                          ratio(runs[one], runs[redis]).text()] for one in builds])
+            if clients == pipeline == 1:
+                report.compare(goals.EVERYSEC, "one client", [ratio(runs[one], runs[redis]).median for one in builds])
+    report.block_of_builds("everysec", "SETs per second with appendfsync everysec",
+                           ["Clients", "Pipeline", redis.name, "Hamok, 1 node, fsync everysec", "Ratio"], rows)

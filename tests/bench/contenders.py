@@ -1,5 +1,7 @@
 """The servers that Hamok is compared with, how each is started, and the alternating rounds that measure them."""
+import argparse
 import contextlib
+import glob
 import json
 import os
 import re
@@ -23,6 +25,7 @@ LONGER_RUNS = {("SET", 16): 3}
 # The program `delay` listens here, and relays to the same port of 127.0.0.1.
 DELAYED_HOST = "127.0.0.2"
 IDLE_CPU_SHARE, IDLE_CHECK_S, IDLE_TIMEOUT_S = 0.1, 0.03, 3
+DISK_IDLE_BYTES, DISK_CHECK_S, DISK_TIMEOUT_S = 64 << 10, 0.2, 20
 
 
 class Contender(NamedTuple):
@@ -38,6 +41,7 @@ class Run(NamedTuple):
     client_share: float = 0     # of one core, used by the load generator
     follower_cpu_us: float = 0  # per request, of one data follower
     witness_cpu_us: float = 0   # per request, of one witness
+    leader_cpu_us: float = 0    # per request, of the leader or the Redis primary
 
 
 def version(program):
@@ -154,8 +158,14 @@ def target(options, cluster):
     return cluster.leader() if options.at == "leader" or len(cluster.nodes) == 1 else cluster.followers()[0]
 
 
-def await_idle(cluster):
-    """Lets a snapshot or an AOF rewrite finish, so that it does not slow down the next server's run."""
+def builds(options):
+    """The options for each build of Hamok: this one, and then the one that --beside names."""
+    return [argparse.Namespace(**{**vars(options), "server": server})
+            for server in (options.server, options.beside) if server]
+
+
+def await_finished(cluster):
+    """Lets a snapshot or an AOF rewrite finish, so that its CPU time counts for the run that caused it."""
     cluster.await_equal()
     if cluster.name == "redis":
         cluster.await_true(lambda: cluster.nodes[0].info("persistence")["aof_rewrite_in_progress"] == "0", 60,
@@ -166,6 +176,32 @@ def await_idle(cluster):
         time.sleep(IDLE_CHECK_S)
         if cluster.cpu_s() - before < IDLE_CPU_SHARE * IDLE_CHECK_S:
             return
+
+
+def await_idle_disk(cluster):
+    """Waits until the nodes have prepared their log segments, and then flushes the file system.
+
+    A node writes nothing while it waits for the sync of a new segment, so the temporary file is looked for too."""
+    def state():
+        return cluster.written_bytes(), glob.glob("*/log-*.new", root_dir=cluster.directory)
+
+    deadline_s, (before, was_creating) = time.monotonic() + DISK_TIMEOUT_S, state()
+    while True:
+        time.sleep(DISK_CHECK_S)
+        written, is_creating = state()
+        if written - before < DISK_IDLE_BYTES and not was_creating and not is_creating:
+            break
+        if time.monotonic() > deadline_s:
+            print(f"{cluster.name} still writes after {DISK_TIMEOUT_S} s", flush=True)
+            break
+        before, was_creating = written, is_creating
+    subprocess.run(["sync", "--file-system", cluster.directory], check=True, timeout=60)
+
+
+def await_idle(cluster):
+    """Keeps one server's background work out of the next server's run."""
+    await_finished(cluster)
+    await_idle_disk(cluster)
 
 
 def check_keys(options, cluster):
@@ -196,15 +232,21 @@ def running(options, contenders):
             check_keys(options, cluster)
 
 
-def alternate(options, contenders, run):
-    """Calls run(contender) in a warm-up round and in `--pairs` more rounds, and returns each contender's results.
+def alternate(options, contenders, run, warm_ups=1):
+    """Calls run(contender) in warm-up rounds and in `--pairs` more rounds, and returns each contender's results.
 
     The order is reversed after every round, so that a drift in the machine's speed favors nobody."""
     results = {contender: [] for contender in contenders}
-    for number in range(1 + options.pairs):
+    for number in range(warm_ups + options.pairs):
         for contender in contenders if number % 2 == 0 else reversed(contenders):
             results[contender].append(run(contender))
-    return {contender: runs[1:] for contender, runs in results.items()}
+    return {contender: runs[warm_ups:] for contender, runs in results.items()}
+
+
+def alternate_builds(options, run, *arguments):
+    """The results of run(build, *arguments) for each of builds(). Each run starts its own servers, so none warms up."""
+    each = builds(options)
+    return list(alternate(options, range(len(each)), lambda at: run(each[at], *arguments), warm_ups=0).values())
 
 
 def median(runs, field):

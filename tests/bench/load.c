@@ -176,9 +176,9 @@ static void print_result(struct load *load, uint64_t elapsed_ns, clock_t cpu) {
     if (latencies->size == 0) tool_exit("no request was due");
     qsort(latencies->data, latencies->size / sizeof(uint64_t), sizeof(uint64_t), compare_u64);
     printf("{\"requests\": %llu, \"seconds\": %f, \"cpu_s\": %f, "
-           "\"p50\": %f, \"p99\": %f, \"p99.9\": %f}\n",
+           "\"p50\": %f, \"p90\": %f, \"p99\": %f, \"p99.9\": %f}\n",
            (unsigned long long)load->issued, (double)elapsed_ns / 1e9, (double)cpu / CLOCKS_PER_SEC,
-           quantile_ms(latencies, 0.5), quantile_ms(latencies, 0.99),
+           quantile_ms(latencies, 0.5), quantile_ms(latencies, 0.9), quantile_ms(latencies, 0.99),
            quantile_ms(latencies, 0.999));
 }
 

@@ -123,6 +123,11 @@ class Node(Process):
         in hundredths): the clock of a process has the number (~PID << 3) | 2."""
         return time.clock_gettime((~self.process.pid << 3) | 2)
 
+    def written_bytes(self):
+        """To files so far, whether or not they have reached the disk."""
+        with open(f"/proc/{self.process.pid}/io", encoding="ascii") as file:
+            return next(int(line.split()[1]) for line in file if line.startswith("write_bytes:"))
+
     def rss_bytes(self, field="VmRSS"):
         """The resident memory now, or with "VmHWM" its peak."""
         with open(f"/proc/{self.process.pid}/status", encoding="ascii", errors="replace") as file:
@@ -187,6 +192,9 @@ class Cluster:
 
     def cpu_s(self):
         return sum(node.cpu_s() for node in self.processes())
+
+    def written_bytes(self):
+        return sum(node.written_bytes() for node in self.processes())
 
     def await_equal(self, timeout_s=60):
         """Until all nodes have applied the same index; then their digests must be equal."""

@@ -2,12 +2,11 @@
 import contextlib
 
 import applications
+import cloud
 import contenders
+import goals
 from applications import MAXMEMORY
 from contenders import median, ratio, thousands
-
-# The least throughput of two data nodes and a witness, relative to a Redis primary with a replica.
-GOAL = 1.1
 
 
 def measure_programs(options, everyone):
@@ -20,22 +19,47 @@ def measure_programs(options, everyone):
         return {program.name: applications.measure(options, clusters, program) for program in chosen}
 
 
+def report_builds(report, name, disk, cells, builds):
+    """The throughput of each build, and their ratio."""
+    report.block_of_builds(name, f"Jobs or requests per second, {disk}", ["Workload", builds[0].name],
+                           [[[program, thousands(runs[one])] for one in builds] for program, runs in cells.items()])
+    for program, runs in cells.items():
+        for other in builds[1:]:
+            report.compare(goals.THROUGHPUT, f"{program}, {disk}", [ratio(runs[builds[0]], runs[other]).median])
+
+
 def measure_workloads(options, report):
-    pair, with_witness = contenders.redis_pair(options, MAXMEMORY), contenders.with_witness(options, MAXMEMORY)
-    others = [*([with_witness] if 3 in options.nodes else []),
-              *(contenders.hamok(options, count, MAXMEMORY) for count in reversed(options.nodes)),
-              contenders.valkey(options, "always", MAXMEMORY), contenders.redis(options, MAXMEMORY)]
-    cells = measure_programs(options, [pair, *others])
+    pair = contenders.redis_pair(options, MAXMEMORY)
+    builds = [contenders.with_witness(build, MAXMEMORY) for build in contenders.builds(options)]
+    hamoks = [builds[0], *(contenders.hamok(options, count, MAXMEMORY) for count in reversed(options.nodes))]
+    durable = contenders.valkey(options, "always", MAXMEMORY)
+    others = [*hamoks, durable, contenders.redis(options, MAXMEMORY)]
+    cells = measure_programs(options, [pair, *builds[1:], *others])
 
     report.block("workloads", f"Throughput relative to {pair.name}",
                  ["Workload", f"{pair.name}, per second", *(one.name for one in others)],
                  [[name, thousands(runs[pair]), *(ratio(runs[one], runs[pair]).text() for one in others)]
                   for name, runs in cells.items()])
+    report.block("workloads-leader", "CPU time of the leader, relative to the Redis primary",
+                 ["Workload", "Redis primary, µs", *(one.name for one in others)],
+                 [[name, f"{median(runs[pair], 'leader_cpu_us'):.2f}",
+                   *(ratio(runs[one], runs[pair], "leader_cpu_us").text() for one in others)]
+                  for name, runs in cells.items()])
     report.block("workloads-cpu", "CPU µs per job or request", ["Workload", *(one.name for one in (pair, *others))],
                  [[name, *(f"{median(runs[one], 'cpu_us'):.2f}" for one in (pair, *others))]
                   for name, runs in cells.items()])
+    report.block("workloads-summary", "Throughput / CPU time of the leader",
+                 ["Workload", *(one.name for one in (*hamoks, durable))],
+                 [[name, *(" / ".join(f"{ratio(runs[one], runs[pair], field).median:.2f}"
+                                      for field in ("rate", "leader_cpu_us")) for one in (*hamoks, durable))]
+                  for name, runs in cells.items()])
     for name, runs in cells.items():
-        if with_witness in runs:
-            seen = ratio(runs[with_witness], runs[pair])
-            report.judge(f"{with_witness.name}, {name}, relative to {pair.name}", f"at least {GOAL}", seen.text(),
-                         seen.median >= GOAL)
+        report.compare(goals.LEADER_CPU, name, [ratio(runs[one], runs[pair], "leader_cpu_us").median for one in builds])
+    if options.beside:
+        report_builds(report, "workloads-builds", "real disk", cells, builds)
+
+
+def measure_workloads_iops(options, report):
+    builds = [cloud.on_device(build, contenders.with_witness(build, MAXMEMORY), cloud.DEVICES[cloud.IOPS_DEVICE])
+              for build in contenders.builds(options)]
+    report_builds(report, "workloads-iops", cloud.IOPS_DEVICE, measure_programs(options, builds), builds)

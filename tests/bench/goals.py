@@ -1,0 +1,24 @@
+"""The goals that scripts/bench reports at its end."""
+from typing import NamedTuple
+
+
+class Goal(NamedTuple):
+    figure: str
+    bound: float
+    is_minimum: bool = False
+
+    def row(self, case: str, seen: list[float]) -> list[str]:
+        """`seen` has the figure of this build, and then that of the build which --beside names."""
+        is_reached = round(seen[0], 2) >= self.bound if self.is_minimum else round(seen[0], 2) <= self.bound
+        return [f"{self.figure}: {case}", f"at {'least' if self.is_minimum else 'most'} {self.bound:g}",
+                "yes" if is_reached else "no", *(f"{figure:.2f}" for figure in seen)]
+
+
+AFTER_LOAD = Goal("Write p99 after a bulk load, against idle", 1.5)
+DURING_SNAPSHOT = Goal("Write p90 on a device with a write cache, against idle", 2)
+SLOW_SCRIPT = Goal("Time of a slow script, against one node", 1.2)
+EVERYSEC = Goal("Throughput with everysec, against Redis", 1.0, is_minimum=True)
+LEADER_CPU = Goal("CPU time of the leader of 2 + 1, against a Redis primary", 0.9)
+SET_MEMORY = Goal("Memory, against Redis", 1.0)
+DISK_SPACE = Goal("Peak disk space of a node, MB", 300)
+THROUGHPUT = Goal("Throughput, against the other build", 1.0, is_minimum=True)

@@ -171,6 +171,8 @@ enum raft_event_type {
                              later step, with `context` (unique among the open ones) */
     RAFT_EVENT_FETCHED,   /* entries read from the segments for output.fetches, or an error */
     RAFT_EVENT_NOTIFY,    /* leader: tell `node` the commit index without delay */
+    RAFT_EVENT_ANNOUNCE,  /* leader: send it to all data nodes in this step, also to those whose
+                             acknowledgement is still missing */
     RAFT_EVENT_CONNECTED, /* the bulk link to `node` is new: what was on its way may be lost. Only
                              saves time: it would be found out anyway */
     RAFT_EVENT_DISCONNECTED, /* the link to `node` has closed. If it leads and stays silent, the

@@ -383,6 +383,7 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message);
 void raft_on_heartbeat_reply(struct raft *raft, const struct raft_message *message);
 void raft_on_fetched(struct raft *raft, const struct raft_event *event);
 void raft_on_notify(struct raft *raft, uint32_t node);
+void raft_on_announce(struct raft *raft);
 void raft_on_connected(struct raft *raft, uint32_t node);
 /* Follower: this term's leader has committed up to here. Only verified entries count. */
 void raft_learn_commit(struct raft *raft, uint64_t commit);

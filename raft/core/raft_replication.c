@@ -211,6 +211,30 @@ static void send_append(struct raft *raft, struct raft_peer *peer, const struct 
     if (told > peer->commit_sent) peer->commit_sent = told;
 }
 
+/* It follows the entries in flight, so the peer can accept its commit index before it has
+ * acknowledged them. They may be large, so tell_commit() does not rely on it. */
+static void send_empty_append(struct raft *raft, struct raft_peer *peer) {
+    CHECK(peer->inflight_count > 0);
+    uint64_t commit_sent = peer->commit_sent;
+    send_append(raft, peer,
+                &(struct run){.previous_index = peer->sent.index,
+                              .previous_term = peer->sent.term,
+                              .previous_hash = peer->sent.hash});
+    peer->commit_sent = commit_sent;
+}
+
+/* raft_feed_peers() sends a heartbeat to the peers that have acknowledged the commit index. */
+void raft_on_announce(struct raft *raft) {
+    for (uint32_t i = 0; i < raft->peer_count && raft->role == RAFT_LEADER; i++) {
+        struct raft_peer *peer = &raft->peers[i];
+        if ((raft->witnesses & 1u << peer->id) != 0) continue;
+        peer->notify_index = raft->commit_index;
+        bool is_in_flight = peer->inflight_count > 0 && peer->match_index < raft->commit_index &&
+                            peer->sent.index >= raft->commit_index;
+        if (is_in_flight && peer->commit_sent < raft->commit_index) send_empty_append(raft, peer);
+    }
+}
+
 /* Sends a run that begins at next_index, and keeps account of it. */
 static void send_run(struct raft *raft, struct raft_peer *peer, struct run run) {
     if (peer->state == RAFT_PEER_PROBE) {
@@ -374,10 +398,7 @@ static void ask_again(struct raft *raft, struct raft_peer *peer) {
         probe_again(raft, peer);
         return;
     }
-    send_append(raft, peer,
-                &(struct run){.previous_index = peer->sent.index,
-                              .previous_term = peer->sent.term,
-                              .previous_hash = peer->sent.hash});
+    send_empty_append(raft, peer);
 }
 
 /* Thesis 6.2: a leader that does not hear from a majority makes room for one that does. */

@@ -537,6 +537,9 @@ static void take_event(struct raft *raft, const struct raft_event *event) {
     case RAFT_EVENT_NOTIFY:
         raft_on_notify(raft, event->node);
         break;
+    case RAFT_EVENT_ANNOUNCE:
+        raft_on_announce(raft);
+        break;
     case RAFT_EVENT_CONNECTED:
         raft->unlinked &= ~(1u << event->node);
         raft_on_connected(raft, event->node);

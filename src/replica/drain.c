@@ -1,8 +1,8 @@
 /* drain.c: runs after each event until nothing changes. It reports durable entries to the core,
  * applies committed entries and runs the reads whose index is applied.
  *
- * Two things wait for the end of the event-loop iteration: sealing, so that its commands share one
- * entry, and, on a follower, applying what a packet committed. */
+ * Three things wait for the end of the event-loop iteration: sealing, so that its commands share
+ * one entry; on a follower, applying what a packet committed; and on a leader, a slow apply. */
 #include "src/replica/consensus/held_writes.h"
 #include "src/replica/consensus/large_entries.h"
 #include "src/replica/node_internal.h"
@@ -16,6 +16,8 @@ enum {
     SOURCE_WEIGHT = 16,
     /* GIVE and TAKE are small, but each may delete or insert a portion of a slot. */
     MOVED_BYTES_WEIGHT = 16,
+    SLOW_ENTRY_US = 1000,             /* an announcement costs a few per cent of this */
+    SLOW_US_MAX = 64 * SLOW_ENTRY_US, /* so announcements end after 64 fast entries */
 };
 
 static bool drain_persisted(struct replica *replica) {
@@ -83,6 +85,30 @@ static bool awaits_cut_file(const struct replica *replica) {
     return UNLIKELY(replica->shard_links != NULL) && replica_cut_file_is_due(replica);
 }
 
+/* A leaky bucket: an entry that takes 20 ms pays for the announcements of the next 19, so slow
+ * commands are still expected if some fast ones come between them. */
+static void note_apply_time(struct replica *replica, uint64_t elapsed_us) {
+    uint64_t slow_us = replica->announcements.slow_us + elapsed_us;
+    slow_us = slow_us > SLOW_ENTRY_US ? slow_us - SLOW_ENTRY_US : 0;
+    replica->announcements.slow_us = slow_us < SLOW_US_MAX ? slow_us : SLOW_US_MAX;
+}
+
+/* Followers usually learn of a commit after the leader's apply, and cannot acknowledge the next
+ * entry during their own, so a client would wait for a slow entry twice. Returns the index up to
+ * which this node may apply now. */
+static uint64_t announce_if_slow(struct replica *replica, uint64_t commit) {
+    struct announcements *announcements = &replica->announcements;
+    if (LIKELY(announcements->slow_us == 0) || !replica->leading ||
+        raft_members(replica->raft)->count == 1)
+        return commit;
+    if (announcements->queued_index < commit) {
+        announcements->queued_index = commit;
+        replica->statistics.commits_announced++;
+        replica_raft_step(replica, &(struct raft_event){.type = RAFT_EVENT_ANNOUNCE});
+    }
+    return announcements->sent_index;
+}
+
 static bool drain_committed(struct replica *replica, size_t *budget) {
     uint64_t commit = raft_commit_index(replica->raft);
     bool has_to_wait = *budget == 0 || replica->digests.verify_phase == VERIFY_DUE ||
@@ -90,6 +116,8 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
                        replica->search.holds_apply || !has_time_to_apply(replica) ||
                        awaits_cut_file(replica);
     if (replica->applied_index >= commit || has_to_wait) return false;
+    commit = announce_if_slow(replica, commit);
+    if (replica->applied_index >= commit) return false;
     uint64_t applied_before = replica->applied_index;
     if (replica->leading && replica->config.note_commit != NULL)
         replica->config.note_commit(replica->config.driver);
@@ -104,9 +132,11 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
         if (UNLIKELY(entry_is_of_kind(entry.image, REPLICA_ENTRY_SOURCE))) size *= SOURCE_WEIGHT;
         bool may_move = UNLIKELY(entry_is_of_kind(entry.image, REPLICA_ENTRY_SHARD));
         uint64_t moved_before = may_move ? moved_bytes(replica) : 0;
+        uint64_t log_us = replica->snapshots.log_us;
         held_writes_begin_work(replica, entry_size(entry.image));
         replica_apply_entry(replica, entry.image);
         held_writes_end_work(replica);
+        note_apply_time(replica, replica->snapshots.log_us - log_us);
         if (may_move) size += (moved_bytes(replica) - moved_before) * MOVED_BYTES_WEIGHT;
         *budget = size < *budget ? *budget - size : 0;
         if (may_move && awaits_cut_file(replica)) break;

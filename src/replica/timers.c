@@ -152,6 +152,7 @@ static void refuse_dropped_writes(struct replica *replica) {
 
 void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
+    replica->announcements.sent_index = replica->announcements.queued_index;
     if (UNLIKELY(replica->departing.count > 0)) replica_order_departures(replica);
     if (replica->state == REPLICA_RUNNING) {
         disk_watch_tend(replica);

@@ -49,6 +49,7 @@ simulator_sources = files(
   'shards/standalone.c',
   'shards/standalone_errors.c',
   'simulate.c',
+  'slow_entries.c',
   'streams.c',
   'witness_checks.c',
   'witness_stages.c',

@@ -78,6 +78,7 @@ void node_start(struct world *world, struct node *node) {
     config.shards.context = node;
     roles_configure(world, node, &config);
     configure_long_turns(world, node, &config);
+    slow_entries_configure(node, &config);
     node->boots++;
     node->phase = PHASE_IDLE;
     node->ready_us = world->now_us;
@@ -108,6 +109,7 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->reads_in_batch += statistics->reads_in_batch;
     figures->ticks_proposed += statistics->ticks_proposed;
     figures->verifications += statistics->verifications;
+    figures->commits_announced += statistics->commits_announced;
     figures->busy_heard += statistics->busy_heard;
     figures->snapshots_kept += statistics->snapshots_kept;
     figures->snapshots_received += statistics->snapshots_received;
@@ -634,6 +636,7 @@ static void step(struct world *world, struct node *node) {
         report_memory(world, node);
         replica_turn_end(node->replica, node_moment(world, node));
         checks_node(world, node);
+        slow_entries_check(world, node);
         node->phase = PHASE_EFFECTS;
         break;
     case PHASE_EFFECTS:

@@ -18,6 +18,7 @@
  *   cluster_mode.c  turns cluster-enabled on and off
  *   pausing.c  sends CLIENT PAUSE and CLIENT UNPAUSE
  *   hanging.c  what must hold while a disk hangs
+ *   slow_entries.c  entries that count as slow, so that leaders announce their commits
  *   due_keys.c  no key is served after the leader's clock has reached its expiry
  *   witnesses.h  seeds with witnesses: roles.c, witness_checks.c, witness_stages.c
  *   checks.c   what must hold after each step
@@ -103,6 +104,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(ticks_proposed)                                                                              \
     X(operators_asked)                                                                             \
     X(verifications)                                                                               \
+    X(commits_announced)                                                                           \
     X(busy_heard)                                                                                  \
     X(interrupted_turns)                                                                           \
     X(calm_seeds)                                                                                  \
@@ -390,9 +392,10 @@ struct node {
     uint64_t turn_began_us; /* by the world's clock */
     bool owes_tick;         /* the last turn was long */
     bool has_long_turns;
-    uint32_t commands_left;           /* until this turn counts as long */
-    uint64_t busy_until_us;           /* inside one long turn until then */
-    uint64_t held_until_us;           /* the same, or it stood still */
+    uint64_t waited_at_index; /* announced, and not applied by the end of the last turn; or 0 */
+    uint32_t commands_left;   /* until this turn counts as long */
+    uint64_t busy_until_us;   /* inside one long turn until then */
+    uint64_t held_until_us;   /* the same, or it stood still */
     struct replica_presence presence; /* as of the last turn's end */
     bool stopping;                    /* was asked to end by itself */
     uint64_t handing_over_term;       /* the last in which it has told another one to campaign */
@@ -907,6 +910,10 @@ void presence_note_committed(struct world *world, const char *image, uint32_t le
 
 /* due_keys.c */
 const struct replica_observer *due_keys_observer(void);
+
+/* slow_entries.c */
+void slow_entries_configure(struct node *node, struct replica_config *config);
+void slow_entries_check(struct world *world, struct node *node); /* after each turn's end */
 
 /* hanging.c */
 void hanging_register_commands(

@@ -37,6 +37,7 @@ enum {
     SUBSCRIBER_PATIENCE_US = 6 * 1000 * 1000,
     AMOUNT_MAX = 9,
     LARGE_PER_MILLE = 30,
+    SLOW_PER_MILLE = 10, /* of the increments: the leader then announces its commits */
     LARGE_BYTES_MAX = 100 * 1000,
 };
 
@@ -471,13 +472,17 @@ static void store_large(struct workload *workload, struct client *client) {
 }
 
 static void keep_books(struct workload *workload, struct client *client) {
+    static const char slow_increment[] = /* Spaces separate the arguments. */
+        "EVAL for\ti=1,1e6\tdo\tend\treturn(redis.call('INCRBY',KEYS[1],ARGV[1])) 1 total";
     uint32_t asks = (uint32_t)between(workload, 1, PIPELINE_MAX);
     if (chance(workload, LARGE_PER_MILLE)) store_large(workload, client);
     while (asks-- > 0) {
         uint64_t kind = random_below(&workload->random, 3);
         if (kind == 0) {
             uint64_t amount = between(workload, 1, AMOUNT_MAX);
-            ask_line(workload, client, "INCRBY total %u", (unsigned)amount);
+            ask_line(workload, client, "%s %u",
+                     chance(workload, SLOW_PER_MILLE) ? slow_increment : "INCRBY total",
+                     (unsigned)amount);
             expect(client, WAITING_ADDED, amount);
         } else if (kind == 1) {
             int64_t token = ledger_push(workload->ledger);

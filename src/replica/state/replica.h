@@ -8,7 +8,8 @@
  * replica_tick(); then replica_turn_end(), which seals the open batch; then the driver drains
  * disk requests, packets, finished sessions. It may drain disk requests and packets earlier too,
  * and should before replica_turn_end(): that is where a follower applies what a leader has
- * committed, and the entries that came with the news can be written meanwhile. Order between disk
+ * committed, and the entries that came with the news can be written meanwhile. A leader applies
+ * slow entries there, and its followers should know of their commit by then. Order between disk
  * requests and packets is kept by the replica itself: a packet that has to wait for the disk is not
  * handed out before.
  *
@@ -252,7 +253,8 @@ struct replica_config {
     void (*note_commit)(void *driver);
     /* A monotonic clock that times each entry and the load of a snapshot. It only decides when a
      * snapshot is due (replica_snapshot_limits.replay_ms), how much one event-loop iteration
-     * applies and indexes, and when a search query times out. NULL: they take no time. */
+     * applies and indexes, whether a commit is announced, and when a search query times out. NULL:
+     * they take no time. */
     uint64_t (*apply_clock_us)(void);
     /* The bytes that the driver holds for a client. NULL: none. */
     size_t (*driver_memory)(const struct session *session);
@@ -791,6 +793,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(reloads)                                                                                     \
     X(log_cuts)                                                                                    \
     X(input_bytes)                                                                                 \
+    X(commits_announced)                                                                           \
     X(busy_heard)                                                                                  \
     X(packets_in)                                                                                  \
     X(packets_out)                                                                                 \

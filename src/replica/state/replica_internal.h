@@ -246,6 +246,13 @@ struct deferral {
     int64_t withheld; /* the part of the ceiling that only a single command may use */
 };
 
+/* drain.c: a leader announces the commit index before an apply that is likely to be slow. */
+struct announcements {
+    uint64_t slow_us;      /* by which the latest entries were slow; 0: nothing is announced */
+    uint64_t queued_index; /* the commit index of the last announcement */
+    uint64_t sent_index;   /* of the last one that the driver has had the chance to send */
+};
+
 /* packets.c */
 struct outgoing_packets {
     struct replica_packet *packet_first, *packet_last;
@@ -355,6 +362,7 @@ struct replica {
     uint64_t obstacle_us; /* since when the open batch can't be sealed; 0: it can */
     bool is_held;         /* by its driver: nothing is applied */
     uint64_t persisted_told;
+    struct announcements announcements;
     bool link_up[RAFT_NODES_MAX + 1];
     struct pre_votes *pre_votes;
 

@@ -76,6 +76,20 @@ def test_nodes_run_a_script_together(witnesses):
             check("term" not in node.log()[at:], f"no election: {node.log()[at:]}")
 
 
+@pytest.mark.parametrize("witnesses", [0, 1], ids=["three_data_nodes", "witness"])
+def test_leader_announces_commits_after_a_slow_script(witnesses):
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM, witnesses) as cluster, Connection(cluster.leader()) as leader:
+        data_nodes = [node for node in cluster if not node.is_witness]
+        with bystanders(cluster) as send:
+            leader.do("EVAL", WRITING_LOOP, 0, 2_000_000)
+            announced = int(leader.info("raft_commits_announced"))
+            for runs, node in enumerate(data_nodes, 2):
+                node.do("EVAL", WRITING_LOOP, 0, 2_000_000)
+                expect([other.do("GET", "runs") for other in data_nodes], [str(runs)] * len(data_nodes), "the counter")
+            check(int(leader.info("raft_commits_announced")) >= announced + len(data_nodes), "each is announced")
+            send()
+
+
 def test_time_limits_do_not_count_a_slow_command():
     limits = [word for name in ("unsealed", "give-up", "sealed") for word in (f"--raft-{name}-timeout", "1500")]
     with nodes.Cluster(build.SERVER, 3, ["--enable-debug-command", "yes"]) as cluster:

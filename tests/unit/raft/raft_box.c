@@ -702,6 +702,10 @@ void box_notify(struct box *box, uint32_t id, uint32_t peer) {
     step(box, id, (struct raft_event){.type = RAFT_EVENT_NOTIFY, .node = peer});
 }
 
+void box_announce(struct box *box, uint32_t id) {
+    step(box, id, (struct raft_event){.type = RAFT_EVENT_ANNOUNCE});
+}
+
 void box_written(struct box *box, uint32_t id) {
     step(box, id, (struct raft_event){.type = RAFT_EVENT_WRITTEN});
 }

@@ -311,6 +311,10 @@ static void do_read(struct scenario *scenario) {
     if (raft_of(scenario, 1) == NULL) return;
     box_read(scenario->box, node(scenario, 1), number(scenario, 2), is(scenario, 3, "confirm"));
 }
+static void do_announce(struct scenario *scenario) {
+    box_announce(scenario->box, node(scenario, 1));
+}
+
 static void do_notify(struct scenario *scenario) {
     box_notify(scenario->box, node(scenario, 1), node(scenario, 2));
 }
@@ -693,6 +697,7 @@ static const struct {
     {"mute", do_mute, 3},
     {"nodes", do_nodes, 2},
     {"notify", do_notify, 3},
+    {"announce", do_announce, 2},
     {"written", do_written, 2},
     {"paused", do_paused, 2},
     {"persist", do_persist, 2},

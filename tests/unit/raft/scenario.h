@@ -39,7 +39,7 @@
  *   mute NODE NODE              what the first one sends to the second one is lost; "mend" ends it
  *   propose NODE BODY…          one entry each
  *   read NODE CONTEXT [confirm]
- *   notify NODE NODE, connected NODE NODE
+ *   notify NODE NODE, announce NODE, connected NODE NODE
  *   transfer NODE NODE|any [DURATION], keep NODE
  *   unfit NODE priority|last|full|no-room|damaged|stops|halted|unloaded|no…
  *   resign NODE

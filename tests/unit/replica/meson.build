@@ -1,5 +1,6 @@
 executable('tests', [
-    'test_admission.c', 'test_backpressure.c', 'test_blocked.c', 'test_catch_up.c', 'test_client_memory.c',
+    'test_admission.c', 'test_announcements.c', 'test_backpressure.c', 'test_blocked.c', 'test_catch_up.c',
+    'test_client_memory.c',
     'test_deferral.c', 'test_delays.c', 'test_deliveries.c', 'test_disk_budget.c', 'test_disk_space.c',
     'test_driver_calls.c', 'test_event_channels.c', 'test_gather.c', 'test_halt.c', 'test_large_entries.c', 'test_level.c',
     'test_malformed.c', 'test_memory_gate.c', 'test_operations.c',

@@ -305,6 +305,33 @@ static void hand_out(struct server *server) {
     hand_out_packets(server);
 }
 
+/* A frozen volume blocks such a write, and the loop with it. A member of a larger cluster must stay
+ * able to transfer leadership, and a node that shuts down must keep its time limit. */
+static bool may_append_inline(const struct server *server) {
+    return replica_state(server->replica) == REPLICA_RUNNING &&
+           !journal_is_synced(replica_journal(server->replica)) &&
+           replica_members(server->replica)->count == 1 &&
+           raft_role(replica_raft(server->replica)) == RAFT_LEADER &&
+           server->stop_phase == STOP_NONE;
+}
+
+/* Writes the batch that was just sealed to the page cache and applies it, which saves two thread
+ * switches and two iterations. Returns whether it has. */
+static bool append_inline(struct server *server) {
+    if (!may_append_inline(server)) return false;
+    marker_file_update(server);
+    note_vote_and_log(server);
+    const struct disk_request *request = replica_next_disk(server->replica);
+    if (request == NULL) return false;
+    if (!disk_append_inline(server->disk, request)) {
+        disk_submit(server->disk, request);
+        return false;
+    }
+    struct disk_completion completion = {.number = request->number};
+    replica_disk_completed(server->replica, &completion, server_moment(server));
+    return true;
+}
+
 /* Where the disk does not keep up with a snapshot, nothing is applied for a while: what changes
  * before its turn has to be copied, and memory is bounded. */
 static void hold_if_behind(struct server *server) {
@@ -328,9 +355,12 @@ static void end_turn(struct server *server) {
     clients_note_leader(server);
     if (server->closing != NULL) clients_close_marked(server);
     enum flush_result flushed = FLUSHED_EVERYTHING;
+    bool has_appended = false; /* an event, which replica_turn_end() has to follow */
     for (int round = 0; round < ROUNDS_MAX && flushed == FLUSHED_EVERYTHING; round++) {
         struct replica_moment moment = server_moment(server);
         replica_turn_end(server->replica, moment);
+        has_appended = append_inline(server);
+        if (has_appended) moment = server_moment(server);
         hand_out(server);
         flushed = flush_sessions(server, moment);
     }
@@ -357,7 +387,7 @@ static void end_turn(struct server *server) {
     sentinel_tend(server);
     set_replica_timer(server);
     if (stop_goes_on || psync_goes_on || graphs_go_on || gate_opened || flushed == FLUSHED_SLICE ||
-        clients_have_peeked(server) || server->unsent_kills != NULL)
+        has_appended || clients_have_peeked(server) || server->unsent_kills != NULL)
         ev_idle_start(server->loop, &server->event_loop->no_wait);
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))

@@ -159,23 +159,29 @@ static void seal_cell(struct append_file *file) {
 }
 
 /* The buffer as whole blocks, the last one filled up with the file's zeros; it stays in the buffer
- * unless it is full. `sync`: durable then. What found no room is written again as a whole. */
-static bool write_out(struct append_file *file, bool sync) {
+ * unless it is full. `sync`: durable then. After a failure it holds the same bytes as before. */
+static bool write_once(struct append_file *file, bool sync) {
     size_t size = (file->used + BLOCK_SIZE - 1) / BLOCK_SIZE * BLOCK_SIZE;
     memset(file->buffer + file->used, 0, size - file->used);
     if (file->sequence != 0 && file->used % CELL_SIZE != 0) seal_cell(file);
     if (size > file->size - file->start) size = file->size - file->start;
-    while (!write_blocks(file, size, sync)) {
-        int reason = errno;
-        if (is_full(reason) && file->await_room(file->context)) continue;
-        errno = reason;
-        return false;
-    }
+    if (!write_blocks(file, size, sync)) return false;
     file->has_news = false;
     size_t kept = file->used % BLOCK_SIZE;
     memmove(file->buffer, file->buffer + file->used - kept, kept);
     file->start += file->used - kept;
     file->used = kept;
+    return true;
+}
+
+/* What found no room is written again as a whole. */
+static bool write_out(struct append_file *file, bool sync) {
+    while (!write_once(file, sync)) {
+        int reason = errno;
+        if (is_full(reason) && file->await_room(file->context)) continue;
+        errno = reason;
+        return false;
+    }
     return true;
 }
 
@@ -206,6 +212,10 @@ static size_t piece_size(const struct append_file *file) {
     return BUFFER_SIZE - file->used;
 }
 
+static uint64_t place_of(const struct append_file *file, uint64_t offset) {
+    return file->sequence != 0 ? sector_stamps_place(offset) : offset;
+}
+
 bool append_file_put(struct append_file *file, uint64_t offset, struct bytes bytes) {
     if (bytes.size == 0) return true;
     uint64_t capacity = file->sequence != 0 ? sector_stamps_capacity(file->size) : file->size;
@@ -213,7 +223,7 @@ bool append_file_put(struct append_file *file, uint64_t offset, struct bytes byt
         errno = EFBIG;
         return false;
     }
-    uint64_t place = file->sequence != 0 ? sector_stamps_place(offset) : offset;
+    uint64_t place = place_of(file, offset);
     if (place != file->start + file->used && !move_to(file, place)) return false;
     while (bytes.size > 0) {
         size_t size = piece_size(file);
@@ -238,4 +248,26 @@ bool append_file_finish(struct append_file *file, bool sync) {
     if (fdatasync(file->fd) != 0) return false;
     file->has_unsynced = false;
     return true;
+}
+
+/* --- writing without a wait ------------------------------------------------------------------ */
+
+_Static_assert(2 * APPEND_FILE_CACHED_MAX + BLOCK_SIZE < BUFFER_SIZE,
+               "append_file_put() must not fill the buffer, because it would then await room");
+
+bool append_file_can_cache(const struct append_file *file, uint64_t offset, uint64_t size) {
+    return file->fd >= 0 && !file->is_direct && !file->has_news && size <= APPEND_FILE_CACHED_MAX &&
+           place_of(file, offset) == file->start + file->used;
+}
+
+bool append_file_cache(struct append_file *file, uint64_t offset, const struct bytes *spans,
+                       uint32_t count) {
+    size_t used = file->used;
+    bool fits = true;
+    for (uint32_t i = 0; i < count && fits; offset += spans[i++].size)
+        fits = append_file_put(file, offset, spans[i]);
+    if (fits && write_once(file, false)) return true;
+    file->used = used;
+    file->has_news = false;
+    return false;
 }

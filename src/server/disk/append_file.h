@@ -8,7 +8,7 @@
  * well. Writes that need no sync go to the page cache, and so do not wait for the device.
  *
  * Appends to a file follow each other, and behind them the file holds zeros: the rest of the last
- * block is written as such. All calls are of one thread; after a false one errno tells why. */
+ * block is written as such. One thread at a time may call; after a false call errno tells why. */
 #pragma once
 
 #include "base/bytes.h"
@@ -35,3 +35,14 @@ bool append_file_put(struct append_file *file, uint64_t offset, struct bytes byt
 
 /* Writes what is gathered; with `sync` all that was ever written to this file is durable then. */
 bool append_file_finish(struct append_file *file, bool sync);
+
+enum { APPEND_FILE_CACHED_MAX = 64 << 10 };
+
+/* Whether these bytes need nothing but one write to the page cache: they are few, the previous
+ * write went there too, and they continue it, so that no block has to be read. */
+bool append_file_can_cache(const struct append_file *file, uint64_t offset, uint64_t size);
+
+/* Does that write, and never calls await_room(). After a failure the file may hold a part of the
+ * spans, and the same append can be repeated with append_file_put(). */
+bool append_file_cache(struct append_file *file, uint64_t offset, const struct bytes *spans,
+                       uint32_t count) MUST_USE;

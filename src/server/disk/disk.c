@@ -81,6 +81,7 @@ struct disk {
     bool lacks_threads;
     char append_name[DISK_NAME_SIZE]; /* of the APPEND submitted last */
     uint32_t appending_lanes;         /* bits: those that may have that file open */
+    uint64_t inline_from_us;          /* until then, the loop leaves all APPENDs to the lanes */
     struct disk_file *list;           /* of the last LIST */
     char *zeros;
     struct disk_keeper keeper; /* zeroed: none */
@@ -177,11 +178,15 @@ static uint64_t now_us(void) {
 
 /* --- the log lanes --------------------------------------------------------------------------- */
 
+static bool has_open_file(const struct lane *lane, const char *name, uint32_t generation) {
+    return lane->append_generation == generation && strcmp(lane->append_name, name) == 0;
+}
+
 static void open_for_appends(struct lane *lane, const struct disk_request *request) {
     const struct disk *disk = lane->disk;
     uint32_t generation = atomic_load(&disk->generation);
     const char *name = request->name;
-    if (lane->append_generation == generation && strcmp(lane->append_name, name) == 0) return;
+    if (has_open_file(lane, name, generation)) return;
     if (!append_file_open(lane->append_file, disk->directory, name, request->sequence))
         end_process(disk, "open", name);
     snprintf(lane->append_name, sizeof(lane->append_name), "%s", name);
@@ -829,6 +834,65 @@ void disk_submit(struct disk *disk, const struct disk_request *request) {
     }
     lane_submit(disk->lanes[lane], request);
 }
+
+/* --- appends on the loop's thread ------------------------------------------------------------ */
+
+/* After a slow write the lanes take over for a multiple of its duration, so that the loop spends
+ * at most 2 % of its time in such writes. */
+enum {
+    INLINE_SLOW_US = 2000,
+    INLINE_PAUSE_FACTOR = 50,
+    INLINE_PAUSE_MAX_US = 60 * 1000 * 1000,
+    INLINE_WARNING_US = 1000 * 1000,
+};
+
+/* The loop may use the file of a lane whose completions it has all polled: the ring's counters
+ * order the accesses of both threads. The other lanes must be idle too, because a sync holds pages
+ * and the file system's journal, and a write could wait for it. */
+static bool log_lanes_are_idle(const struct disk *disk) {
+    for (uint32_t i = 0; i < DISK_LOG_QUEUES; i++) {
+        const struct lane *lane = disk->lanes[LANE_LOG + i];
+        if (lane != NULL && atomic_load(&lane->submitted) != lane->polled) return false;
+    }
+    return true;
+}
+
+static void note_inline_write(struct disk *disk, const char *name, uint64_t start_us) {
+    uint64_t end_us = now_us(), took_us = end_us - start_us;
+    if (took_us < INLINE_SLOW_US) return;
+    uint64_t pause_us = took_us * INLINE_PAUSE_FACTOR;
+    if (pause_us > INLINE_PAUSE_MAX_US) pause_us = INLINE_PAUSE_MAX_US;
+    disk->inline_from_us = end_us + pause_us;
+    if (took_us < INLINE_WARNING_US) return;
+    log_line(disk->log, LOG_LEVEL_WARNING,
+             "Writing to %s blocked all clients for %llu ms. Check whether the volume was frozen "
+             "or is overloaded",
+             name, (unsigned long long)took_us / 1000);
+}
+
+bool disk_append_inline(struct disk *disk, const struct disk_request *request) {
+    if (request->call != DISK_APPEND || request->sync || !log_lanes_are_idle(disk)) return false;
+    struct lane *lane = disk->lanes[lane_for(disk, request)];
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < request->span_count; i++)
+        size += request->spans[i].size;
+    if (!has_open_file(lane, request->name, atomic_load(&disk->generation)) ||
+        !append_file_can_cache(lane->append_file, request->offset, size))
+        return false;
+    uint64_t start_us = now_us();
+    if (start_us < disk->inline_from_us) return false;
+    bool is_written =
+        append_file_cache(lane->append_file, request->offset, request->spans, request->span_count);
+    if (!is_written && error_of_errno() != ERROR_DISK_FULL)
+        end_process(disk, "writing", request->name);
+    note_inline_write(disk, request->name, start_us);
+    if (!is_written) return false;
+    atomic_fetch_add(&disk->append_bytes, size);
+    atomic_fetch_add(&disk->appends, 1);
+    return true;
+}
+
+/* --- completions and figures ----------------------------------------------------------------- */
 
 static void count_sync(struct disk *disk, uint64_t took_us) {
     disk->syncs++;

@@ -49,6 +49,12 @@ int disk_descriptor(const struct disk *disk);
 enum { DISK_OPEN_MAX = 256 };
 void disk_submit(struct disk *disk, const struct disk_request *request);
 
+/* Carries out a small APPEND without a sync on the calling thread, which a frozen volume then
+ * blocks. True: it is written, and has no completion. False: pass the request to disk_submit().
+ * That is the answer for any other request, while a log queue has an open one, for the first APPEND
+ * to a file, if the disk is full, and for a while after a slow write. */
+bool disk_append_inline(struct disk *disk, const struct disk_request *request) MUST_USE;
+
 /* The next completion; what it points to is lent until the next call. Call it until it says false
  * whenever the descriptor is readable. */
 bool disk_poll(struct disk *disk, struct disk_completion *completion);

@@ -1,5 +1,6 @@
 """The event loop of a running node touches no file, and does not wait for a blocked log.
 
+The exception is in test_inline_appends.py: a single node writes to its log if it does not sync each write.
 Real frozen and hung volumes are in tests/torture."""
 import contextlib
 import os
@@ -20,6 +21,7 @@ from harness.waits import PATIENCE_SECONDS, await_fact
 
 CERTIFICATES = build.ROOT / "scripts" / "certificates"
 END_OF_START_UP = re.compile(r'unlink(?:at)?\(.*"unsynced".*')
+INLINE_APPEND = re.compile(r"pwritev\(\d+<[^>]*/log-\d+>")
 
 
 # --- system calls and page faults of the loop's thread ---
@@ -121,7 +123,8 @@ def loop_touches_no_file(count):
                        and target.info("raft_role") == "leader", "another node takes over")
         for node in members:
             expect(touched_mappings(node), [], "mapped files in use")
-            expect(file_calls(node), [], "file system calls of the event loop")
+            calls = [call for call in file_calls(node) if count > 1 or not INLINE_APPEND.match(call)]
+            expect(calls, [], "file system calls of the event loop")
 
 
 @pytest.mark.no_sanitizers

@@ -77,6 +77,19 @@ def test_power_loss_after_a_save(mode):
     check("Storage fault" not in node.log(), "the log reaches the snapshot")
 
 
+@pytest.mark.parametrize("commands", [["WAITAOF 1 0 0"], ["CONFIG SET appendfsync always", "SET other 1"]],
+                         ids=["waitaof", "always"])
+def test_power_loss_after_a_sync(commands):
+    """The event loop has made the writes, and another thread the sync."""
+    node = single_node(*EVERYSEC)
+    client = start(node)
+    count = write_unsynced(client)
+    for command in commands:
+        check(client.ask(command) in ("+OK", [1, 0]), command)
+    lose_power(node)
+    expect(start(node).ask("GET counter"), count, "the synced writes")
+
+
 @pytest.mark.parametrize("mode", MODES)
 def test_power_loss_after_a_new_password(mode):
     node = single_node(*MODES[mode], "--requirepass", "old")

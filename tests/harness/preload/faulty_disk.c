@@ -7,6 +7,8 @@
  *   <name>.late     each durable write takes its time
  *                   (300 ms, or as many milliseconds as the file says)
  *   <name>.hung     no durable write, sync or statvfs() returns while the file exists
+ *   <name>.frozen   no write of the event loop to a log file returns while the file exists
+ *   <name>.failing  no log file can be written without a sync: EIO
  *   <name>.full     no file finds room for more than it has, but for the one block that a replaced
  *                   file has left: ENOSPC
  *   <name>.copying  it copies on write, and is full: nothing can be written to a log file: ENOSPC
@@ -128,6 +130,9 @@ static void keep_synced_copy(int fd) {
 }
 
 ssize_t pwritev64(int fd, const struct iovec *spans, int count, off_t offset) {
+    while (gettid() == getpid() && is_on("frozen") && is_log_file(fd))
+        usleep(10 * 1000);
+    if (fails(is_on("failing") && is_log_file(fd), EIO)) return -1;
     if (is_on("volatile") && is_log_file(fd)) keep_synced_copy(fd);
     if (fails(needs_room(fd, spans, count, offset) && is_on("full"), ENOSPC)) return -1;
     if (fails(is_on("copying") && is_log_file(fd), ENOSPC)) return -1;

@@ -345,3 +345,74 @@ Test(append_file, waits_for_room_and_writes_all_of_it_then) {
     append_file_destroy(file);
     unlink(name_of_file());
 }
+
+/* --- writing without a wait ------------------------------------------------------------------- */
+
+/* Its log ends at `end`, and its last write went to the page cache. */
+static struct append_file *open_cached(char *expected, size_t end) {
+    struct append_file *file = append_file_create(await_room, NULL);
+    make_used_file();
+    machine.type = EXT4_SUPER_MAGIC;
+    memset(expected + CELL_SIZE, 'a', end - CELL_SIZE);
+    cr_assert(append_file_open(file, AT_FDCWD, name_of_file(), SEQUENCE));
+    append_file_use_cache(file, true);
+    cr_assert(append_file_put(file, CELL_SIZE, bytes_of(expected + CELL_SIZE, end - CELL_SIZE)));
+    cr_assert(append_file_finish(file, true));
+    return file;
+}
+
+Test(append_file, caches_only_a_small_append_that_continues_the_last_one) {
+    static char expected[SIZE];
+    enum { END = 700 };
+    struct append_file *file = open_cached(expected, END);
+    cr_expect(append_file_can_cache(file, END, APPEND_FILE_CACHED_MAX));
+    cr_expect_not(append_file_can_cache(file, END, APPEND_FILE_CACHED_MAX + 1));
+    cr_expect_not(append_file_can_cache(file, END + 1, 1));
+    cr_assert(append_file_open(file, AT_FDCWD, name_of_file(), SEQUENCE));
+    append_file_use_cache(file, true);
+    cr_expect_not(append_file_can_cache(file, END, 1), "the last block would have to be read");
+    append_file_close(file);
+    cr_expect_not(append_file_can_cache(file, 0, 1));
+    append_file_destroy(file);
+    unlink(name_of_file());
+}
+
+Test(append_file, a_synced_write_covers_the_cached_ones_before_it) {
+    static char expected[SIZE];
+    struct append_file *file = open_cached(expected, 700);
+    memcpy(expected + 700, "bcd", 3);
+    machine.syncs = 0;
+    cr_assert(append_file_cache(file, 700, (struct bytes[]){BYTES("b"), BYTES("c")}, 2));
+    cr_expect_eq(machine.syncs, 0);
+    append_file_use_cache(file, false);
+    cr_assert(append_file_put(file, 702, BYTES("d")));
+    cr_assert(append_file_finish(file, true));
+    cr_expect_eq(machine.syncs, 1, "RWF_DSYNC would cover only its own bytes");
+    expect_log(expected, "all three");
+    append_file_destroy(file);
+    unlink(name_of_file());
+}
+
+/* An append of more than a block fails after short writes. */
+Test(append_file, a_cached_write_to_a_full_disk_does_not_wait_and_can_be_repeated) {
+    static const size_t sizes[] = {1, CELL_LOG_SIZE, BLOCK, 3 * BLOCK + 5, APPEND_FILE_CACHED_MAX};
+    static char expected[SIZE];
+    size_t at = 700;
+    struct append_file *file = open_cached(expected, at);
+    for (size_t i = 0; i < COUNT_OF(sizes); at += sizes[i++]) {
+        memset(expected + at, 'b' + (int)i, sizes[i]);
+        struct bytes span = bytes_of(expected + at, sizes[i]);
+        machine.full_writes = 2;
+        machine.waits = 0;
+        cr_assert(append_file_can_cache(file, at, span.size));
+        cr_expect_not(append_file_cache(file, at, &span, 1));
+        cr_expect_eq(errno, ENOSPC);
+        cr_expect_eq(machine.waits, 0);
+        cr_assert(append_file_put(file, at, span));
+        cr_assert(append_file_finish(file, false));
+        cr_expect_eq(machine.waits, 1);
+        expect_log(expected, "the repeated append");
+    }
+    append_file_destroy(file);
+    unlink(name_of_file());
+}

@@ -396,6 +396,79 @@ Test(disk, carries_out_requests_of_a_queue_in_order_whatever_their_number) {
     place_clear(&place);
 }
 
+/* An APPEND of one byte without a sync. */
+static struct disk_request small_append(const char *name, uint64_t offset) {
+    static const struct bytes part = {"x", 1};
+    struct disk_request append = {
+        .number = offset, .call = DISK_APPEND, .offset = offset, .spans = &part, .span_count = 1};
+    snprintf(append.name, sizeof(append.name), "%s", name);
+    return append;
+}
+
+/* A busy machine can make a write slow, and inline appends then pause. */
+static void await_inline_append(struct place *place, const char *name, uint64_t *end) {
+    struct disk_request append = small_append(name, (*end)++);
+    for (int tries = 0; !disk_append_inline(place->disk, &append); tries++) {
+        cr_assert_lt(tries, 60000, "no inline append at %llu", (unsigned long long)append.offset);
+        nanosleep(&(struct timespec){.tv_nsec = 1000 * 1000}, NULL);
+    }
+}
+
+static void expect_append_by_lane(struct place *place, const char *name, uint64_t *end,
+                                  const char *reason) {
+    struct disk_request append = small_append(name, (*end)++);
+    cr_assert_not(disk_append_inline(place->disk, &append), "%s", reason);
+    cr_assert_eq(carry_out(place, &append).error, ERROR_NONE);
+    await_inline_append(place, name, end);
+}
+
+Test(disk, appends_inline_only_while_the_lanes_are_idle_and_have_the_file_open) {
+    struct place place;
+    place_init(&place);
+    struct disk_request create = {.call = DISK_CREATE, .name = "log-1", .size = 32768};
+    cr_assert_not(disk_append_inline(place.disk, &create));
+    cr_assert_eq(carry_out(&place, &create).error, ERROR_NONE);
+    uint64_t end = 0, second_end = 0;
+    expect_append_by_lane(&place, "log-1", &end, "the file is not open");
+    cr_expect_eq(disk_open_requests(place.disk), 0);
+    cr_expect_eq(disk_figures(place.disk).appends, 2);
+    cr_expect_eq(disk_figures(place.disk).append_bytes, 2);
+    cr_expect_eq(disk_figures(place.disk).syncs, 0);
+
+    const struct disk_request earlier[] = {
+        small_append("log-1", end++),
+        {.call = DISK_APPEND, .sync = true, .queue = 1, .name = "log-1"},
+        {.call = DISK_REPLACE, .name = "vote"}};
+    for (size_t i = 0; i < COUNT_OF(earlier); i++) {
+        struct disk_request append = small_append("log-1", end);
+        struct disk_completion completion;
+        disk_submit(place.disk, &earlier[i]);
+        do {
+            disk_wait(place.disk, 10000);
+            cr_assert_not(disk_append_inline(place.disk, &append), "request %zu is open", i);
+        } while (!disk_poll(place.disk, &completion));
+        await_inline_append(&place, "log-1", &end);
+    }
+
+    struct disk_request synced = small_append("log-1", end);
+    synced.sync = true;
+    cr_assert_not(disk_append_inline(place.disk, &synced));
+
+    snprintf(create.name, sizeof(create.name), "log-2");
+    cr_assert_eq(carry_out(&place, &create).error, ERROR_NONE);
+    expect_append_by_lane(&place, "log-1", &end, "the name may now mean another file");
+    second_end = end;
+    expect_append_by_lane(&place, "log-2", &second_end, "the next segment");
+
+    char into[16] = "", expected[sizeof(into)] = "";
+    memset(expected, 'x', end);
+    struct disk_request read = {
+        .call = DISK_READ, .name = "log-1", .size = sizeof(into), .into = into};
+    cr_assert_eq(carry_out(&place, &read).error, ERROR_NONE);
+    cr_expect_arr_eq(into, expected, sizeof(into));
+    place_clear(&place);
+}
+
 /* In a child: whatever it does to itself stays there. */
 _Noreturn static void ask_for_directory(const struct place *place, int said) {
     struct buffer problem = {0};

@@ -487,7 +487,7 @@ function render(status) {
     renderFreshness("warning", "Blocked");
     renderHealth({
       level: "warning", summary: `This node's event loop has been blocked for ${duration(status.stalled_ms)}.`,
-      advice: "A slow command or script is probably running. When it has finished, check SLOWLOG.",
+      advice: "A slow command or script is probably running. When it has finished, check SLOWLOG and the server log.",
     });
   }
   renderProgress(node);

@@ -68,6 +68,9 @@ fail() {
     exit 1
 }
 
+# is_service_link NAME: for a Service named redis-replica, Kubernetes sets REDIS_REPLICA_PORT=tcp://ADDRESS.
+is_service_link() { [[ $1 == *_PORT && ${!1-} == *://* ]]; }
+
 # read_variable NAME: sets `value`, and `variable` to the name that it has come from. Returns 1 if there is none.
 # NAME_FILE is read here and not by the server, so that a file that only root can read works too.
 read_variable() {
@@ -75,6 +78,7 @@ read_variable() {
     variable='' value=''
     for name in {REDIS,VALKEY}_{"$1","${1/MASTER/PRIMARY}"}; do
         file=${name}_FILE text=${!name-}
+        if is_service_link "$name"; then text=; fi
         if [ -n "${!file-}" ]; then
             [ -z "$text" ] || fail "$name and $file are both set: unset one of them"
             [ "$variable" != "$file" ] || continue
@@ -82,8 +86,7 @@ read_variable() {
             [ -n "$text" ] || fail "$file names an empty file: write the value to ${!file}"
             name=$file
         fi
-        # For a Service named redis-replica, Kubernetes sets REDIS_REPLICA_PORT=tcp://ADDRESS.
-        [[ -n $text && ($name != *_PORT || $text != *://*) ]] || continue
+        [ -n "$text" ] || continue
         [[ -z $value || $value == "$text" ]] || fail "$variable and $name differ: unset one of them"
         variable=$name value=$text
     done
@@ -400,9 +403,9 @@ run_other() {
 run() {
     # The HEALTHCHECK uses this port. Kubernetes ignores HEALTHCHECK, and a pod that was written for Redis
     # often has a redis_exporter sidecar on the same port, so there the port is opened only on request.
-    if [[ -n ${HAMOK_HTTP_PORT-} || -z ${KUBERNETES_SERVICE_HOST-} ]]; then
-        add_default http-port "${HAMOK_HTTP_PORT:-9121}"
-    fi
+    local port=${HAMOK_HTTP_PORT-}
+    if is_service_link HAMOK_HTTP_PORT; then port=; fi
+    if [[ -n $port || -z ${KUBERNETES_SERVICE_HOST-} ]]; then add_default http-port "${port:-9121}"; fi
     export HAMOK_DEFAULTS=$defaults$HAMOK_DEFAULTS
     exec "$@"
 }

@@ -145,6 +145,25 @@ def test_commands(directory):
         expect(output_of(directory, show, **environment), (defaults, 0), f"defaults with {environment}")
 
 
+def test_service_links(directory):
+    """Kubernetes sets NAME_PORT and more for each Service, so the name of one can match any variable for a port."""
+    ports = set(re.findall(r"\b(?:REDIS_|HAMOK_)?(\w+)_PORT\b", ENTRYPOINT.read_text()))
+    services = {f"{prefix}{name}" for prefix in ("REDIS", "VALKEY", "HAMOK")
+                for name in ("", "_RAFT", "_CLUSTER_ANNOUNCE", "_CLUSTER_ANNOUNCE_BUS", "_SENTINEL_ANNOUNCE",
+                             *(f"_{port}" for port in ports))}
+    check("HAMOK_HTTP" in services and "REDIS_TLS" in services, services)
+    links = {f"{service}_{name}": value for service in services for name, value in (
+        ("PORT", "tcp://127.0.0.1:1"), ("PORT_1_TCP", "tcp://127.0.0.1:1"), ("PORT_1_TCP_PROTO", "tcp"),
+        ("PORT_1_TCP_PORT", "1"), ("PORT_1_TCP_ADDR", "127.0.0.1"), ("SERVICE_HOST", "127.0.0.1"),
+        ("SERVICE_PORT", "1"), ("SERVICE_PORT_HTTP", "1"))}
+    (directory / "hamok-server").write_text('#!/bin/sh\necho "$HAMOK_DEFAULTS" "$@"\n')
+    (directory / "port").write_text("6380\n")
+    for environment in ({}, {"KUBERNETES_SERVICE_HOST": "k"}, {"REDIS_TLS_ENABLED": "yes"},
+                        {"REDIS_TLS_ENABLED": "yes", "REDIS_TLS_PORT_FILE": "port"}):
+        output, _ = output_of(directory, [], **environment)
+        expect(output_of(directory, [], **environment, **links), (output, 0), f"links with {environment}")
+
+
 def test_flags(directory):
     for environment, arguments, wanted in FLAGS:
         expect(output_of(directory, arguments, **environment), (f"hamok-server|{wanted}", 0), f"{environment}")
@@ -374,6 +393,16 @@ def test_health():
             await_fact(lambda: verdict(port) == ("/member: 200\n", 0), "a witness that follows a data node is healthy")
             data_node.kill()
             await_fact(lambda: verdict(port) == ("/member: 503\n", 1), "a witness without a leader is not")
+
+
+def test_health_with_service_link(directory):
+    """The script's copy has another default port."""
+    port = nodes.free_port([])
+    (directory / "check").write_text(HEALTHCHECK.read_text().replace("9121", str(port)))
+    with server(HAMOK_HTTP_PORT=str(port)):
+        await_fact(lambda: run_shell(directory, "bash check", HAMOK_HTTP_PORT=str(port))[1] == 0, "the node serves")
+        expect(run_shell(directory, "bash check", HAMOK_HTTP_PORT="tcp://127.0.0.1:1", REDIS_PORT_NUMBER=str(port)),
+               ("/member: 200\n", 0), "the default port")
 
 
 def test_versions():

@@ -24,12 +24,12 @@
 #include "src/server/export/export_options.h"
 #include "src/server/export/merge_dumps.h"
 #include "src/server/os/crash.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/os/init_process.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/system_memory.h"
 #include "src/server/os/version.h"
 #include "src/server/server.h"
-#include "src/server/startup_check.h"
 #include "storages/core/keyspace/compatibility.h"
 
 /* Whether the program was started through a link with this name. */
@@ -70,19 +70,23 @@ static int print_help(void) {
            "  hamok-server                             run a single node on port 6379\n"
            "  hamok-server --port 7001 --dir /var/lib/hamok\n"
            "  hamok-server /etc/redis/redis.conf --loglevel verbose\n"
-           "  hamok-server --port 7001 --dir n1 --cluster h1:7001,h2:7001,h3:7001\n"
-           "                                           bootstrap these three, or join them\n"
-           "  hamok-server --port 7004 --dir n4 --join h1:7001\n"
-           "                                           join a running cluster\n"
-           "  hamok-server --port 7001 --dir n3 --cluster h1:7001,h2:7001,h3:7001 \\\n"
-           "      --raft-role witness                  vote and store the log, but load no data\n"
            "  hamok-server --dir n1 --export dump.rdb  export a node's data\n"
            "  hamok-server --dir n1 --list             find a FLUSHALL in the history\n"
            "  hamok-server --dir n1 --export dump.rdb --until 2023-11-14T22:13:20Z\n"
            "                                           export the data as it was at that time\n"
            "  hamok-server --dir n1 --recover          make the survivor of a lost quorum a\n"
            "                                           cluster of one (asks for --confirm)\n\n"
-           "The nodes of a cluster also use port + 10000 to connect to each other.\n");
+           "Clusters:\n"
+           "  hamok-init h1 h2 h3                      write a complete set-up with TLS\n"
+           "  hamok-server --cluster h1:6379,h2:6379,h3:6379 \\\n"
+           "      --raft-secret \"$SECRET\" --requirepass \"$PASSWORD\"\n"
+           "                                           or run this on h1, h2 and h3\n"
+           "  hamok-server --join h1:6379 --raft-secret \"$SECRET\" --requirepass \"$PASSWORD\"\n"
+           "                                           add a node to a running cluster\n\n"
+           "  All nodes need the same raft-secret, such as the output of openssl rand -hex 32.\n"
+           "  They connect to each other on port + 10000, at the bind addresses. With\n"
+           "  --raft-role witness, a node votes and stores the log, but loads no data.\n\n"
+           "See man hamok-server for the options, and man hamok.conf for all directives.\n");
     return 0;
 }
 
@@ -115,26 +119,34 @@ static bool enter_directory(struct server *server, bool *is_created, struct buff
     }
     if (getcwd(server->directory, sizeof(server->directory)) == NULL)
         snprintf(server->directory, sizeof(server->directory), "%s", dir);
+    /* Relative names, also those with "..", still resolve from the removed directory. */
+    if (server->only_checks && *is_created) (void)rmdir(server->directory);
     /* CONFIG GET dir is for who works elsewhere: a backup script. */
     struct bytes whole = bytes_of_text(server->directory);
     return config_assign(&server->config, CONFIG_DIR_ROW, CONFIG_FROM_FILE, &whole, 1, error);
 }
 
+static bool can_append(const char *path, bool may_create) {
+    if (!may_create) return file_can_write(path);
+    int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
+    if (fd >= 0) close(fd);
+    return fd >= 0;
+}
+
 static bool open_log(struct server *server, struct buffer *error) {
     const struct config *config = &server->config;
     const char *path = CONFIG_STRING(config, LOGFILE);
-    server->log.least = (enum log_level)CONFIG_NUMBER(config, LOGLEVEL);
     server->log.role = 'C';
-    log_set_path(&server->log, path);
-    if (CONFIG_IS_ON(config, SYSLOG_ENABLED))
-        log_set_syslog(&server->log, CONFIG_STRING(config, SYSLOG_IDENT),
-                       (int)CONFIG_NUMBER(config, SYSLOG_FACILITY));
-    if (path[0] == '\0') return true;
-    int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
-    if (fd >= 0) {
-        close(fd);
-        return true;
+    server->log.is_for_check = server->only_checks;
+    server->log.least = LOG_LEVEL_WARNING;
+    if (!server->only_checks) {
+        server->log.least = (enum log_level)CONFIG_NUMBER(config, LOGLEVEL);
+        log_set_path(&server->log, path);
+        if (CONFIG_IS_ON(config, SYSLOG_ENABLED))
+            log_set_syslog(&server->log, CONFIG_STRING(config, SYSLOG_IDENT),
+                           (int)CONFIG_NUMBER(config, SYSLOG_FACILITY));
     }
+    if (path[0] == '\0' || can_append(path, !server->only_checks)) return true;
     buffer_append_format(error, "can't open the log file '%s': %s: correct the logfile directive",
                          path, strerror(errno));
     return false;
@@ -251,7 +263,7 @@ static void log_banner(const struct server *server) {
 static void log_files(const struct server *server, bool is_created) {
     const struct config *config = &server->config;
     const char *dump = CONFIG_STRING(config, DBFILENAME);
-    if (is_created)
+    if (is_created && !server->only_checks)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Created the data directory %s. If this node should have its old data, stop it "
                  "and correct dir",
@@ -295,7 +307,8 @@ static bool load_config(struct server *server, int count, char **arguments, stru
     config_hide_secrets(count, arguments);
     config_apply_role(config);
     return is_loaded && check_port(config, error) && check_timing(config, error) &&
-           check_disk_timeout(config, error) && witness_check_config(config, error);
+           check_disk_timeout(config, error) && witness_check_config(config, error) &&
+           cluster_directives_check(config, error);
 }
 
 static bool start(struct server *server, struct buffer *error) {
@@ -303,7 +316,7 @@ static bool start(struct server *server, struct buffer *error) {
     bool is_created;
     if (!enter_directory(server, &is_created, error) || !open_log(server, error)) return false;
     if (!secret_files_read(&server->config, error)) return false;
-    bool detach = should_detach(server);
+    bool detach = !server->only_checks && should_detach(server);
     if (detach && (server->report = daemon_detach()) < 0) {
         buffer_append_format(error, "can't daemonize: %s", strerror(errno));
         return false;
@@ -365,16 +378,14 @@ int main(int count, char **arguments) {
     config_init(&server->config);
     int status = 1;
     server->report = -1;
-    bool only_checks = take_option(&count, arguments, "--check-config");
-    bool is_loaded = load_config(server, count - 1, arguments + 1, &error) &&
-                     cluster_directives_check(&server->config, &error);
-    if (is_loaded && only_checks && startup_check_config(server, &error)) {
+    server->only_checks = take_option(&count, arguments, "--check-config");
+    if (!load_config(server, count - 1, arguments + 1, &error) || !start(server, &error)) {
+        tell_failure(server, buffer_bytes(&error));
+    } else if (server->only_checks) {
         printf("The configuration is valid\n");
         status = 0;
-    } else if (is_loaded && !only_checks && start(server, &error)) {
-        status = server_run(server);
     } else {
-        tell_failure(server, buffer_bytes(&error));
+        status = server_run(server);
     }
     if (server->has_begun) daemon_remove_pid(&server->config);
     server_close(server);

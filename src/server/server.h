@@ -15,7 +15,9 @@
 #include "src/server/state/server_state.h"
 
 /* Everything up to being ready to serve, in a server whose config and log are set. False with one
- * line in `error`. */
+ * line in `error`. With server->only_checks, it takes the same steps up to the opening of the peer
+ * port, but writes no file, loads no data and does not run the loop, and its sockets do not listen.
+ */
 bool server_open(struct server *server, struct buffer *error) MUST_USE;
 /* Serves until it is told to stop; the process's exit status. */
 int server_run(struct server *server);

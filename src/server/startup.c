@@ -31,6 +31,7 @@
 #include "src/server/monitor/elections.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/monitor/observer.h"
+#include "src/server/monitor/placeholder_log.h"
 #include "src/server/monitor/shard_log.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/net/credentials.h"
@@ -58,6 +59,7 @@
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/shards/member_list.h"
 #include "src/server/shards/shard_view.h"
+#include "src/server/startup_check.h"
 #include "src/server/startup_identity.h"
 #include "src/server/state/entry_room.h"
 #include "src/server/state/memory_release.h"
@@ -188,7 +190,9 @@ static struct replica_config describe_replica(struct server *server) {
 
 static bool open_cluster(struct server *server, struct buffer *error) {
     cluster_log_unused_directives(server);
-    if (cluster_is_wanted(server)) return cluster_open(server, error);
+    if (cluster_is_wanted(server))
+        return startup_check_ports(&server->config, config_own_port(&server->config) != 0, error) &&
+               cluster_open(server, error);
     if (identity_is_founded(&server->identity)) return true;
     buffer_append_format(error,
                          "%s belongs to a node whose bootstrap or join did not complete: start it "
@@ -241,6 +245,7 @@ static bool open_process(struct server *server, struct buffer *error) {
         buffer_append_format(error, "can't use epoll: %s", strerror(errno));
         return false;
     }
+    if (server->only_checks) return true;
     if (disk_open(server->directory, &server->log, &server->disk, error) != ERROR_NONE)
         return false;
     log_start_thread(&server->log);
@@ -256,6 +261,7 @@ static bool open_configured_parts(struct server *server, struct buffer *error) {
     if (!registry_rename(server->registry, &server->config, error)) return false;
     registry_warn_of_renamings(server->registry, &server->log);
     if (!startup_driver_open(server, error)) return false;
+    if (!startup_check_ports(&server->config, false, error)) return false;
     resolve_bind(server);
     return open_credentials(server, error) && listeners_open(server, error) &&
            sentinel_open(server, error) && http_open(server, error) &&
@@ -351,10 +357,17 @@ static bool begin_serving(struct server *server, struct buffer *error) {
     return true;
 }
 
+/* A running node logs these warnings from its timer, because it can be reconfigured. */
+static bool finish_check(struct server *server, struct buffer *error) {
+    credentials_log_expiry(server->credentials);
+    placeholder_log_files(server);
+    return startup_read_identity(server, error) && open_cluster(server, error);
+}
+
 bool server_open(struct server *server, struct buffer *error) {
-    if (!open_process(server, error) || !open_configured_parts(server, error) ||
-        !open_identity(server, error))
-        return false;
+    if (!open_process(server, error) || !open_configured_parts(server, error)) return false;
+    if (server->only_checks) return finish_check(server, error);
+    if (!open_identity(server, error)) return false;
     create_parts_before_replica(server);
     bool is_unfounded;
     if (!open_replica(server, &is_unfounded, error)) return false;

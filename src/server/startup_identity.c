@@ -149,6 +149,21 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
     return wrong == ERROR_NONE || refuse_directory(server, wrong, error);
 }
 
+bool startup_read_identity(struct server *server, struct buffer *error) {
+    bool begins_anew = restore_is_pending(server);
+    enum error wrong = identity_load(&server->identity);
+    if (wrong != ERROR_NONE && wrong != ERROR_NOT_FOUND)
+        return refuse_directory(server, wrong, error);
+    if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
+    if (!witness_check_directory(server, error)) return false;
+    if (wrong == ERROR_NONE && !(begins_anew && identity_known(&server->identity).count == 1))
+        return true;
+    if (!begins_anew && has_orphaned_log(server, error)) return false;
+    draw_identity(server);
+    if (!cluster_is_wanted(server)) found_alone(server);
+    return true;
+}
+
 /* The dump is read. What it holds may be that of a founding that was interrupted. */
 static bool settle_identity(struct server *server, struct buffer *error) {
     struct identity *identity = &server->identity;

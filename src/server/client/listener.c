@@ -150,6 +150,7 @@ static bool open_port(struct server *server, const struct config *config,
         .purpose = port->log_suffix,
         .directive_prefix = port->directive_prefix,
         .names = server->bind_names,
+        .is_trial = server->only_checks,
     };
     struct sockets sockets = {0};
     if (wanted.port != 0 && !sockets_open(&wanted, &server->log, &sockets, error)) return false;
@@ -181,6 +182,7 @@ static bool open_unix(struct server *server, const struct config *config, struct
         .backlog = (int)CONFIG_NUMBER(config, TCP_BACKLOG),
     };
     if (wanted.path[0] == '\0') return true;
+    if (server->only_checks) return sockets_check_unix(&wanted, error);
     int fd = sockets_open_unix(&wanted, error);
     if (fd >= 0) add_listener(server, fd, DOOR_UNIX, NULL);
     return fd >= 0;
@@ -190,6 +192,7 @@ static bool open_unix(struct server *server, const struct config *config, struct
 static bool open_admin(struct server *server, const struct config *config, struct buffer *error) {
     struct unix_socket wanted = {.path = ADMIN_SOCKET_NAME, .mode = 0600, .backlog = 16};
     if (!CONFIG_IS_ON(config, ADMIN_SOCKET)) return true;
+    if (server->only_checks) return sockets_check_unix(&wanted, error);
     int fd = sockets_open_unix(&wanted, error);
     if (fd >= 0) add_listener(server, fd, DOOR_ADMIN, NULL);
     return fd >= 0;
@@ -207,7 +210,9 @@ bool listeners_open(struct server *server, struct buffer *error) {
     const struct config *config = &server->config;
     bool done = open_ports(server, config, NULL, error) && open_unix(server, config, error) &&
                 open_admin(server, config, error);
-    if (done && server->listener_count == 0) {
+    bool has_unix =
+        CONFIG_STRING(config, UNIXSOCKET)[0] != '\0' || CONFIG_IS_ON(config, ADMIN_SOCKET);
+    if (done && server->listener_count == 0 && !has_unix) {
         buffer_append_format(
             error, "nothing to listen on: set a nonzero port or tls-port, or a unixsocket");
         done = false;

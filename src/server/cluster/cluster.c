@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "src/server/cluster/admission.h"
+#include "src/server/cluster/own_address.h"
 #include "src/server/cluster/placement.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_contact.h"
@@ -66,6 +67,7 @@ static bool open_peer_port(const struct server *server, struct sockets *sockets,
         .backlog = PEER_BACKLOG,
         .purpose = " for peers (port + 10000)",
         .names = server->bind_names,
+        .is_trial = server->only_checks,
     };
     if (!sockets_open(&wanted, &server->log, sockets, error)) return false;
     if (sockets->count == 0)
@@ -199,8 +201,20 @@ static bool found_cluster(struct server *server, struct founding_wait *wait) {
     return true;
 }
 
+/* In a cluster, this mistake fails the start. */
+static void log_invalid_announce(const struct server *server) {
+    struct founding_address announced;
+    struct buffer error = {0};
+    bool given;
+    if (!address_read_announced(&server->config, &announced, &given, &error))
+        log_line(&server->log, LOG_LEVEL_WARNING, "Without effect: %.*s", (int)error.size,
+                 error.data);
+    buffer_clear(&error);
+}
+
 void cluster_log_unused_directives(const struct server *server) {
     if (!identity_is_founded(&server->identity)) return;
+    if (identity_known(&server->identity).count == 1) log_invalid_announce(server);
     if (identity_known(&server->identity).count == 1 && has_secret(server) &&
         !has_peer_port(server))
         log_line(&server->log, LOG_LEVEL_NOTICE,
@@ -311,11 +325,21 @@ bool cluster_open(struct server *server, struct buffer *error) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "This node serves as a single-node cluster until the other nodes in --cluster "
                  "join it, which they do only if their data directories are empty");
+    if (placement.remote_host[0] != '\0')
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "This node is unreachable for other machines, such as %s: bind has only loopback "
+                 "addresses (%s). Set bind * -::*, unless a proxy forwards port %lld to this node",
+                 placement.remote_host, CONFIG_STRING(&server->config, BIND),
+                 (long long)config_own_port(&server->config) + PEER_PORT_OFFSET);
     struct peers_config config;
     configure_place(server, &placement, &config);
     bool founded = identity_is_founded(&server->identity);
     struct sockets sockets;
     if (!open_peer_port(server, &sockets, error)) return false;
+    if (server->only_checks) {
+        sockets_close(&sockets);
+        return true;
+    }
     config.listeners = sockets.fds;
     config.listener_count = sockets.count;
     configure_links(server, &config);

@@ -29,6 +29,14 @@ static uint32_t list_port_listeners(const struct server *server, int fds[static 
     return count;
 }
 
+bool address_binds_only_loopback(const struct server *server) {
+    int listeners[LISTENERS_MAX] = {0};
+    uint32_t count = list_port_listeners(server, listeners);
+    for (uint32_t i = 0; i < count; i++)
+        if (!address_is_bound_to_loopback(listeners[i])) return false;
+    return count > 0;
+}
+
 void address_follow_bind(const struct server *server, struct founding_address *address) {
     const struct members *members = replica_members(server->replica);
     if (members == NULL || members->count != 1 || strcmp(address->host, "127.0.0.1") != 0 ||

@@ -14,6 +14,8 @@ bool address_read_announced(const struct config *config, struct founding_address
 bool address_towards(const struct server *server, struct host_table *hosts,
                      const struct founding_address *member, struct founding_address *own,
                      struct buffer *error) MUST_USE;
+/* Whether no other machine can connect to this node's ports directly. */
+bool address_binds_only_loopback(const struct server *server);
 /* A single node's member entry has 127.0.0.1, whatever `bind` is. Replaces that host in `address`
  * if the node does not listen on it. */
 void address_follow_bind(const struct server *server, struct founding_address *address);

@@ -1,6 +1,7 @@
 /* placement.c: see placement.h. */
 #include "src/server/cluster/placement.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "src/server/cluster/own_address.h"
@@ -62,12 +63,6 @@ static bool parse(const struct config *config, bool is_member, struct placement 
     return joins ? parse_join(config, placement, error) : parse_list(config, placement, error);
 }
 
-static bool refuse_without_secret(struct buffer *error) {
-    buffer_append_format(error, "a cluster that spans machines requires raft-secret or tls-cluster "
-                                "yes: use the same setting on all nodes");
-    return false;
-}
-
 bool placement_lists_peers(const struct config *config) {
     const char *text = CONFIG_STRING(config, CLUSTER);
     struct founding_address list[RAFT_NODES_MAX];
@@ -77,17 +72,6 @@ bool placement_lists_peers(const struct config *config) {
     const char *announce = CONFIG_STRING(config, ANNOUNCE);
     if (announce[0] != '\0' && strcasecmp(announce, text) != 0) return true;
     return config_guards_peers(config) && !address_is_loopback(list[0].host);
-}
-
-bool placement_check_directives(const struct config *config, struct buffer *error) {
-    struct placement placement;
-    bool given;
-    if (!parse(config, false, &placement, error)) return false;
-    if (!address_read_announced(config, &placement.own, &given, error)) return false;
-    if (config_guards_peers(config) || (placement.count < 2 && !placement.joins)) return true;
-    for (uint32_t i = 0; i < placement.count; i++)
-        if (address_is_beyond(placement.list[i].host)) return refuse_without_secret(error);
-    return true;
 }
 
 /* A node that authenticates its peers starts either way, so it does not wait for the name. */
@@ -238,6 +222,27 @@ static enum outcome place_member(const struct server *server, struct host_table 
     return is_settled ? OUTCOME_SETTLED : OUTCOME_FOUND;
 }
 
+/* --- bind ------------------------------------------------------------------------------------- */
+
+static void note_if_remote(struct host_table *hosts, const char *host,
+                           struct placement *placement) {
+    if (!address_is_loopback(host) && !address_resolves_to_loopback(hosts, host))
+        snprintf(placement->remote_host, sizeof(placement->remote_host), "%s", host);
+}
+
+/* This gives only a warning, because a proxy or a tunnel may forward the peer port to loopback. */
+static void find_remote_host(const struct server *server, struct host_table *hosts,
+                             struct placement *placement) {
+    bool is_member = identity_is_founded(&server->identity);
+    struct identity_list known = identity_known(&server->identity);
+    if (!address_binds_only_loopback(server)) return;
+    for (uint32_t i = 0; is_member && i < known.count; i++)
+        if (known.at[i].id != server->identity.id)
+            note_if_remote(hosts, known.at[i].host, placement);
+    for (uint32_t i = 0; (!is_member || placement->awaits_others) && i < placement->count; i++)
+        if (i != placement->self) note_if_remote(hosts, placement->list[i].host, placement);
+}
+
 /* --- waiting for names ------------------------------------------------------------------------ */
 
 static enum outcome run_pass(const struct server *server, struct host_table *hosts,
@@ -248,9 +253,14 @@ static enum outcome run_pass(const struct server *server, struct host_table *hos
     if (!parse(&server->config, is_member, placement, error)) return OUTCOME_WRONG;
     enum outcome outcome = is_member ? place_member(server, hosts, placement, error)
                                      : place_empty_node(server, hosts, placement, error);
-    if (!placement->secret_required || server_guards_peers(server)) return outcome;
-    (void)refuse_without_secret(error);
-    return OUTCOME_WRONG;
+    if (placement->secret_required && !server_guards_peers(server)) {
+        buffer_append_format(error, "a cluster that spans machines requires raft-secret or "
+                                    "tls-cluster yes: use the same setting on all nodes");
+        return OUTCOME_WRONG;
+    }
+    if (outcome == OUTCOME_FOUND && !host_table_is_pending(hosts)) outcome = OUTCOME_SETTLED;
+    if (outcome != OUTCOME_WRONG) find_remote_host(server, hosts, placement);
+    return outcome;
 }
 
 typedef void pause_function(struct server *server, uint64_t duration_us);
@@ -296,11 +306,11 @@ bool placement_check(struct server *server, struct buffer *error) {
 }
 
 bool placement_find(struct server *server, struct placement *placement, struct buffer *error) {
-    pause_function *pause = identity_is_founded(&server->identity) ? pause_blocking : pause_serving;
+    bool may_serve = !identity_is_founded(&server->identity) && !server->only_checks;
+    pause_function *pause = may_serve ? pause_serving : pause_blocking;
     struct host_table *hosts = host_table_create();
     enum outcome outcome = run_passes(server, hosts, pause, placement, error);
     for (uint64_t log_us = 0; outcome == OUTCOME_UNRESOLVED && !server->stopping;) {
-        server_let_parent_go(server);
         if (clock_us() >= log_us) {
             log_us = clock_us() + log_again_us;
             log_line(&server->log, LOG_LEVEL_WARNING,
@@ -308,6 +318,8 @@ bool placement_find(struct server *server, struct placement *placement, struct b
                      "address",
                      host_table_unresolved(hosts));
         }
+        if (!may_serve) break;
+        server_let_parent_go(server);
         pause_serving(server, retry_us);
         host_table_refresh(hosts);
         outcome = run_passes(server, hosts, pause_serving, placement, error);

@@ -15,16 +15,17 @@ struct placement {
     bool secret_required;        /* some address may be on another machine */
     bool list_differs;           /* from the members in the data directory */
     bool awaits_others;          /* it lists several nodes, and this one is the only member */
+    /* A host that may be remote, if this node listens only on loopback; otherwise empty. */
+    char remote_host[IDENTITY_HOST_SIZE];
 };
 
 /* Whether --cluster concerns other nodes: it has several addresses, or one that differs from
  * --announce, or one that other machines can use. */
 bool placement_lists_peers(const struct config *config);
-/* The syntax of the three directives, and whether they fit together. Resolves no name. */
-bool placement_check_directives(const struct config *config, struct buffer *error) MUST_USE;
 /* Finds the errors that waiting cannot cure. Does not run the event loop. */
 bool placement_check(struct server *server, struct buffer *error) MUST_USE;
 /* An empty node runs the event loop until it knows its own address, or until the process stops:
- * then the result is true and *placement is undefined. A member never waits for long. */
+ * then the result is true and *placement is undefined. A member never waits for long.
+ * --check-config does not wait either, and then placement->own may be unknown. */
 bool placement_find(struct server *server, struct placement *placement,
                     struct buffer *error) MUST_USE;

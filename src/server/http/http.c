@@ -164,10 +164,15 @@ bool http_open(struct server *server, struct buffer *error) {
         .purpose = " for HTTP",
         .directive_prefix = "http-",
         .names = server->bind_names,
+        .is_trial = server->only_checks,
     };
     struct sockets listeners;
     if (wanted.port == 0) return true;
     if (!sockets_open(&wanted, &server->log, &listeners, error)) return false;
+    if (server->only_checks) {
+        sockets_close(&listeners);
+        return http_server_is_supported(error);
+    }
 
     struct http *http = memory_allocate_zeroed(sizeof(*http));
     server->http = http;

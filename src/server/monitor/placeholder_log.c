@@ -2,6 +2,7 @@
 #include "src/server/monitor/placeholder_log.h"
 
 #include "base/hash.h"
+#include "src/server/acl/file_users.h"
 #include "src/server/config/log_arguments.h"
 #include "storages/core/acl/users.h"
 
@@ -56,10 +57,9 @@ static void list_users_with_placeholders(const struct users *users, struct buffe
     }
 }
 
-static void check_users(struct placeholder_log *logged, const struct server *server) {
-    const struct users *users = storages_users(replica_storages(server->replica));
-    /* Before that, the node may be replaying passwords that have been replaced. */
-    if (!server->startup->is_ready || users->changes == logged->user_changes) return;
+static void check_users(struct placeholder_log *logged, const struct server *server,
+                        const struct users *users) {
+    if (users->changes == logged->user_changes) return;
     logged->user_changes = users->changes;
     struct buffer names = {0};
     list_users_with_placeholders(users, &names);
@@ -76,5 +76,23 @@ static void check_users(struct placeholder_log *logged, const struct server *ser
 
 void placeholder_log_update(struct placeholder_log *logged, const struct server *server) {
     check_directives(logged, server);
-    check_users(logged, server);
+    /* Before that, the node may be replaying passwords that have been replaced. */
+    if (server->startup->is_ready)
+        check_users(logged, server, storages_users(replica_storages(server->replica)));
+}
+
+void placeholder_log_files(const struct server *server) {
+    struct placeholder_log logged = {0};
+    struct log_arguments lines = {0};
+    struct buffer unused = {0};
+    struct storages *scratch = storages_create(0);
+    storages_raise_level(scratch, LEVEL_NEWEST);
+    struct user_rules by = {.rights = storages_rights(scratch, server->registry)};
+    check_directives(&logged, server);
+    if (file_users_read(server, &lines, &unused, &unused) && lines.count > 0 &&
+        storages_set_users(scratch, &by, lines.args, lines.count, &unused))
+        check_users(&logged, server, storages_users(scratch));
+    storages_destroy(scratch);
+    buffer_clear(&unused);
+    log_arguments_clear(&lines);
 }

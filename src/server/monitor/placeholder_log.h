@@ -14,3 +14,5 @@ struct placeholder_log {
 
 /* Call this periodically. It covers files and commands alike, and logs each finding once. */
 void placeholder_log_update(struct placeholder_log *logged, const struct server *server);
+/* For --check-config: the same warnings for the directives and the users of the files. */
+void placeholder_log_files(const struct server *server);

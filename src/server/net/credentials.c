@@ -335,11 +335,15 @@ static void tell_of_expiry(struct credentials *credentials, enum certificate whi
     buffer_clear(&text);
 }
 
+void credentials_log_expiry(struct credentials *credentials) {
+    for (enum certificate which = 0; which < CERTIFICATES; which++)
+        tell_of_expiry(credentials, which);
+}
+
 void credentials_cron(struct credentials *credentials) {
     uint64_t now_us = clock_us();
     if (!names_certificate(credentials) || now_us - credentials->looked_us < look_us) return;
     credentials->looked_us = now_us;
     if (!credentials->check.job.is_running) begin_check(credentials, false, false);
-    for (enum certificate which = 0; which < CERTIFICATES; which++)
-        tell_of_expiry(credentials, which);
+    credentials_log_expiry(credentials);
 }

@@ -59,6 +59,8 @@ struct credentials_expiry {
 struct credentials_expiry credentials_expiry(const struct credentials *credentials);
 /* SIGHUP. */
 void credentials_renew(struct credentials *credentials);
+/* Warns of each certificate that expires soon, at most once a day. */
+void credentials_log_expiry(struct credentials *credentials);
 /* About once a second: has a thread look at the files, and tells of a certificate that soon
  * expires. */
 void credentials_cron(struct credentials *credentials);

@@ -14,10 +14,12 @@
 
 #include "src/server/config/config_text.h"
 #include "src/server/net/bind_names.h"
+#include "src/server/os/durable_file.h"
 
 /* --- TCP ------------------------------------------------------------------------------------- */
 
-static int listen_at(struct bind_address at, uint16_t port, int backlog) {
+static int listen_at(struct bind_address at, const struct sockets_wanted *wanted) {
+    uint16_t port = wanted->is_trial ? 0 : wanted->port;
     int family = at.address.ss_family;
     if (family == AF_INET6)
         ((struct sockaddr_in6 *)&at.address)->sin6_port = htons(port);
@@ -28,7 +30,8 @@ static int listen_at(struct bind_address at, uint16_t port, int backlog) {
     int on = 1;
     if (family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    if (bind(fd, (struct sockaddr *)&at.address, at.size) == 0 && listen(fd, backlog) == 0)
+    if (bind(fd, (struct sockaddr *)&at.address, at.size) == 0 &&
+        (wanted->is_trial || listen(fd, wanted->backlog) == 0))
         return fd;
     int reason = errno;
     close(fd);
@@ -53,6 +56,30 @@ static bool is_unsupported(int family, int reason) {
            (reason == EADDRNOTAVAIL && family == AF_INET6 && !has_six());
 }
 
+/* The IP address, which is all zeros for a wildcard. */
+static struct bytes ip_of(const struct sockaddr_storage *address) {
+    if (address->ss_family == AF_INET6)
+        return bytes_of(&((const struct sockaddr_in6 *)address)->sin6_addr,
+                        sizeof(struct in6_addr));
+    return bytes_of(&((const struct sockaddr_in *)address)->sin_addr, sizeof(struct in_addr));
+}
+
+/* Whether one of the sockets would keep this address from listening on the same port. */
+static bool overlaps(const struct sockaddr_storage *address, const struct sockets *sockets) {
+    struct bytes ip = ip_of(address), any = bytes_of(&in6addr_any, ip.size);
+    for (uint32_t i = 0; i < sockets->count; i++) {
+        struct sockaddr_storage other = {0};
+        socklen_t size = sizeof(other);
+        if (getsockname(sockets->fds[i], (struct sockaddr *)&other, &size) != 0 ||
+            other.ss_family != address->ss_family)
+            continue;
+        if (bytes_equal(ip, ip_of(&other)) || bytes_equal(ip, any) ||
+            bytes_equal(ip_of(&other), any))
+            return true;
+    }
+    return false;
+}
+
 /* One word of `bind`. */
 static bool open_word(const struct sockets_wanted *wanted, const char *word, const struct log *log,
                       struct sockets *sockets, struct buffer *error) {
@@ -68,8 +95,16 @@ static bool open_word(const struct sockets_wanted *wanted, const char *word, con
                              word, wanted->purpose, gai_strerror(wrong), prefix);
         return false;
     }
-    int fd = listen_at(found, wanted->port, wanted->backlog), reason = errno;
+    int fd = listen_at(found, wanted), reason = errno;
     int family = found.address.ss_family;
+    if ((fd >= 0 || reason == EADDRINUSE) && overlaps(&found.address, sockets)) {
+        if (fd >= 0) close(fd);
+        buffer_append_format(error,
+                             "can't listen on %s port %u%s: %s: '%s' overlaps with an earlier bind "
+                             "address, so remove one of them",
+                             host, wanted->port, wanted->purpose, strerror(EADDRINUSE), word);
+        return false;
+    }
     if (fd >= 0) {
         CHECK(sockets->count < SOCKETS_MAX);
         sockets->fds[sockets->count++] = fd;
@@ -103,9 +138,13 @@ bool sockets_open(const struct sockets_wanted *wanted, const struct log *log,
         done = open_word(wanted, word, log, sockets, error);
     }
     config_words_clear(&words);
-    for (uint32_t i = 0; i < sockets->count && !done; i++)
-        close(sockets->fds[i]);
+    if (!done) sockets_close(sockets);
     return done;
+}
+
+void sockets_close(const struct sockets *sockets) {
+    for (uint32_t i = 0; i < sockets->count; i++)
+        close(sockets->fds[i]);
 }
 
 bool sockets_set_source(int fd, int family, const char *source) {
@@ -128,12 +167,14 @@ bool sockets_set_source(int fd, int family, const char *source) {
 
 /* --- unix ------------------------------------------------------------------------------------ */
 
-/* Why the file there can't give way; NULL: it can, or there is none. A socket that nobody listens
+static bool is_other_file(const char *path) {
+    struct stat status;
+    return stat(path, &status) == 0 && !S_ISSOCK(status.st_mode);
+}
+
+/* Why the socket there can't give way; NULL: it can, or there is none. A socket that nobody listens
  * on refuses; one whose queue is full says to come again. */
 static const char *why_taken(const struct sockaddr_un *address) {
-    struct stat status;
-    if (stat(address->sun_path, &status) == 0 && !S_ISSOCK(status.st_mode))
-        return "the file exists and is not a socket";
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     int reason = 0;
     if (fd < 0 || connect(fd, (const struct sockaddr *)address, sizeof(*address)) != 0)
@@ -181,28 +222,54 @@ static bool make_address(const char *path, struct sockaddr_un *address) {
     return true;
 }
 
-int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) {
-    gid_t group = (gid_t)-1;
-    if (!find_group(wanted->group, &group)) {
+static bool refuse_path(const char *path, const char *reason, struct buffer *error) {
+    buffer_append_format(error, "can't listen on unixsocket '%s': %s: choose another path", path,
+                         reason);
+    return false;
+}
+
+static bool prepare_unix(const struct unix_socket *wanted, struct sockaddr_un *address,
+                         gid_t *group, struct buffer *error) {
+    *group = (gid_t)-1;
+    if (!find_group(wanted->group, group)) {
         buffer_append_format(error, "unixsocketgroup: there is no group '%s'", wanted->group);
-        return -1;
+        return false;
     }
+    if (!make_address(wanted->path, address))
+        return refuse_path(wanted->path, "the path is too long", error);
+    return !is_other_file(wanted->path) ||
+           refuse_path(wanted->path, "the file exists and is not a socket", error);
+}
+
+int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) {
     struct sockaddr_un address;
-    const char *reason = "the path is too long";
-    if (make_address(wanted->path, &address)) reason = why_taken(&address);
+    gid_t group;
+    if (!prepare_unix(wanted, &address, &group, error)) return -1;
+    const char *reason = why_taken(&address);
     if (reason == NULL) {
         unlink(wanted->path);
         int fd = listen_at_path(&address, wanted, group);
         if (fd >= 0) return fd;
         reason = strerror(errno);
     }
-    buffer_append_format(error, "can't listen on unixsocket '%s': %s: choose another path",
-                         wanted->path, reason);
+    (void)refuse_path(wanted->path, reason, error);
     return -1;
+}
+
+bool sockets_check_unix(const struct unix_socket *wanted, struct buffer *error) {
+    struct sockaddr_un address;
+    gid_t group;
+    if (!prepare_unix(wanted, &address, &group, error)) return false;
+    if (file_exists(wanted->path) || file_can_write(wanted->path)) return true;
+    /* systemd creates a service's directory in /run only when it starts the service. */
+    bool is_in_run = strncmp(wanted->path, "/run/", strlen("/run/")) == 0 ||
+                     strncmp(wanted->path, "/var/run/", strlen("/var/run/")) == 0;
+    return (errno == ENOENT && is_in_run) || refuse_path(wanted->path, strerror(errno), error);
 }
 
 /* Unless it has become another server's. */
 void sockets_remove_unix(const char *path) {
     struct sockaddr_un address;
-    if (make_address(path, &address) && why_taken(&address) == NULL) unlink(path);
+    if (make_address(path, &address) && !is_other_file(path) && why_taken(&address) == NULL)
+        unlink(path);
 }

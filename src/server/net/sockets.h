@@ -28,10 +28,12 @@ struct sockets_wanted {
     const char *purpose;          /* for the texts, behind the port: "" or " for peers" */
     const char *directive_prefix; /* for the remedies: "http-" names http-port. May be NULL */
     struct bind_names *names;     /* has resolved the host names */
+    bool is_trial;                /* tries the addresses with any port, and does not listen */
 };
 /* False with one line in `error`; then nothing is open. What was passed over is logged. */
 bool sockets_open(const struct sockets_wanted *wanted, const struct log *log,
                   struct sockets *sockets, struct buffer *error) MUST_USE;
+void sockets_close(const struct sockets *sockets);
 
 /* Before connect(): from this address, a number, as bind-source-addr has it; empty: from any. False
  * if that can't be, with errno: then the system chooses. */
@@ -46,5 +48,7 @@ struct unix_socket {
 /* A file that a dead server has left gives way; what a living one uses does not. -1 with one line
  * in `error`. */
 int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) MUST_USE;
+/* The errors of sockets_open_unix(), except that a running server may have the path. */
+bool sockets_check_unix(const struct unix_socket *wanted, struct buffer *error) MUST_USE;
 /* Its socket was closed. */
 void sockets_remove_unix(const char *path);

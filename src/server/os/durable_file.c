@@ -57,6 +57,19 @@ bool file_exists(const char *path) {
     return path[0] != '\0' && lstat(path, &status) == 0;
 }
 
+bool file_can_write(const char *path) {
+    struct stat status;
+    if (stat(path, &status) == 0) {
+        errno = EISDIR;
+        return !S_ISDIR(status.st_mode) && access(path, W_OK) == 0;
+    }
+    if (errno != ENOENT) return false;
+    const char *slash = strrchr(path, '/');
+    char parent[PATH_MAX];
+    snprintf(parent, sizeof(parent), "%.*s.", slash == NULL ? 0 : (int)(slash - path + 1), path);
+    return access(parent, W_OK | X_OK) == 0;
+}
+
 bool file_move(const char *from, const char *to) {
     return rename(from, to) == 0 && sync_parent(to) &&
            (bytes_equal(parent_of(from), parent_of(to)) || sync_parent(from));

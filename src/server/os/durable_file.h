@@ -25,6 +25,8 @@ bool file_sync_directory(const char *path) MUST_USE;
 /* --- moving ----------------------------------------------------------------------------------- */
 
 bool file_exists(const char *path);
+/* Whether this process may write or create that file. Changes nothing. */
+bool file_can_write(const char *path);
 
 /* Renames a file or directory, and syncs the directories of both names. */
 bool file_move(const char *from, const char *to) MUST_USE;

@@ -32,6 +32,10 @@ void log_set_syslog(struct log *log, const char *ident, int facility) {
 
 static void append_head(const struct log *log, enum log_level level, struct buffer *line) {
     static const char marks[] = ".-*#";
+    if (log->is_for_check) {
+        buffer_append_format(line, "hamok-server: warning: ");
+        return;
+    }
     struct timespec now;
     struct tm parts;
     char date[64];
@@ -48,8 +52,8 @@ static void write_line(const struct log *log, const struct log_entry *line) {
         syslog(line->priority, "%.*s", (int)(rest.size - line->head_size - 1),
                rest.data + line->head_size);
     bool to_file = log->path != NULL;
-    int fd =
-        to_file ? open(log->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644) : STDOUT_FILENO;
+    int fd = log->is_for_check ? STDERR_FILENO : STDOUT_FILENO;
+    if (to_file) fd = open(log->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
     if (fd < 0) return;
     while (rest.size > 0) {
         ssize_t count = write(fd, rest.data, rest.size);

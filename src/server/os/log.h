@@ -22,6 +22,7 @@ enum log_level {
 struct log {
     _Atomic enum log_level least;
     _Atomic char role;  /* C child, S follower, M leader, X booting: as in Redis's lines */
+    bool is_for_check;  /* --check-config: plain warnings on standard error */
     char *path;         /* owned; NULL: standard output */
     char *syslog_ident; /* owned; NULL: not to syslog */
 };

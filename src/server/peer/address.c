@@ -86,6 +86,11 @@ bool address_is_near(int fd) {
            address_is_of_loopback((const struct sockaddr *)&address);
 }
 
+bool address_is_bound_to_loopback(int fd) {
+    struct own_end end;
+    return read_own_end(fd, &end) && address_is_of_loopback(address_of(&end));
+}
+
 bool address_is_same_machine(int fd) {
     struct own_end end;
     struct sockaddr_storage other = {0};

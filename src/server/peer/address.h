@@ -29,6 +29,7 @@ bool address_is_near(int fd);
 /* The same, but also if the connection uses another address of this machine than loopback. Not for
  * authentication. */
 bool address_is_same_machine(int fd);
+bool address_is_bound_to_loopback(int fd);
 
 /* If none of these listening sockets accepts connections to 127.0.0.1, sets own->host to another
  * loopback address of theirs, or else to their only address. Otherwise leaves it unchanged. */

@@ -323,7 +323,8 @@ bool founding_describe(const struct founding *founding, const char *const *probl
     }
     bool waits = line.size > 0;
     buffer_append_format(&line, "; all nodes in --cluster must be running with the same list and "
-                                "raft-secret, and reach each other's peer port (port + 10000)");
+                                "raft-secret, and reach each other's peer port (port + 10000): "
+                                "check bind and the firewall");
     snprintf(text, FOUNDING_TEXT_SIZE, "%.*s", (int)line.size, line.data);
     buffer_clear(&line);
     return waits;

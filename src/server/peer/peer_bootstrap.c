@@ -322,8 +322,10 @@ void ask_as_guest(struct link *link) {
 static void log_waiting_to_join(struct peers *peers, const struct peer *peer) {
     struct guest *guest = peers->guest;
     char text[FOUNDING_TEXT_SIZE];
-    snprintf(text, sizeof(text), "waiting for admission by %s:%u: %s", peer->status.host,
-             peer->status.port, peer->problem[0] == '\0' ? "no response yet" : peer->problem);
+    bool is_closed = strncmp(peer->problem, "can't connect", strlen("can't connect")) == 0;
+    snprintf(text, sizeof(text), "waiting for admission by %s:%u: %s%s", peer->status.host,
+             peer->status.port, peer->problem[0] == '\0' ? "no response yet" : peer->problem,
+             is_closed ? "; check that it is running, and its bind and raft-secret" : "");
     bool is_rejected = guest->rejected_us != 0 && clock_us() - guest->rejected_us < rejection_us;
     complain(peers, &guest->missing, is_rejected ? guest->rejection : text);
 }

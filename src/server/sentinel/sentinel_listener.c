@@ -110,6 +110,7 @@ static bool open_port(struct server *server, bool is_tls, struct buffer *error) 
         .backlog = (int)CONFIG_NUMBER(config, TCP_BACKLOG),
         .purpose = is_tls ? " (sentinel-tls-port)" : " (sentinel-port)",
         .names = server->bind_names,
+        .is_trial = server->only_checks,
     };
     struct sockets sockets = {0};
     if (wanted.port != 0 && !sockets_open(&wanted, &server->log, &sockets, error)) return false;

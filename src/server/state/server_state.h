@@ -237,8 +237,9 @@ struct server {
     uint64_t turns;
     uint64_t commands_before;
     char run_id[41];
-    int report;     /* a daemon's line to its parent: daemon_report()'s to close; -1: no daemon */
-    bool has_begun; /* that was said, or there is nobody to say it to; the pid is told */
+    int report;       /* a daemon's line to its parent: daemon_report()'s to close; -1: no daemon */
+    bool has_begun;   /* that was said, or there is nobody to say it to; the pid is told */
+    bool only_checks; /* --check-config: see server_open() */
     struct stop *stop;
     enum stop_phase stop_phase; /* stop.c */
     bool is_leaving;            /* is to lead no more: it stops */

@@ -130,7 +130,8 @@ def test_check_config(root):
     valid = (0, "The configuration is valid\n")
     empty = tempfile.mkdtemp(dir=root)
     expect(run("--dir", f"{empty}/data", "--logfile", f"{empty}/log", "--pidfile", f"{empty}/pid",
-               "--daemonize", "yes", "--cluster", "a.invalid:1,b.invalid:1", "--raft-secret", "s"),
+               "--daemonize", "yes", "--cluster", "a.invalid:1,b.invalid:1", "--announce", "a.invalid:1",
+               "--raft-secret", "s"),
            valid, "a new node")
     expect(os.listdir(empty), [], "nothing is created")
     with running(root, []) as node:
@@ -147,12 +148,12 @@ def test_check_config(root):
             (["--tls-port", "1", "--tls-cert-file", "missing", "--tls-key-file", "missing",
               "--tls-auth-clients", "no"], "missing"),
             (["--cluster", "a:1,a:1"], "contains an address twice"),
-            (["--cluster", "192.0.2.1:1,192.0.2.2:1"], "requires raft-secret"),
+            (["--cluster", "192.0.2.1:1,192.0.2.2:1", "--announce", "192.0.2.1:1"], "requires raft-secret"),
             (["--cluster", "a:1,b:1", "--join", "a:1"], "specify only one"),
             (["--sentinel-port", "6379"], "port and sentinel-port are both 6379"),
             (["--port", "16379", "--sentinel-port", "26379", "--join", "a:1"],
              "the peer port and sentinel-port are both 26379"),
-            (["--announce", "a"], "must be a single host:port"),
+            (["--cluster", "a:1,b:1", "--announce", "a"], "must be a single host:port"),
             (["--maxmemory", "101%"], "between 1 and 100")]:
         status, output = run("--dir", empty, *arguments)
         check(status == 1 and error in output, f"{arguments}: {status} {output}")

@@ -8,6 +8,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/fs.h>
 #include <linux/futex.h>
 #include <poll.h>
@@ -17,6 +18,7 @@
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
@@ -838,9 +840,12 @@ void disk_submit(struct disk *disk, const struct disk_request *request) {
 /* --- appends on the loop's thread ------------------------------------------------------------ */
 
 /* After a slow write the lanes take over for a multiple of its duration, so that the loop spends
- * at most 2 % of its time in such writes. */
+ * about 2 % of its time in such writes. A write that was only preempted must not count: the lanes
+ * cost most on a busy machine. Telling the two apart takes a system call before the write, so only
+ * the writes in the second after a slow one, or after a pause, are watched. */
 enum {
     INLINE_SLOW_US = 2000,
+    INLINE_WATCH_US = 1000 * 1000,
     INLINE_PAUSE_FACTOR = 50,
     INLINE_PAUSE_MAX_US = 60 * 1000 * 1000,
     INLINE_WARNING_US = 1000 * 1000,
@@ -857,10 +862,17 @@ static bool log_lanes_are_idle(const struct disk *disk) {
     return true;
 }
 
-static void note_inline_write(struct disk *disk, const char *name, uint64_t start_us) {
+static long count_thread_sleeps(void) {
+    struct rusage usage;
+    return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_nvcsw : 0;
+}
+
+/* `sleeps`: the thread's count before the write, or LONG_MAX if it was not watched. */
+static void note_inline_write(struct disk *disk, const char *name, uint64_t start_us, long sleeps) {
     uint64_t end_us = now_us(), took_us = end_us - start_us;
     if (took_us < INLINE_SLOW_US) return;
-    uint64_t pause_us = took_us * INLINE_PAUSE_FACTOR;
+    bool has_waited = took_us >= INLINE_WARNING_US || count_thread_sleeps() > sleeps;
+    uint64_t pause_us = has_waited ? took_us * INLINE_PAUSE_FACTOR : 0;
     if (pause_us > INLINE_PAUSE_MAX_US) pause_us = INLINE_PAUSE_MAX_US;
     disk->inline_from_us = end_us + pause_us;
     if (took_us < INLINE_WARNING_US) return;
@@ -881,11 +893,13 @@ bool disk_append_inline(struct disk *disk, const struct disk_request *request) {
         return false;
     uint64_t start_us = now_us();
     if (start_us < disk->inline_from_us) return false;
+    bool is_watched = start_us - disk->inline_from_us < INLINE_WATCH_US;
+    long sleeps = is_watched ? count_thread_sleeps() : LONG_MAX;
     bool is_written =
         append_file_cache(lane->append_file, request->offset, request->spans, request->span_count);
     if (!is_written && error_of_errno() != ERROR_DISK_FULL)
         end_process(disk, "writing", request->name);
-    note_inline_write(disk, request->name, start_us);
+    note_inline_write(disk, request->name, start_us, sleeps);
     if (!is_written) return false;
     atomic_fetch_add(&disk->append_bytes, size);
     atomic_fetch_add(&disk->appends, 1);

@@ -133,6 +133,17 @@ def test_frozen_volume():
 
 
 @pytest.mark.no_sanitizers
+def test_slow_writes():
+    with faulty_node() as (node,):
+        client, switch = Connection(node), pathlib.Path(node.directory + ".throttled")
+        await_inline(node, client)
+        switch.touch()
+        check(inline_blocks(node, client) < WRITES // 2, "the thread takes over")
+        switch.unlink()
+        await_inline(node, client)
+
+
+@pytest.mark.no_sanitizers
 def test_hung_sync():
     with faulty_node("--raft-disk-timeout", "1000") as (node,):
         writer, reader = Connection(node), Connection(node)

@@ -8,6 +8,7 @@
  *                   (300 ms, or as many milliseconds as the file says)
  *   <name>.hung     no durable write, sync or statvfs() returns while the file exists
  *   <name>.frozen   no write of the event loop to a log file returns while the file exists
+ *   <name>.throttled   each such write takes 20 ms
  *   <name>.failing  no log file can be written without a sync: EIO
  *   <name>.full     no file finds room for more than it has, but for the one block that a replaced
  *                   file has left: ENOSPC
@@ -129,9 +130,14 @@ static void keep_synced_copy(int fd) {
     if (rename("../copying", copy.text) != 0) abort();
 }
 
-ssize_t pwritev64(int fd, const struct iovec *spans, int count, off_t offset) {
-    while (gettid() == getpid() && is_on("frozen") && is_log_file(fd))
+static void delay_inline_append(void) {
+    while (is_on("frozen"))
         usleep(10 * 1000);
+    if (is_on("throttled")) usleep(20 * 1000);
+}
+
+ssize_t pwritev64(int fd, const struct iovec *spans, int count, off_t offset) {
+    if (gettid() == getpid() && is_log_file(fd)) delay_inline_append();
     if (fails(is_on("failing") && is_log_file(fd), EIO)) return -1;
     if (is_on("volatile") && is_log_file(fd)) keep_synced_copy(fd);
     if (fails(needs_room(fd, spans, count, offset) && is_on("full"), ENOSPC)) return -1;

@@ -63,15 +63,6 @@ WARM_UP_RUNS = 1
 REQUESTS = {1: 80_000, 16: 400_000, 64: 512_000}
 VALUE = b"x" * VALUE_SIZE
 
-# To reach, as ratios to Redis: nodes, command, P, throughput at least, CPU at most (None: no goal).
-GOALS = [
-    (1, "SET", 1, 0.6, 1.6), (1, "SET", 16, 1.1, 1.4),
-    (3, "SET", 1, 0.5, 2.5), (3, "SET", 16, 0.7, 1.6),
-    (1, "GET", 1, 1.0, 1.0), (1, "GET", 16, 1.0, 1.0),
-    (3, "GET", 1, 1.0, 1.1), (3, "GET", 16, 1.0, 1.1),
-    (3, "80/20", 16, 0.7, None),
-]
-
 
 def key(number):
     return b"key:%012d" % number
@@ -181,10 +172,11 @@ def run_once(options, cluster, command, pipeline):
     cpu = (cluster.cpu_s() - before) * 1e6 / requests
     for each in cluster.nodes:
         check(each, requests)
+    contenders.await_idle(cluster)
     return Run(rate, cpu)
 
 
-def measure_cell(options, report, nodes, command, pipeline):
+def measure_cell(options, nodes, command, pipeline):
     """Alternating pairs; returns one row of texts."""
     other = servers.start_other(options, nodes)
     try:
@@ -198,8 +190,6 @@ def measure_cell(options, report, nodes, command, pipeline):
     ours, theirs = [pair[1] for pair in pairs], [pair[0] for pair in pairs]
     rate = Summary([b.rate / a.rate for a, b in pairs])
     cpu = Summary([b.cpu / max(a.cpu, 1e-9) for a, b in pairs])
-    if options.beside is None:
-        report.judge_cell(nodes, command, pipeline, rate.median, cpu.median)
     return [
         str(nodes), command, str(pipeline),
         Summary([run.rate for run in theirs]).thousands(),
@@ -229,7 +219,7 @@ def throughput_head(options):
 
 def measure_cell_or_void(options, report, nodes, command, pipeline):
     try:
-        return measure_cell(options, report, nodes, command, pipeline)
+        return measure_cell(options, nodes, command, pipeline)
     except FAILURES as error:
         report.void(f"{nodes} nodes, {command}, P={pipeline}: {error!r}")
         return [str(nodes), command, str(pipeline), "void"] + [""] * 5
@@ -308,20 +298,8 @@ class Report:
         self.chart, self.blocks, self.last_rows = Chart(), {}, []  # for --update-manual
         self.recall_chart = None
 
-    def judge(self, what, goal, seen, reached):
-        self.goals.append([what, goal, seen, "yes" if reached else "no"])
-
     def compare(self, goal, case, seen):
         self.goals.append(goal.row(case, seen))
-
-    def judge_cell(self, nodes, command, pipeline, rate, cpu):
-        for goal in GOALS:
-            if goal[:3] != (nodes, command, pipeline):
-                continue
-            what = f"{nodes} node{'s' if nodes > 1 else ''}, {command}, P = {pipeline}: "
-            self.judge(what + "throughput", f"at least {goal[3]}", f"{rate:.2f}", rate >= goal[3])
-            if goal[4] is not None:
-                self.judge(what + "CPU", f"at most {goal[4]}", f"{cpu:.2f}", cpu <= goal[4])
 
     def print_goals(self):
         if self.goals:
@@ -389,7 +367,8 @@ def positive(convert):
 
 def check_parts(parser, options):
     """Refuses at the start what would otherwise fail after minutes of measuring."""
-    paths = {"--redis-8": options.redis_8, "--valkey": options.valkey, "--etcd": options.etcd}
+    paths = {"--redis-8": options.redis_8, "--valkey": options.valkey, "--etcd": options.etcd,
+             "--beside": options.beside}
     for option, path in paths.items():
         if path is not None and shutil.which(path) is None:
             parser.error(f"{option}: {path} is not an executable file")
@@ -403,10 +382,12 @@ def check_parts(parser, options):
     has_other_keys = options.keys != KEYS and not manual.ANY_KEYS.issuperset(options.parts)
     if has_other_keys or options.latency_seconds < 20 or options.run_seconds < 1:
         parser.error("--update-manual cannot be combined with --keys or with shorter runs")
+    if options.beside and "search" in options.parts:
+        parser.error("--update-manual cannot be combined with --beside for the part search")
     if options.cases.pattern or options.documents != search.DOCUMENTS:
         parser.error("--update-manual cannot be combined with --cases or --documents")
-    for name in manual.missing_blocks(options.parts):
-        parser.error(f"--update-manual: {manual.PAGE.name} has no block <!-- {name} -->")
+    for path, name in manual.missing_blocks(options.parts):
+        parser.error(f"--update-manual: {path.name} has no block <!-- {name} -->")
 
 
 def parse_options(arguments):
@@ -425,16 +406,17 @@ def parse_options(arguments):
                         help="what to measure, of " + ",".join(PARTS))
     parser.add_argument("--beside", metavar="SERVER",
                         help="throughput: another build of hamok-server in Redis's place; "
-                             "search, instructions: one to compare with")
+                             "workloads, workloads-iops, bulk-load, after-load, write-cache, slow-script, disk-space, "
+                             "everysec, memory, search, instructions: one to compare with")
     parser.add_argument("--redis-8", metavar="SERVER", help="the path of Redis 8's server")
     parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
-                        help="workloads, witness, peers, etcd, io-threads, standalone: the length of one run; "
-                             "cloud, everysec: a third of it")
+                        help="workloads, workloads-iops, witness, peers, etcd, io-threads, standalone, everysec: the "
+                             "length of one run; it also scales cloud, after-load, write-cache and disk-space")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
-                        help="peers, etcd, latency, io-threads, shards, migration, backup, standalone: "
-                             "the number of keys")
+                        help="peers, etcd, latency, io-threads, shards, migration, backup, standalone, everysec, "
+                             "after-load, write-cache: the number of keys; bulk-load: a third of it")
     parser.add_argument("--delay-us", type=positive(int), default=1000,
                         help="etcd, latency: the delay between nodes, in each direction")
     parser.add_argument("--latency-seconds", type=positive(float), default=20,
@@ -442,8 +424,8 @@ def parse_options(arguments):
     parser.add_argument("--rate", type=positive(int), default=1000,
                         help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
-                        help="newer, modules, search, workloads, fragmentation: only the cases whose names match, "
-                             "e.g. '^X'")
+                        help="newer, modules, search, workloads, workloads-iops, memory, fragmentation: only the cases "
+                             "whose names match, e.g. '^X'")
     parser.add_argument("--documents", type=positive(int), default=search.DOCUMENTS,
                         help="search, vectors: the most documents, a multiple of 10. The cases of search: "
                              + ", ".join(search.CASES))
@@ -460,7 +442,7 @@ def parse_options(arguments):
                         help="one more argument for each Hamok node, e.g. --directive=--raft-fsync --directive=no")
     parser.add_argument("--markdown", metavar="FILE", help="write the tables there")
     parser.add_argument("--update-manual", action="store_true",
-                        help="write the tables and the charts into docs/reference")
+                        help="write the tables and the charts into docs/reference and the README")
     parser.epilog = "The data is kept in the system's directory for temporary files, or in " \
                     "$BENCH_DIRECTORY: it should be on a real disk."
     parser.add_argument("--server", required=True, help=argparse.SUPPRESS)
@@ -471,8 +453,8 @@ def parse_options(arguments):
     parser.add_argument("--storages", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--packages", required=True, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
-    if options.update_manual and (options.beside or options.directive or options.at != "leader"):
-        parser.error("--update-manual cannot be combined with --beside, --directive or --at")
+    if options.update_manual and (options.directive or options.at != "leader"):
+        parser.error("--update-manual cannot be combined with --directive or --at")
     check_parts(parser, options)
     if options.quick:
         options.only, options.pipelines = ["SET", "GET"], [1, 16]

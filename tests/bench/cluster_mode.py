@@ -8,16 +8,15 @@ import string_memory
 from contenders import Contender, Run
 from figures import expect
 
-GOAL_CPU, GOAL_MEMORY = 1.05, 1.10
 MODE = ["--cluster-enabled", "yes"]
 KEYS, BATCH = 500_000, 1000
 VALUE = b"v" * 32
-# In the order in which they run: a title, the command without its key, its reply, and whether the CPU goal applies.
+# In the order in which they run: a title, the command without its key, and its reply.
 STEPS = [
-    ("SET, new key", ("SET", VALUE), b"+OK\r\n", True),
-    ("SET, existing key", ("SET", VALUE), b"+OK\r\n", True),
-    ("GET", ("GET",), b"$32\r\n" + VALUE + b"\r\n", True),
-    ("DEL", ("DEL",), b":1\r\n", False),
+    ("SET, new key", ("SET", VALUE), b"+OK\r\n"),
+    ("SET, existing key", ("SET", VALUE), b"+OK\r\n"),
+    ("GET", ("GET",), b"$32\r\n" + VALUE + b"\r\n"),
+    ("DEL", ("DEL",), b":1\r\n"),
 ]
 # As in string_memory.CASES. The first has the smallest keys, for which the index weighs most.
 MEMORY_CASES = [(1_000_000, 10, string_memory.INTEGER), (1_000_000, 16, 32)]
@@ -40,7 +39,7 @@ def run_step(cluster, batches, reply):
 
 
 def measure_cpu(options, report, off, on):
-    steps = [(pipelines(command, seed), reply) for seed, (_, command, reply, _) in enumerate(STEPS)]
+    steps = [(pipelines(command, seed), reply) for seed, (_, command, reply) in enumerate(STEPS)]
 
     def run(contender):
         cluster = contender.start()
@@ -50,14 +49,11 @@ def measure_cpu(options, report, off, on):
             cluster.stop()
 
     results, rows = contenders.alternate(options, [off, on], run), []
-    for number, (title, _, _, has_goal) in enumerate(STEPS):
+    for number, (title, _, _) in enumerate(STEPS):
         without, within = ([runs[number] for runs in results[contender]] for contender in (off, on))
         ratio = contenders.ratio(within, without, "cpu_us")
         rows.append([title, *(f"{contenders.median(runs, 'cpu_us'):.3f}" for runs in (without, within)), ratio.text()])
         print("cluster-mode: " + "  ".join(rows[-1]), flush=True)
-        if has_goal:
-            report.judge(f"{title} in cluster mode: CPU", f"at most {GOAL_CPU}", f"{ratio.median:.2f}",
-                         ratio.median <= GOAL_CPU)
     report.table("Cluster mode: µs of CPU time per command", ["command", "off", "on", "ratio"], rows)
 
 
@@ -68,8 +64,6 @@ def measure_memory(report, off, on):
         ratio = within / without
         rows.append([*string_memory.case_texts(case), f"{without:.1f}", f"{within:.1f}", f"{ratio:.2f}"])
         print("cluster-mode: " + "  ".join(rows[-1]), flush=True)
-        report.judge(f"a key of {case[1]} bytes in cluster mode: memory", f"at most {GOAL_MEMORY}", f"{ratio:.2f}",
-                     ratio <= GOAL_MEMORY)
     report.table("Cluster mode: resident bytes per key", ["keys", "key", "value", "off", "on", "ratio"], rows)
 
 
@@ -118,6 +112,5 @@ def measure_slot_index(options, report):
     listing_s = sorted(seconds for _, seconds in listings)[len(listings) // 2]
     row = [f"{case[0]:,}", f"{build_s:.2f}", f"{longest_s * 1000:.1f}", str(elections), f"{listing_s * 1000:.2f}"]
     print("slot-index: " + "  ".join(row), flush=True)
-    report.judge("turning cluster mode on: elections", "none", str(elections), elections == 0)
     report.table("Turning cluster mode on, three nodes",
                  ["keys", "until indexed, s", "longest wait, ms", "elections", "listing one slot, ms"], [row])

@@ -14,8 +14,9 @@ def run_once(options, contender, cluster, kind, pipeline):
     result = contenders.run_load(
         contenders.load_command(options, contender, kind, node.port, pipeline, options.run_seconds),
         options.run_seconds)
-    contenders.await_idle(cluster)
+    contenders.await_finished(cluster)
     cpu_s, requests = cluster.cpu_s() - cpu_s, result["requests"] + contenders.CLIENTS * pipeline  # with the warm-up
+    contenders.await_idle_disk(cluster)
     if revision is not None:
         expect("the number of new revisions", node.revision() - revision, requests if kind == "set" else 0)
     return Run(result["requests"] / result["seconds"], cpu_s * 1e6 / requests,

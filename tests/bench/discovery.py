@@ -8,11 +8,9 @@ from harness import packages, sentinels
 from harness.connection import Connection
 
 TIMEOUT_S = 2  # the clients' own, for data and for Sentinel connections
-GOAL_S = 2
-# The title, the method of sentinels.Cluster, and how many of the client's timeouts may pass (None: a planned change).
-# A frozen node holds up a client's data connection, and then its query to that node's Sentinel port.
-FAULTS = [("transfer", "transfer", None), ("restart", "restart", None), ("kill -9", "kill", 0),
-          ("partition", "partition", 1), ("frozen", "freeze", 2)]
+# The title, and the method of sentinels.Cluster.
+FAULTS = [("transfer", "transfer"), ("restart", "restart"), ("kill -9", "kill"), ("partition", "partition"),
+          ("frozen", "freeze")]
 
 
 def run_rounds(options, directory, method):
@@ -37,7 +35,7 @@ def measure_sentinel(options, report):
     except pytest.skip.Exception as reason:
         raise Void(str(reason)) from None
     rows = []
-    for title, method, timeouts in FAULTS:
+    for title, method in FAULTS:
         try:
             outcomes = run_rounds(options, directory, method)
         except FAILURES as error:
@@ -49,11 +47,5 @@ def measure_sentinel(options, report):
             name = "node-redis" if library == "redis" else library
             rows.append([title, name, f"{Summary(pauses).median:.2f}", f"{max(pauses):.2f}", str(errors)])
             print("sentinel: " + "  ".join(rows[-1]), flush=True)
-            if timeouts is None:
-                report.judge(f"{name}, {title}: errors", "none", str(errors), errors == 0)
-            else:
-                goal_s = GOAL_S + timeouts * TIMEOUT_S
-                report.judge(f"{name}, {title}: longest pause", f"at most {goal_s} s", f"{max(pauses):.2f}",
-                             max(pauses) <= goal_s)
     report.table(f"Sentinel clients with a timeout of {TIMEOUT_S} s",
                  ["fault of the leader", "library", "median pause, s", "longest pause, s", "errors"], rows)

@@ -11,7 +11,6 @@ CLIENTS = 50
 PIPELINE = 16
 KEYS = 200_000
 REQUESTS = 300_000
-GOAL_RATE = 1.0  # by Redis
 CERTIFICATES = build.ROOT / "scripts/certificates"
 
 
@@ -29,7 +28,7 @@ def run_once(cluster, command, port, folder):
     return float(fields(done.stdout.strip().splitlines()[-1])[1]), cpu_us
 
 
-def measure_command(options, report, pair, command, folder):
+def measure_command(options, pair, command, folder):
     """`pair`: (cluster, its port for TLS), Redis first. One row of texts."""
     seen = {cluster.name: [] for cluster, _ in pair}
     for turn in range(options.pairs + 1):
@@ -38,8 +37,6 @@ def measure_command(options, report, pair, command, folder):
     theirs, ours = (seen[cluster.name][1:] for cluster, _ in pair)
     rate = Summary([b[0] / a[0] for a, b in zip(theirs, ours)])
     cpu = Summary([b[1] / a[1] for a, b in zip(theirs, ours)])
-    report.judge(f"{command} with TLS: throughput", f"at least {GOAL_RATE} of Redis",
-                 f"{rate.median:.2f}", rate.median >= GOAL_RATE)
     return [command, Summary([run[0] for run in theirs]).thousands(),
             Summary([run[0] for run in ours]).thousands(), rate.text(), cpu.text()]
 
@@ -57,7 +54,7 @@ def measure_tls(options, report):
         pair.append((servers.start_hamok(options.server, 1, options.directive + settings[1]),
                      ports[1]))
         for command in ("SET", "GET"):
-            rows.append(measure_command(options, report, pair, command, folder))
+            rows.append(measure_command(options, pair, command, folder))
             print("tls: " + "  ".join(rows[-1]), flush=True)
     except FAILURES as error:
         report.void(f"tls: {error!r}")

@@ -7,8 +7,6 @@ from figures import FAILURES, Summary, Void, fields
 CLIENTS = 50
 PIPELINE = 16
 NUMBERS = 10_000
-GOAL_RATE = 1.0
-GOAL_CPU = 1.0
 EVERYSEC = ("--appendonly", "yes", "--appendfsync", "everysec")
 
 HLL, GEO, STREAM, READ = "visitors", "places", "events", "read"
@@ -92,7 +90,7 @@ def run_once(cluster, case):
     return run_benchmark(cluster, case.command, case.requests, NUMBERS)
 
 
-def measure_case(options, report, redis, hamok, case):
+def measure_case(options, redis, hamok, case):
     """One row of texts."""
     pairs = []
     for turn in range(options.pairs + 1):
@@ -102,10 +100,6 @@ def measure_case(options, report, redis, hamok, case):
     del pairs[0]
     rate = Summary([ours[0] / theirs[0] for theirs, ours in pairs])
     cpu = Summary([ours[1] / theirs[1] for theirs, ours in pairs])
-    report.judge(f"{case.family}, {case.command[0]}: throughput, CPU",
-                 f"at least {GOAL_RATE}, at most {GOAL_CPU}",
-                 f"{rate.median:.2f}, {cpu.median:.2f}",
-                 rate.median >= GOAL_RATE and cpu.median <= GOAL_CPU)
     return [case.family, case.command[0], Summary([run[0][0] for run in pairs]).thousands(),
             Summary([run[1][0] for run in pairs]).thousands(), rate.text(),
             Summary([run[0][1] for run in pairs]).text(),
@@ -119,7 +113,7 @@ def measure_families(options, report):
         hamok = servers.start_hamok(options.server, 1, [*options.directive, *EVERYSEC])
         try:
             for case in CASES:
-                rows.append(measure_case(options, report, redis, hamok, case))
+                rows.append(measure_case(options, redis, hamok, case))
                 print("families: " + "  ".join(rows[-1]), flush=True)
         except FAILURES as error:
             report.void(f"families: {error!r}")

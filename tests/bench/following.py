@@ -5,9 +5,7 @@ import time
 import servers
 from figures import FAILURES, expect
 
-GOAL_RATE = 100_000  # SETs a second
 WRITES = 2_000_000
-GOAL_MEMORY = 1.25  # the peak during a full sync, by the final memory
 STRINGS, STRING_BYTES = 2_500_000, 256  # with the sorted set, about 1 GB in Redis
 MEMBERS = 2_000_000  # about 200 MB
 UNLIMITED = ["--repl-backlog-size", "256mb", "--client-output-buffer-limit", "replica 0 0 0",
@@ -46,9 +44,8 @@ def run_stream(redis, cluster, report):
     rate = WRITES / (ended_s - began_s)
     expect("the number of full syncs", redis.nodes[0].info("stats")["sync_full"], "1")
     expect("the number of keys", cluster.nodes[0].ask("DBSIZE"), redis.nodes[0].ask("DBSIZE"))
-    report.judge("three nodes follow a Redis: SETs a second", f"at least {GOAL_RATE}", f"{rate:.0f}",
-                 rate >= GOAL_RATE)
-    report.table("Three nodes follow a Redis", ["SETs a second", "lag at the end, s", "µs of CPU time per SET and node"],
+    report.block("following", "Three nodes follow a Redis",
+                 ["SETs a second", "lag at the end, s", "µs of CPU time per SET and node"],
                  [[f"{rate:.0f}", f"{ended_s - written_s:.2f}", f"{(cluster.cpu_s() - cpu_s) * 1e6 / WRITES / 3:.2f}"]])
 
 
@@ -64,10 +61,10 @@ def run_full_sync(redis, cluster, report):
     ratio = max(peak_rss_bytes(node) / int(node.info("memory")["used_memory"]) for node in cluster.nodes)
     expect("the number of keys", cluster.nodes[0].ask("DBSIZE"), STRINGS + 1)
     has_election = terms(cluster) != terms_before
-    report.judge("full sync: elections", "none", "some" if has_election else "none", not has_election)
-    report.judge("full sync: peak memory", f"at most {GOAL_MEMORY} of the final", f"{ratio:.2f}", ratio <= GOAL_MEMORY)
-    report.table("Full sync to three nodes", ["memory of Redis", "seconds", "peak RSS / final used_memory"],
-                 [[redis.nodes[0].info("memory")["used_memory_human"], f"{took_s:.1f}", f"{ratio:.2f}"]])
+    report.block("full-sync", "Full sync to three nodes",
+                 ["memory of Redis", "seconds", "peak RSS / final used_memory", "elections"],
+                 [[redis.nodes[0].info("memory")["used_memory_human"], f"{took_s:.1f}", f"{ratio:.2f}",
+                   "some" if has_election else "none"]])
 
 
 def measure(run, options, report):

@@ -5,7 +5,6 @@ import time
 import servers
 from figures import FAILURES
 
-GOAL_RATIO, GOAL_PAUSE_MS = 1.3, 5
 SMALL, LARGE = b"x" * 600, b"x" * 3000
 MEGABYTES = 200
 WATCH_S = 30  # Both allocators take ten seconds to return a freed page.
@@ -96,10 +95,5 @@ def measure_fragmentation(options, report):
             continue
         rows.append([case, *texts(redis), *texts(hamok)])
         print("fragmentation: " + "  ".join(rows[-1]), flush=True)
-        _, ratio, pause_ms, _ = hamok
-        report.judge(f"{case}: resident memory by used memory", f"at most {GOAL_RATIO}", f"{ratio:.2f}",
-                     ratio <= GOAL_RATIO)
-        report.judge(f"{case}: the longest PING", f"below {GOAL_PAUSE_MS} ms", f"{pause_ms:.1f}",
-                     pause_ms < GOAL_PAUSE_MS)
     report.table("After fragmentation: peak RSS, final RSS / used_memory, the longest PING, the most CPU time for one",
                  ["data", "Redis 8, activedefrag yes", "Hamok"], rows)

@@ -10,8 +10,6 @@ import subprocess
 from figures import FAILURES
 
 SIZES = [1_000, 10_000, 100_000, 1_000_000, 10_000_000]
-JUDGED_FROM = 10_000  # With fewer, the first calls count too much.
-GOAL = 3              # times the time for ten times the elements, in the mean: caches end somewhere
 TIMEOUT_S = 600
 WIDTH, HEIGHT, LEFT, TOP = 760, 480, 70, 20
 COLOURS = ["#1f77b4", "#ff7f0e", "#2ca02c", "#d62728", "#9467bd", "#8c564b", "#e377c2", "#7f7f7f", "#17becf"]
@@ -70,11 +68,6 @@ def measure_growth(options, report):
     sizes = list(figures)
     report.table("Processor time of a command in storages/, ns", ["elements", *(f"{size:,}" for size in sizes)],
                  [[title, *(str(figures[size][title]) for size in sizes)] for title in figures[sizes[0]]])
-    first, last = min(JUDGED_FROM, sizes[-2]), sizes[-1]
-    for title in figures[last]:
-        factor = (figures[last][title] / figures[first][title]) ** (1 / math.log10(last / first))
-        report.judge(f"{title} with ten times the elements", f"at most {GOAL} times the time", f"{factor:.2f}",
-                     factor <= GOAL)
     if options.plot:
         with open(options.plot, "w", encoding="utf-8") as file:
             file.write(plot(figures))

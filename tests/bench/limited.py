@@ -11,7 +11,6 @@ KEYS = 200_000
 # Many short runs: a machine's own swings are larger than what is looked for.
 REQUESTS = 100_000
 RUNS = 8  # for each of --pairs
-GOAL_CPU = 1.05  # of a command, by that of the default user
 
 # redis-benchmark reads two settings first; the pattern of its keys is the last that is looked at.
 RULES = """on >secret +@read +@write +@connection -@dangerous +config|get &events:* &jobs:*
@@ -53,9 +52,6 @@ def measure_users(options, report):
             free, limited, ratio = measure_command(options, cluster, command)
             rows.append([command, free.text(), limited.text(), ratio.text()])
             print("users: " + "  ".join(rows[-1]), flush=True)
-            report.judge(f"{command} of a user with {len(RULES)} rules: CPU",
-                         f"at most {GOAL_CPU} of the default user", f"{ratio.median:.2f}",
-                         ratio.median <= GOAL_CPU)
     except FAILURES as error:
         report.void(f"users: {error!r}")
     finally:

@@ -1,15 +1,22 @@
-"""Writes benchmark results into docs/reference/performance.md and its chart (--update-manual).
+"""Writes benchmark results into docs/reference/performance.md, its charts and the README (--update-manual).
 
 The page has a block for each part in COLUMNS and each name in OWN_BLOCKS, between <!-- part --> and <!-- END -->."""
 import pathlib
+import re
+import statistics
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/performance.md"
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PAGE, README = ROOT / "docs/reference/performance.md", ROOT / "README.md"
 CHART, RECALL_CHART = PAGE.with_name("throughput.svg"), PAGE.with_name("vectors.svg")
 # Parts that format their blocks themselves, with Report.block().
-OWN_BLOCKS = {"workloads": ["workloads", "workloads-cpu"], "cloud": ["cloud", "cloud-devices"],
+OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader", "workloads-cpu"], "cloud": ["cloud", "cloud-devices"],
               "witness": ["witness", "witness-cluster"], "standalone": ["standalone", "standalone-pipelines"],
               **{part: [part] for part in ("peers", "etcd", "latency", "restart", "memory", "vectors", "shards",
-                                           "migration")}}
+                                           "migration", "after-load", "write-cache", "slow-script", "disk-space",
+                                           "everysec")}}
+README_BLOCKS = {"workloads": "workloads-summary"}
+# A table, and the line that names its version and machine if they are not those of the block `machine`.
+BLOCK = re.compile(r"<!-- ([\w-]+) -->\n\n(\|.*?)(?:\n\n\*(Hamok [^\n]*)\.\*)?\n\n<!-- END -->", re.DOTALL)
 COLUMNS = {
     "failover": ["Failovers", "Median", "Fastest", "Slowest"],
     "transfer": ["Cause", "Median ms", "Longest ms"],
@@ -33,10 +40,22 @@ def with_block(page, name, content):
     return f"{page[:start]}\n{content}\n\n{page[page.index('<!-- END -->', start):]}"
 
 
+def with_tables(page, tables, machine):
+    """Replaces some tables. The method names the machine line of most tables, and each other table has its own."""
+    default = re.search(r"<!-- machine -->\n\n(.*)\.\n", page)[1]
+    blocks = {name: (content, own or default) for name, content, own in BLOCK.findall(page)}
+    blocks.update((name, (content, machine)) for name, content in tables.items())
+    default = statistics.mode(line for _, line in blocks.values())
+    for name, (content, line) in blocks.items():
+        page = with_block(page, name, content if line == default else f"{content}\n\n*{line}.*")
+    return with_block(page, "machine", f"{default}.")
+
+
 def missing_blocks(parts):
-    page = PAGE.read_text(encoding="utf-8")
-    names = [name for part in parts for name in OWN_BLOCKS.get(part, [part] if part in COLUMNS else [])]
-    return [name for name in names if f"<!-- {name} -->\n" not in page]
+    """The file and the name of each block that the parts need and cannot find."""
+    blocks = [(PAGE, name) for part in parts for name in OWN_BLOCKS.get(part, [part] if part in COLUMNS else [])]
+    blocks += [(README, README_BLOCKS[part]) for part in parts if part in README_BLOCKS]
+    return [(path, name) for path, name in blocks if f"<!-- {name} -->\n" not in path.read_text(encoding="utf-8")]
 
 
 def update(part, report, machine):
@@ -46,10 +65,9 @@ def update(part, report, machine):
         blocks[part] = table(part, report.last_rows)
     if not blocks:
         return
-    page = PAGE.read_text(encoding="utf-8")
-    for name, content in {"machine": f"{machine}.", **blocks}.items():
-        page = with_block(page, name, content)
-    PAGE.write_text(page, encoding="utf-8")
+    PAGE.write_text(with_tables(PAGE.read_text(encoding="utf-8"), blocks, machine), encoding="utf-8")
+    if name := README_BLOCKS.get(part):
+        README.write_text(with_block(README.read_text(encoding="utf-8"), name, report.blocks[name]), encoding="utf-8")
     if part in ("peers", "etcd") and report.chart.baseline:
         CHART.write_text(report.chart.svg(), encoding="utf-8")
     if part == "vectors":

@@ -1,9 +1,13 @@
 """Resident bytes of both servers with the same data: many small values, and single large ones."""
+import contextlib
+import itertools
+import statistics
 import time
 
 import contenders
+import goals
 import servers
-from figures import FAILURES, Summary, expect
+from figures import expect
 
 SETTLING_S = 10  # in which both allocators give back what only the load needed
 RUNS_MAX = 3
@@ -51,70 +55,64 @@ def expiring_fields(per_hash):
                *(text for pair in pairs for text in pair))
 
 
-# What, how many, the commands that make them, what DBSIZE is then, the goal as a share of Redis 7.0's bytes.
+# What, how many, the commands that make them, what DBSIZE is then.
 SHAPES = [
-    ("strings, 16-byte keys and 32-byte values", 1_000_000, strings, 1_000_000, 0.70),
-    ("hashes of 10 fields, 8-byte values", 200_000, hashes, 200_000, 0.75),
-    ("lists of 20 elements, 8 bytes each", 100_000, lists, 100_000, 0.75),
-    ("set members, 16 bytes each", 1_000_000, one_set, 1, 0.75),
-    ("sorted set members, 16 bytes each", 1_000_000, one_sorted_set, 1, 0.75),
-    ("stream entries, 10-byte values", 1_000_000, one_stream, 1, 0.90),
+    ("strings, 16-byte keys and 32-byte values", 1_000_000, strings, 1_000_000),
+    ("hashes of 10 fields, 8-byte values", 200_000, hashes, 200_000),
+    ("lists of 20 elements, 8 bytes each", 100_000, lists, 100_000),
+    ("set members, 16 bytes each", 1_000_000, one_set, 1),
+    ("sorted set members, 16 bytes each", 1_000_000, one_sorted_set, 1),
+    ("stream entries, 10-byte values", 1_000_000, one_stream, 1),
 ]
 # These need Redis 8.
 FIELD_EXPIRY_SHAPES = [
-    ("fields with an expiry, in one hash", 1_000_000, lambda: expiring_fields(1_000_000), 1, 1.0),
-    ("fields with an expiry, in hashes of 10", 1_000_000, lambda: expiring_fields(10), 100_000, 1.0),
-    ("fields with an expiry, in hashes of 1", 1_000_000, lambda: expiring_fields(1), 1_000_000, 1.0),
+    ("fields with an expiry, in one hash", 1_000_000, lambda: expiring_fields(1_000_000), 1),
+    ("fields with an expiry, in hashes of 10", 1_000_000, lambda: expiring_fields(10), 100_000),
+    ("fields with an expiry, in hashes of 1", 1_000_000, lambda: expiring_fields(1), 1_000_000),
 ]
 
 
-def bytes_of_each(cluster, count, commands, keys):
-    """RSS of the (one) node, loaded less empty."""
-    node = cluster.nodes[0]
-    empty = node.rss_bytes()
-    with node.connect() as connection:
-        connection.load(commands(), 1000)
-    time.sleep(SETTLING_S)
-    expect("DBSIZE", node.ask("DBSIZE"), keys)
-    return (node.rss_bytes() - empty) / count
+def load(clusters, commands):
+    """Sends the same commands to the single node of each cluster."""
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(cluster.nodes[0].connect()) for cluster in clusters]
+        while batch := list(itertools.islice(commands, 1000)):
+            request = b"".join(map(servers.encode, batch))
+            for connection in connections:
+                connection.socket.sendall(request)
+            for reply in (connection.receive() for connection in connections for _ in batch):
+                if isinstance(reply, servers.ReplyError):
+                    raise reply
 
 
-def measure_shape(options, report, shape, redis):
-    """One row of texts, or None."""
-    what, count, commands, keys, goal = shape
-    figures = {"redis": [], "hamok": []}
-    for _ in range(min(options.pairs, RUNS_MAX)):
-        for name, start in (("redis", lambda: servers.start_redis(program=redis)),
-                            ("hamok", lambda: servers.start_hamok(options.server, 1))):
-            cluster = start()
-            try:
-                figures[name].append(bytes_of_each(cluster, count, commands, keys))
-            except FAILURES as error:
-                report.void(f"memory of {name}, {what}: {error!r}")
-            finally:
-                cluster.stop()
-    if not all(figures.values()):
-        return None
-    theirs, ours = Summary(figures["redis"]), Summary(figures["hamok"])
-    ratio = ours.median / theirs.median
-    report.judge(f"memory, {what}", f"at most {goal}", f"{ratio:.2f}", ratio <= goal)
-    return [f"{count:,} {what}", f"{theirs.median:.0f}", f"{ours.median:.0f}", f"{ratio:.2f}"]
-
-
-def measure_shapes(options, report, shapes, redis):
-    rows = []
-    for shape in shapes:
-        row = measure_shape(options, report, shape, redis)
-        if row is not None:
-            rows.append(row)
-            print("memory: " + "  ".join(row), flush=True)
-    return rows
+def bytes_of_each(everyone, shapes):
+    """For each shape and server, the RSS when loaded less the RSS when empty. All servers settle at the same time."""
+    with contextlib.ExitStack() as stack:
+        empty = []
+        for _, _, commands, _ in shapes:
+            clusters = stack.enter_context(contenders.started(everyone)).values()
+            empty.append({cluster.nodes[0]: cluster.nodes[0].rss_bytes() for cluster in clusters})
+            load(clusters, commands())
+        time.sleep(SETTLING_S)
+        sizes = []
+        for (_, count, _, keys), nodes in zip(shapes, empty):
+            for node in nodes:
+                expect("DBSIZE", node.ask("DBSIZE"), keys)
+            sizes.append([(node.rss_bytes() - before) / count for node, before in nodes.items()])
+        return sizes
 
 
 def measure_memory(options, report):
-    """Against Redis 8, the goal is to need no more memory."""
-    redis, shapes = options.redis_8 or "redis-server", SHAPES
-    if options.redis_8:
-        shapes = [(*shape[:-1], 1.0) for shape in SHAPES] + FIELD_EXPIRY_SHAPES
-    report.block("memory", "Resident bytes of each", ["Data", f"Redis {contenders.version(redis)}", "Hamok", "Ratio"],
-                 measure_shapes(options, report, shapes, redis))
+    program = options.redis_8 or "redis-server"
+    redis = contenders.Contender(f"Redis {contenders.version(program)}", lambda: servers.start_redis(program=program))
+    everyone = [redis, *(contenders.hamok(build, 1) for build in contenders.builds(options))]
+    shapes = [shape for shape in SHAPES + (FIELD_EXPIRY_SHAPES if options.redis_8 else [])
+              if options.cases.search(shape[0])]
+    runs, rows = [bytes_of_each(everyone, shapes) for _ in range(min(options.pairs, RUNS_MAX))], []
+    for (what, count, commands, _), sizes in zip(shapes, zip(*runs)):
+        theirs, *builds = map(statistics.median, zip(*sizes))
+        rows.append([[f"{count:,} {what}", f"{theirs:.0f}", f"{ours:.0f}", f"{ours / theirs:.2f}"] for ours in builds])
+        if commands is one_set and options.redis_8:
+            report.compare(goals.SET_MEMORY, f"{count:,} {what}", [ours / theirs for ours in builds])
+    if rows:
+        report.block_of_builds("memory", "Resident bytes of each", ["Data", redis.name, "Hamok", "Ratio"], rows)

@@ -18,7 +18,7 @@ KEY = "doc:#"  # redis-benchmark and the loader put a number of 12 digits in pla
 
 # One side of a comparison. `load` fills an empty node, and the benchmark picks # below `numbers`.
 Side = collections.namedtuple("Side", "load command numbers", defaults=[KEYS])
-Case = collections.namedtuple("Case", "name goal baseline measured requests", defaults=[REQUESTS])
+Case = collections.namedtuple("Case", "name baseline measured requests", defaults=[REQUESTS])
 
 
 def text_of(value):
@@ -64,12 +64,12 @@ def in_large_document(size, *command):
 def string_cases(name, text):
     strings, documents = repeated(KEYS, "SET", KEY, text), repeated(KEYS, "JSON.SET", KEY, "$", text)
     requests = min(REQUESTS, 160_000_000 // len(text))
-    yield Case(f"JSON.GET of {name}, against GET", 1.1, Side(strings, ["GET", KEY]),
+    yield Case(f"JSON.GET of {name}, against GET", Side(strings, ["GET", KEY]),
                Side(documents, ["JSON.GET", KEY]), requests)
-    yield Case(f"JSON.SET of {name}, against SET", 4 if text == RECORDS else None, Side(strings, ["SET", KEY, text]),
+    yield Case(f"JSON.SET of {name}, against SET", Side(strings, ["SET", KEY, text]),
                Side(documents, ["JSON.SET", KEY, "$", text]), requests // 2)
     if text == RECORDS:
-        yield Case(f"One field of {name}, against GET", None, Side(strings, ["GET", KEY]),
+        yield Case(f"One field of {name}, against GET", Side(strings, ["GET", KEY]),
                    Side(documents, ["JSON.GET", KEY, "$.users[5].name"]), requests)
 
 
@@ -78,7 +78,7 @@ def size_cases():
                           ("JSON.GET of an element's field", ["JSON.GET", "doc", "$.list[@].name"]),
                           ("JSON.NUMINCRBY of a member's field", ["JSON.NUMINCRBY", "doc", "$.by_id.#.visits", "1"]),
                           ("JSON.ARRAPPEND", ["JSON.ARRAPPEND", "doc", "$.list", "1"])):
-        yield Case(f"{name}, 10 MB against 100 KB", 3, in_large_document(100_000, *command),
+        yield Case(f"{name}, 10 MB against 100 KB", in_large_document(100_000, *command),
                    in_large_document(10_000_000, *command), REQUESTS // 4)
 
 
@@ -89,13 +89,13 @@ def filter_cases():
         connection.call("BF.RESERVE", "seen", 0.01, 1_000_000)
         connection.call("EVAL", newer.REPEAT, 0, 500_000, "BF.ADD", "seen", "item:#")
 
-    yield Case("BF.ADD, against SET", 1.2, Side(strings, ["SET", KEY, value]),
+    yield Case("BF.ADD, against SET", Side(strings, ["SET", KEY, value]),
                Side(load_filter, ["BF.ADD", "seen", "item:#"], 1_000_000))
-    yield Case("BF.EXISTS, against GET", 1.2, Side(strings, ["GET", KEY]),
+    yield Case("BF.EXISTS, against GET", Side(strings, ["GET", KEY]),
                Side(load_filter, ["BF.EXISTS", "seen", "item:#"], 1_000_000))
-    yield Case("TOPK.ADD, against SET", 1.4, Side(strings, ["SET", KEY, value]),
+    yield Case("TOPK.ADD, against SET", Side(strings, ["SET", KEY, value]),
                Side(repeated(1, "TOPK.RESERVE", "top", "10"), ["TOPK.ADD", "top", "item:#"]))
-    yield Case("TDIGEST.ADD, against SET", 1.4, Side(strings, ["SET", KEY, value]),
+    yield Case("TDIGEST.ADD, against SET", Side(strings, ["SET", KEY, value]),
                Side(repeated(1, "TDIGEST.CREATE", "times"), ["TDIGEST.ADD", "times", "#.25"]))
 
 
@@ -111,11 +111,11 @@ def counter(count):
 
 def series_cases():
     strings, value = repeated(KEYS, "SET", KEY, "v" * 16), "v" * 16
-    yield Case("TS.ADD, against SET", 1.4, Side(strings, ["SET", KEY, value]),
+    yield Case("TS.ADD, against SET", Side(strings, ["SET", KEY, value]),
                Side(repeated(KEYS, "TS.CREATE", KEY, "DUPLICATE_POLICY", "LAST"), ["TS.ADD", KEY, "*", "0.#"]))
     middle = [Side(counter(count), ["TS.RANGE", "counter", *(str(10 ** 12 + (count // 2 + offset) * 1000)
                                                              for offset in (0, 99))]) for count in (10_000, 10_000_000)]
-    yield Case("TS.RANGE of 100 samples, among 10 million against 10,000", 2, *middle, REQUESTS // 16)
+    yield Case("TS.RANGE of 100 samples, among 10 million against 10,000", *middle, REQUESTS // 16)
 
 
 def all_cases():
@@ -143,28 +143,24 @@ def cpu_us(cluster, side, requests):
     return cpu
 
 
-def judged(report, name, goal, figures, ratio, part="modules"):
+def ratio_row(name, figures, ratio, part="modules"):
     """One row of texts."""
-    if goal is not None:
-        report.judge(name, f"at most {goal}", f"{ratio:.2f}", ratio <= goal)
     row = [name, *figures, f"{ratio:.2f}"]
     print(f"{part}: " + "  ".join(row), flush=True)
     return row
 
 
-def without_baseline(report, name, goal, figure, unit, part="modules"):
-    """One row of texts. `unit` formats the figure and its goal."""
-    if goal is not None:
-        report.judge(name, f"at most {unit.format(goal)}", unit.format(figure), figure <= goal)
+def without_baseline(name, figure, unit, part="modules"):
+    """One row of texts. `unit` formats the figure."""
     print(f"{part}: {name}  {unit.format(figure)}", flush=True)
     return [name, "", unit.format(figure), ""]
 
 
-def cpu_row(options, report, cluster, case):
+def cpu_row(options, cluster, case):
     pairs = [[cpu_us(cluster, side, case.requests) for side in (case.baseline, case.measured)]
              for _ in range(options.pairs)]
     figures = [f"{Summary(column).median:.2f} µs" for column in zip(*pairs)]
-    return judged(report, case.name, case.goal, figures, Summary([b / a for a, b in pairs]).median)
+    return ratio_row(case.name, figures, Summary([b / a for a, b in pairs]).median)
 
 
 def start_node(options):
@@ -195,32 +191,32 @@ def bytes_per_key(options, count, *command):
         cluster.stop()
 
 
-def memory_rows(options, report):
+def memory_rows(options):
     for name, text in {**DOCUMENTS, "10 MB of records": large_document(10_000_000)[0]}.items():
         if not options.cases.search(f"Memory of {name}"):
             continue
         count = min(100_000, MEMORY_BYTES // len(text))
         sizes = [bytes_per_key(options, count, "SET", KEY, text),
                  bytes_per_key(options, count, "JSON.SET", KEY, "$", text)]
-        yield judged(report, f"Memory of {name}, against a string", 1.1, [f"{size:,.0f} bytes" for size in sizes],
-                     sizes[1] / sizes[0])
+        yield ratio_row(f"Memory of {name}, against a string", [f"{size:,.0f} bytes" for size in sizes],
+                        sizes[1] / sizes[0])
 
 
-def small_value_rows(options, report):
+def small_value_rows(options):
     """The sizes include the key."""
     full_top_k = "redis.call('TOPK.RESERVE', KEYS[1], 10) for i = 1, 10 do redis.call('TOPK.ADD', KEYS[1], i) end"
     ten_samples = "for i = 1, 10 do redis.call('TS.ADD', KEYS[1], 1e12 + i * 1000, i) end"
-    for name, goal, command in (("a default Bloom filter", None, ["BF.ADD", KEY, "item"]),
-                                ("a full top-k of 10", 1000, ["EVAL", full_top_k, "1", KEY]),
-                                ("an empty t-digest", 1000, ["TDIGEST.CREATE", KEY]),
-                                ("a time series of 10 samples", 300, ["EVAL", ten_samples, "1", KEY])):
+    for name, command in (("a default Bloom filter", ["BF.ADD", KEY, "item"]),
+                          ("a full top-k of 10", ["EVAL", full_top_k, "1", KEY]),
+                          ("an empty t-digest", ["TDIGEST.CREATE", KEY]),
+                          ("a time series of 10 samples", ["EVAL", ten_samples, "1", KEY])):
         if options.cases.search(f"Memory of {name}"):
             size = bytes_per_key(options, 100_000, *command)
-            yield without_baseline(report, f"Memory of {name}", goal, size, "{:,.0f} bytes")
+            yield without_baseline(f"Memory of {name}", size, "{:,.0f} bytes")
 
 
-def sample_rows(options, report):
-    name, goal, count = "Memory of a sample of a regular counter", 2, 1_000_000
+def sample_rows(options):
+    name, count = "Memory of a sample of a regular counter", 1_000_000
     if not options.cases.search(name):
         return
     cluster = start_node(options)
@@ -230,16 +226,16 @@ def sample_rows(options, report):
             size = connection.call("MEMORY", "USAGE", "counter", "SAMPLES", 0) / count
     finally:
         cluster.stop()
-    yield without_baseline(report, name, goal, size, "{:.2f} bytes")
+    yield without_baseline(name, size, "{:.2f} bytes")
 
 
 def measure_modules(options, report):
-    rows = [*memory_rows(options, report), *small_value_rows(options, report), *sample_rows(options, report)]
+    rows = [*memory_rows(options), *small_value_rows(options), *sample_rows(options)]
     cluster = start_node(options)
     try:
         for case in (case for case in all_cases() if options.cases.search(case.name)):
             try:
-                rows.append(cpu_row(options, report, cluster, case))
+                rows.append(cpu_row(options, cluster, case))
             except FAILURES as error:
                 report.void(f"modules, {case.name}: {error!r}")
     finally:

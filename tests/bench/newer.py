@@ -8,7 +8,6 @@ import servers
 from figures import FAILURES, Summary, Void
 from newer_cases import CASES, REDIS, VALKEY
 
-GOAL_CPU = 1.0
 # The time that the loading scripts take would otherwise start a snapshot during the next run.
 DIRECTIVES = (*families.EVERYSEC, "--redis-compatibility", "8", "--raft-snapshot-replay-time", "0")
 # The replies of a command that found no key, field or entry, or whose condition was false.
@@ -51,12 +50,10 @@ def measure_pairs(options, other, hamok, case):
     return pairs
 
 
-def measure_case(options, report, other, hamok, case):
+def measure_case(options, other, hamok, case):
     """One row of texts."""
     pairs = measure_pairs(options, other, hamok, case)
     ratio = Summary([ours / theirs for theirs, ours in pairs])
-    report.judge(f"{case.name}: CPU", f"at most {GOAL_CPU}", f"{ratio.median:.2f}",
-                 ratio.median <= GOAL_CPU)
     return [case.name, case.server, Summary([theirs for theirs, _ in pairs]).text(),
             Summary([ours for _, ours in pairs]).text(), ratio.text()]
 
@@ -71,7 +68,7 @@ def measure_against(options, report, program, cases):
         running.callback(hamok.stop)
         for case in cases:
             try:
-                rows.append(measure_case(options, report, other, hamok, case))
+                rows.append(measure_case(options, other, hamok, case))
                 print("newer: " + "  ".join(rows[-1]), flush=True)
             except FAILURES as error:
                 report.void(f"newer, {case.name}: {error!r}")

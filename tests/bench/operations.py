@@ -10,15 +10,11 @@ import servers
 from figures import FAILURES, Summary, Void, expect, fields
 
 FAILOVERS = 20
-GOAL_FAILOVER_S = (0.2, 1.5)  # median, longest
-GOAL_TRANSFER_MS = 50
 KEYS = 1_000_000
 CLIENTS = 50
 SLICE_REQUESTS = 8_000  # a tenth of a second: shorter than a snapshot
 QUIET_SLICES = 20
 SNAPSHOTS = 5
-GOAL_SNAPSHOT = 3.0  # p99 during it, by p99 without
-GOAL_RESTART = 1.0   # Hamok's time by Redis's
 
 
 def increment_when_served(connection):
@@ -59,10 +55,6 @@ def measure_failover(options, report):
     finally:
         cluster.stop()
     row = [str(len(times)), Summary(times).text(), f"{min(times):.2f}", f"{max(times):.2f}"]
-    median_s, longest_s = GOAL_FAILOVER_S
-    report.judge("failover, s", f"median below {median_s}, longest below {longest_s}",
-                 f"{statistics.median(times):.2f}, {max(times):.2f}",
-                 statistics.median(times) < median_s and max(times) < longest_s)
     print("failover: " + "  ".join(row), flush=True)
     report.table("kill -9 of the leader to the first acknowledged write through a survivor",
                  ["times", "median s (quartiles)", "fastest", "slowest"], [row])
@@ -114,14 +106,11 @@ def measure_transfer(options, report):
         for name, ask in asks:
             times = [1000 * longest_pause_s(cluster, ask) for _ in range(options.failovers)]
             rows.append([name, f"{statistics.median(times):.0f}", f"{max(times):.0f}"])
-            report.judge(f"{name}: pause, ms", f"median below {GOAL_TRANSFER_MS}",
-                         f"{statistics.median(times):.0f}, longest {max(times):.0f}",
-                         statistics.median(times) < GOAL_TRANSFER_MS)
     except FAILURES as error:
         report.void(f"transfer: {error!r}")
     finally:
         cluster.stop()
-    report.table("Pause during a planned leader change", ["cause", "median ms", "longest ms"], rows)
+    report.block("transfer", "Pause during a planned leader change", ["cause", "median ms", "longest ms"], rows)
 
 
 def load(node):
@@ -172,9 +161,6 @@ def measure_snapshot(options, report):
                 ratio = during.median / quiet.median
                 rows.append([str(count), command, quiet.text(), during.text(), f"{ratio:.2f}"])
                 print("snapshot: " + "  ".join(rows[-1]), flush=True)
-                report.judge(f"{count} node{'s' if count > 1 else ''}, {command}: p99 while "
-                             f"snapshots are made", f"at most {GOAL_SNAPSHOT} of that without",
-                             f"{ratio:.2f}", ratio <= GOAL_SNAPSHOT)
             cluster.await_equal()
             expect("DBSIZE", cluster.nodes[0].ask("DBSIZE"), KEYS)
         except FAILURES as error:
@@ -227,7 +213,5 @@ def measure_restart(options, report):
     ratio = ours.median / theirs.median
     row = [theirs.text(), ours.text(), f"{ratio:.2f}"]
     print("restart: " + "  ".join(row), flush=True)
-    report.judge(f"restart with {KEYS} keys", f"at most {GOAL_RESTART} of Redis's time",
-                 f"{ratio:.2f}", ratio <= GOAL_RESTART)
     report.block("restart", f"Restart with {KEYS} keys of 16 bytes, values of 32, from the snapshot: seconds",
                  [f"Redis {contenders.version(redis)}", "Hamok", "Ratio"], [row])

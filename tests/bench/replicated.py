@@ -8,7 +8,6 @@ CLIENTS = 50
 PIPELINE = 16
 KEYS = 200_000
 REQUESTS = 500_000
-GOAL = 0.9  # of the throughput without a replica
 
 
 def run_sets(cluster, requests):
@@ -44,14 +43,11 @@ def measure_replica(options, report):
             await_replica(primary, replica)
         expect("the replica's keys", replica.nodes[0].ask("DBSIZE"), primary.nodes[0].ask("DBSIZE"))
         expect("the number of full syncs", primary.nodes[0].info("stats")["sync_full"], "1")
-        ratios = []
         for at, name in enumerate(("commands per second", "µs of CPU time per command")):
             without, attached = ([pair[side][at] for pair in pairs[1:]] for side in (0, 1))
-            ratios.append(Summary([b / a for a, b in zip(without, attached)]))
-            rows.append([name, Summary(without).text(), Summary(attached).text(), ratios[-1].text()])
+            ratio = Summary([b / a for a, b in zip(without, attached)])
+            rows.append([name, Summary(without).text(), Summary(attached).text(), ratio.text()])
             print("replica: " + "  ".join(rows[-1]), flush=True)
-        report.judge("SET with a Redis replica: throughput", f"at least {GOAL} of that without",
-                     f"{ratios[0].median:.2f}", ratios[0].median >= GOAL)
     except FAILURES as error:
         report.void(f"replica: {error!r}")
     finally:

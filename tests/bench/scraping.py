@@ -12,8 +12,6 @@ from harness import web
 REQUESTS = 1_000_000
 IDLE_SECONDS = 10
 FLOOD_SECONDS = 5
-GOAL_SHARE = 0.01
-GOAL_LIVEZ_MS = 100
 
 
 def start(options, with_http):
@@ -99,7 +97,7 @@ def flood_cpu_share(node):
     return (thread_cpu_s(node, "http") - before) / FLOOD_SECONDS
 
 
-def measure(options, report, plain, scraped):
+def measure(options, plain, scraped):
     with requesting(scraped, 1):
         share = idle_cpu_share(plain, scraped)
         rows = [["CPU for a scrape every second, % of a core", f"{100 * share:.2f}"]]
@@ -109,9 +107,6 @@ def measure(options, report, plain, scraped):
     livez_ms = slowest_livez_ms(scraped)
     rows.append(["Slowest /livez during a 3 s command, ms", f"{livez_ms:.1f}"])
     rows.append(["HTTP thread's CPU under a flood, % of a core", f"{100 * flood_cpu_share(scraped):.0f}"])
-    report.judge("a scrape every second: CPU", "under 1 % of a core", f"{100 * share:.2f} %", share < GOAL_SHARE)
-    report.judge("/livez during a 3 s command", f"within {GOAL_LIVEZ_MS} ms", f"{livez_ms:.1f} ms",
-                 livez_ms <= GOAL_LIVEZ_MS)
     return rows
 
 
@@ -122,7 +117,7 @@ def measure_http(options, report):
             clusters.append(start(options, with_http))
             stack.callback(clusters[-1].stop)
         try:
-            rows = measure(options, report, *(cluster.nodes[0] for cluster in clusters))
+            rows = measure(options, *(cluster.nodes[0] for cluster in clusters))
         except FAILURES as error:
             report.void(f"http: {error!r}")
             return

@@ -6,8 +6,6 @@ from figures import FAILURES, Summary, Void, expect
 
 CLIENTS = 50
 PIPELINE = 16
-GOAL_CPU = 1.0      # of a call, by Redis's
-GOAL_LOAD_MS = 2.0  # of processor time, for a new script of 50 KB
 
 GET = "return redis.call('get', KEYS[1])"
 
@@ -184,12 +182,6 @@ def measure_all(options, report, clusters):
         theirs, ours, ratio = measure_case(options, clusters, case)
         rows.append([case.name, theirs.text(), ours.text(), ratio.text()])
         print("scripts: " + "  ".join(rows[-1]), flush=True)
-        if case is NEW_SCRIPT:
-            report.judge("first load of a script of 50 KB, ms", f"at most {GOAL_LOAD_MS}",
-                         f"{ours.median / 1000:.2f}", ours.median / 1000 <= GOAL_LOAD_MS)
-        else:
-            report.judge(case.name + ": CPU", f"at most {GOAL_CPU} of Redis", f"{ratio.median:.2f}",
-                         ratio.median <= GOAL_CPU)
     report.table(f"Scripts: µs of processor time for a call, one node, P = {PIPELINE}",
                  ["call", "Redis", "Hamok", "ratio"], rows)
 

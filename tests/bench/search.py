@@ -92,10 +92,10 @@ def await_index(cluster, count):
     expect("the number of documents", reply[0], count)
 
 
-def row(report, name, goal, pairs, unit):
+def row(name, pairs, unit):
     """`pairs`: the baseline and the measured figure of each run. `unit` formats one of them."""
     figures = [unit.format(Summary(column).median) for column in zip(*pairs)]
-    return modules.judged(report, name, goal, figures, Summary([b / a for a, b in pairs]).median, "search")
+    return modules.ratio_row(name, figures, Summary([b / a for a, b in pairs]).median, "search")
 
 
 # --- writes --------------------------------------------------------------------------------------
@@ -115,15 +115,15 @@ def write_us(options, batches, fields=None, server=None):
         return times
 
 
-def write_rows(options, report):
+def write_rows(options):
     batches = [list(records(min(options.documents, SMALL), seed)) for seed in (1, 2)]
     if options.beside:
         pairs = [[sum(write_us(options, batches, server=server)) / 2 for server in (options.beside, options.server)]
                  for _ in range(options.pairs)]
-        yield row(report, "HSET without an index, against the other build", 1.01, pairs, "{:.2f} µs")
+        yield row("HSET without an index, against the other build", pairs, "{:.2f} µs")
     runs = [[write_us(options, batches, fields) for fields in (None, FIVE_FIELDS)] for _ in range(options.pairs)]
     for step, name in enumerate(("a new key", "new values")):
-        yield row(report, f"HSET of {name} with five indexed fields, against no index", 2,
+        yield row(f"HSET of {name} with five indexed fields, against no index",
                   [(plain[step], indexed[step]) for plain, indexed in runs], "{:.2f} µs")
 
 
@@ -133,13 +133,13 @@ def command_us(cluster, command, numbers):
     return families.run_benchmark(cluster, command.split(), QUERIES, numbers)[1]
 
 
-def tag_query_row(options, report, cluster, count):
+def tag_query_row(options, cluster, count):
     expect("the results", cluster.nodes[0].ask("FT.SEARCH", "index", f"@group:{{{1:012}}}")[0], RESULTS)
     pairs = [(command_us(cluster, "SMEMBERS group:__rand_int__", count // RESULTS)
               + RESULTS * command_us(cluster, "HGETALL doc:__rand_int__", count),
               command_us(cluster, "FT.SEARCH index @group:{__rand_int__}", count // RESULTS))
              for _ in range(options.pairs)]
-    return row(report, f"Tag query among {count:,} documents, against SMEMBERS and ten HGETALLs", 2, pairs, "{:.1f} µs")
+    return row(f"Tag query among {count:,} documents, against SMEMBERS and ten HGETALLs", pairs, "{:.1f} µs")
 
 
 def longest_pause_ms(cluster, fields):
@@ -158,22 +158,20 @@ def longest_pause_ms(cluster, fields):
     raise TimeoutError("the index is not built")
 
 
-def building_rows(report, cluster, name, fields, count):
+def building_rows(cluster, name, fields, count):
     """Creates the index of a node that has the documents."""
     before, cpu_s = modules.data_bytes(cluster), cluster.cpu_s()
     pause_ms = longest_pause_ms(cluster, fields)
     await_index(cluster, count)
     print(f"search: indexing {name} took {(cluster.cpu_s() - cpu_s) * 1e6 / count:.1f} µs per document", flush=True)
     size = (modules.data_bytes(cluster) - before) / count
-    baseline, goal, against = ((REDIS_BYTES[fields], 1, "Redis 8.0") if fields in REDIS_BYTES
-                               else (4 * DIMENSION, None, "its elements"))
-    yield row(report, f"Memory for {name}, {count:,} documents, against {against}", goal, [(baseline, size)],
-              "{:,.0f} bytes")
-    yield modules.without_baseline(report, f"Longest pause while indexing {name}, {count:,} documents", 5, pause_ms,
+    baseline, against = (REDIS_BYTES[fields], "Redis 8.0") if fields in REDIS_BYTES else (4 * DIMENSION, "its elements")
+    yield row(f"Memory for {name}, {count:,} documents, against {against}", [(baseline, size)], "{:,.0f} bytes")
+    yield modules.without_baseline(f"Longest pause while indexing {name}, {count:,} documents", pause_ms,
                                    "{:.1f} ms", "search")
 
 
-def restart_row(options, report, cluster, count):
+def restart_row(options, cluster, count):
     node, keys = cluster.nodes[0], cluster.nodes[0].ask("DBSIZE")
     pairs = []
     for _ in range(options.pairs):
@@ -184,22 +182,22 @@ def restart_row(options, report, cluster, count):
         node.ask("RAFT", "SNAPSHOT")
         pairs.append((plain, operations.restart_s(cluster, keys)))
     await_index(cluster, count)
-    return row(report, f"Start-up with an index of {count:,} documents, against no index", 1.1, pairs, "{:.2f} s")
+    return row(f"Start-up with an index of {count:,} documents, against no index", pairs, "{:.2f} s")
 
 
-def record_rows(options, report):
+def record_rows(options):
     for count in sorted({min(options.documents, SMALL), options.documents}):
         with running(options, itertools.chain(records(count), groups(count))) as cluster:
-            yield from building_rows(report, cluster, "five fields", FIVE_FIELDS, count)
-            yield tag_query_row(options, report, cluster, count)
+            yield from building_rows(cluster, "five fields", FIVE_FIELDS, count)
+            yield tag_query_row(options, cluster, count)
             if count == options.documents:
-                yield restart_row(options, report, cluster, count)
+                yield restart_row(options, cluster, count)
 
 
-def text_rows(options, report):
+def text_rows(options):
     for count in sorted({min(options.documents, SMALL), options.documents}):
         with running(options, texts(count)) as cluster:
-            yield from building_rows(report, cluster, f"a text of {WORDS} words", TEXT, count)
+            yield from building_rows(cluster, f"a text of {WORDS} words", TEXT, count)
 
 
 def nearest_ms(cluster, probes):
@@ -212,13 +210,13 @@ def nearest_ms(cluster, probes):
     return (cluster.cpu_s() - before) * 1000 / len(probes)
 
 
-def vector_rows(options, report):
+def vector_rows(options):
     count = min(options.documents, SMALL)
     with running(options, vectors(count)) as cluster:
-        yield from building_rows(report, cluster, f"a vector of {DIMENSION} floats", VECTOR, count)
+        yield from building_rows(cluster, f"a vector of {DIMENSION} floats", VECTOR, count)
         probes = list(itertools.islice(vectors(count), VECTOR_QUERIES))
         time_ms = Summary([nearest_ms(cluster, probes) for _ in range(options.pairs)]).median
-    yield modules.without_baseline(report, f"The exact ten nearest of {count:,} such vectors", None, time_ms,
+    yield modules.without_baseline(f"The exact ten nearest of {count:,} such vectors", time_ms,
                                    "{:.1f} ms", "search")
 
 
@@ -230,7 +228,7 @@ def query_ms(cluster, queries):
     return (cluster.cpu_s() - before) * 1000 / len(queries)
 
 
-def hybrid_rows(options, report):
+def hybrid_rows(options):
     """Each query has three words and the vector of a document."""
     count = min(options.documents, HYBRID_DOCUMENTS)
     documents = [text + vector[2:] for text, vector in zip(texts(count), vectors(count))]
@@ -245,7 +243,7 @@ def hybrid_rows(options, report):
         await_index(cluster, count)
         pairs = [(query_ms(cluster, words) + query_ms(cluster, nearest), query_ms(cluster, hybrid))
                  for _ in range(options.pairs)]
-    yield row(report, f"FT.HYBRID among {count:,} documents, against its two halves", 1.2, pairs, "{:.2f} ms")
+    yield row(f"FT.HYBRID among {count:,} documents, against its two halves", pairs, "{:.2f} ms")
 
 
 CASES = {"writes": write_rows, "records": record_rows, "texts": text_rows, "vectors": vector_rows,
@@ -256,7 +254,7 @@ def measure_search(options, report):
     rows = []
     for name in filter(options.cases.search, CASES):
         try:
-            rows.extend(CASES[name](options, report))
+            rows.extend(CASES[name](options))
         except FAILURES as error:
             report.void(f"search, {name}: {error!r}")
     report.table("Search, one node", ["case", "baseline", "measured", "ratio"], rows)

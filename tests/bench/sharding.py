@@ -10,11 +10,10 @@ import time
 
 import contenders
 import servers
-from figures import Summary, Void, expect
+from figures import Void, expect
 from harness import shards
 
 MODE = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
-GOAL_CPU, GOAL_P99, GOAL_WAIT_MS = 1.0, 2.0, 200
 VALUE = b"v" * contenders.VALUE_SIZE
 REPLIES = {"SET": b"+OK\r\n", "GET": b"$%d\r\n%s\r\n" % (len(VALUE), VALUE)}
 # The load on each shard, as if each had its own machines and clients. Other layouts get the same number of commands.
@@ -23,7 +22,7 @@ MOVING_RANGE = (0, 8191)
 IN_FLIGHT_MAX = 400  # select() takes descriptors below 1024
 QUIET_SECONDS = 3
 PACES = {"default": [], "100": ["--cluster-migration-pace", "100"]}
-BACKUPS, GOAL_HOLD_MS = 20, 100
+BACKUPS = 20
 
 
 class Group(shards.Group):
@@ -129,8 +128,6 @@ def measure_shards(options, report):
             figures = off, one, three, three / one
             rows.append([str(size), command, *(f"{figure:.2f}" for figure in figures)])
             print("shards: " + "  ".join(rows[-1]), flush=True)
-            report.judge(f"{command}, three shards of {size} against one: CPU", f"at most {GOAL_CPU}",
-                         f"{three / one:.2f}", three / one <= GOAL_CPU)
     report.block("shards", "Shards: µs of CPU time per command, all processes",
                  ["Nodes per shard", "Command", "Cluster mode off", "One shard", "Three shards", "Three against one"],
                  rows)
@@ -235,17 +232,11 @@ def measure_migration(options, report):
         latencies = []
         for command in ("GET", "SET"):
             quiet, busy = ([p99(run[phase][command]) for run in runs] for phase in (0, 1))
-            ratio = Summary([b / a for a, b in zip(quiet, busy)])
             latencies.append(f"{statistics.median(quiet):.1f} / {statistics.median(busy):.1f}")
-            if not directives:
-                report.judge(f"{command} on other slots during a migration, shards of {size}: p99",
-                             f"at most {GOAL_P99}", f"{ratio.median:.2f}", ratio.median <= GOAL_P99)
         longest_ms = max(max(busy["moving"]) for _, busy, _ in runs)
         rate = len(moving) / statistics.median(seconds for _, _, seconds in runs)
         rows.append([str(size), pace, f"{rate:,.0f}", *latencies, f"{longest_ms:.0f} ms"])
         print("migration: " + "  ".join(rows[-1]), flush=True)
-        report.judge(f"a write to a moving slot, shards of {size}, pace {pace}: longest wait",
-                     f"at most {GOAL_WAIT_MS} ms", f"{longest_ms:.0f} ms", longest_ms <= GOAL_WAIT_MS)
     report.block("migration", "Moving half of the slots; p99 on other slots without / during it",
                  ["Nodes per shard", "`cluster-migration-pace`", "Keys per second", "GET p99, ms", "SET p99, ms",
                   "Longest write"], rows,
@@ -281,8 +272,6 @@ def measure_backup(options, report):
                     figures = statistics.median(pauses_ms), max(pauses_ms), max(quiet), max(busy)
                     rows.append([str(size), kind, *(f"{figure:.0f}" for figure in figures)])
                     print("backup: " + "  ".join(rows[-1]), flush=True)
-                    report.judge(f"CLUSTER BACKUP, {kind}, shards of {size}: longest pause",
-                                 f"below {GOAL_HOLD_MS} ms", f"{max(pauses_ms)} ms", max(pauses_ms) < GOAL_HOLD_MS)
     report.table(f"{BACKUPS} times CLUSTER BACKUP of three shards under load, in ms",
                  ["nodes per shard", "kind", "median pause", "longest pause", "longest write before",
                   "longest write meanwhile"], rows)

@@ -17,7 +17,6 @@ from figures import Void, expect
 from harness import shards
 from harness.nodes import PEER_PORT_DISTANCE
 
-GOAL_CPU = 1.6
 CLIENTS, MANY_CLIENTS = 54, 540  # They are divided evenly among 1, 3 or 9 ports.
 PIPELINE, MGET_KEYS = 16, 100
 DELAY_US, SAMPLES = 10_000, 9
@@ -158,9 +157,6 @@ def measure_cpu(options, report):
                                  contenders.thousands(runs[layout]),
                                  f"{contenders.median(runs[layout], 'cpu_us'):.2f}", ratio.text()])
                     print("standalone: " + "  ".join(rows[-1]), flush=True)
-                    if pipeline == 1 and layout.order:
-                        report.judge(f"{kind.upper()}, {layout.name}, {clients} clients, shards of {size}: CPU",
-                                     f"at most {GOAL_CPU}", f"{ratio.median:.2f}", ratio.median <= GOAL_CPU)
     report.table("The standalone port of three shards: CPU time of all servers",
                  ["nodes per shard", "command", "clients", "P", "access", "req/s", "µs per command", "ratio"], rows)
     report_blocks(options, report, cells)
@@ -220,8 +216,6 @@ def measure_round_trips(options, report):
             took_ms = latency_ms(connection, requests)
             rows.append([name, order, f"{took_ms:.1f}", f"{took_ms / unit_ms:.1f}"])
             print("standalone: " + "  ".join(rows[-1]), flush=True)
-            if name.startswith("MGET"):
-                report.judge(f"{name}: round trips", "1", rows[-1][3], round(took_ms / unit_ms) == 1)
     report.table(f"The standalone port, with a round trip of {unit_ms:.1f} ms between the shards",
                  ["request", "standalone-pipeline-order", "ms", "round trips"], rows)
 

@@ -3,6 +3,7 @@ import subprocess
 import threading
 import time
 
+import contenders
 import servers
 from figures import FAILURES, Summary, Void, expect_distinct, fields
 
@@ -12,10 +13,6 @@ VALUE_SIZE = 4096
 KEYS = 250_000  # a GB
 REQUESTS = 400_000
 SNAPSHOTS = 5
-GOAL_RATE = 3.0      # by Redis, which syncs as well and rewrites its file
-GOAL_SHARE = 0.85    # of the rate without snapshots
-GOAL_PAUSE_MS = 1
-GOAL_MEMORY_MB = 64
 NEVER = ["--raft-snapshot-log-min", "1000gb"]
 
 
@@ -47,6 +44,7 @@ def measure_rates(options, report):
             for at in range(len(clusters)):
                 cluster = clusters[(at + turn) % len(clusters)]
                 rates[cluster.name].append(end_load(start_load(cluster.nodes[0], REQUESTS)))
+                contenders.await_idle(cluster)
         for cluster in clusters:
             expect_distinct("DBSIZE", cluster.nodes[0].ask("DBSIZE"),
                             REQUESTS * (options.pairs + 1), KEYS)
@@ -55,14 +53,11 @@ def measure_rates(options, report):
             cluster.stop()
     rates = {name: values[1:] for name, values in rates.items()}
     rows = []
-    for other, what, goal in (("redis", "Redis that syncs always and rewrites its file", GOAL_RATE),
-                              ("never", "no snapshots at all", GOAL_SHARE)):
+    for other, what in (("redis", "Redis that syncs always and rewrites its file"), ("never", "no snapshots at all")):
         ratio = Summary([a / b for a, b in zip(rates["hamok"], rates[other])])
         rows.append([what, Summary(rates[other]).thousands(), Summary(rates["hamok"]).thousands(),
                      ratio.text()])
         print("stream: " + "  ".join(rows[-1]), flush=True)
-        report.judge(f"SET of 4 KiB with snapshots, beside {what}", f"at least {goal}",
-                     f"{ratio.median:.2f}", ratio.median >= goal)
     report.table(f"SET of {VALUE_SIZE} bytes, P = {PIPELINE}, one node, {KEYS} keys",
                  ["beside", "other req/s", "Hamok req/s", "ratio"], rows)
 
@@ -115,10 +110,6 @@ def measure_beginnings(options, report):
     pauses, memory = Summary([each[0] for each in seen]), Summary([each[1] / 1e6 for each in seen])
     print(f"stream: the loop stands still for {pauses.text()} ms, {memory.text(0)} MB more memory",
           flush=True)
-    report.judge("1 GB saved: pause of the loop at the beginning, ms", f"at most {GOAL_PAUSE_MS}",
-                 f"{pauses.median:.2f}", pauses.median <= GOAL_PAUSE_MS)
-    report.judge("1 GB saved under load: memory beside the data, MB", f"at most {GOAL_MEMORY_MB}",
-                 f"{memory.median:.0f}", memory.median <= GOAL_MEMORY_MB)
     report.table("1 GB saved while clients write", ["pause at the beginning, ms", "memory, MB"],
                  [[pauses.text(), memory.text(0)]])
 

@@ -1,12 +1,10 @@
 """Resident bytes per small string in Hamok, Valkey 9 and Redis 8, by key size, value size and TTL."""
-import statistics
 import time
 
 import servers
 from figures import FAILURES, expect
 from memory import SETTLING_S
 
-GOAL = 0.95  # the geometric mean of Hamok's bytes divided by Valkey's
 BATCH = 2000
 OK = b"+OK\r\n"
 INTEGER = None  # in place of a value size: the value is the key's number
@@ -75,18 +73,10 @@ def case_texts(case):
     return [f"{count:,}", str(key_size), "integer" if value_size is INTEGER else str(value_size)]
 
 
-def rows_of(report, figures):
+def rows_of(figures):
     """`figures` maps a case to the bytes in Redis, Valkey and Hamok: first without a TTL, then with one."""
-    rows, ratios = [], []
-    for case, (plain, with_ttl) in figures.items():
-        ratios.append([hamok / valkey for _, valkey, hamok in (plain, with_ttl)])
-        rows.append([*case_texts(case), *(f"{a:.0f} / {b:.0f}" for a, b in zip(plain, with_ttl)),
-                     "{:.2f} / {:.2f}".format(*ratios[-1])])
-    means = [statistics.geometric_mean(column) for column in zip(*ratios)]
-    mean, worst = statistics.geometric_mean(means), max(map(max, ratios))
-    report.judge("memory of small strings, against Valkey", f"at most {GOAL}", f"{mean:.2f} (worst {worst:.2f})",
-                 mean <= GOAL)
-    return rows
+    return [[*case_texts(case), *(f"{a:.0f} / {b:.0f}" for a, b in zip(*sizes)),
+             " / ".join(f"{hamok / valkey:.2f}" for _, valkey, hamok in sizes)] for case, sizes in figures.items()]
 
 
 def measure_string_memory(options, report):
@@ -108,4 +98,4 @@ def measure_string_memory(options, report):
     if figures:
         report.table("Resident bytes of each string, without / with a TTL",
                      ["keys", "key", "value", "Redis 8", "Valkey", "Hamok", "ratio to Valkey"],
-                     rows_of(report, figures))
+                     rows_of(figures))

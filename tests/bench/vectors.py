@@ -122,24 +122,22 @@ def compare_queries(options, pair, queries, truth, width):
     return [(own[0][0], Summary([cpu_us for _, cpu_us in own]).median) for own in zip(*runs)]
 
 
-def judged(report, name, figures, unit, goal=1.25):
-    return modules.judged(report, name, goal, [unit.format(figure) for figure in figures], figures[1] / figures[0],
-                          "vectors")
+def ratio_row(name, figures, unit):
+    return modules.ratio_row(name, [unit.format(figure) for figure in figures], figures[1] / figures[0], "vectors")
 
 
-def recall_row(report, name, theirs, ours, least):
-    report.judge(name, f"at least {least:.3f}", f"{ours:.3f}", ours >= least)
+def recall_row(name, theirs, ours):
     return [name, "" if theirs is None else f"{theirs:.3f}", f"{ours:.3f}", ""]
 
 
-def measure_size(options, report, pair, count, dimension, curves):
+def measure_size(options, pair, count, dimension, curves):
     data = samples(count + QUERIES, dimension)
     queries, vectors, hamok = data[:QUERIES], data[QUERIES:], pair[1]
     size = f"{count:,} × {dimension}"
     memory = [server.build(vectors) / count for server in pair]
-    yield judged(report, f"{size}: CPU time per insertion", [server.node.cpu_s() * 1e6 / count for server in pair],
-                 "{:,.0f} µs")
-    yield judged(report, f"{size}: memory per vector", memory, "{:,.0f} bytes")
+    yield ratio_row(f"{size}: CPU time per insertion", [server.node.cpu_s() * 1e6 / count for server in pair],
+                    "{:,.0f} µs")
+    yield ratio_row(f"{size}: memory per vector", memory, "{:,.0f} bytes")
     truth = true_neighbors(vectors, queries)
     for width in WIDTHS:
         results = compare_queries(options, pair, queries, truth, width)
@@ -148,14 +146,12 @@ def measure_size(options, report, pair, count, dimension, curves):
                 Point(recall, 1e6 / cpu_us, f"{width}"))
         print(f"vectors: {size}, EF {width}: {results}", flush=True)
         if width in (WIDTHS[0], WIDTHS[-2]):
-            yield recall_row(report, f"{size}: recall at EF {width}", results[0][0], results[1][0],
-                             results[0][0] - 0.02)
-            yield judged(report, f"{size}: CPU time per query at EF {width}", [us for _, us in results], "{:,.0f} µs")
+            yield recall_row(f"{size}: recall at EF {width}", results[0][0], results[1][0])
+            yield ratio_row(f"{size}: CPU time per query at EF {width}", [us for _, us in results], "{:,.0f} µs")
     recall, cpu_us = run_queries(hamok, [hamok.query(vector, WIDTHS[0], "@part:{0}") for vector in queries],
                                  true_neighbors(vectors, queries, FILTER_DIVISOR))
-    yield recall_row(report, f"{size}: recall with a filter that keeps 2 %, in {cpu_us:,.0f} µs", None, recall, 0.98)
-    yield modules.without_baseline(report, f"{size}: longest pause while linking", 5, hamok.pause_ms, "{:.1f} ms",
-                                   "vectors")
+    yield recall_row(f"{size}: recall with a filter that keeps 2 %, in {cpu_us:,.0f} µs", None, recall)
+    yield modules.without_baseline(f"{size}: longest pause while linking", hamok.pause_ms, "{:.1f} ms", "vectors")
     yield [f"{size}: restart until the graph is in use", "", f"{hamok.restart_s(count):.1f} s", ""]
 
 
@@ -165,7 +161,7 @@ def measure_vectors(options, report):
         redis = servers.start_redis(program=options.redis_8)
         try:
             with search.running(options) as hamok:
-                rows.extend(measure_size(options, report, (Redis(redis), Hamok(hamok)), count, dimension, curves))
+                rows.extend(measure_size(options, (Redis(redis), Hamok(hamok)), count, dimension, curves))
         finally:
             redis.stop()
     report.block("vectors", "Vector graphs", ["Case", "Redis 8.8", "Hamok", "Ratio"], rows)

@@ -1,6 +1,5 @@
 """Clients that wait, watch and listen: what they get, and what they cost the others."""
 import resource
-import statistics
 import subprocess
 import time
 
@@ -11,14 +10,9 @@ CLIENTS = 50
 VALUE_SIZE = 256
 CYCLES = {"hand": "BLPOP answered by RPUSH", "watch": "WATCH, GET, MULTI SET EXEC"}
 REQUESTS = 40_000
-GOAL_RATE = 0.8        # by Redis, which syncs as well
 DELIVERIES = 200
-GOAL_DELIVERY_MS = 3
 TIMEOUTS = 50             # of a client on each node
-GOAL_LATE_MS = 20
 WAITING = 10_000
-GOAL_WAITING_CPU = 1.05  # of a command, while so many wait, by that without
-GOAL_WAITING_BYTES = 260  # of each, on the other nodes
 GET_REQUESTS = 400_000
 
 
@@ -45,8 +39,6 @@ def measure_cycles(options, report):
             rows.append([name, Summary(theirs).thousands(), Summary(ours).thousands(),
                          ratio.text()])
             print("waiting: " + "  ".join(rows[-1]), flush=True)
-            report.judge(name, f"at least {GOAL_RATE} of Redis that syncs", f"{ratio.median:.2f}",
-                         ratio.median >= GOAL_RATE)
     finally:
         redis.stop()
         hamok.stop()
@@ -115,14 +107,9 @@ def measure_deliveries(options, report):
         late = [each for node in cluster.nodes for each in late_ms(node)]
     finally:
         cluster.stop()
-    print(f"waiting: time-outs: {Summary(late).text()} ms late, at most {max(late):.2f}", flush=True)
-    report.judge("a time-out, three nodes, ms late", f"at most {GOAL_LATE_MS}", f"{max(late):.2f}",
-                 max(late) <= GOAL_LATE_MS)
-    for name, seen in times.items():
-        median = statistics.median(seen)
-        print(f"waiting: {name}: {Summary(seen).text()} ms", flush=True)
-        report.judge(f"{name}, from follower to follower, ms", f"median at most {GOAL_DELIVERY_MS}",
-                     f"{median:.2f}", median <= GOAL_DELIVERY_MS)
+    rows = [[name, Summary(seen).text(), f"{max(seen):.2f}"]
+            for name, seen in {**times, "A timeout is late by": late}.items()]
+    report.block("deliveries", "From follower to follower, ms", ["case", "median", "longest"], rows)
 
 
 def cpu_of_get(cluster, port):
@@ -166,13 +153,8 @@ def measure_cost(options, report):
     finally:
         cluster.stop()
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
-    ratio, size = Summary(ratios), Summary(sizes)
-    print(f"waiting: {WAITING} blocked clients: CPU of a GET {ratio.text()}, {size.text(0)} bytes each "
-          "on another node", flush=True)
-    report.judge(f"CPU of a GET while {WAITING} clients wait", f"at most {GOAL_WAITING_CPU}",
-                 f"{ratio.median:.2f}", ratio.median <= GOAL_WAITING_CPU)
-    report.judge("bytes of a waiting client on another node", f"at most {GOAL_WAITING_BYTES}",
-                 f"{size.median:.0f}", size.median <= GOAL_WAITING_BYTES)
+    report.block("blocked", f"{WAITING} blocked clients", ["CPU of a GET, ratio", "bytes each on another node"],
+                 [[Summary(ratios).text(), Summary(sizes).text(0)]])
 
 
 def measure_waiting(options, report):

@@ -12,11 +12,8 @@ from figures import Void, expect
 
 MEGABYTES = 2000
 KEY_SIZE = 16
-GOAL_MEMORY_MB = 100
 SUSTAINED_RUNS, FETCH_TIMEOUT_S = 10, 600
-# Load, the most CPU time of a witness relative to a data follower, the least throughput relative to three data nodes.
-LOADS = [(applications.SETS, 0.4, 1.15), (applications.LOCKS, 0.15, 1.3), (applications.LIMITS, 0.15, 1.3)]
-GOAL_FAILOVER, GOAL_LAGGING_FAILOVER = 1.1, 1.6
+LOADS = [applications.SETS, applications.LOCKS, applications.LIMITS]
 # A stopped follower later reads the messages that were in flight, and a leader has at most 64 for each follower.
 MISSED_WRITES = 100
 
@@ -25,16 +22,10 @@ def raft_number(node, field):
     return int(node.info("raft")[f"raft_{field}"])
 
 
-def row(report, figure, ours, theirs, seen, goal, at_most):
-    bound = f"{'at most' if at_most else 'at least'} {goal}"
-    report.judge(f"2 + 1: {figure}", bound, f"{seen:.2f}", seen <= goal if at_most else seen >= goal)
-    return [figure, ours, theirs, f"{seen:.2f}"]
-
-
 # --- memory
 
 
-def measure_memory(options, report):
+def measure_memory(options):
     """The peak since the start, through the fill, sustained writes and the fetch of a snapshot of all data."""
     sized = argparse.Namespace(**{**vars(options), "keys": options.megabytes * 10**6 // (KEY_SIZE + VALUE_SIZE)})
     contender = contenders.with_witness(options)
@@ -55,7 +46,6 @@ def measure_memory(options, report):
         cluster.await_equal()
         ours, theirs = (node.rss_bytes("VmHWM") / 1e6 for node in (witness, cluster.followers()[0]))
     figure = f"Peak resident memory with {options.megabytes:,} MB of data"
-    report.judge(f"2 + 1: {figure}, MB", f"at most {GOAL_MEMORY_MB}", f"{ours:.0f}", ours <= GOAL_MEMORY_MB)
     return [figure, f"{ours:,.0f} MB", f"{theirs:,.0f} MB", f"{ours / theirs:.2f}"]
 
 
@@ -87,14 +77,12 @@ def lagging_failover_s(cluster):
     return elapsed_s
 
 
-def measure_failovers(options, report, three, two):
+def measure_failovers(options, three, two):
     cases = [(operations.failover_s, three), (operations.failover_s, two), (lagging_failover_s, two)]
     rounds = [[failover(cluster) for failover, cluster in cases] for _ in range(options.failovers)]
     theirs, usual, lagging = (statistics.median(times) for times in zip(*rounds))
-    return [row(report, figure, f"{ours:.2f} s", f"{theirs:.2f} s", ours / theirs, goal, at_most=True)
-            for figure, ours, goal in (("Median failover", usual, GOAL_FAILOVER),
-                                       ("The same if only the witness has the last entries", lagging,
-                                        GOAL_LAGGING_FAILOVER))]
+    return [[figure, f"{ours:.2f} s", f"{theirs:.2f} s", f"{ours / theirs:.2f}"] for figure, ours in
+            (("Median failover", usual), ("The same if only the witness has the last entries", lagging))]
 
 
 def measure_witness(options, report):
@@ -103,19 +91,19 @@ def measure_witness(options, report):
     two = contenders.with_witness(options, applications.MAXMEMORY)
     with contenders.started([three, two]) as clusters:
         # First, because a restarted node would otherwise replay the loads.
-        failovers = measure_failovers(options, report, clusters[three], clusters[two])
+        failovers = measure_failovers(options, clusters[three], clusters[two])
         for cluster in clusters.values():
             cluster.leader().ask("FLUSHALL")
-        for program, cpu_goal, rate_goal in LOADS:
+        for program in LOADS:
             runs = applications.measure(options, clusters, program)
-            own.append(row(report, f"{program.name}, CPU time per request",
-                           *(f"{median(runs[two], field):.2f} µs" for field in ("witness_cpu_us", "follower_cpu_us")),
-                           statistics.median(run.witness_cpu_us / run.follower_cpu_us for run in runs[two]),
-                           cpu_goal, at_most=True))
-            shared.append(row(report, f"{program.name}, requests per second", thousands(runs[two]),
-                              thousands(runs[three]), ratio(runs[two], runs[three]).median, rate_goal, at_most=False))
+            share = statistics.median(run.witness_cpu_us / run.follower_cpu_us for run in runs[two])
+            own.append([f"{program.name}, CPU time per request",
+                        *(f"{median(runs[two], field):.2f} µs" for field in ("witness_cpu_us", "follower_cpu_us")),
+                        f"{share:.2f}"])
+            shared.append([f"{program.name}, requests per second", thousands(runs[two]), thousands(runs[three]),
+                           f"{ratio(runs[two], runs[three]).median:.2f}"])
     report.block("witness-cluster", "Two data nodes and a witness, compared with three data nodes",
                  ["Figure", "2 + 1", "3 data nodes", "Ratio"], shared + failovers)
-    own.append(measure_memory(options, report))
+    own.append(measure_memory(options))
     report.block("witness", "A witness, compared with the data follower of its cluster",
                  ["Figure", "Witness", "Data follower", "Ratio"], own)

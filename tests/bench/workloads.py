@@ -52,7 +52,8 @@ def measure_workloads(options, report):
                  ["Workload", *(one.name for one in (*hamoks, durable))],
                  [[name, *(" / ".join(f"{ratio(runs[one], runs[pair], field).median:.2f}"
                                       for field in ("rate", "leader_cpu_us")) for one in (*hamoks, durable))]
-                  for name, runs in cells.items()])
+                  for name, runs in cells.items()],
+                 "Each cell shows the throughput, and then the leader's CPU time relative to the Redis primary's.")
     for name, runs in cells.items():
         report.compare(goals.LEADER_CPU, name, [ratio(runs[one], runs[pair], "leader_cpu_us").median for one in builds])
     if options.beside:

@@ -1,7 +1,7 @@
 """Unchanged Sentinel clients write while leadership is transferred, all nodes restart and the leader is killed.
 
 Planned changes must cause no error, and nothing may lose an acknowledged write. The pauses are only
-printed; `scripts/bench --parts sentinel` judges them."""
+printed; `scripts/bench --parts sentinel` measures them."""
 import shutil
 
 import pytest

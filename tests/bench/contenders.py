@@ -260,4 +260,6 @@ def ratio(ours, theirs, field="rate"):
 
 def thousands(runs):
     rate = median(runs, "rate") / 1000
+    if rate < 1:
+        return f"{rate * 1000:.0f}"
     return f"{rate:,.0f}k" if rate >= 100 else f"{rate:.1f}k"

@@ -1,5 +1,5 @@
 """Waits that a user would notice: after a bulk load, during a snapshot and for a slow script. Also the disk space and
-the bulk throughput, on which the preparation of log segments has a bearing. Each part supports --beside."""
+the bulk throughput, which depend on how log segments are prepared. Each part supports --beside."""
 import concurrent.futures
 import contextlib
 import os
@@ -97,8 +97,9 @@ def measure_write_cache(options: Namespace, report: Any) -> None:
     def run(build: Namespace) -> dict[str, tuple[float, float]]:
         with idle_cluster(cloud.on_device(build, contenders.hamok(build, 1), cloud.CACHING_DEVICE)) as cluster:
             run_load(build, cluster, "fill")
-            idle = p90_ms(build, cluster, None)
-            return {command: (idle, p90_ms(build, cluster, command)) for command in ("BGSAVE", "SAVE")}
+            first, bgsave, save, last = (p90_ms(build, cluster, command) for command in (None, "BGSAVE", "SAVE", None))
+        idle = min(first, last)  # A stall in the baseline would make the ratios look good.
+        return {"BGSAVE": (idle, bgsave), "SAVE": (idle, save)}
 
     report_latencies(report, "write-cache", ["Snapshot", "Idle, ms", "During the snapshot, ms", "Ratio"],
                      goals.DURING_SNAPSHOT, contenders.alternate_builds(options, run))

@@ -195,6 +195,8 @@ uint64_t replica_resume_next(const struct replica *replica, uint64_t offset);
 void replica_resume_note(struct replica *replica, uint64_t offset, uint64_t check);
 /* The attempt ends, but what has come may be of use to another one. */
 void replica_resume_set_aside(struct replica *replica);
+/* Removes the parts that an earlier attempt has left, if any. */
+void replica_resume_drop(struct replica *replica);
 void replica_resume_tend(struct replica *replica);
 void replica_resume_read(struct replica *replica, uint32_t at,
                          const struct disk_completion *completion);

@@ -228,6 +228,9 @@ static struct received_part *part_at(struct snapshot_receiver *receiver, uint64_
     return NULL;
 }
 
+/* Each MiB. A sync of the log would otherwise wait while the whole file is flushed. */
+enum { PARTS_PER_SYNC = 4 };
+
 static void write_part(struct replica *replica, struct received_part *part, struct bytes bytes,
                        struct chunk *chunk) {
     struct snapshot_receiver *receiver = replica->receiver;
@@ -236,8 +239,12 @@ static void write_part(struct replica *replica, struct received_part *part, stru
     part->check = snapshot_part_check(&receiver->file, part->offset, bytes);
     part->chunk = chunk_hold(chunk);
     part->span = bytes;
-    struct disk_request request = {
-        .call = DISK_WRITE, .offset = part->offset, .spans = &part->span, .span_count = 1};
+    uint64_t ordinal = part->offset / replica->config.snapshot_part_size + 1;
+    struct disk_request request = {.call = DISK_WRITE,
+                                   .sync = ordinal % PARTS_PER_SYNC == 0,
+                                   .offset = part->offset,
+                                   .spans = &part->span,
+                                   .span_count = 1};
     memcpy(request.name, receiver->name, sizeof(request.name));
     replica_own_request(replica, SLOT_PARTS + at, &request);
 }
@@ -309,6 +316,8 @@ void replica_receiver_written(struct replica *replica, uint32_t slot,
     chunk_release(part->chunk);
     part->chunk = NULL;
     part->state = PART_FREE;
+    /* After a failed sync, a later one may succeed although the data is lost. */
+    if (completion->error != ERROR_NONE) replica_resume_drop(replica);
     if (receiver->phase != REPLICA_RECEIVE_FETCHING) return; /* given up meanwhile */
     if (completion->error != ERROR_NONE) {
         replica_receiver_fail(replica, error_text(completion->error));

@@ -129,7 +129,7 @@ void replica_resume_written(struct replica *replica, enum error error) {
 /* --- what is kept -------------------------------------------------------------------------------
  */
 
-static void drop_kept(struct replica *replica) {
+void replica_resume_drop(struct replica *replica) {
     struct snapshot_kept *kept = &replica->receiver->kept;
     if (kept->name[0] == '\0') return;
     replica_snapshots_leave(replica, kept->name);
@@ -261,7 +261,7 @@ bool replica_resume_begin(struct replica *replica) {
     if (is_kept)
         receiver->kept = (struct snapshot_kept){0};
     else
-        drop_kept(replica);
+        replica_resume_drop(replica);
     replica_snapshots_reclaim(replica, receiver->name);
     replica_snapshots_reclaim(replica, receipts->name);
     if (is_kept) {
@@ -277,7 +277,7 @@ void replica_resume_tend(struct replica *replica) {
     const struct snapshot_receiver *receiver = replica->receiver;
     bool is_useless = replica->applied_index >= receiver->kept.index;
     bool needs_room = replica->raft != NULL && journal_is_full(replica->journal);
-    if (is_useless || needs_room) drop_kept(replica);
+    if (is_useless || needs_room) replica_resume_drop(replica);
     if (receiver->phase == REPLICA_RECEIVE_FETCHING) write_receipts(replica);
 }
 

@@ -14,6 +14,7 @@
 enum {
     ROOM_SIZE = 4 * PACED_WRITER_PIECE, /* written in one piece by who hurries */
     BLOCK_SIZE = DISK_APPEND_BLOCK,     /* of direct writes */
+    SYNC_SIZE = 1 << 20,
 };
 
 /* The log gets so many times what a piece took, but a disk that stands still for long owes it no
@@ -69,7 +70,10 @@ static bool write_room(struct paced_writer *paced, bool hurries) {
         struct bytes piece = bytes_slice(room, 0, hurries ? ROOM_SIZE : PACED_WRITER_PIECE);
         uint64_t began_us = clock_us(), at = paced->size - room.size;
         if (!write_piece(paced, piece, at)) return false;
-        settle(paced, at, piece.size);
+        if (at / SYNC_SIZE == (at + piece.size) / SYNC_SIZE)
+            settle(paced, at, piece.size);
+        else if (fdatasync(paced->fd) != 0)
+            return false;
         if (!hurries) let_log_write(paced, clock_us() - began_us);
         room = bytes_slice(room, piece.size, SIZE_MAX);
     }

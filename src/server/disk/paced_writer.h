@@ -2,8 +2,8 @@
  *
  * A write of the log that meets a piece of the file on its way to the disk comes behind it. So the
  * pieces are small, each is on the disk before the next one comes, and between two of them the log,
- * if it is being written, gets more time than the piece took. Nothing is synced on the way: that
- * would make the disk flush, and the log's writes wait for that.
+ * if it is being written, gets more time than the piece took. Each MiB is synced, even in a hurry:
+ * a sync of the log flushes the device's whole write cache, so little may be left there.
  *
  * The pieces pass by the page cache, where the file system lets them: it has better things to hold,
  * and its new pages would cost more than all else about the file. */

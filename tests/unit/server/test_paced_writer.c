@@ -16,10 +16,19 @@
 /* The process's writes come by here; those to this file meet this machine. */
 static struct {
     int file;
-    bool refuses_direct; /* whoever asks has taken the flag before */
-    uint64_t room;       /* bytes until the disk is full */
-    int direct, cached;  /* writes */
+    bool refuses_direct;             /* whoever asks has taken the flag before */
+    uint64_t room;                   /* bytes until the disk is full */
+    int direct, cached;              /* writes */
+    uint64_t unsynced, unsynced_max; /* bytes */
+    bool sync_fails;
 } machine;
+
+int fdatasync(int fd) {
+    if (fd != machine.file) return (int)syscall(SYS_fdatasync, fd);
+    machine.unsynced = 0;
+    errno = EIO;
+    return machine.sync_fails ? -1 : 0;
+}
 
 ssize_t write(int fd, const void *data, size_t size) {
     if (fd != machine.file || fd == 0) return syscall(SYS_write, fd, data, size);
@@ -33,6 +42,8 @@ ssize_t write(int fd, const void *data, size_t size) {
         return -1;
     }
     machine.room -= size;
+    machine.unsynced += size;
+    if (machine.unsynced > machine.unsynced_max) machine.unsynced_max = machine.unsynced;
     machine.direct += is_direct;
     machine.cached += !is_direct;
     return syscall(SYS_write, fd, data, size);
@@ -163,6 +174,23 @@ Test(paced_writer, says_that_the_disk_is_full) {
         size_t hurries_from = room / PACED_WRITER_PIECE % 2 == 0 ? 0 : SIZE_MAX;
         cr_expect_not(write_parts(disk, bytes_of(data, sizeof(data)), sizeof(data), hurries_from));
         cr_expect_eq(errno, ENOSPC);
+    }
+    close_disk(disk, path);
+}
+
+Test(paced_writer, syncs_each_mebibyte_and_fails_with_a_sync) {
+    char path[32];
+    struct disk *disk = open_disk(path);
+    static char data[(3 << 20) + 1];
+    struct bytes all = bytes_of(data, sizeof(data));
+    for (int hurries = 0; hurries <= 1; hurries++) {
+        machine.unsynced = machine.unsynced_max = 0;
+        machine.sync_fails = false;
+        cr_expect(write_parts(disk, all, all.size, hurries ? 0 : SIZE_MAX));
+        cr_expect_eq(machine.unsynced_max, 1 << 20);
+        machine.sync_fails = true;
+        cr_expect_not(write_parts(disk, all, all.size, hurries ? 0 : SIZE_MAX));
+        cr_expect_eq(errno, EIO);
     }
     close_disk(disk, path);
 }

@@ -207,11 +207,19 @@ bool journal_is_refilling(const struct journal *journal);
 /* An APPEND found no room in a file that has its size, and waits; or it waits no longer. */
 void journal_note_room(struct journal *journal, bool append_waits);
 
-/* Limits that follow the free disk space, in bytes. Initially there are none. */
+/* Whether the segment file that is being made is needed soon. Otherwise the disk may take its time.
+ */
+bool journal_awaits_segment(const struct journal *journal);
+
+/* Limits that follow the free disk space and the write rate, in bytes. Initially there are none. */
 struct journal_limits {
     uint64_t segment_size; /* of new segments; between the configured minimum and maximum */
     uint64_t spares_up_to; /* spares beyond the reserve are made while all files fit into this */
     uint64_t files_max;    /* if all files exceed this, spares are replaced by smaller ones */
+    /* Spares beyond the reserve are made while all spares fit into this. Above one and a half times
+     * as much, they are replaced by smaller ones. 0: no limit. */
+    uint64_t spare_bytes;
+    bool is_tight; /* writes are waiting for disk space, or soon will be */
 };
 void journal_set_limits(struct journal *journal, const struct journal_limits *limits);
 /* Log files are being removed or shrunk, so there will be more free space soon. */

@@ -67,9 +67,26 @@ static uint32_t count_spares(const struct journal *journal) {
     return made > journal->writer.segment ? made - journal->writer.segment - 1 : 0;
 }
 
+uint64_t journal_spare_bytes(const struct journal *journal) {
+    uint64_t bytes = 0;
+    for (uint32_t i = journal_segments_made(journal); i-- > journal->writer.segment + 1;)
+        bytes += journal->segments[i].file_size;
+    return bytes;
+}
+
 static bool has_space_for_extra_spare(const struct journal *journal) {
-    return journal_file_bytes(journal) + journal->limits.segment_size <=
-           journal->limits.spares_up_to;
+    const struct journal_limits *limits = &journal->limits;
+    if (limits->spare_bytes != 0 &&
+        journal_spare_bytes(journal) + limits->segment_size > limits->spare_bytes)
+        return false;
+    return journal_file_bytes(journal) + limits->segment_size <= limits->spares_up_to;
+}
+
+/* Spares that have been shrunk may be too small to last through the start of a burst. */
+static bool has_small_spares(const struct journal *journal) {
+    uint64_t size = 4 * (uint64_t)journal->config.segment_size_min;
+    if (size > journal->limits.segment_size) size = journal->limits.segment_size;
+    return journal_spare_bytes(journal) < 2 * size;
 }
 
 /* --- used again ----------------------------------------------------------------------------- */
@@ -154,7 +171,8 @@ const struct disk_request *creation_next_request(struct journal *journal) {
     uint32_t at = first_to_make(journal);
     creation->reuses = find_reusable(journal, &creation->old);
     bool is_extra = at > journal->writer.segment + JOURNAL_SPARES;
-    bool is_wanted = at < wanted && (!is_extra || has_space_for_extra_spare(journal));
+    bool is_wanted = (at < wanted || (!founding && has_small_spares(journal))) &&
+                     (!is_extra || has_space_for_extra_spare(journal));
     if (!is_wanted && !creation->reuses) {
         /* Without a retry, nothing would show that the disk has space again. */
         creation->retry.was_refused = creation->has_new_chance = false;
@@ -204,6 +222,16 @@ void journal_note_room(struct journal *journal, bool append_waits) {
 
 bool journal_is_refilling(const struct journal *journal) {
     return !journal->creation.retry.was_refused && count_spares(journal) < JOURNAL_SPARES;
+}
+
+bool journal_awaits_segment(const struct journal *journal) {
+    const struct journal_shrinking *shrinking = &journal->shrinking;
+    if (LIKELY(!journal->creation.request.is_open && !shrinking->request.is_open))
+        return journal->state != JOURNAL_READY;
+    if (journal->state != JOURNAL_READY || journal->writer.is_closing) return true;
+    if (journal->limits.is_tight || journal->creation.retry.was_refused) return true;
+    if (shrinking->request.is_open && shrinking->segment <= journal->writer.segment) return true;
+    return count_spares(journal) < JOURNAL_SPARES - 1 || has_small_spares(journal);
 }
 
 bool journal_is_exhausted(const struct journal *journal) {

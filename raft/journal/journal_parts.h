@@ -454,7 +454,7 @@ struct journal {
     struct log_shape shape;
 
     struct journal_vote vote;
-    struct journal_limits limits;
+    struct journal_limits limits; /* is_tight is also set if the files exceed spares_up_to */
     struct journal_creation creation;
     struct journal_shrinking shrinking;
     struct journal_writer writer;
@@ -482,6 +482,8 @@ const struct disk_request *shrinking_next_request(struct journal *journal);
 void shrinking_completed(struct journal *journal, const struct disk_completion *completion);
 /* The size of the log's files, spares included. */
 uint64_t journal_file_bytes(const struct journal *journal);
+/* The size of the spares alone. */
+uint64_t journal_spare_bytes(const struct journal *journal);
 
 /* Fills number and name and marks the request as wanted. */
 void journal_want(struct journal *journal, struct journal_request *request,

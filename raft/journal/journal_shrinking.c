@@ -36,6 +36,8 @@ static void resize_planned(struct journal *journal) {
 /* Finds the last spare that is too large, and the size that it should have. */
 static bool find_oversized(const struct journal *journal, uint32_t *found, uint64_t *size) {
     bool is_over = journal_file_bytes(journal) > journal->limits.files_max;
+    uint64_t spare_bytes = journal->limits.spare_bytes;
+    is_over |= spare_bytes != 0 && journal_spare_bytes(journal) > spare_bytes + spare_bytes / 2;
     for (uint32_t i = journal_segments_made(journal); i-- > journal->writer.segment + 1;) {
         bool is_optional = i > journal->writer.segment + JOURNAL_SPARES;
         *size = is_over && is_optional ? journal->config.segment_size_min
@@ -50,6 +52,7 @@ void journal_set_limits(struct journal *journal, const struct journal_limits *li
     CHECK(limits->segment_size >= journal->config.segment_size_min);
     journal->limits = *limits;
     if (journal->state != JOURNAL_READY) return;
+    journal->limits.is_tight |= journal_file_bytes(journal) > limits->spares_up_to;
     resize_planned(journal);
     uint32_t segment;
     uint64_t size;

@@ -5,8 +5,9 @@
  * simulated disk (tests/simulator/disk.h). A completion comes back with the request's number.
  *
  * Order: APPEND and REPLACE requests with the same `queue` complete in the order in which they were
- * submitted; so do CREATE, WRITE, RENAME, REMOVE and LIST among themselves; so do READs. Between
- * queues there is no order: an emitter that needs one waits for the completion.
+ * submitted; so do WRITE, RENAME, REMOVE and LIST among themselves; so do CREATEs, which may take
+ * seconds; so do READs. Between queues there is no order: an emitter that needs one waits for the
+ * completion.
  *
  * APPENDs that are open in different queues must name the same file, and must not share a block. An
  * APPEND with `sync` makes itself and the earlier ones of its queue durable. If it has no spans, it

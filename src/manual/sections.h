@@ -468,7 +468,8 @@
         "With relaxed, an import, a full sync and RESTORE accept a newer RDB version than Hamok "  \
         "knows, provided that it knows every type and opcode in the data.")                        \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_MIN,                                                               \
-        "The minimum growth of the Raft log that triggers a snapshot and log compaction.")         \
+        "The minimum growth of the Raft log that triggers a snapshot and log compaction. " \
+        "The default rises to at most 512mb with the write rate. Any other value is fixed.") \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_RATIO,                                                             \
         "The minimum growth of the Raft log that triggers a snapshot, as a percentage of the "     \
         "last snapshot's size. Both this and raft-snapshot-log-min must be exceeded. On a "        \
@@ -485,7 +486,8 @@
         "The disk space that raft-history may use. The oldest part is deleted first.")             \
     DIRECTIVE(RAFT_LOG_RETAIN,                                                                     \
         "How much of the Raft log is kept on disk after compaction, for followers that lag "       \
-        "behind.")                                                                                 \
+        "behind. The default rises to at most 256mb with the write rate and the size of the " \
+        "data. Any other value is fixed.") \
     SECTION("Redis replicas")                                                                      \
     DIRECTIVE(REPL_BACKLOG_SIZE,                                                                   \
         "How much of the replication stream this node keeps for partial syncs. It keeps at "       \

@@ -23,8 +23,9 @@ durable_file_lib = static_library('durable_file', files('os/durable_file.c', 'os
 
 # The disk's threads; on its own so that its test links it alone.
 threads = dependency('threads')
-disk_lib = static_library('disk', files('disk/append_file.c', 'disk/disk.c', 'os/log.c', 'os/log_queue.c',
-    'os/priority.c', 'os/shrink.c', 'os/thread.c'), include_directories: root,
+disk_lib = static_library('disk', files('disk/append_file.c', 'disk/disk.c', 'disk/zero_pacer.c',
+    'os/clock.c', 'os/log.c', 'os/log_queue.c', 'os/priority.c',
+    'os/shrink.c', 'os/thread.c'), include_directories: root,
   dependencies: [threads])
 disk = declare_dependency(link_with: [disk_lib, durable_file_lib], include_directories: root,
   dependencies: [base, threads])
@@ -227,7 +228,6 @@ server_sources = files(
   'net/name_lookup.c',
   'net/sockets.c',
   'net/tls_worker.c',
-  'os/clock.c',
   'os/crash.c',
   'os/exit_record.c',
   'os/file_access.c',

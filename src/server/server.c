@@ -389,6 +389,7 @@ static void end_turn(struct server *server) {
     if (stop_goes_on || psync_goes_on || graphs_go_on || gate_opened || flushed == FLUSHED_SLICE ||
         has_appended || clients_have_peeked(server) || server->unsent_kills != NULL)
         ev_idle_start(server->loop, &server->event_loop->no_wait);
+    disk_pace_zeros(server->disk, !journal_awaits_segment(replica_journal(server->replica)));
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))
         ev_break(server->loop, EVBREAK_ALL);

@@ -146,6 +146,7 @@ static bool has_bounded_log(const struct world *world, const struct node *node) 
     const struct replica_snapshot_limits *limits = &world->replica_config.snapshot;
     uint64_t bound = replica_snapshot_status(node->replica).size * limits->log_ratio / 100;
     if (bound < limits->log_min) bound = limits->log_min;
+    if (bound < limits->busy_log_min) bound = limits->busy_log_min;
     if (bound < node->log_retain) bound = node->log_retain;
     bound += world->replica_config.journal_segment_size_max + witnesses->largest_entry;
     uint64_t start = journal_start(replica_journal(node->replica)).index;

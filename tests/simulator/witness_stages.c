@@ -39,6 +39,8 @@ static uint32_t any_of(struct world *world, uint32_t nodes) {
 
 static void retain_no_log(struct world *world) {
     world->replica_config.snapshot.log_retain = 0;
+    world->replica_config.snapshot.busy_log_min = world->replica_config.snapshot.busy_log_retain =
+        0;
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct node *node = &world->nodes[id];
         node->log_retain = 0;

@@ -213,6 +213,11 @@ static void choose_config(struct world *world) {
     /* Logs that are soon cut, and snapshots that take many parts. */
     config->journal_segment_size_max = config->journal_segment_size << world_below(world, 2);
     config->snapshot.log_retain = world_chance(world, 700) ? 0 : 1024u << world_below(world, 6);
+    if (random_mix(world->options->seed ^ 0x5ca1e) % 4 == 0) { /* limits that follow the writes */
+        config->journal_segment_size_max = 32 * config->journal_segment_size;
+        config->snapshot.busy_log_min = 4 * config->snapshot.log_min;
+        config->snapshot.busy_log_retain = 2 * config->snapshot.log_min;
+    }
     config->snapshot_part_size = 64u << world_below(world, 7);
     if (world->node_count == 1 && random_mix(world->options->seed ^ 0x5ec) % 2 == 0)
         config->sync = JOURNAL_SYNC_EVERYSEC;

@@ -74,8 +74,8 @@ static void set_up(struct round *round) {
     round->log_memory = is_small ? "1mb" : "64mb";
     const char *const options[] = {
         "--raft-read-mode",  round->read_mode,          "--raft-log-memory",
-        round->log_memory,   "--raft-snapshot-log-min", is_small ? "1mb" : "512mb",
-        "--raft-log-retain", is_small ? "0" : "256mb",  NULL};
+        round->log_memory,   "--raft-snapshot-log-min", is_small ? "1mb" : "48mb",
+        "--raft-log-retain", is_small ? "0" : "24mb",   NULL};
     struct nodes_settings settings = {.count = round->node_count,
                                       .witnesses = round->witnesses,
                                       .disk_mebibytes = DISK_MEBIBYTES,

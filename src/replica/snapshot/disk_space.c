@@ -26,6 +26,10 @@ static uint64_t lower(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
+static uint64_t higher(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
 /* --- measuring ------------------------------------------------------------------------------- */
 
 static struct disk_budget budget_with(const struct replica *replica, uint64_t snapshot_bytes,
@@ -42,6 +46,7 @@ static struct disk_budget budget_with(const struct replica *replica, uint64_t sn
                                                          : JOURNAL_SEGMENT_SIZE_MIN,
         .segment_max = config->journal_segment_size_max != 0 ? config->journal_segment_size_max
                                                              : JOURNAL_SEGMENT_SIZE_MAX,
+        .recent = space->recent_bytes,
     });
 }
 
@@ -64,10 +69,11 @@ void disk_space_init(struct replica *replica) {
     compute_budget(replica);
 }
 
+/* A segment that is being made counts too, under its temporary name. */
 static bool is_log_or_snapshot(const char *name) {
     uint64_t sequence;
-    return segment_name_read(name, &sequence) || strcmp(name, SNAPSHOT_NAME) == 0 ||
-           snapshot_is_temporary_name(name);
+    return segment_name_read(name, &sequence) || segment_name_is_temporary(name) ||
+           strcmp(name, SNAPSHOT_NAME) == 0 || snapshot_is_temporary_name(name);
 }
 
 /* A dump under another kind of name is not found, which only makes the budget more cautious. */
@@ -129,15 +135,19 @@ bool disk_space_is_urgent(const struct replica *replica) {
 /* The index before the part of the log that the budget has space to retain. */
 static uint64_t retained_index(const struct replica *replica) {
     const struct disk_space *space = &replica->disk_space;
-    uint64_t bytes = lower(replica->config.snapshot.log_retain, space->budget.retain);
+    const struct replica_snapshot_limits *limits = &replica->config.snapshot;
+    uint64_t wanted =
+        higher(limits->log_retain, lower(space->budget.scale, limits->busy_log_retain));
+    uint64_t bytes = lower(wanted, space->budget.retain);
     bool is_urgent = space->is_measured && disk_space_is_urgent(replica);
     return lower(journal_index_before(replica->journal, is_urgent ? 0 : bytes),
                  replica->catch_ups->retained_index);
 }
 
 uint64_t disk_space_compaction_limit(const struct replica *replica) {
+    const struct replica_snapshot_limits *limits = &replica->config.snapshot;
     uint64_t configured =
-        journal_index_before(replica->journal, replica->config.snapshot.log_retain);
+        journal_index_before(replica->journal, higher(limits->log_retain, limits->busy_log_retain));
     uint64_t limit = lower(retained_index(replica), replica->disk_space.lagging_index);
     return lower(limit > configured ? limit : configured, replica->catch_ups->retained_index);
 }
@@ -286,17 +296,25 @@ void disk_space_tend(struct replica *replica) {
                   bytes_written(replica) - space->updated_bytes >= space->budget.segment_size / 2;
     if (LIKELY(!is_due) || replica->stopping) return;
 
+    space->recent_bytes =
+        disk_budget_decay(space->recent_bytes, replica->now.now_us - space->updated_us) +
+        (replica->snapshots.log_bytes - space->counted_bytes);
+    space->counted_bytes = replica->snapshots.log_bytes;
     uint64_t retained_before = replica->catch_ups->retained_index;
+    uint64_t scale_before = space->budget.scale;
     compute_budget(replica);
     catch_up_tend(replica);
     compute_budget(replica); /* It may have released a file. */
-    if (replica->catch_ups->retained_index > retained_before) replica_snapshots_look(replica);
+    if (replica->catch_ups->retained_index > retained_before || space->budget.scale < scale_before)
+        replica_snapshots_look(replica);
+    uint64_t log_bytes = journal_log_bytes(replica->journal);
     journal_set_limits(replica->journal, &(struct journal_limits){
                                              .segment_size = space->budget.segment_size,
                                              .spares_up_to = space->budget.log_max,
                                              .files_max = space->budget.files_max,
+                                             .spare_bytes = space->budget.spare_bytes,
+                                             .is_tight = log_bytes >= space->budget.throttle_from,
                                          });
-    uint64_t log_bytes = journal_log_bytes(replica->journal);
     update_compaction(replica, log_bytes);
     update_admission(replica, log_bytes);
     uint64_t rate = lower(own_rate(replica, log_bytes), catch_up_write_rate(replica));

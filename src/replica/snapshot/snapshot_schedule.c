@@ -32,6 +32,9 @@ static bool log_exceeds(const struct replica *replica, double share) {
     uint64_t grown = snapshots->log_bytes - snapshots->snapshot_bytes;
     uint64_t limit = snapshots->size / 100 * limits->log_ratio;
     if (limit < limits->log_min) limit = limits->log_min;
+    uint64_t scaled = 2 * replica->disk_space.budget.scale;
+    if (scaled > limits->busy_log_min) scaled = limits->busy_log_min;
+    if (limit < scaled) limit = scaled;
     uint64_t affordable = replica->disk_space.budget.snapshot_after;
     if (limit > affordable) limit = affordable;
     return (double)grown > (double)limit * share;

@@ -7,16 +7,24 @@ enum {
     AMPLIFICATION_MAX = 16, /* bytes of snapshot per byte of log, beyond which a node is cramped */
     SNAPSHOT_BASE_US = 250 * 1000,
     SNAPSHOT_BYTES_PER_US = 200,
+    RECENT_US = 20 * 1000 * 1000,
+    SEGMENTS_PER_SCALE = 8,
+    QUIET_SEGMENT = 8, /* times the smallest size: with few writes, segments grow up to this */
+    RESERVE_SEGMENTS = 3,
 };
 
 static uint64_t minus(uint64_t a, uint64_t b) {
     return a > b ? a - b : 0;
 }
 
+static uint64_t higher(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
 /* A power of two times the minimum, so that sizes seldom change and old files can be reused. */
-static uint64_t segment_size_for(const struct disk_usage *usage, uint64_t space) {
+static uint64_t segment_size_within(const struct disk_usage *usage, uint64_t limit) {
     uint64_t size = usage->segment_min;
-    while (size < usage->segment_max && 2 * size <= space / SEGMENTS_PER_BUDGET)
+    while (size < usage->segment_max && 2 * size <= limit)
         size *= 2;
     return size < usage->segment_max ? size : usage->segment_max;
 }
@@ -38,11 +46,15 @@ struct disk_budget disk_budget_of(const struct disk_usage *usage) {
     if (!fits) space = minus(usage->capacity, usage->snapshot);
     if (space < space_min) space = space_min;
 
-    uint64_t eighth = space / 8, segment_size = segment_size_for(usage, space);
+    uint64_t scale = higher(usage->recent, usage->snapshot / 2);
+    uint64_t useful = higher(scale / SEGMENTS_PER_SCALE, QUIET_SEGMENT * usage->segment_min);
+    uint64_t affordable = segment_size_within(usage, space / SEGMENTS_PER_BUDGET);
+    uint64_t segment_size = useful < affordable ? segment_size_within(usage, useful) : affordable;
+    uint64_t eighth = space / 8, reserve = RESERVE_SEGMENTS * segment_size;
     bool is_cramped = !fits || 2 * eighth < next / AMPLIFICATION_MAX;
     return (struct disk_budget){
         .segment_size = segment_size,
-        .batch_bytes = segment_size < usage->segment_max ? segment_size : DISK_UNLIMITED,
+        .batch_bytes = affordable < usage->segment_max ? affordable : DISK_UNLIMITED,
         .snapshot_after = 2 * eighth,
         .retain = fits ? 2 * eighth : 0,
         .catch_up_max = is_cramped ? 0 : 4 * eighth,
@@ -50,8 +62,14 @@ struct disk_budget disk_budget_of(const struct disk_usage *usage) {
         .log_max = 5 * eighth,
         .files_max = 6 * eighth,
         .snapshot_us = SNAPSHOT_BASE_US + next / SNAPSHOT_BYTES_PER_US,
+        .scale = scale,
+        .spare_bytes = reserve + higher(scale, reserve),
         .is_cramped = is_cramped,
     };
+}
+
+uint64_t disk_budget_decay(uint64_t recent, uint64_t elapsed_us) {
+    return (uint64_t)((double)recent * RECENT_US / (RECENT_US + (double)elapsed_us));
 }
 
 uint64_t disk_budget_rate(const struct disk_budget *budget, uint64_t log_bytes,

@@ -17,6 +17,7 @@ struct disk_usage {
     uint64_t incoming;                 /* a snapshot that is being received; 0: none */
     uint64_t dump;                     /* the copy that the last save made; 0: none */
     uint64_t segment_min, segment_max; /* the configured sizes of log files */
+    uint64_t recent;                   /* the log's recent growth: disk_budget_decay() */
 };
 
 /* Upper limits: the configured values apply where they are lower. */
@@ -30,13 +31,20 @@ struct disk_budget {
     uint64_t log_max;        /* log size at which writes wait; no optional spares beyond it */
     uint64_t files_max;      /* log files with spares; beyond it spares shrink, followers pause */
     uint64_t snapshot_us;    /* the expected duration of a snapshot */
+    /* The amount of log that is worth keeping: its recent growth, or half of the snapshot. */
+    uint64_t scale;
+    uint64_t spare_bytes; /* of all spare log files */
     /* Compaction is impossible or would take most of the node's time. Such a node should not lead,
      * and as a follower it does not slow the cluster down. */
     bool is_cramped;
 };
 
-/* A capacity of DISK_UNLIMITED gives a budget that limits nothing. */
+/* A capacity of DISK_UNLIMITED gives a budget that limits only the spare log files. */
 struct disk_budget disk_budget_of(const struct disk_usage *usage);
+
+/* What remains of a count of bytes after this time. With each new byte added, the count approaches
+ * the bytes of 20 s at a steady rate, and follows a burst at once. */
+uint64_t disk_budget_decay(uint64_t recent, uint64_t elapsed_us);
 
 /* The write rate, in bytes per second, for a log of this size that has been waiting for compaction
  * for waited_us. The rate falls so that the log approaches log_max however long the wait is. */

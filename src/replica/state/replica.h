@@ -123,6 +123,9 @@ struct replica_observer {
  * of log at least, for followers that are behind. */
 struct replica_snapshot_limits {
     uint64_t log_min, log_ratio, log_retain;
+    /* log_min and log_retain rise up to these with the scale of disk_budget.h. 0: they are fixed.
+     */
+    uint64_t busy_log_min, busy_log_retain;
     /* A snapshot is also due when replaying the log would take longer than this, and longer than
      * loading the last snapshot twice. 0: never. */
     uint64_t replay_ms;

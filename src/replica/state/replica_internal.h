@@ -166,7 +166,8 @@ struct disk_space {
     /* The state at the last LIST and at the last update. */
     uint64_t listed_us, listed_bytes, listed_generation;
     uint64_t updated_us, updated_bytes;
-    bool was_full; /* journal_is_full() */
+    uint64_t recent_bytes, counted_bytes; /* the log's recent growth, and its total until then */
+    bool was_full;                        /* journal_is_full() */
     bool is_outdated;
 
     bool needs_compaction; /* the log is too large or the disk is full, and compaction would help */

@@ -516,7 +516,7 @@
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_C(1) << 50))                                 \
     X(RAFT_LOG_MEMORY, "raft-log-memory", NULL, "64mb",                                            \
       0, NULL, CONFIG_MEMORY_OF(1024 * 1024, INT64_MAX))                                           \
-    X(RAFT_SNAPSHOT_LOG_MIN, "raft-snapshot-log-min", NULL, "512mb",                               \
+    X(RAFT_SNAPSHOT_LOG_MIN, "raft-snapshot-log-min", NULL, "48mb",                                \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024, INT64_MAX))                                     \
     X(RAFT_SNAPSHOT_LOG_RATIO, "raft-snapshot-log-ratio", NULL, "100",                             \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1000000))                                         \
@@ -527,6 +527,6 @@
     X(RAFT_HISTORY, "raft-history", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_TEXT_OF(duration))     \
     X(RAFT_HISTORY_MAX_SIZE, "raft-history-max-size", NULL, "10gb",                                \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                                        \
-    X(RAFT_LOG_RETAIN, "raft-log-retain", NULL, "256mb",                                           \
+    X(RAFT_LOG_RETAIN, "raft-log-retain", NULL, "24mb",                                            \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))
 /* clang-format on */

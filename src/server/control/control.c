@@ -178,11 +178,17 @@ static bool apply_tracking_limit(struct server *server, const struct config *wan
     return true;
 }
 
+/* The defaults rise with the write rate. Any other value is fixed. */
 struct replica_snapshot_limits server_snapshot_limits(const struct config *config) {
+    enum { BUSY_LOG_MIN = 512 << 20, BUSY_LOG_RETAIN = 256 << 20 };
     return (struct replica_snapshot_limits){
         .log_min = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_LOG_MIN),
         .log_ratio = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_LOG_RATIO),
         .log_retain = (uint64_t)CONFIG_NUMBER(config, RAFT_LOG_RETAIN),
+        .busy_log_min =
+            config_is_standard(config, CONFIG_RAFT_SNAPSHOT_LOG_MIN_ROW) ? BUSY_LOG_MIN : 0,
+        .busy_log_retain =
+            config_is_standard(config, CONFIG_RAFT_LOG_RETAIN_ROW) ? BUSY_LOG_RETAIN : 0,
         .replay_ms = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_REPLAY_TIME),
     };
 }

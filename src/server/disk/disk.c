@@ -28,7 +28,9 @@
 
 #include "base/histogram.h"
 #include "base/memory.h"
+#include "raft/journal/segment.h"
 #include "src/server/disk/append_file.h"
+#include "src/server/disk/zero_pacer.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/priority.h"
@@ -39,7 +41,6 @@ enum {
     RING_SIZE = DISK_OPEN_MAX,
 
     SPANS_AT_ONCE = 1024,
-    ZERO_SLICE = 256 << 10, /* an append may wait for one: docs/internals/performance.md */
     PATH_SIZE = 64,
     FILES_NICE = 10,
     ROOM_PAUSE_MS = 100,
@@ -48,10 +49,10 @@ enum {
 _Static_assert(sizeof(struct bytes) == sizeof(struct iovec), "spans are handed to pwritev as is");
 _Static_assert(offsetof(struct bytes, size) == offsetof(struct iovec, iov_len), "likewise");
 
-enum lane_name { LANE_LOG, LANE_FILES = DISK_LOG_QUEUES, LANE_READER, LANES };
+enum lane_name { LANE_LOG, LANE_FILES = DISK_LOG_QUEUES, LANE_SEGMENTS, LANE_READER, LANES };
 
 static const enum lane_name lane_of[] = {
-    [DISK_APPEND] = LANE_LOG,  [DISK_REPLACE] = LANE_LOG,  [DISK_CREATE] = LANE_FILES,
+    [DISK_APPEND] = LANE_LOG,  [DISK_REPLACE] = LANE_LOG,  [DISK_CREATE] = LANE_SEGMENTS,
     [DISK_WRITE] = LANE_FILES, [DISK_RENAME] = LANE_FILES, [DISK_REMOVE] = LANE_FILES,
     [DISK_LIST] = LANE_FILES,  [DISK_READ] = LANE_READER,
 };
@@ -86,6 +87,7 @@ struct disk {
     uint64_t inline_from_us;          /* until then, the loop leaves all APPENDs to the lanes */
     struct disk_file *list;           /* of the last LIST */
     char *zeros;
+    struct zero_pacer pacer;
     struct disk_keeper keeper; /* zeroed: none */
 
     _Atomic uint64_t appends, append_bytes, reads, read_bytes;
@@ -368,20 +370,21 @@ static void write_in_place(int fd) {
  * pass by the page cache, which has better things to hold; where that can't be, a sync after each
  * slice keeps the disk's queue short for the log thread. */
 static bool fill(struct disk *disk, int fd, uint64_t size) {
+    zero_pacer_begin(&disk->pacer);
     int flags = fcntl(fd, F_GETFL);
     bool direct = flags >= 0 && fcntl(fd, F_SETFL, flags | O_DIRECT) == 0;
     for (uint64_t from = 0; from < size;) {
         uint64_t slice = size - from < ZERO_SLICE ? size - from : ZERO_SLICE;
-        if (direct && (slice % DISK_APPEND_BLOCK == 0) &&
-            write_rest(fd, bytes_of(disk->zeros, slice), from)) {
-            from += slice;
-            continue;
+        struct bytes zeros = bytes_of(disk->zeros, slice);
+        if (direct && (slice % DISK_APPEND_BLOCK != 0 || !write_rest(fd, zeros, from))) {
+            if (fcntl(fd, F_SETFL, flags) != 0) return false;
+            direct = false;
         }
-        if (direct && fcntl(fd, F_SETFL, flags) != 0) return false;
-        direct = false;
-        if (!write_rest(fd, bytes_of(disk->zeros, slice), from)) return false;
-        if (fdatasync(fd) != 0) return false;
+        if (!direct && !write_rest(fd, zeros, from)) return false;
         from += slice;
+        bool yields = from < size && zero_pacer_yields(&disk->pacer);
+        if ((yields || !direct) && fdatasync(fd) != 0) return false;
+        if (yields) zero_pacer_pause(&disk->pacer);
     }
     return !direct || fcntl(fd, F_SETFL, flags) == 0;
 }
@@ -682,9 +685,10 @@ static void start_threads(struct disk *disk) {
                  "new log segments and snapshots are written at normal priority");
     disk->lanes[LANE_LOG] = lane_start(disk, "hamok-log", log_thread);
     disk->lanes[LANE_FILES] = lane_start(disk, "hamok-files", file_thread);
+    disk->lanes[LANE_SEGMENTS] = lane_start(disk, "hamok-segments", file_thread);
     disk->lanes[LANE_READER] = lane_start(disk, "hamok-reader", reader_thread);
     CHECK(disk->lanes[LANE_LOG] != NULL && disk->lanes[LANE_FILES] != NULL &&
-          disk->lanes[LANE_READER] != NULL);
+          disk->lanes[LANE_SEGMENTS] != NULL && disk->lanes[LANE_READER] != NULL);
 }
 
 /* A further log lane takes 2 MB of address space, so it starts with its first request. If it
@@ -743,6 +747,15 @@ static void look_at_directory(const struct disk *disk, const char *directory) {
              directory);
 }
 
+/* A crash leaves a half-filled segment, and no later CREATE need have the same name. */
+static void remove_unfinished_segments(struct disk *disk) {
+    struct disk_completion listed = {0};
+    list_directory(disk, &listed);
+    for (uint32_t i = 0; i < listed.file_count; i++)
+        if (segment_name_is_temporary(listed.files[i].name))
+            unlinkat(disk->directory, listed.files[i].name, 0);
+}
+
 static void disk_free(struct disk *disk) {
     int descriptors[] = {disk->directory, disk->lock, disk->event};
     for (size_t i = 0; i < COUNT_OF(descriptors); i++)
@@ -772,6 +785,8 @@ enum error disk_open(const char *directory, const struct log *log, struct disk *
         return error;
     }
     look_at_directory(disk, directory);
+    remove_unfinished_segments(disk);
+    disk->pacer.log_bytes = &disk->append_bytes;
     disk->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     CHECK(disk->event >= 0);
     /* Only read, so it takes no memory; and it begins with a page, as direct writes demand. */
@@ -785,6 +800,7 @@ enum error disk_open(const char *directory, const struct log *log, struct disk *
 void disk_close(struct disk *disk) {
     if (disk == NULL) return;
     atomic_store(&disk->ends, true);
+    disk_pace_zeros(disk, false);
     for (int i = 0; i < LANES; i++) {
         struct lane *lane = disk->lanes[i];
         if (lane == NULL) continue;
@@ -949,6 +965,10 @@ void disk_wait(struct disk *disk, int timeout_ms) {
 
 bool disk_awaits_room(const struct disk *disk) {
     return atomic_load_explicit(&disk->lanes_awaiting_room, memory_order_relaxed) > 0;
+}
+
+void disk_pace_zeros(struct disk *disk, bool is_paced) {
+    atomic_store_explicit(&disk->pacer.is_on, is_paced, memory_order_relaxed);
 }
 
 uint32_t disk_open_requests(const struct disk *disk) {

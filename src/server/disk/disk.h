@@ -1,10 +1,11 @@
 /* disk.h: disk requests (raft/types/disk.h) carried out with system calls, off the event loop.
  *
  * One thread for each queue of the contract: a log thread (APPEND, REPLACE) takes all
- * that is waiting, writes it and syncs each file once; the file thread (CREATE, WRITE, RENAME,
- * REMOVE, LIST) makes segments, at low priority and in slices, so that filling never delays an
- * append for long; the reader thread (READ) serves slow peers and the recovery. Requests and
- * completions pass through rings without a lock; only the loop's thread calls the functions here.
+ * that is waiting, writes it and syncs each file once; the file thread (WRITE, RENAME, REMOVE,
+ * LIST) runs at low priority; so does the segment thread (CREATE), which writes zeros in slices so
+ * that they never delay an append for long; the reader thread (READ) serves slow peers and the
+ * recovery. Requests and completions pass through rings without a lock; only the loop's thread
+ * calls the functions here.
  *
  * A write or sync of the log that fails ends the process with a line in the log: what the disk
  * holds then is unknown, and a second sync would not tell. But one that finds no room is tried
@@ -29,7 +30,7 @@ enum error disk_open(const char *directory, const struct log *log, struct disk *
 void disk_close(struct disk *disk);
 
 /* Keeps files that the node no longer needs, in space that it gives back on demand (history.h).
- * The file thread calls these functions. */
+ * The file thread and the segment thread call these functions. */
 struct disk_keeper {
     /* The file is about to be removed, replaced or reused. */
     void (*release)(void *context, const char *name);
@@ -65,6 +66,10 @@ void disk_wait(struct disk *disk, int timeout_ms);
 
 /* An APPEND waits for room, and all behind it. The descriptor is readable when that changes. */
 bool disk_awaits_room(const struct disk *disk);
+
+/* Whether a CREATE may take seconds so that appends hardly notice it. Initially it may not. The
+ * change also affects a CREATE that is running. */
+void disk_pace_zeros(struct disk *disk, bool is_paced);
 
 /* Requests submitted and not yet polled. */
 uint32_t disk_open_requests(const struct disk *disk);

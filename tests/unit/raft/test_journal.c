@@ -558,7 +558,8 @@ static void crash_limit(struct node *node, struct random *random) {
         node->journal,
         &(struct journal_limits){.segment_size = (uint64_t)SEGMENT_MIN << random_below(random, 3),
                                  .spares_up_to = random_below(random, 4) == 0 ? 0 : UINT64_MAX,
-                                 .files_max = random_below(random, 2) == 0 ? 0 : UINT64_MAX});
+                                 .files_max = random_below(random, 2) == 0 ? 0 : UINT64_MAX,
+                                 .spare_bytes = SEGMENT_MAX * random_below(random, 6)});
 }
 
 struct crash_totals {
@@ -1996,6 +1997,135 @@ Test(journal, makes_segments_ahead_while_it_rests_and_none_in_a_burst) {
     }
     cr_expect_eq(node_restart(node), JOURNAL_READY);
     node_destroy(node);
+}
+
+static struct journal_limits limits_of(uint64_t segment_size, uint64_t spare_bytes) {
+    return (struct journal_limits){.segment_size = segment_size,
+                                   .spares_up_to = UINT64_MAX,
+                                   .files_max = UINT64_MAX,
+                                   .spare_bytes = spare_bytes};
+}
+
+enum { BUSY_SEGMENT = 64 * SEGMENT_MIN, QUIET_SEGMENT = 8 * SEGMENT_MIN };
+
+/* It has been busy, has prepared all its spares, and is now told that it needs few. */
+static struct node *node_after_busy_time(void) {
+    struct node *node = node_create(14);
+    node->config.segment_size_max = BUSY_SEGMENT;
+    cr_assert_eq(node_recover(node), JOURNAL_READY);
+    while (journal_figures(node->journal).segments < 10) {
+        node_append(node, 1, 1000);
+        node_run(node);
+    }
+    node_rest(node);
+    cr_assert_eq(journal_figures(node->journal).spare_segments, 8);
+    struct journal_limits quiet = limits_of(QUIET_SEGMENT, 6 * QUIET_SEGMENT);
+    journal_set_limits(node->journal, &quiet);
+    return node;
+}
+
+static uint64_t spare_bytes_of(struct node *node) {
+    struct journal_figures figures = journal_figures(node->journal);
+    uint64_t bytes = 0;
+    for (uint64_t i = 0; i < figures.spare_segments; i++) {
+        char name[DISK_NAME_SIZE];
+        segment_name(name, figures.segments - i);
+        bytes += file_of(node, name).size;
+    }
+    return bytes;
+}
+
+Test(journal, gives_back_the_spares_of_a_busy_time_across_a_power_loss) {
+    for (uint32_t steps = 0; steps < 10; steps++) {
+        struct node *node = node_after_busy_time();
+        cr_assert_eq(spare_bytes_of(node), 8 * BUSY_SEGMENT);
+        for (uint32_t i = 0; i < steps; i++)
+            node_step(node);
+        node_submit(node);
+        simulated_disk_power_loss(node->disk);
+        node_drop(node);
+        cr_assert_eq(node_recover(node), JOURNAL_READY);
+        cr_expect_eq(node->recovered, node->last_index);
+
+        struct journal_limits quiet = limits_of(QUIET_SEGMENT, 6 * QUIET_SEGMENT);
+        journal_set_limits(node->journal, &quiet);
+        node_rest(node);
+        cr_expect_leq(spare_bytes_of(node), 9 * QUIET_SEGMENT, "after %u steps", steps);
+        cr_expect_geq(spare_bytes_of(node), 3 * QUIET_SEGMENT, "after %u steps", steps);
+        node_destroy(node);
+    }
+}
+
+/* The slowest disk that the contract allows: a CREATE makes no progress while it is paced, and is
+ * otherwise three times as fast as the log. */
+static void expect_no_wait_in_burst(struct node *node, uint64_t segment_size) {
+    enum { BODY = 500 };
+    struct journal_limits limits = limits_of(segment_size, 6 * segment_size);
+    journal_set_limits(node->journal, &limits);
+    struct disk_request create = {0};
+    uint64_t zeros = 0, made = 0;
+    for (uint32_t entries = 0; entries < 1000; entries++) {
+        node_append(node, 1, BODY);
+        for (;;) {
+            const struct disk_request *request = journal_next_request(node->journal);
+            struct disk_completion completion;
+            if (request != NULL && request->call == DISK_CREATE)
+                create = *request;
+            else if (request != NULL)
+                simulated_disk_submit(node->disk, request, node->now_us);
+            else if (simulated_disk_poll(node->disk, UINT64_MAX - 1, &completion))
+                journal_completed(node->journal, &completion);
+            else
+                break;
+        }
+        cr_assert_eq(journal_persisted(node->journal), node->persist_number, "entry %u", entries);
+        if (journal_awaits_segment(node->journal)) zeros += 3 * BODY;
+        if (create.size == 0 || zeros < create.size) continue;
+        simulated_disk_submit(node->disk, &create, node->now_us);
+        create.size = zeros = 0;
+        made++;
+    }
+    cr_expect_gt(made, 3);
+}
+
+Test(journal, never_waits_for_a_spare_in_a_burst_after_a_quiet_time) {
+    for (uint64_t size = QUIET_SEGMENT; size <= BUSY_SEGMENT; size *= 2) {
+        struct node *node = node_after_busy_time();
+        node_rest(node);
+        expect_no_wait_in_burst(node, size);
+        node_destroy(node);
+
+        node = node_create(14);
+        node->config.segment_size_max = BUSY_SEGMENT;
+        cr_assert_eq(node_recover(node), JOURNAL_READY);
+        node_rest(node);
+        expect_no_wait_in_burst(node, size);
+        node_destroy(node);
+    }
+}
+
+Test(journal, hurries_a_segment_if_space_is_tight_or_it_closes) {
+    static const struct {
+        const char *name;
+        uint64_t spares_up_to;
+        bool is_tight, closes, awaits;
+    } cases[] = {
+        {"no reason", UINT64_MAX, false, false, false},
+        {"writes are throttled", UINT64_MAX, true, false, true},
+        {"the files exceed the budget", BUSY_SEGMENT, false, false, true},
+        {"a shutdown", UINT64_MAX, false, true, true},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct node *node = node_after_busy_time();
+        struct journal_limits limits = limits_of(QUIET_SEGMENT, 0);
+        limits.spares_up_to = cases[i].spares_up_to;
+        limits.is_tight = cases[i].is_tight;
+        journal_set_limits(node->journal, &limits);
+        node_submit(node);
+        if (cases[i].closes) journal_close(node->journal);
+        cr_expect_eq(journal_awaits_segment(node->journal), cases[i].awaits, "%s", cases[i].name);
+        node_destroy(node);
+    }
 }
 
 Test(journal, forgets_the_refusal_of_a_segment_that_it_no_longer_wants) {

@@ -9,7 +9,41 @@
 static struct disk_budget budget_of(struct disk_usage usage) {
     usage.segment_min = MB(1);
     usage.segment_max = MB(64);
+    usage.recent = MB(1024);
     return disk_budget_of(&usage);
+}
+
+Test(disk_budget, scales_segments_and_spares_to_the_writes_and_the_data) {
+    static const struct {
+        uint64_t recent, snapshot, segment_size, spare_bytes;
+    } rows[] = {
+        {0, 0, MB(8), MB(48)},           {MB(2), MB(30), MB(8), MB(48)},
+        {MB(60), MB(30), MB(8), MB(84)}, {MB(128), MB(30), MB(16), MB(176)},
+        {MB(512), 0, MB(64), MB(704)},   {0, MB(1024), MB(64), MB(704)},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct disk_budget budget = disk_budget_of(&(struct disk_usage){
+            .capacity = DISK_UNLIMITED,
+            .snapshot = rows[i].snapshot,
+            .segment_min = MB(1),
+            .segment_max = MB(64),
+            .recent = rows[i].recent,
+        });
+        cr_expect_eq(budget.segment_size, rows[i].segment_size, "row %zu", i);
+        cr_expect_eq(budget.spare_bytes, rows[i].spare_bytes, "row %zu", i);
+        cr_expect_eq(budget.batch_bytes, DISK_UNLIMITED, "row %zu", i);
+    }
+}
+
+Test(disk_budget, counts_the_bytes_of_the_last_20_seconds) {
+    enum { STEP_US = 10 * 1000, STEPS = 20 * 1000, STEP_BYTES = 10 * 1000 };
+    uint64_t recent = 0;
+    for (int i = 0; i < STEPS; i++)
+        recent = disk_budget_decay(recent, STEP_US) + STEP_BYTES;
+    cr_expect_float_eq((double)recent, 20e6, 1e5);
+    for (int i = 0; i < STEPS; i++)
+        recent = disk_budget_decay(recent, STEP_US);
+    cr_expect_eq(recent, 0);
 }
 
 static const struct {

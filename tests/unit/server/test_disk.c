@@ -16,6 +16,7 @@
 #include "raft/journal/journal.h"
 #include "raft/journal/record.h"
 #include "src/server/disk/disk.h"
+#include "src/server/disk/zero_pacer.h"
 #include "src/server/os/shrink.h"
 #include "src/server/os/thread.h"
 
@@ -354,6 +355,89 @@ Test(disk, leaves_alone_what_an_interrupted_creation_has_left) {
     cr_expect_arr_eq(into, "backup", 6);
     close(directory);
     place_clear(&place);
+}
+
+static bool has_file(const struct place *place, const char *name) {
+    char path[128];
+    snprintf(path, sizeof(path), "%s/%s", place->path, name);
+    return access(path, F_OK) == 0;
+}
+
+Test(disk, removes_half_filled_segments_when_it_opens) {
+    static const char *const names[] = {"log-0000000007.new", "log-0000000006", "vote.new"};
+    struct place place;
+    place_init(&place);
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        struct disk_request write = {.call = DISK_WRITE};
+        snprintf(write.name, sizeof(write.name), "%s", names[i]);
+        cr_assert_eq(carry_out(&place, &write).error, ERROR_NONE);
+    }
+    disk_close(place.disk);
+    place_open(&place);
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        cr_expect_eq(has_file(&place, names[i]), i > 0, "%s", names[i]);
+    place_clear(&place);
+}
+
+static sem_t creation_may_go_on;
+
+static uint64_t hold_creation(void *context, uint64_t size) {
+    (void)context;
+    while (size > 0 && sem_wait(&creation_may_go_on) != 0) {
+    }
+    return 0;
+}
+
+Test(disk, serves_other_requests_during_a_creation_and_finishes_it_when_it_closes) {
+    struct place place;
+    place_init(&place);
+    sem_init(&creation_may_go_on, 0, 0);
+    disk_set_keeper(place.disk, &(struct disk_keeper){.make_room = hold_creation});
+    disk_pace_zeros(place.disk, true);
+    disk_submit(place.disk, &(struct disk_request){
+                                .call = DISK_CREATE, .name = "log-1", .size = 8 * ZERO_SLICE});
+    static const struct disk_request others[] = {
+        {.number = 1, .call = DISK_WRITE, .name = "part", .sync = true},
+        {.number = 2, .call = DISK_RENAME, .name = "part", .target = "whole"},
+        {.number = 3, .call = DISK_REMOVE, .name = "whole"},
+        {.number = 4, .call = DISK_LIST},
+    };
+    for (size_t i = 0; i < COUNT_OF(others); i++) {
+        struct disk_completion completion = carry_out(&place, &others[i]);
+        cr_expect_eq(completion.number, others[i].number);
+        cr_expect_eq(completion.error, ERROR_NONE);
+    }
+    sem_post(&creation_may_go_on);
+    disk_close(place.disk);
+    cr_expect(has_file(&place, "log-1"));
+    place_open(&place);
+    place_clear(&place);
+}
+
+Test(zero_pacer, lets_three_zeros_pass_for_each_byte_of_the_log) {
+    static const struct {
+        const char *name;
+        uint64_t before, during; /* bytes of log */
+        uint32_t passed;
+        bool is_on;
+    } cases[] = {
+        {"an idle log", 0, 0, 0, true},
+        {"a few writes", 0, ZERO_SLICE / 4, 0, true},
+        {"a busy log", 0, 2 * ZERO_SLICE, 6, true},
+        {"a burst leaves little credit", 0, 100 * ZERO_SLICE, 16, true},
+        {"an earlier burst leaves none", 100 * ZERO_SLICE, 0, 0, true},
+        {"the log waits", 0, 0, 100, false},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        _Atomic uint64_t log_bytes = cases[i].before;
+        struct zero_pacer pacer = {.log_bytes = &log_bytes, .is_on = cases[i].is_on};
+        zero_pacer_begin(&pacer);
+        log_bytes += cases[i].during;
+        uint32_t passed = 0;
+        while (passed < 100 && !zero_pacer_yields(&pacer))
+            passed++;
+        cr_expect_eq(passed, cases[i].passed, "%s", cases[i].name);
+    }
 }
 
 Test(disk, says_that_there_is_no_room_before_it_writes) {

@@ -19,6 +19,7 @@ CONF = "etc/hamok/hamok.conf"
 PATIENCE_SECONDS = 60
 # Reserved for tests of networks.
 ADDRESS = "198.18.0.{}"
+ADDRESS6 = "2001:2::{}"
 
 
 def run(*command, **options):
@@ -101,6 +102,7 @@ class Machine:
         number = next(self.numbers)
         self.system = System(work, f"machine{number}", installed.root)
         self.address = ADDRESS.format(number)
+        self.address6 = ADDRESS6.format(number)
         self.name = f"machine{number}"
         self.process = None
         show_on_failure(self.system.path("service.log"))
@@ -111,6 +113,11 @@ class Machine:
         run("ip", "-n", self.name, "address", "add", f"{self.address}/24", "dev", "eth0")
         for device in ("lo", "eth0"):
             run("ip", "-n", self.name, "link", "set", device, "up")
+
+    def enable_ipv6(self):
+        """False if the kernel has none."""
+        return subprocess.run(["ip", "-n", self.name, "address", "add", f"{self.address6}/64", "dev", "eth0", "nodad"],
+                              check=False).returncode == 0
 
     def log(self):
         return self.system.read("service.log")

@@ -1,7 +1,5 @@
 """Runs the manual's examples for machines with the package as they are written, and compares their
-output: installation, migration, bootstrap, backup, restore, node replacement and daily operations.
-
-There is no systemd here, so the test carries out the systemctl commands itself, with start-unit."""
+output: installation, migration, bootstrap, backup, restore, node replacement and daily operations."""
 import dataclasses
 import os
 import shutil
@@ -10,10 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import scope
-from harness.examples import Section, Step, check_recovery, check_step, run_in_terminal
+from harness.examples import Section, check_recovery
 from harness.waits import await_fact
-from package.machines import CONF, Machine
+from package.sites import Site
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
 
@@ -25,85 +22,9 @@ WITNESS = "docs/operate/witness.md"
 FILL = """redis-cli EVAL "for i = 2, 20000 do redis.call('SET', i, i) end" 0"""
 
 
-class Site:
-    """The machines a.example, b.example and so on, with the package installed."""
-
-    def __init__(self, prepared, names):
-        _, work, installed = prepared
-        self.machines = {name: Machine(work, installed) for name in names}
-        hosts = "".join(f"{machine.address} {name}.example\n" for name, machine in self.machines.items())
-        for machine in self.machines.values():
-            machine.system.write("etc/hosts", "127.0.0.1 localhost\n" + hosts)
-            os.makedirs(machine.system.path("backup"), exist_ok=True)
-            os.makedirs(machine.system.path("session"))
-        self.exports = []  # the "export" commands so far; they apply to all shells
-        self.starting = []  # machines started with --no-block
-        self.redis = {}  # the processes of Redis, by machine and unit
-        scope.on_exit(self.kill_redis)
-
-    def kill_redis(self):
-        for process in self.redis.values():
-            process.kill()
-            process.wait()
-
-    def kill(self, name):
-        self.machines[name].kill()
-
-    def start_redis(self, name, unit, *arguments, **options):
-        machine = self.machines[name]
-        self.redis[machine, unit] = subprocess.Popen(["ip", "netns", "exec", machine.name, "redis-server", *arguments],
-                                                     stdout=subprocess.DEVNULL, **options)
-
-    def configure(self, names, section):
-        for name in names:
-            self.machines[name].system.write(CONF, section.configuration())
-
-    def systemctl(self, machine, words):
-        if words[:2] == ["disable", "--now"]:
-            process = self.redis.pop((machine, words[2]))
-            process.terminate()
-            process.wait()
-            return
-        *action, unit = (word for word in words if word != "--no-block")
-        assert unit == "hamok-server" and action in (["start"], ["stop"], ["restart"], ["enable", "--now"])
-        if action in (["stop"], ["restart"]) and machine.process.poll() is None:
-            assert machine.stop() == 0, f"{machine.name} does not stop cleanly"
-        if action != ["stop"]:
-            machine.start()
-            self.starting.append(machine)
-        while self.starting and "--no-block" not in words:
-            assert self.starting.pop().await_ready(), "a node does not become ready"
-
-    def execute(self, machine, command):
-        script = "\n".join(["cd /session", *self.exports, command])
-        return run_in_terminal(["ip", "netns", "exec", machine.name,
-                                *machine.system.inside("bash", "-ec", script)],
-                               env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"})
-
-    def run(self, steps):
-        """The workstation with the prompt "$" is machine a."""
-        for step in steps:
-            machine = self.machines[step.machine or "a"]
-            program, *words = step.command.split()
-            if program == "systemctl":
-                self.systemctl(machine, words)
-            elif program == "export":
-                self.exports.append(step.command)
-            else:
-                check_step(step, lambda command, machine=machine: self.execute(machine, command))
-
-    def follow(self, page, heading):
-        self.run(Section(page, heading).steps())
-
-    def expect(self, name, command, output):
-        """A step of the test's own, between those of the manual."""
-        self.run([Step(name, command, output)])
-
-
 def on(name, steps):
     """The steps for machine a, as they are repeated on another machine."""
-    return [dataclasses.replace(step, machine=name, command=step.command.replace("tls/a.", f"tls/{name}."))
-            for step in steps]
+    return [dataclasses.replace(step, machine=name) for step in steps]
 
 
 def test_single_node(prepared):
@@ -131,18 +52,10 @@ def test_migration(prepared):
     site.follow("docs/start/migrate-from-redis.md", "Replace a Redis on the same machine")
 
 
-def test_tls_cluster(prepared):
-    site = Site(prepared, "abc")
-    section = Section(CLUSTER, "Bootstrap three nodes with TLS and users")
-    create_certificates, install_certificates, start, verify = section.sessions()
-    site.run(create_certificates)
-    for name in "bc":
-        shutil.copytree(site.machines["a"].system.path("session/tls"),
-                        site.machines[name].system.path("session/tls"))
-    for name in "abc":
-        site.run(on(name, install_certificates))
-    site.configure("abc", section)
-    site.run(start + verify)
+def test_hamok_init(prepared):
+    site = Site(prepared, "abcd")
+    site.follow(CLUSTER, "Set up a cluster with one command")
+    site.follow(CLUSTER, "Add a machine")
 
 
 def daily_operations(site):
@@ -198,7 +111,7 @@ def replace_dead_node(site):
 
 def test_life_of_a_cluster(prepared):
     site = Site(prepared, "abcd")
-    bootstrap = Section(CLUSTER, "Bootstrap three nodes with a password")
+    bootstrap = Section(CLUSTER, "Write the configuration yourself")
     site.configure("abc", bootstrap)
     site.run(bootstrap.steps())
     daily_operations(site)

@@ -23,7 +23,7 @@ PATTERNS = (
     r"\b([A-Z]+_(?:PASSWORD|SECRET))\b",
 )
 # Names in the environment and in C, and the value of ALLOW_EMPTY_PASSWORD.
-NOT_PASSWORDS = re.compile(r"(REDIS|VALKEY)_.*|RAFT_SECRET|yes")
+NOT_PASSWORDS = re.compile(r"(REDIS|VALKEY)_.*|RAFT_SECRET|SENTINEL_PASSWORD|yes")
 
 
 def test_list_of_placeholders():

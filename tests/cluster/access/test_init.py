@@ -1,0 +1,161 @@
+"""hamok-init without a server: its files, its errors, and runs that fail or are repeated.
+
+package/test_init.py starts clusters from its output."""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness import build, scope
+from harness.checks import check, expect
+
+pytestmark = pytest.mark.no_sanitizers
+
+INIT = build.ROOT / "src/tools/init"
+THREE = ["a.example", "b.example", "c.example"]
+NO_HOSTS = ["", " ", "a b", "a\nrequirepass x", "a\n", "a,b", "a=b", "../a", "a/b", ".", "..", "*", "*.example",
+            "$(id)", "`id`", "a;b", "'", "a_b", "a-", "a..b", "a.", "bücher.example", "\x1b[2J", "a.example:6379",
+            "root@a", "redis://a", "a" * 64, ".".join(["a" * 63] * 4), "1", "1.2.3", "1.2.3.256", "010.0.0.1", "0x7f",
+            "0.0.0.0", "10.0.0.1:6379", "[10.0.0.1]", "::", "0::0", ":::", "1::2::3", ":1", "1:2:3:4:5:6:7",
+            "1:2:3:4:5:6:7:8:9", "1:2:3:4::5:6:7:8", "12345::1", "fe80::1%eth0", "[::1]:6379"]
+REFUSED = [
+    ([], 2, "name the machines"),
+    (["--tsl", "a"], 2, "unknown option"),
+    (["a", "--witness"], 2, "needs a value"),
+    (["--dir", "--no-tls", "a"], 2, "needs a value"),
+    (["--add", "--renew"], 2, "only one of"),
+    (["--add", "--no-tls", "a"], 2, "keeps the options"),
+    (["--renew", "a"], 2, "takes no host"),
+    (["--add", "a"], 1, "no set-up"),
+    (["--renew"], 1, "no set-up"),
+    (["--dir", "no/such", "a"], 1, "does not exist"),
+    (["--dir", ".", "a"], 1, "exists"),
+    (["a", "b"], 1, "no more failures"),
+    (["a", "b", "c", "--witness", "d"], 1, "no more failures"),
+    ([f"n{number}" for number in range(17)], 1, "at most 16"),
+    (["--witness", "a"], 1, "more data nodes"),
+    (["a", "--witness", "b", "--witness", "c"], 1, "more data nodes"),
+    (["a", "b", "--witness", "c d"], 1, "not a host name"),
+    (["a", "--client-name", "b,c"], 1, "not a host name"),
+    (["a", "b", "A"], 1, "twice"),
+    (["a", "b", "--witness", "a"], 1, "twice"),
+    (["2001:db8::1", "[2001:DB8:0:0:0:0:0:01]", "c"], 1, "twice"),
+    (["1::", "1:0::0", "c"], 1, "twice"),
+    (["a", "b", "localhost"], 1, "cannot reach"),
+    (["a", "b", "127.0.0.2"], 1, "cannot reach"),
+    (["a", "b", "::1"], 1, "cannot reach"),
+    (["ca.key"], 1, "reserved"),
+]
+
+
+@pytest.fixture
+def work():
+    return pathlib.Path(scope.directory())
+
+
+def init(work, *arguments, **options):
+    return subprocess.run([INIT, *arguments], cwd=work, text=True, capture_output=True, check=False, umask=0, **options)
+
+
+def succeed(work, *arguments):
+    done = init(work, *arguments)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def contents(directory):
+    return {str(path.relative_to(directory)): path.is_file() and path.read_text() for path in directory.rglob("*")}
+
+
+def expect_refusal(work, arguments, status, words):
+    before, done = contents(work), init(work, *arguments)
+    check(done.returncode == status and words in done.stderr and done.stderr[:-1].isprintable(),
+          f"{arguments}: status {done.returncode}, {done.stderr!r}")
+    expect((done.stdout, contents(work)), ("", before), f"what {arguments} has written")
+
+
+def test_bad_arguments(work):
+    for host in NO_HOSTS:
+        expect_refusal(work, ["a.example", "b.example", host], 1, "is not a host name or an IP address")
+    for case in REFUSED:
+        expect_refusal(work, *case)
+
+
+@pytest.mark.parametrize("host, address, name", [
+    ("CA", "ca", "DNS:ca"),
+    ("localhost", "localhost", "DNS:localhost"),
+    (f"{'a' * 63}.1st.example", f"{'a' * 63}.1st.example", f"DNS:{'a' * 63}.1st.example"),
+    ("10.0.0.1", "10.0.0.1", "IP Address:10.0.0.1"),
+    ("[2001:DB8::1]", "[2001:db8::1]", "IP Address:2001:DB8:0:0:0:0:0:1"),
+], ids=["short", "local", "long", "ipv4", "ipv6"])
+def test_kinds_of_hosts(work, host, address, name):
+    check(f"@{address}:6379/0'" in succeed(work, host), "the URL")
+    folder = work / "hamok-setup" / address.strip("[]")
+    check(f"\ncluster {address}:6379\n" in (folder / "hamok.conf").read_text(), "the cluster line")
+    text = subprocess.check_output(["openssl", "x509", "-in", folder / "node.crt", "-noout", "-text"], text=True)
+    check(f" {name}\n" in text and "test" not in text.split("Subject Public Key Info")[0], text)
+
+
+@pytest.mark.smoke
+def test_secrets(work):
+    printed = succeed(work, "--sentinel", *THREE)
+    setup = work / "hamok-setup"
+    files = contents(setup)
+    for path in (setup, *setup.rglob("*")):
+        is_public = path.suffix == ".crt" or path.is_file() and "BEGIN ENCRYPTED PRIVATE KEY" in path.read_text()
+        expect(path.stat().st_mode & 0o077, 0o044 if is_public else 0, f"the mode of {path}")
+    for host in THREE:
+        copied = "".join(contents(setup / host).values())
+        for name in ("ca.key", "admin-password", "app-password"):
+            check(files[name].strip() not in copied, f"{host} does not get {name}")
+    check(files["admin-password"].strip() not in printed, "the administrator's password is not printed")
+    succeed(work, "--sentinel", "--dir", "other", *THREE)
+    texts = [path.read_text() for path in (*work.glob("*/common.conf"), *work.glob("*/*-password"))]
+    expect(len(set(re.findall("[0-9a-f]{64}", " ".join(texts)))), 10, "different secrets in two set-ups")
+
+
+def test_repeated_runs(work):
+    (work / "hamok-setup").mkdir()
+    succeed(work, *THREE)
+    expect_refusal(work, THREE, 1, "exists, and was not changed")
+    expect_refusal(work, ["--add", "d.example", "A.example"], 1, "exists, and was not changed")
+    expect_refusal(work, ["--add", "d.example", "d.example"], 1, "twice")
+    before = contents(work)
+    succeed(work, "--add", "d.example", "e.example")
+    after = contents(work)
+    check(before.items() <= after.items(), "--add changes no file")
+    expect({name.split("/")[1] for name in after.keys() - before.keys()}, {"d.example", "e.example"}, "new folders")
+    succeed(work, "--renew")
+    expect({name for name, _ in contents(work).items() ^ after.items()},
+           {f"hamok-setup/{name}.example/node.crt" for name in "abcde"}, "what --renew changes")
+    for name in ("ca.crt", "ca.key"):
+        (work / "hamok-setup" / name).rename(work / name)
+        expect_refusal(work, ["--add", "f.example"], 1, "need the CA")
+        (work / name).rename(work / "hamok-setup" / name)
+
+
+@pytest.mark.parametrize("arguments, fault", [
+    (THREE, "exit 1"), (THREE, "kill -TERM 0"), (THREE, "kill -KILL 0"),
+    (["--add", "d.example", "e.example"], "kill -KILL 0"), (["--renew"], "exit 1"),
+], ids=["failed", "terminated", "killed", "add_killed", "renew_failed"])
+def test_interrupted_run(work, arguments, fault):
+    """The fault comes at the second machine. After SIGKILL, a private temporary directory stays."""
+    if arguments != THREE:
+        succeed(work, *THREE)
+    programs = pathlib.Path(scope.directory())
+    second = "e.example" if "--add" in arguments else "b.example"
+    (programs / "openssl").write_text(f'#!/bin/sh\ncase "$*" in *{second}*) {fault} ;; esac\n'
+                                      f'exec {shutil.which("openssl")} "$@"\n')
+    (programs / "openssl").chmod(0o755)
+    before = contents(work)
+    done = init(work, *arguments, env={"PATH": f"{programs}:{os.environ['PATH']}"}, start_new_session=True)
+    check(done.returncode != 0, "the run fails")
+    if "KILL" in fault:
+        (left,) = [*work.glob("hamok-setup.*"), *work.glob("hamok-setup/.new.*")]
+        expect(left.stat().st_mode & 0o777, 0o700, "the mode of the temporary directory")
+    else:
+        expect(contents(work), before, "the files")
+    succeed(work, *arguments)

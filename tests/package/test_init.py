@@ -1,0 +1,184 @@
+"""The output of hamok-init, unedited, on machines with the package: the test runs the commands that it prints.
+
+cluster/access/test_init.py has the cases that need no server."""
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness import build, packages
+from harness.checks import check, expect
+from harness.examples import Step
+from harness.waits import await_fact
+from package.machines import CONF
+from package.sites import Site
+
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
+
+FORBIDDEN = ("CONFIG GET raft-secret", "ACL SETUSER app +@all", "RAFT REMOVE 2", "RAFT SET databases 20", "FLUSHALL",
+             "REPLICAOF NO ONE", "SHUTDOWN", "CLIENT KILL USER admin", "CLIENT PAUSE 1", "SAVE")
+
+
+class Operator:
+    """Works on machine a."""
+
+    def __init__(self, prepared, names):
+        self.site = Site(prepared, names)
+        self.machines = self.site.machines
+        self.workstation = self.machines["a"]
+        self.admin = None  # the printed command, up to its host
+        self.exports = []  # the printed settings for clients
+        shutil.copy(os.path.join(packages.CLIENTS, "by_url.py"), self.workstation.system.path("session"))
+
+    def shell(self, *lines):
+        return self.site.execute(self.workstation, "\n".join(lines))[1].strip()
+
+    def init(self, arguments):
+        """Returns the printed commands."""
+        status, output = self.site.execute(self.workstation, f"hamok-init {arguments}")
+        assert status == 0, output
+        return [line.strip() for line in output.splitlines() if line.startswith("  ") and line[2] != " "]
+
+    def deploy(self, commands):
+        """Returns the commands that neither copy nor start."""
+        self.site.run([Step(None, each, "") for each in commands if each.startswith(("scp ", "ssh "))])
+        return [each for each in commands if not each.startswith(("scp ", "ssh "))]
+
+    def await_ready(self):
+        while self.site.starting:
+            assert self.site.starting.pop().await_ready(), "a node does not become ready"
+
+    def create(self, arguments, voters):
+        status, *self.exports = self.deploy(self.init(arguments))
+        self.admin = status.partition(" -h ")[0]
+        self.await_ready()
+        await_fact(lambda: f" of {voters}: up" in self.shell(status), "the printed check succeeds")
+
+    def ask(self, host, command):
+        return self.shell(f"{self.admin} -h {host} {command}")
+
+    def run_client(self, command):
+        """Python gets only its own URL, and the others get the plain one with the variables for the CA."""
+        unwanted = "SSL_CERT_FILE" if command.startswith("python") else "ssl_ca_certs"
+        return self.shell(*(each for each in self.exports if unwanted not in each), command)
+
+    def expect_python(self, library):
+        expect(self.run_client(f"python3 by_url.py {library}"), "done", library)
+
+    def expect_no_differences(self):
+        for machine in self.machines.values():
+            expect(re.findall(r"(?:Without effect|Bootstrap):.*", machine.log()), [], f"the warnings of {machine.name}")
+
+
+def expect_bullmq(operator):
+    packages.install(build.NPM)
+    place = operator.workstation.system.path("npm")
+    os.mkdir(place)
+    subprocess.run(["mount", "--bind", "-o", "ro", build.NPM, place], check=True)
+    expect(operator.run_client("node /npm/by_url.mjs"), "done", "BullMQ")
+
+
+def expect_access_control(operator):
+    for line in FORBIDDEN:
+        reply = operator.run_client(f'redis-cli --no-auth-warning -u "$REDIS_URL" {line}')
+        check(reply.startswith("(error) NOPERM"), f"{line}, by the application: {reply}")
+    reply = operator.shell("redis-cli --tls --cacert hamok-setup/ca.crt GET number")
+    check(reply.startswith("(error) NOAUTH"), f"a local client without a password: {reply}")
+
+
+@pytest.mark.full
+def test_three_machines(prepared):
+    operator = Operator(prepared, "abc")
+    operator.create("a.example b.example c.example", 3)
+    operator.expect_python("redis-py")
+    expect_bullmq(operator)
+    expect(operator.ask("a.example", "ACL LOG"), "", "what the libraries were refused")
+    expect_access_control(operator)
+    await_fact(lambda: operator.ask("b.example", "INFO raft").count("tls=yes") == 2, "the links are encrypted")
+    operator.expect_no_differences()
+
+    system = operator.machines["b"].system
+    expect(sorted(os.listdir(system.path("etc/hamok"))), ["ca.crt", "hamok.conf", "node.crt", "node.key"], "the files")
+    expect((system.owner("etc/hamok"), system.owner(CONF)), ("hamok 750", "hamok 640"), "the owners")
+    expect(operator.ask("b.example", "CONFIG REWRITE"), "OK", "CONFIG REWRITE")
+    operator.site.expect("b", "systemctl restart hamok-server", "")
+    expect(operator.ask("b.example", "GET number"), "21", "a read after the restart")
+
+    served = "openssl s_client -connect b.example:6379 </dev/null 2>/dev/null | openssl x509"
+    operator.deploy(operator.init("--renew"))
+    renewed = operator.shell("cat hamok-setup/b.example/node.crt")
+    await_fact(lambda: operator.shell(served) == renewed, "the node loads the renewed certificate")
+    expect(operator.ask("b.example", "GET number"), "21", "a read with the renewed certificate")
+
+
+@pytest.mark.long
+def test_job_queues(prepared):
+    operator = Operator(prepared, "a")
+    operator.workstation.system.write("etc/hosts", f"{operator.workstation.address} a.example hamok.example\n")
+    operator.create("--client-name hamok.example --dir 'a b&c' a.example", 1)
+    check(all("@hamok.example:" in each for each in operator.exports if "REDIS_URL" in each), "the name in the URL")
+    expect_bullmq(operator)
+    operator.expect_python("rq")
+    operator.expect_python("celery")
+    shutil.copy(os.path.join(packages.CLIENTS, "standalone.rb"), operator.workstation.system.path("session"))
+    output = operator.run_client("ruby standalone.rb jobs; sidekiq -r ./standalone.rb -q jobs >out 2>&1 &\n"
+                                 "until [ -s out ]; do sleep 0.1; done; kill $!; wait; cat out")
+    expect(output, "ok 1\ndone 1", "Sidekiq")
+    expect(operator.ask("a.example", "ACL LOG"), "", "what the libraries were refused")
+
+
+@pytest.mark.parametrize("options, family", [pytest.param("", "address6", marks=pytest.mark.full),
+                                             pytest.param("--no-tls", "address", marks=pytest.mark.long)])
+def test_addresses_witness_and_sentinel(prepared, options, family):
+    operator = Operator(prepared, "cab")  # The witness has the lowest address, so its users count at the bootstrap.
+    if family == "address6" and not all(machine.enable_ipv6() for machine in operator.machines.values()):
+        pytest.skip("the kernel has no IPv6")
+    a, b, c = (getattr(operator.machines[name], family) for name in "abc")
+    operator.create(f"{options} --sentinel {a} {b} --witness {c}", 3)
+    operator.expect_python("redis-py")
+    operator.expect_python("sentinel")
+    check("raft_node_role:witness" in operator.ask(c, "INFO raft"), "the administrator can log in to the witness")
+    operator.expect_no_differences()
+
+
+@pytest.mark.long
+def test_growth_after_changes(prepared):
+    """The users have changed at run time, and raft-secret in the file."""
+    operator = Operator(prepared, "abc")
+    operator.create("a.example", 1)
+    first_admin = operator.admin.replace("$(cat /session/hamok-setup/admin-password)",
+                                         operator.shell("cat hamok-setup/admin-password"))
+    expect(operator.ask("a.example", "ACL DELUSER app"), "1", "ACL DELUSER")
+    expect(operator.ask("a.example", "ACL SETUSER admin resetpass '>changed'"), "OK", "ACL SETUSER")
+    operator.shell("echo changed >hamok-setup/admin-password")
+    change_secret = "sed -i 's/^raft-secret /&new/'"
+    operator.shell(f"{change_secret} /etc/hamok/hamok.conf")
+    operator.site.expect("a", "systemctl restart hamok-server", "")
+
+    add_b, rewrite_b, _ = operator.deploy(operator.init("--add b.example"))
+    machine = operator.machines["b"]
+    await_fact(lambda: "raft-secret" in machine.log(), "the new node names the secret")
+    reply = operator.shell(f"{first_admin} -h b.example CONFIG GET dir")
+    check("AUTH failed" in reply and "/var/lib" not in reply, f"the old password on the waiting node: {reply}")
+    # RAFT ADD waits for longer than shell() does.
+    reply = subprocess.check_output(["ip", "netns", "exec", machine.name, *operator.workstation.system.inside(
+        "bash", "-c", add_b)], text=True)
+    check(reply.startswith("ERR") and "raft-secret" in reply, f"RAFT ADD of a node with another secret: {reply}")
+    operator.shell(f"{change_secret} hamok-setup/common.conf hamok-setup/b.example/hamok.conf")
+    operator.site.starting.clear()
+    operator.deploy(["scp hamok-setup/b.example/* root@b.example:/etc/hamok/",
+                     "ssh root@b.example systemctl restart hamok-server"])
+    expect(operator.shell(add_b), "2", "RAFT ADD of a node that has joined")
+    expect(operator.shell(rewrite_b), "OK", "CONFIG REWRITE")
+    add_c, _ = operator.deploy(operator.init("--add --witness c.example"))
+    expect(operator.shell(add_c), "3", "RAFT ADD of the witness")
+    operator.await_ready()
+    await_fact(lambda: "raft_num_voting_nodes:3" in operator.ask("b.example", "INFO raft"), "all nodes vote")
+    for name in "cba":
+        operator.site.expect(name, "systemctl restart hamok-server", "")
+        reply = operator.shell(f"{first_admin} -h {name}.example PING")
+        check("WRONGPASS" in reply, f"the old password on {name}: {reply}")
+    expect(operator.ask("b.example", "ACL USERS").split(), ["admin", "default"], "the users")
+    check("Without effect: user" not in machine.log().rpartition("PID:")[2], "the file of b has the current users")

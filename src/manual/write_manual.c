@@ -1,9 +1,10 @@
 /* write_manual.c: the manual pages, written while Hamok is built: hamok-server(1) from what the
- * server says to --help, hamok.conf(5) from the table of directives
+ * server says to --help, the tools' pages likewise, hamok.conf(5) from the table of directives
  * (src/server/config/config_rows.h) and from what each is for (sections.h). So no page can name a
  * directive, a default or a bound that the server does not have.
  *
  * usage: write_manual server HELP   HELP: a file with the server's answer to --help
+ *        write_manual tool HELP     HELP: the same of a program in src/tools
  *        write_manual conf
  *        write_manual rows          the directives as a table, for tests/purity/directives.py
  *        write_manual descriptions  the contents of hamok.conf(5) as a table, for the same
@@ -95,18 +96,30 @@ static void put_item(const char *name, const char *text) {
 
 /* --- hamok-server(1) ------------------------------------------------------------------------- */
 
-/* What --help says is one line about the program, then parts that begin with "Title:". Their lines
- * keep their columns: only what the first one is moved in by is taken away. */
-static bool put_help(FILE *help) {
+/* Writes the heading from the first line, "NAME: summary", and returns the rest. NULL on failure.
+ */
+static FILE *open_help(const char *path) {
+    char name[64], about[256];
+    FILE *help = fopen(path, "re");
+    if (help != NULL && fscanf(help, "%63[a-z-]: %255[^\n]", name, about) == 2) {
+        if (about[strlen(about) - 1] == '.') about[strlen(about) - 1] = '\0';
+        put_heading(name, 1, about);
+        return help;
+    }
+    if (help != NULL) fclose(help);
+    fprintf(stderr, "write_manual: %s does not begin with 'NAME: summary'\n", path);
+    return NULL;
+}
+
+/* The server's --help has parts that begin with "Title:". Their lines keep their columns: only what
+ * the first one is moved in by is taken away. */
+static void put_help(FILE *help) {
     char *text = NULL;
     size_t capacity = 0, margin = 0;
     const char *between = "";
-    if (getline(&text, &capacity, help) < 0) return false;
-    text[strcspn(text, "\n")] = '\0';
-    const char *about = strstr(text, ": ");
-    put_heading("hamok-server", 1, about == NULL ? text : about + 2);
     while (getline(&text, &capacity, help) >= 0) {
         text[strcspn(text, "\n")] = '\0';
+        if (strncmp(text, "See man ", strlen("See man ")) == 0) continue;
         char *rest = text;
         size_t title = strcspn(text, ":");
         if (text[0] != ' ' && text[title] == ':') {
@@ -130,17 +143,13 @@ static bool put_help(FILE *help) {
     }
     fputs(between, stdout);
     free(text);
-    return true;
 }
 
 static bool write_server_page(const char *path) {
-    FILE *help = fopen(path, "re");
-    bool done = help != NULL && put_help(help);
-    if (help != NULL) fclose(help);
-    if (!done) {
-        fprintf(stderr, "write_manual: %s can't be read\n", path);
-        return false;
-    }
+    FILE *help = open_help(path);
+    if (help == NULL) return false;
+    put_help(help);
+    fclose(help);
     put_section("Description");
     put("hamok-server works with any Redis client. A single process replaces a standalone Redis. "
         "Three or five processes form a Raft cluster, in which every node accepts every command "
@@ -152,8 +161,9 @@ static bool write_server_page(const char *path) {
                   "that program's format, with the Redis version that a new cluster reports.");
     put_section("Offline tools");
     put_item("--check-config",
-             "Check the configuration and the files that it names, and exit with status 0 or 1. "
-             "Nothing is written and no port is opened, so it is safe beside a running node.");
+             "Print the errors and warnings of a start with this configuration on this machine, "
+             "and exit with status 0 or 1. It loads no data, leaves no file behind and listens on "
+             "no port, so it is safe beside a running node.");
     put_item("--export FILE",
              "Load the snapshot and the Raft log of the node in --dir, and write its data "
              "to FILE in RDB format, or to standard output if FILE is -. The data directory is "
@@ -194,7 +204,62 @@ static bool write_server_page(const char *path) {
     put_item("1", "The server failed to start or had a fatal error. It reports the reason on "
                   "standard error or in the server log.");
     put_section("See also");
-    puts(".BR hamok.conf (5),\n.BR redis\\-cli (1)");
+    puts(
+        ".BR hamok.conf (5),\n.BR hamok\\-init (1),\n.BR hamok\\-backup (1),\n.BR redis\\-cli (1)");
+    return true;
+}
+
+/* --- The tools' pages ------------------------------------------------------------------------- */
+
+/* A tool's --help has "usage: SYNOPSIS", further synopses aligned with that one, indented options
+ * with two spaces before their text, and paragraphs. `column` is where the current item's text
+ * begins, so that a line that is indented as far continues it. It is 0 outside of an item. */
+static void put_tool_line(char *text, size_t *column, bool *is_synopsis) {
+    static const char usage[] = "usage: ";
+    size_t indent = strspn(text, " ");
+    bool is_usage = strncmp(text, usage, strlen(usage)) == 0;
+    if (is_usage) put_section("Synopsis");
+    if (is_usage || (*is_synopsis && indent == strlen(usage))) {
+        *is_synopsis = true;
+        put(text + strlen(usage));
+        puts("\n.br");
+        return;
+    }
+    if (*is_synopsis) put_section("Description");
+    char *gap = indent > 0 ? strstr(text + indent, "  ") : NULL;
+    if (gap != NULL) {
+        *column = (size_t)(gap - text) + strspn(gap, " ");
+        *gap = '\0';
+        if (indent > 2) puts(".RS");
+        put_item(text + indent, text + *column);
+        if (indent > 2) puts(".RE");
+    } else if (text[0] == '\0') {
+        *column = SIZE_MAX; /* The next line begins a paragraph. */
+    } else {
+        if (indent < *column) {
+            puts(".PP");
+            *column = 0;
+        }
+        put(text + indent);
+        putchar('\n');
+    }
+    *is_synopsis = false;
+}
+
+static bool write_tool_page(const char *path) {
+    FILE *help = open_help(path);
+    if (help == NULL) return false;
+    char *text = NULL;
+    size_t capacity = 0, column = 0;
+    bool is_synopsis = false;
+    while (getline(&text, &capacity, help) >= 0) {
+        text[strcspn(text, "\n")] = '\0';
+        put_tool_line(text, &column, &is_synopsis);
+    }
+    free(text);
+    fclose(help);
+    put_section("See also");
+    puts(".BR hamok\\-server (1)");
     return true;
 }
 
@@ -437,6 +502,8 @@ int main(int count, char **arguments) {
         return 0;
     }
     if (count == 3 && strcmp(page, "server") == 0) return write_server_page(arguments[2]) ? 0 : 1;
-    fprintf(stderr, "usage: write_manual server HELP | conf | rows | descriptions | check\n");
+    if (count == 3 && strcmp(page, "tool") == 0) return write_tool_page(arguments[2]) ? 0 : 1;
+    fprintf(stderr,
+            "usage: write_manual server HELP | tool HELP | conf | rows | descriptions | check\n");
     return 2;
 }

@@ -1,3 +1,4 @@
-foreach name : ['backup', 'certificates', 'init', 'move-in', 'rebalance']
+tool_names = ['backup', 'certificates', 'init', 'move-in', 'rebalance']
+foreach name : tool_names
   install_data(name, install_dir: get_option('bindir'), rename: f'hamok-@name@')
 endforeach

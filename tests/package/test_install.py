@@ -47,11 +47,11 @@ def test_install():
         pytest.skip("this checkout has no history to clone")
     work = scope.directory(on_disk=True)
     place = install(build.ROOT, work)
-    for page in ("man1/hamok-server.1", "man5/hamok.conf.5"):
+    for page in ("man1/hamok-server.1", "man1/hamok-backup.1", "man5/hamok.conf.5"):
         check(os.path.getsize(os.path.join(place, "share", "man", page)) > 0, page)
     run(os.path.join(place, "bin", "hamok-certificates"), "tls", cwd=work)
     check(os.path.exists(os.path.join(work, "tls", "server.crt")), "the certificate helper works")
-    for name in ("hamok-backup", "hamok-move-in", "hamok-rebalance"):
+    for name in ("hamok-backup", "hamok-init", "hamok-move-in", "hamok-rebalance"):
         check(os.access(os.path.join(place, "bin", name), os.X_OK), name)
     with nodes.Cluster(os.path.join(place, "bin", "hamok-server"), 3) as cluster:
         check(answers(cluster[0], "SET greeting hello", b"+OK\r\n"), "a write through one node")

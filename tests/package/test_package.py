@@ -2,12 +2,14 @@
 three nodes with the lines of its own hamok.conf, upgraded, removed, purged.
 
 The servers have networks of their own that lead nowhere else, and die with the test."""
+import gzip
 import os
 import re
 import subprocess
 
 import pytest
 
+from harness import build
 from harness.checks import check
 from package.machines import CONF, UNIT, Machine, run
 
@@ -40,8 +42,6 @@ def test_installation(prepared):
     # Link-time optimization can make a static function global, and add a suffix.
     check(re.search(r" [tT] on_fault(\.lto_priv\.\d+)?\n", symbols),
           "the program has the symbols that its crash report needs")
-    for name in ("backup", "certificates", "move-in", "rebalance"):
-        check(os.access(system.path(f"usr/bin/hamok-{name}"), os.X_OK), f"hamok-{name}")
     check(os.path.exists(system.path("usr/share/doc/hamok-server/docs/start/cluster.md")), "the manual")
     asked = system.asked()
     check(not [line for line in asked if "start" in line or "enable" in line],
@@ -50,6 +50,30 @@ def test_installation(prepared):
                                UNIT], text=True, capture_output=True, check=False)
     about = [line for line in verified.stderr.splitlines() if "hamok" in line]
     check(verified.returncode == 0 and not about, f"systemd-analyze verify: {verified.stderr}")
+
+
+def test_tools(prepared):
+    package, _, system = prepared
+    tools = [f"hamok-{path.name}" for path in (build.ROOT / "src/tools").iterdir() if os.access(path, os.X_OK)]
+    check("hamok-backup" in tools, tools)
+    for name in tools:
+        for option in ("-h", "--help"):
+            text = run(system.path(f"usr/bin/{name}"), option, stdout=subprocess.PIPE, text=True).stdout
+        with gzip.open(system.path(f"usr/share/man/man1/{name}.1.gz"), "rt") as file:
+            page = file.read().replace("\\-", "-")
+        missing = set(text.replace(".\n", "\n", 1).split()) - set(page.split()) - {f"{name}:", "usage:"}
+        check(f"usage: {name}" in text and not missing, f"the man page of {name} has its --help: {missing}")
+    depends = run("dpkg-deb", "--field", package, "Depends", stdout=subprocess.PIPE, text=True).stdout
+    check("redis-tools" in depends and "openssl" in depends, f"the package brings what the tools need: {depends}")
+
+
+@pytest.mark.long
+def test_lintian(prepared):
+    """The package that is made of the build under test is not compressed."""
+    exceptions = "uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball"
+    done = subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", "--suppress-tags", exceptions,
+                           prepared[0]], capture_output=True, text=True, check=False)
+    check(done.returncode == 0, done.stdout + done.stderr)
 
 
 def check_one_node(machine):

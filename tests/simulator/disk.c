@@ -735,6 +735,15 @@ static uint32_t next_queue(const struct simulated_disk *disk) {
     return best;
 }
 
+bool simulated_disk_append_inline(struct simulated_disk *disk, const struct disk_request *request,
+                                  struct disk_completion *completion) {
+    if (request->call != DISK_APPEND || request->sync || disk->hangs) return false;
+    for (uint32_t queue = 0; queue < DISK_LOG_QUEUES; queue++)
+        if (disk->counts[queue] > 0) return false;
+    run(disk, &(struct request){.call = *request}, completion);
+    return true;
+}
+
 bool simulated_disk_poll(struct simulated_disk *disk, uint64_t now_us,
                          struct disk_completion *completion) {
     uint32_t queue = next_queue(disk);

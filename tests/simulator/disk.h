@@ -49,6 +49,10 @@ bool simulated_disk_holds_log_write(const struct simulated_disk *disk);
 
 void simulated_disk_submit(struct simulated_disk *disk, const struct disk_request *request,
                            uint64_t now_us);
+/* Like disk_append_inline() of the server: carries out an APPEND without a sync at once, unless a
+ * log queue has an open request or the disk hangs. False: submit it. */
+bool simulated_disk_append_inline(struct simulated_disk *disk, const struct disk_request *request,
+                                  struct disk_completion *completion);
 /* The next completion that is due; what it points to is lent until the next call. */
 bool simulated_disk_poll(struct simulated_disk *disk, uint64_t now_us,
                          struct disk_completion *completion);

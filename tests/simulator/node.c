@@ -372,9 +372,8 @@ static void check_background_sync(struct world *world, struct node *node, uint64
                         node->id, (unsigned long long)synced, (unsigned long long)durable);
 }
 
-static void take_disk(struct world *world, struct node *node) {
-    struct disk_completion completion;
-    if (!simulated_disk_poll(node->disk, world->now_us, &completion)) return;
+static void complete_request(struct world *world, struct node *node,
+                             struct disk_completion completion) {
     if (completion.number == DRIVERS_REQUEST) {
         world_trace(world, completion.number, "n%u: a piece of the snapshot is written: %s",
                     node->id, error_text(completion.error));
@@ -393,6 +392,12 @@ static void take_disk(struct world *world, struct node *node) {
         replica_state(node->replica) == REPLICA_RUNNING && world_chance(world, 5))
         replica_set_sync(node->replica,
                          world_chance(world, 300) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_EVERYSEC);
+}
+
+static void take_disk(struct world *world, struct node *node) {
+    struct disk_completion completion;
+    if (simulated_disk_poll(node->disk, world->now_us, &completion))
+        complete_request(world, node, completion);
 }
 
 /* The driver does not believe timers that come late in their turn: the next one begins with what
@@ -435,14 +440,40 @@ static bool take_event(struct world *world, struct node *node) {
 
 /* --- effects out ---------------------------------------------------------------------------- */
 
-static bool submit(struct world *world, struct node *node) {
+static const struct disk_request *next_request(struct world *world, struct node *node) {
     const struct disk_request *request = replica_next_disk(node->replica);
-    if (request == NULL) return false;
+    if (request == NULL) return NULL;
     world_trace(world, request->number ^ (uint64_t)request->call << 60,
                 "n%u: disk request %llu: %s at %llu", node->id, (unsigned long long)request->number,
                 request->name, (unsigned long long)request->offset);
-    simulated_disk_submit(node->disk, request, world->now_us);
     node->submitted++;
+    return request;
+}
+
+static bool submit(struct world *world, struct node *node) {
+    const struct disk_request *request = next_request(world, node);
+    if (request != NULL) simulated_disk_submit(node->disk, request, world->now_us);
+    return request != NULL;
+}
+
+/* As in the server, which also leaves some writes to its thread. */
+static bool may_append_inline(struct world *world, const struct node *node) {
+    return replica_state(node->replica) == REPLICA_RUNNING && defers_syncs(node) &&
+           replica_members(node->replica)->count == 1 && world_chance(world, 800);
+}
+
+/* The completion precedes all other effects of the iteration. Returns whether there was one. */
+static bool append_inline(struct world *world, struct node *node) {
+    const struct disk_request *request = next_request(world, node);
+    struct disk_completion completion;
+    if (request == NULL) return false;
+    if (!simulated_disk_append_inline(node->disk, request, &completion)) {
+        simulated_disk_submit(node->disk, request, world->now_us);
+        return false;
+    }
+    world->result->figures.inline_appends++;
+    complete_request(world, node, completion);
+    checks_node(world, node);
     return true;
 }
 
@@ -637,6 +668,11 @@ static void step(struct world *world, struct node *node) {
         replica_turn_end(node->replica, node_moment(world, node));
         checks_node(world, node);
         slow_entries_check(world, node);
+        node->has_appended = false;
+        node->phase = may_append_inline(world, node) ? PHASE_INLINE_APPEND : PHASE_EFFECTS;
+        break;
+    case PHASE_INLINE_APPEND:
+        node->has_appended = append_inline(world, node);
         node->phase = PHASE_EFFECTS;
         break;
     case PHASE_EFFECTS:
@@ -766,6 +802,7 @@ uint64_t node_due_us(struct world *world, const struct node *node) {
     uint64_t due_us = world_time_of(node, replica_deadline_us(node->replica));
     uint64_t disk_us = simulated_disk_deadline_us(node->disk);
     if (disk_us < due_us) due_us = disk_us;
-    if (node->inbox_count > 0 || clients_readable(world, node->id) != NULL) due_us = 0;
+    if (node->inbox_count > 0 || node->has_appended || clients_readable(world, node->id) != NULL)
+        due_us = 0;
     return due_us > node->ready_us ? due_us : node->ready_us;
 }

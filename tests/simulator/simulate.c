@@ -245,6 +245,7 @@ static uint64_t report(const struct options *options, const struct totals *total
                        (options->world.has_search && totals->seeds < FEW_SEEDS &&
                         strncmp(rows[i].name, "queries_", 8) != 0);
         bool needs_single_node = strcmp(rows[i].name, "background_syncs") == 0 ||
+                                 strcmp(rows[i].name, "inline_appends") == 0 ||
                                  strcmp(rows[i].name, "unsynced_power_losses") == 0;
         is_rare |= needs_single_node && (totals->seeds < FEW_SEEDS || options->world.nodes > 1 ||
                                          options->world.witnesses == WITNESSES_ALWAYS);

@@ -131,6 +131,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(overlapped_writes)                                                                           \
     X(background_syncs)                                                                            \
     X(unsynced_power_losses)                                                                       \
+    X(inline_appends)                                                                              \
     X(jobs_taken)                                                                                  \
     X(jobs_lost)                                                                                   \
     X(entries_taken)                                                                               \
@@ -352,7 +353,14 @@ struct inbox_item {
     bool is_hostile;
 };
 
-enum phase { PHASE_IDLE, PHASE_EVENTS, PHASE_EARLY_EFFECTS, PHASE_TURN_END, PHASE_EFFECTS };
+enum phase {
+    PHASE_IDLE,
+    PHASE_EVENTS,
+    PHASE_EARLY_EFFECTS,
+    PHASE_TURN_END,
+    PHASE_INLINE_APPEND,
+    PHASE_EFFECTS
+};
 enum doom {
     DOOM_NONE,
     DOOM_PAUSE,
@@ -391,6 +399,7 @@ struct node {
     uint64_t pause_us;
     uint64_t turn_began_us; /* by the world's clock */
     bool owes_tick;         /* the last turn was long */
+    bool has_appended;      /* inline, so the next iteration is due at once */
     bool has_long_turns;
     uint64_t waited_at_index; /* announced, and not applied by the end of the last turn; or 0 */
     uint32_t commands_left;   /* until this turn counts as long */

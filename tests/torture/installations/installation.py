@@ -43,7 +43,8 @@ class Installation:
         self.is_loaded = True  # The workloads go on.
         self.results = collections.Counter()  # by feature
         # The features that need no workload of their own to take effect.
-        self.settings = set(self.features) & {*plan.SHAPES, *plan.LAYOUTS, "io-threads", "tls", "history", "slow disk"}
+        self.settings = set(self.features) & {*plan.SHAPES, *plan.LAYOUTS, "io-threads", "tls", "history", "slow disk",
+                                              "unsynced"}
         self.counts = collections.Counter()
         self.faults_done, self.combined = set(), set()  # The second has pairs of features.
         self.hot_keys = set()  # The migrations prefer their slots.
@@ -143,6 +144,7 @@ class Installation:
                  self.claim_arguments(shard)),
                 (has("standalone port") and self.has_gateway, self.port_arguments("standalone", STANDALONE)),
                 (has("sentinel"), self.port_arguments("sentinel", SENTINEL)),
+                (has("unsynced"), ["--appendonly", "yes", "--appendfsync", ("everysec", "no")[self.seed % 2]]),
                 (has("io-threads"), ["--io-threads", 2]),
                 (has("tls"), ["--tls-cluster", "yes", "--tls-ca-cert-file", f"{files}/ca.crt",
                               "--tls-cert-file", f"{files}/server.crt", "--tls-key-file", f"{files}/server.key"]),

@@ -14,7 +14,7 @@ OPTIONS = {**dict.fromkeys(("standalone port", "sentinel", "io-threads", "tls", 
                             "feeds", "resp3"), 0.65),
            **dict.fromkeys(("replica", "upgrade from 0.12", "upgrade from 0.21", *MEMORY_MODES, "slow disk"), 0.3)}
 # These are drawn after the others, so that a new one does not change which of those a seed has.
-LATER_OPTIONS = {"upgrade from 0.22": 0.4}
+LATER_OPTIONS = {"upgrade from 0.22": 0.4, "unsynced": 0.6}
 FAULTS = ("kill", "restart", "power loss", "pause", "partition", "hung disk", "full disk", "lost volume",
           "overlapping faults")
 # An installation has all of these that its other features allow.
@@ -29,6 +29,8 @@ CONFLICTS = {frozenset(pair) for pair in (
     ("migration", "no cluster mode"), ("migration", "one shard"),
     ("shards", "indexes"), ("shards", "feeds"), ("migration", "indexes"), ("migration", "feeds"),
     ("one node", "lost volume"),
+    *itertools.product(["unsynced"], ("three nodes", "witness", "lost volume")),  # appendfsync is for single nodes.
+    *itertools.product(["unsynced"], UPGRADES),  # In old releases, a file may be ahead of an unsynced log.
     ("replica", "modules"), ("replica", "indexes"),  # Debian's Redis has no modules.
     *itertools.combinations(UPGRADES, 2), *itertools.combinations(MEMORY_MODES, 2),
     ("upgrade from 0.12", "witness"),  # That release has none.

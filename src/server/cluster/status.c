@@ -2,6 +2,7 @@
 #include "src/server/cluster/status.h"
 
 #include "src/server/cluster/cluster.h"
+#include "src/server/peer/peers.h"
 #include "storages/core/structures/settings.h"
 
 static uint32_t core_leader(const struct server *server) {
@@ -28,8 +29,22 @@ bool status_is_master(const struct server *server) {
     return status_is_leader(server) || CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
 }
 
-bool status_is_serving(const struct server *server) {
+bool status_takes_writes(const struct server *server) {
     return server_serves(server) && replica_outage(server->replica) == OUTAGE_NONE;
+}
+
+/* A node receives heartbeats on the leader's connections, but sends on its own. With priority 0, it
+ * also keeps the id of a leader that has gone. */
+static bool reaches_leader(const struct server *server) {
+    if (status_is_leader(server)) return true;
+    if (raft_declines_election(replica_raft(server->replica), server->turn_began_us)) return false;
+    struct peer_status link;
+    return server->peers != NULL && peers_status(server->peers, core_leader(server), &link) &&
+           link.connected;
+}
+
+bool status_is_serving(const struct server *server) {
+    return status_takes_writes(server) && reaches_leader(server);
 }
 
 bool status_participates(const struct server *server) {

@@ -12,7 +12,9 @@ uint32_t status_interim_leader(const struct server *server);
 bool status_is_leader(const struct server *server);
 /* Whether clients see the role "master": on the leader, or with announce-as-master. */
 bool status_is_master(const struct server *server);
-/* Whether this node knows a leader and has no outage. */
+/* Whether this node knows a leader and has no outage. A write may still have to wait for a link. */
+bool status_takes_writes(const struct server *server);
+/* For reports: the same, and its connections to the leader are up. */
 bool status_is_serving(const struct server *server);
 /* The same for a data node. For a witness, whether it follows a data node and has no outage. */
 bool status_participates(const struct server *server);

@@ -295,7 +295,7 @@ static uint32_t logged_words(const struct command_call *call) {
 static const char *why_not_in_part(const struct command_call *call) {
     const struct replica *replica = call_server(call)->replica;
     const char *refusal = replica_serves(replica) ? replica_write_refusal(replica) : NULL;
-    if (refusal != NULL || status_is_serving(call_server(call))) return refusal;
+    if (refusal != NULL || status_takes_writes(call_server(call))) return refusal;
     return replica_unavailable_error(replica);
 }
 
@@ -345,7 +345,7 @@ static void answer_set(struct command_call *call) {
 
 static void defer_maxmemory(struct command_call *call, const struct config *wanted) {
     struct server *server = call_server(call);
-    bool is_authorized = status_is_serving(server) && !logins_is_unconfirmed(call_session(call));
+    bool is_authorized = status_takes_writes(server) && !logins_is_unconfirmed(call_session(call));
     startup_driver_defer_maxmemory(server, config_maxmemory_setting(wanted), is_authorized);
     server_look_at_memory(server);
     evictor_report(server->evictor);

@@ -47,7 +47,7 @@ static void note_reply(void *context, struct bytes reply) {
 static bool has_waited_enough(const struct server *server, uint64_t waited_ms) {
     uint64_t limit_ms = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT);
     return waited_ms > USER_KILL_TOLERANCE_MS &&
-           (waited_ms > limit_ms || !status_is_serving(server));
+           (waited_ms > limit_ms || !status_takes_writes(server));
 }
 
 static bool poll_kill(struct task *task, struct command_call *call) {
@@ -103,7 +103,7 @@ static const char *find_obstacle(const struct command_call *call,
     const struct server *server = call_server(call);
     if (has_other_conditions(filter)) return "it has other filters";
     if (replica_is_witness(server->replica)) return "this node is a witness";
-    if (!status_is_serving(server) || logins_is_unconfirmed(call_session(call)))
+    if (!status_takes_writes(server) || logins_is_unconfirmed(call_session(call)))
         return "this node has no leader, or is not up to date";
     if (catalog_level(call->storages) < LEVEL_OF_USER_KILLS) return "a node is older than 0.23";
     return NULL;

@@ -78,6 +78,17 @@ void send_text_frame(struct link *link, enum frame_kind kind, struct bytes body)
 
 /* --- up and down ------------------------------------------------------------------------------ */
 
+/* The member has just connected to this node, which cannot answer it until it has dialled back. The
+ * shortest pause remains, so that two nodes whose links keep failing do not spin. */
+static void shorten_backoff(struct link *link) {
+    if (link->state != LINK_CLOSED || !ev_is_active(&link->timer)) return;
+    struct ev_loop *loop = link->peers->config.loop;
+    if (ev_timer_remaining(loop, &link->timer) <= backoff_first) return;
+    ev_timer_stop(loop, &link->timer);
+    ev_timer_set(&link->timer, backoff_first, 0);
+    ev_timer_start(loop, &link->timer);
+}
+
 void link_ready(struct link *link) {
     struct peers *peers = link->peers;
     link->state = LINK_READY;
@@ -96,6 +107,9 @@ void link_ready(struct link *link) {
         await_question(link);
     } else {
         peers->unproved--;
+        if (!is_between_members(link)) return;
+        shorten_backoff(&peers->peer[link->position - 1].control);
+        shorten_backoff(&peers->peer[link->position - 1].bulk);
     }
 }
 

@@ -41,6 +41,7 @@ def test_no_candidate(leader_returns):
             check(health["level"] == "critical" and REMEDY in health["advice"], f"the status page: {health}")
             await_fact(lambda node=node: f"{TROUBLE}: run {REMEDY}" in ask(node, "RAFT STATUS"), "RAFT STATUS")
             await_fact(lambda node=node: f"{TROUBLE}: run {REMEDY}" in node.log(), "the server log")
+            check("raft_serves:0" in ask(node, "INFO raft"), "it does not claim to serve")
 
         expect(ask(survivors[0], REMEDY), "+OK", "the remedy")
         for node in survivors:

@@ -2,6 +2,7 @@
 case waits for the limit of 6 s at least once."""
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -129,6 +130,44 @@ def test_single_connections_in_one_direction():
     await_fact(lambda: connects(members) == expected, "exactly these connections are replaced")
     expect(first.do("GET", "key"), "value", "the write arrives")
     expect(second.do("SET", "key", "other"), "+OK", "a forwarded write")
+
+
+def test_node_that_cannot_reach_its_leader_does_not_claim_to_serve():
+    members = start(three())
+    nodes.avoid_elections(members)
+    leader, follower = members.leader(), members.follower()
+    leader.sidecar.silences_new = True
+    flows = [pair[0] for pair in leader.sidecar.pairs(CONTROL, node_id(follower))]
+    for connection, flow in list(leader.sidecar.flows.items()):
+        if flow in flows:
+            slow_link.shut_down(connection)
+    await_fact(lambda: links(follower)[node_id(leader)]["state"] == "disconnected", "the link is down")
+    expect([info(follower, field) for field in ("raft_leader_id", "raft_serves")], [str(node_id(leader)), "0"],
+           "it still receives heartbeats")
+    leader.sidecar.silences_new = False
+    await_fact(lambda: info(follower, "raft_serves") == "1", "it connects again")
+
+
+def test_restarted_node_is_dialled_without_the_pause():
+    """After six failures of each link, the next attempt is a second away. Load can slow down a start, so one fast
+    round is enough."""
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as members:
+        leader, follower = members.leader(), members.follower()
+        follower_id = node_id(follower)
+
+        def link():
+            return links(leader)[follower_id]
+
+        def is_dialled_early():
+            wait_until(lambda: link()["state"] == "connected", "the link is up", members)
+            errors = int(link()["conn_errors"])
+            follower.kill()
+            wait_until(lambda: int(link()["conn_errors"]) >= errors + 12, "the pause is at its maximum", members)
+            began = time.monotonic()
+            follower.start()
+            wait_until(lambda: link()["state"] == "connected", "the link is up again", members)
+            return time.monotonic() - began < 0.6
+        await_fact(is_dialled_early, "the leader dials back before its pause ends")
 
 
 def test_encrypted_links():

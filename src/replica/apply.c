@@ -21,7 +21,7 @@
 enum { EXPIRED_BY_TICK = 4096, FREED_BY_ENTRY = 4096 };
 
 /* No freed element takes less memory. */
-enum { ELEMENT_BYTES_MIN = 32 };
+enum { ELEMENT_BYTES_MIN = 16 };
 
 static void apply_entry(struct replica *replica, const char *image);
 static void apply_batch(struct replica *replica, const struct entry_header *header,

@@ -5,6 +5,8 @@
 #include "base/hash.h"
 #include "base/integers.h"
 #include "base/memory.h"
+#include "base/memory_sized.h"
+#include "base/prefetch.h"
 #include "base/table.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/storages.h"
@@ -28,12 +30,31 @@ static struct bytes entry_bytes(const void *entry) {
     return bytes_of(set_entry->bytes, set_entry->size);
 }
 
+/* A short member is a sized block (memory_sized.h). A long one is an ordinary block, because it may
+ * come from the loader, and a snapshot's view may take it over. */
+static bool is_short(size_t member_size) {
+    return member_size <= 1024;
+}
+
+static size_t entry_size(const struct set_entry *entry) {
+    return sizeof(*entry) + entry->size;
+}
+
 static struct set_entry *entry_create(struct bytes member) {
     CHECK(member.size <= UINT32_MAX / 2);
-    struct set_entry *entry = memory_allocate(memory_for_element(sizeof(*entry) + member.size));
+    size_t size = sizeof(struct set_entry) + member.size;
+    struct set_entry *entry = is_short(member.size) ? memory_allocate_sized(size)
+                                                    : memory_allocate(memory_for_element(size));
     entry->size = (uint32_t)member.size;
     if (member.size > 0) memcpy(entry->bytes, member.data, member.size);
     return entry;
+}
+
+static void entry_release(const struct table *table, struct set_entry *entry) {
+    if (is_short(entry->size))
+        memory_release_sized(entry, entry_size(entry));
+    else
+        table_release_entry(table, entry);
 }
 
 static int64_t member_logical_size(struct bytes member) {
@@ -66,8 +87,10 @@ struct set *set_create_table(uint64_t hash_seed) {
 void set_destroy(struct set *set) {
     if (set == NULL) return;
     if (set->table != NULL) {
-        for (uint32_t i = 0; i < table_span(set->table); i++)
-            memory_release(table_at(set->table, i));
+        for (uint32_t i = 0; i < table_span(set->table); i++) {
+            struct set_entry *entry = table_at(set->table, i);
+            if (entry != NULL) entry_release(set->table, entry);
+        }
         table_destroy(set->table);
     }
     integers_destroy(set->integers);
@@ -142,6 +165,7 @@ bool set_add(struct set *set, struct bytes member, int64_t integers_max) {
 }
 
 bool set_adopt(struct set *set, char *allocation, size_t size) {
+    CHECK(!is_short(size));
     if (set->integers != NULL) convert_to_table(set);
     struct set_entry *entry = memory_resize(allocation, memory_for_element(sizeof(*entry) + size));
     memmove(entry->bytes, entry, size);
@@ -158,8 +182,8 @@ bool set_adopt(struct set *set, char *allocation, size_t size) {
 static void remove_from_table(struct set *set, uint32_t position, bool leave_hole) {
     struct bytes member = entry_bytes(table_at(set->table, position));
     table_add_logical_size(set->table, -member_logical_size(member));
-    table_release_entry(set->table, leave_hole ? table_remove_leaving_hole(set->table, position)
-                                               : table_remove(set->table, position));
+    entry_release(set->table, leave_hole ? table_remove_leaving_hole(set->table, position)
+                                         : table_remove(set->table, position));
 }
 
 bool set_remove(struct set *set, struct bytes member, bool leave_hole) {
@@ -211,7 +235,12 @@ static void class_destroy(void *value) {
 
 static bool class_destroy_some(void *value, uint64_t *budget) {
     struct set *set = value;
-    if (set->table != NULL && !table_release_some(set->table, budget)) return false;
+    if (set->table != NULL) {
+        table_fill_holes(set->table);
+        for (; *budget > 0 && table_size(set->table) > 0; *budget -= 1)
+            entry_release(set->table, table_remove(set->table, table_size(set->table) - 1));
+        if (table_size(set->table) > 0) return false;
+    }
     set_destroy(set);
     return true;
 }
@@ -246,11 +275,25 @@ static uint64_t class_logical_size(const void *value) {
     return 48 + (uint64_t)4 * integers_count(set->integers);
 }
 
+/* Scales up from the first entries, as Redis does. */
+static size_t entries_memory(const struct table *table) {
+    enum { SAMPLES = 32 };
+    size_t sampled = 0, bytes = 0;
+    for (uint32_t i = 0; i < table_span(table) && sampled < SAMPLES; i++) {
+        const struct set_entry *entry = table_at(table, i);
+        if (entry == NULL) continue;
+        bytes += is_short(entry->size) ? memory_usable_sized(entry, entry_size(entry))
+                                       : memory_usable_size(entry);
+        sampled++;
+    }
+    return sampled == 0 ? 0 : bytes * table_size(table) / sampled;
+}
+
 static size_t class_memory(const void *value) {
     const struct set *set = value;
     size_t own = memory_usable_size(set);
     if (set->integers != NULL) return own + integers_memory(set->integers);
-    return own + table_memory(set->table) + table_entries_memory(set->table);
+    return own + table_memory(set->table) + entries_memory(set->table);
 }
 
 static const struct table *class_elements(const void *value) {
@@ -324,6 +367,20 @@ static bool class_fits_listpack(struct storages *storages, const void *set) {
     return !are_integers || set_size(set) <= settings->set_max_intset_entries;
 }
 
+static void defragment_entries(struct table *table, struct defragment_step *step) {
+    enum { PREFETCH_DISTANCE = 8 };
+    for (defragment_resume(step, table_span(table)); defragment_next(step);) {
+        uint32_t position = (uint32_t)step->left;
+        if (position >= PREFETCH_DISTANCE)
+            prefetch_line(table_at(table, position - PREFETCH_DISTANCE));
+        struct set_entry *entry = table_at(table, position);
+        if (entry == NULL) continue;
+        table_relocate(table, position,
+                       is_short(entry->size) ? defragment_sized(step, entry, entry_size(entry))
+                                             : defragment_block(step, entry));
+    }
+}
+
 static void *class_defragment(void *value, struct defragment_step *step) {
     struct set *set = value;
     if (set->table == NULL) {
@@ -331,7 +388,7 @@ static void *class_defragment(void *value, struct defragment_step *step) {
         step->left = 0;
     } else {
         set->table = table_defragment(set->table, step);
-        table_defragment_entries(set->table, step);
+        defragment_entries(set->table, step);
         if (table_view_of(set->table) != NULL) return set;
     }
     return defragment_block(step, set);

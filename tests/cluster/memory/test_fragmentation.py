@@ -17,6 +17,7 @@ LOADS = {
     "strings": (lambda n: ["SET", n, VALUE], lambda n: ["DEL", n]),
     "hash": (lambda n: ["HSET", "key", n, VALUE], lambda n: ["HDEL", "key", n]),
     "set": (lambda n: ["SADD", "key", f"{n}{VALUE}"], lambda n: ["SREM", "key", f"{n}{VALUE}"]),
+    "set_in_slabs": (lambda n: ["SADD", "key", f"{n:0390}"], lambda n: ["SREM", "key", f"{n:0390}"]),
     "sorted_set": (lambda n: ["ZADD", "key", n, f"{n}{VALUE}"], lambda n: ["ZREM", "key", f"{n}{VALUE}"]),
     "lists": (lambda n: ["RPUSH", n, VALUE], lambda n: ["DEL", n]),
     "streams": (lambda n: ["XADD", n, "1-1", "field", VALUE], lambda n: ["DEL", n]),
@@ -55,6 +56,24 @@ def test_sparse_slabs_are_freed(cluster, load):
         digest = client.ask("DEBUG DIGEST")
         await_defragmented(client)
         expect(client.ask("DEBUG DIGEST"), digest, "the data")
+
+
+@pytest.mark.parametrize("size", [16, 130, 396, 1024, 1025])
+def test_set_members_are_counted_and_released(cluster, size):
+    """A member takes 4 more bytes, and about 20 in the table. Up to 400 bytes, slabs add little rounding."""
+    count = min(2 * COUNT, 4 * MB // size)
+    most = count * (size + 33 if size < 400 else size * 5 // 4 + 33)
+    with Connection(cluster[0]) as client:
+        def data_bytes():
+            used, others = client.info_fields("used_memory", "mem_not_counted_for_evict")
+            return int(used) - int(others)
+
+        run_all(client, [["SADD", "key", *(f"{n:0{size}}" for n in range(first, count, 50))] for first in range(50)])
+        usage = client.ask("MEMORY USAGE key")
+        check(count * (size + 20) < usage < most, f"MEMORY USAGE is {usage} for {count} members")
+        full = data_bytes()
+        expect(client.ask("UNLINK key"), 1, "the deletion")
+        await_fact(lambda: full - data_bytes() > usage * 3 // 4, "the members are released")
 
 
 def test_statistics(cluster):

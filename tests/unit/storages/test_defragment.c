@@ -49,6 +49,7 @@ static const struct shape {
      1200,
      1230},
     {{0}, {"sadd k m#"}, {"srem k m#", "spop k 3"}, 600, 600},
+    {{0}, {"sadd k m#", "sadd k #@"}, {"srem k m#", "srem k #@", "spop k 3"}, 80, 160},
     {{0}, {"zadd k # m#"}, {"zrem k m#", "zincrby k 500 m#", "zpopmax k 20"}, 2500, 2540},
     {{0},
      {"rpush k #"},

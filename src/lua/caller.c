@@ -54,7 +54,7 @@ static void run_echo(struct caller *caller, const struct bytes *args, uint32_t c
 }
 
 static bool is_in_cluster_mode(const struct caller *caller) {
-    return storages_settings(caller->outer->storages)->cluster_enabled != 0;
+    return caller->settings->cluster_enabled != 0;
 }
 
 static void run_select(struct caller *caller, const struct bytes *args, uint32_t count,
@@ -67,7 +67,7 @@ static void run_select(struct caller *caller, const struct bytes *args, uint32_t
         reply_error(reply, REPLY_SELECT_IN_CLUSTER);
     } else if (db == 0 && caller->db != 0 && is_in_cluster_mode(caller)) {
         reply_error(reply, REPLY_MIXED_DATABASES);
-    } else if (db < 0 || db >= storages_settings(caller->outer->storages)->databases) {
+    } else if (db < 0 || db >= caller->settings->databases) {
         reply_error(reply, "ERR DB index is out of range");
     } else {
         caller->db = (uint8_t)db;
@@ -260,7 +260,7 @@ static const char *why_not_waiting(const struct command *command, const struct b
 
 /* NULL if the script does not follow rename-command, or no command is renamed. */
 static const struct renamed_commands *renamed_commands_of(const struct caller *caller) {
-    const struct storages_settings *settings = storages_settings(caller->outer->storages);
+    const struct storages_settings *settings = caller->settings;
     if (LIKELY(settings->renamed_commands_hash == 0) || settings->lua_rename_commands == 0)
         return NULL;
     return storages_renamed_commands(caller->outer->storages);
@@ -269,7 +269,7 @@ static const struct renamed_commands *renamed_commands_of(const struct caller *c
 /* Whether the command's original name is hidden. Three commands have a setting for that. */
 static bool is_hidden(const struct caller *caller, const struct command *command,
                       struct bytes name) {
-    const struct storages_settings *settings = storages_settings(caller->outer->storages);
+    const struct storages_settings *settings = caller->settings;
     switch (command->id) {
     case COMMAND_ID_FLUSHALL:
         return settings->lua_deny_flushall != 0;
@@ -486,7 +486,7 @@ static const char *why_refused(struct caller *caller, const struct command *comm
     if (!caller->may_take_memory && !caller->has_written) {
         if (UNLIKELY(outer->is_out_of_memory) && (command->flags & COMMAND_DENYOOM) != 0)
             return caller_no_memory;
-        const struct meter *meter = storages_meter(outer->storages);
+        const struct meter *meter = caller->meter;
         if (intake_refuses_script(meter, command) && !outer->only_reads) {
             (void)snprintf(room, ACL_VERDICT_TEXT_SIZE, "%s", intake_refusal(meter).text);
             return room;
@@ -499,17 +499,20 @@ static const char *why_refused(struct caller *caller, const struct command *comm
 }
 
 uint64_t caller_message_bytes(const struct caller *caller) {
-    return storages_outbox(caller->outer->storages)->message_bytes - caller->first_message_bytes;
+    return caller->outbox->message_bytes - caller->first_message_bytes;
 }
 
-struct engine_room caller_room(struct storages *storages) {
-    struct meter *meter = storages_meter(storages);
+static inline struct engine_room room_of(struct meter *meter) {
     if (meter->limit.node == 0) return (struct engine_room){0};
     /* The room leaves a third of the memory for the allocator's rounding, which a heap does not
      * have. A gate confirms that this memory is free. */
     uint64_t room = meter_unit_room(meter);
     if (meter->gate.logged.node != 0) room += room / 8;
     return (struct engine_room){MEMBER_MINIMUM_BYTES + room, &meter->limit, &meter->watch};
+}
+
+struct engine_room caller_room(struct storages *storages) {
+    return room_of(storages_meter(storages));
 }
 
 /* A message is in the outbox, which doubles as it grows, and in its subscribers' output. */
@@ -521,10 +524,10 @@ enum { MESSAGE_COPIES = 3 };
 static void check_messages(struct caller *caller) {
     struct storages *storages = caller->outer->storages;
     uint64_t own = caller_message_bytes(caller);
-    uint64_t earlier = caller->outer->only_reads ? 0 : storages_work(storages)->unit_messages;
+    uint64_t earlier = caller->outer->only_reads ? 0 : caller->work->unit_messages;
     caller->host.lacks_memory =
-        own > 0 && earlier + own > (uint64_t)storages_settings(storages)->lua_memory / 2;
-    struct engine_room room = caller_room(storages);
+        own > 0 && earlier + own > (uint64_t)caller->settings->lua_memory / 2;
+    struct engine_room room = room_of(caller->meter);
     uint64_t copies = MESSAGE_COPIES * (own + earlier);
     room.bytes += caller->delivery_bytes;
     if (UNLIKELY(caller->host.can_undo)) { /* The journal has what the pops have freed. */
@@ -565,11 +568,11 @@ static bool needs_journal(const struct caller *caller, const struct command_call
 /* Runs the command within the program's budget, which a refused command uses up. */
 static void run_counted(struct caller *caller, struct command_call *call) {
     struct storages *storages = call->storages;
-    struct work *work = storages_work(storages);
+    struct work *work = caller->work;
     work->done += cost_of_keys(call);
     work->script_budget = caller->host.budget_left;
     work->refused_script = false;
-    struct meter *meter = storages_meter(storages);
+    struct meter *meter = caller->meter;
     uint64_t used = caller->host.memory_used, own = MEMBER_MINIMUM_BYTES + caller->delivery_bytes;
     meter->scratch_bytes = used > own ? used - own : 0;
     if (!call->only_reads) intake_prepare(meter, call->command);
@@ -590,34 +593,28 @@ static void run_counted(struct caller *caller, struct command_call *call) {
     check_messages(caller);
 }
 
-static void run_command(struct caller *caller, const struct command *command,
-                        const struct bytes *args, uint32_t count, struct reply *reply) {
+/* `call` has the command, its arguments, its database and its reply, and is otherwise zeroed. */
+static void run_command(struct caller *caller, struct command_call *call) {
     struct command_call *outer = caller->outer;
-    struct command_call call = {
-        .command = command,
-        .storages = outer->storages,
-        .args = args,
-        .count = count,
-        .db = caller->db,
-        .reply = reply,
-        .now_ms = outer->now_ms,
-        .present_ms = outer->present_ms,
-        .seed = hash_chain(outer->seed, ++caller->calls),
-        .origin = outer->origin,
-        .client = outer->client,
-        .user = outer->user,
-        .only_reads = outer->only_reads,
-        .in_group = true, /* the atomic unit is the program's */
-        .in_script = true,
-        .is_imported = outer->is_imported,
-        .no_touch = outer->no_touch,
-        .registry = outer->registry,
-    };
-    run_counted(caller, &call);
+    const struct command *command = call->command;
+    call->storages = outer->storages;
+    call->now_ms = outer->now_ms;
+    call->present_ms = outer->present_ms;
+    call->seed = hash_chain(outer->seed, ++caller->calls);
+    call->origin = outer->origin;
+    call->client = outer->client;
+    call->user = outer->user;
+    call->only_reads = outer->only_reads;
+    call->in_group = true; /* the atomic unit is the program's */
+    call->in_script = true;
+    call->is_imported = outer->is_imported;
+    call->no_touch = outer->no_touch;
+    call->registry = outer->registry;
+    run_counted(caller, call);
     if (UNLIKELY(outer->notes_reads)) storages_note_reads(outer, command);
-    outer->letters += call.letters;
-    note_deadline_met(outer, &call);
-    if (UNLIKELY(call.has_failed)) caller->host.gives_up = outer->has_failed = true;
+    outer->letters += call->letters;
+    note_deadline_met(outer, call);
+    if (UNLIKELY(call->has_failed)) caller->host.gives_up = outer->has_failed = true;
 }
 
 /* The result of a query is node-local, so nothing after it may affect the replicated state. Returns
@@ -631,17 +628,15 @@ static bool leave_log(struct caller *caller) {
     return !caller->host.gives_up;
 }
 
-static void tell_witness(const struct caller *caller, const struct command *command,
-                         const struct bytes *args, uint32_t count, uint32_t errors,
-                         bool was_refused) {
+static inline void tell_witness(const struct caller *caller, const struct command_call *call,
+                                uint32_t errors, bool was_refused) {
     struct command_witness *witness = caller->outer->witness;
     if (witness == NULL) return;
-    struct command_call call = {.command = command, .args = args, .count = count, .db = caller->db};
     /* Only the client's node has a witness, so nothing that it does may be charged. */
-    struct work *work = storages_work(caller->outer->storages);
-    struct outbox *outbox = storages_outbox(caller->outer->storages);
+    struct work *work = caller->work;
+    struct outbox *outbox = caller->outbox;
     uint64_t done = work->done, message_bytes = outbox->message_bytes;
-    witness->saw(witness, &call, errors, was_refused);
+    witness->saw(witness, call, errors, was_refused);
     work->done = done;
     outbox->message_bytes = message_bytes;
 }
@@ -650,6 +645,8 @@ static void call_if_allowed(struct caller *caller, const struct command *command
                             const struct bytes *args, uint32_t count, struct reply *reply) {
     char room[ACL_VERDICT_TEXT_SIZE];
     const char *refusal = why_refused(caller, command, args, count, room);
+    struct command_call call = {
+        .command = command, .args = args, .count = count, .db = caller->db, .reply = reply};
     if (refusal != NULL && UNLIKELY(caller->outer->is_trial)) { /* The ACL log gets it once. */
         caller->host.gives_up = caller->outer->has_failed = true;
         return;
@@ -657,7 +654,7 @@ static void call_if_allowed(struct caller *caller, const struct command *command
     if (refusal != NULL) {
         reply_error(reply, refusal);
         caller->errors++;
-        if (command != NULL) tell_witness(caller, command, args, count, 0, true);
+        if (command != NULL) tell_witness(caller, &call, 0, true);
         return;
     }
     bool writes = may_write(command);
@@ -678,24 +675,25 @@ static void call_if_allowed(struct caller *caller, const struct command *command
     if (own != NULL)
         own->run(caller, args, count, reply);
     else
-        run_command(caller, command, args, count, reply);
+        run_command(caller, &call);
     if (UNLIKELY(caller->outer->has_failed)) return;
     if (UNLIKELY(command->is_of_node) && !caller->outer->only_reads && reply->errors == 0)
         caller->lacked_key_usage |= strcmp(command->name, "object|idletime") == 0 ||
                                     strcmp(command->name, "object|freq") == 0;
     caller->errors += reply->errors;
-    tell_witness(caller, command, args, count, reply->errors, false);
+    call.db = caller->db; /* SELECT changes it. */
+    tell_witness(caller, &call, reply->errors, false);
 }
 
 static void caller_call(struct engine_host *host, const struct bytes *args, uint32_t count,
                         struct reply *reply) {
     struct caller *caller = (struct caller *)(void *)host;
-    uint64_t began = work_done(caller->outer->storages);
+    uint64_t began = caller->work->done;
     struct bytes *copy = NULL;
     const struct command *command = find_command(caller, args, count, &copy);
     call_if_allowed(caller, command, copy == NULL ? args : copy, count, reply);
     if (UNLIKELY(copy != NULL)) memory_release(copy);
-    host->work = work_done(caller->outer->storages) - began;
+    host->work = caller->work->done - began;
 }
 
 static const char *caller_check(struct engine_host *host, const struct bytes *args, uint32_t count,
@@ -748,7 +746,7 @@ void caller_keep_slot(struct caller *caller) {
  * have taken some of the rest. */
 static void add_delivery_room(struct caller *caller) {
     const struct command_call *outer = caller->outer;
-    const struct meter *meter = storages_meter(outer->storages);
+    const struct meter *meter = caller->meter;
     uint64_t bytes = outer->only_reads ? meter->delivery_bytes : meter->gate.logged.delivery_bytes;
     if (bytes == 0 || meter->limit.node == 0) return;
     caller->host.reply_bytes_max = UINT64_MAX;
@@ -781,18 +779,23 @@ void caller_end(struct caller *caller, const struct engine_run *run) {
 }
 
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only) {
+    struct meter *meter = storages_meter(outer->storages);
+    struct outbox *outbox = storages_outbox(outer->storages);
     *caller = (struct caller){
         .host = {.call = caller_call,
                  .check = caller_check,
                  .log = caller_log,
                  .interrupt = caller_interrupt,
-
-                 .room = caller_room(outer->storages)},
+                 .room = room_of(meter)},
         .outer = outer,
+        .settings = storages_settings(outer->storages),
+        .meter = meter,
+        .work = storages_work(outer->storages),
+        .outbox = outbox,
         .db = outer->db,
         .is_read_only = is_read_only,
         .first_digest = storages_rolling_digest(outer->storages),
-        .first_message_bytes = storages_outbox(outer->storages)->message_bytes,
+        .first_message_bytes = outbox->message_bytes,
     };
     add_delivery_room(caller);
 }

@@ -11,7 +11,13 @@
 struct caller {
     struct engine_host host;
     struct command_call *outer; /* that runs the program */
-    uint8_t db;                 /* SELECT changes it for the program alone */
+    /* Parts of its storages that every call needs. This folder is compiled without link-time
+     * optimization, so their accessors are not inlined. */
+    const struct storages_settings *settings;
+    struct meter *meter;
+    struct work *work;
+    struct outbox *outbox;
+    uint8_t db; /* SELECT changes it for the program alone */
     bool is_read_only, has_written;
     bool may_have_written; /* also by what is no write, but has to run in the log */
     bool has_called_write; /* the same, without TIME */

@@ -52,8 +52,8 @@ static enum engine_outcome why_heap_is_full(const struct engine *engine, size_t 
 }
 
 /* Lua never hears that there is no memory: the run ends instead. */
-static void *allocate(void *context, void *block, size_t old_size, size_t size) {
-    struct engine *engine = context;
+static __attribute__((noinline)) void *resize(struct engine *engine, void *block, size_t old_size,
+                                              size_t size) {
     uint64_t reach = engine->heap->top + size + size / 4 + 64; /* rounded up */
     if (UNLIKELY(reach > engine->opened) && size <= engine->config.memory &&
         size <= engine->heap->reach - engine->heap->top)
@@ -63,6 +63,21 @@ static void *allocate(void *context, void *block, size_t old_size, size_t size) 
     if (UNLIKELY(moved == NULL && size > 0))
         engine_stop(engine, why_heap_is_full(engine, size - old_size));
     return moved;
+}
+
+/* Nearly all calls ask for a new small block, far from the end of the opened region. */
+static void *allocate(void *context, void *block, size_t old_size, size_t size) {
+    struct engine *engine = context;
+    uint64_t units = BLOCK_UNITS + size / BYTES_PER_UNIT;
+    if (LIKELY(block == NULL && size - 1 < HEAP_FINE_SIZE && units <= engine->budget &&
+               engine->heap->top + 2 * (uint64_t)HEAP_FINE_SIZE <= engine->opened)) {
+        void *small = heap_allocate_small(engine->heap, size);
+        if (LIKELY(small != NULL)) {
+            engine->budget -= units;
+            return small;
+        }
+    }
+    return resize(engine, block, old_size, size);
 }
 
 static int on_panic(lua_State *lua) {

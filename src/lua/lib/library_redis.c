@@ -75,14 +75,13 @@ static const char *take_arguments(lua_State *lua, struct engine *engine, uint32_
     struct bytes *args =
         (struct bytes *)(void *)buffer_reserve(&engine->args, count * sizeof(*args));
     for (uint32_t i = 0; i < count; i++) {
-        int at = (int)i + 1;
-        if (lua_type(lua, at) == LUA_TSTRING) {
-            args[i].data = lua_tolstring(lua, at, &args[i].size);
-        } else if (lua_type(lua, at) == LUA_TNUMBER) {
+        const struct value *value = &thread_of(lua)->base[i];
+        if (value->type == LUA_TSTRING) {
+            args[i] = bytes_of(value->as.string + 1, value->as.string->size);
+        } else if (value->type == LUA_TNUMBER) {
             char *text = engine->numbers.data + engine->numbers.size;
-            size_t size = print_argument(lua, text, lua_tonumber(lua, at));
-            if (engine_has_limits(engine))
-                library_charge(lua, cost_of_printing(lua_tonumber(lua, at)));
+            size_t size = print_argument(lua, text, value->as.number);
+            if (engine_has_limits(engine)) library_charge(lua, cost_of_printing(value->as.number));
             engine->numbers.size += NUMBER_SIZE;
             args[i] = bytes_of(text, size);
         } else {
@@ -93,7 +92,7 @@ static const char *take_arguments(lua_State *lua, struct engine *engine, uint32_
 }
 
 /* One string may be passed thousands of times, so the arguments can exceed the Lua values. */
-static void charge_arguments(lua_State *lua, struct engine *engine, uint32_t count) {
+static void charge_arguments(struct engine *engine, uint32_t count) {
     const struct bytes *args = (const struct bytes *)(const void *)engine->args.data;
     uint64_t size = 0;
     for (uint32_t i = 0; i < count; i++)
@@ -101,8 +100,8 @@ static void charge_arguments(lua_State *lua, struct engine *engine, uint32_t cou
     if (size > engine->config.memory) engine_stop(engine, ENGINE_MEMORY);
     if (engine->room.limit != NULL && size + engine->heap->top > engine->room.bytes)
         engine_stop(engine, ENGINE_ROOM);
-    library_charge(lua,
-                   COUNTED_CALL_UNITS + (uint64_t)count * ARGUMENT_UNITS + cost_of_bytes(size));
+    engine_charge_with_toll(engine, COUNTED_CALL_UNITS + (uint64_t)count * ARGUMENT_UNITS +
+                                        cost_of_bytes(size));
 }
 
 /* After a call or a log line, which may have added keys, messages or a larger buffer. */
@@ -118,13 +117,13 @@ static void check_host_memory(struct engine *engine) {
 }
 
 /* The first write changes the budget before it is charged. */
-static void charge_result(lua_State *lua, struct engine *engine, const struct reply *reply) {
+static void charge_result(struct engine *engine, const struct reply *reply) {
     const struct engine_host *host = engine->run->host;
     if (host->has_changed) engine_note_write(engine);
-    library_charge(lua, host->work);
+    engine_charge_with_toll(engine, host->work);
     if (reply->overflowed) engine_stop_at_buffer_limit(engine);
     check_host_memory(engine);
-    library_charge(lua, cost_of_bytes(engine->reply.size));
+    engine_charge_with_toll(engine, cost_of_bytes(engine->reply.size));
 }
 
 static int call_command(lua_State *lua, bool raises) {
@@ -145,7 +144,7 @@ static int call_command(lua_State *lua, bool raises) {
                           .guard = &engine->guard};
     engine->reply.size = 0;
     if (has_limits) {
-        charge_arguments(lua, engine, count);
+        charge_arguments(engine, count);
         reply.limit_bytes = engine_buffer_limit(engine);
         host->memory_used = engine->heap->top + engine->buffer_bytes;
         host->budget_left = engine->budget;
@@ -154,7 +153,7 @@ static int call_command(lua_State *lua, bool raises) {
     if (UNLIKELY(host->gives_up)) engine_stop(engine, ENGINE_GIVEN_UP);
     lua_settop(lua, 0); /* The arguments may have filled it. */
     if (has_limits)
-        charge_result(lua, engine, &reply);
+        charge_result(engine, &reply);
     else
         library_charge(lua, engine->reply.size / BYTES_PER_UNIT);
     values_push_reply(lua, buffer_bytes(&engine->reply));
@@ -180,7 +179,7 @@ static int redis_acl_check_cmd(lua_State *lua) {
     if (problem != NULL) return values_raise(lua, problem);
     struct engine_host *host = engine->run->host;
     bool may = false;
-    if (engine_has_limits(engine)) charge_arguments(lua, engine, count);
+    if (engine_has_limits(engine)) charge_arguments(engine, count);
     problem = host->check(host, (const struct bytes *)(const void *)engine->args.data, count, &may);
     if (problem != NULL) return values_raise(lua, problem);
     if (engine_has_limits(engine)) library_charge(lua, host->work);

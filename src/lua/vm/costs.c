@@ -35,9 +35,9 @@ void *__real_luaS_newlstr(lua_State *lua, const char *text, size_t size);
 void *__wrap_luaS_newlstr(lua_State *lua, const char *text, size_t size);
 
 /* A string begins with the address of the next one of its list; a new one is the first. */
-void *__wrap_luaS_newlstr(lua_State *lua, const char *text, size_t size) {
+static __attribute__((noinline)) void *intern_by_longest_list(lua_State *lua, const char *text,
+                                                              size_t size) {
     struct engine *engine = engine_of(lua);
-    if (engine->heap->counts_steps) return interning_string(lua, text, size);
     uint64_t held = engine->heap->held;
     void *string = __real_luaS_newlstr(lua, text, size);
     uint64_t length = engine->longest_list;
@@ -50,6 +50,11 @@ void *__wrap_luaS_newlstr(lua_State *lua, const char *text, size_t size) {
     /* One that was there may have stood at the end of the longest. */
     if (UNLIKELY(length > SHORT_LIST)) library_charge(lua, length * (1 + size / BYTES_PER_UNIT));
     return string;
+}
+
+void *__wrap_luaS_newlstr(lua_State *lua, const char *text, size_t size) {
+    return LIKELY(heap_of(lua)->counts_steps) ? interning_string(lua, text, size)
+                                              : intern_by_longest_list(lua, text, size);
 }
 
 /* Most such texts are times and counts. A double holds 15 digits exactly, so strtod() gives the

@@ -63,15 +63,8 @@ void engine_note_write(struct engine *engine) {
     engine_plan_interrupt(engine);
 }
 
-/* A library function may run long without an instruction, so the toll is collected here too. */
 void library_charge(lua_State *lua, uint64_t units) {
-    struct engine *engine = engine_of(lua);
-    if (engine_has_limits(engine)) {
-        units += engine->heap->toll;
-        engine->heap->toll = 0;
-    }
-    engine_charge(engine, units);
-    engine_allow_interrupt(engine);
+    engine_charge_with_toll(engine_of(lua), units);
 }
 
 uint32_t library_level(lua_State *lua) {

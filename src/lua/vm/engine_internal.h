@@ -90,6 +90,17 @@ static inline bool engine_has_limits(const struct engine *engine) {
     return engine->heap->counts_steps != 0;
 }
 
+/* As library_charge(). A library function may run long without an instruction, so the toll is
+ * collected here too. */
+static inline void engine_charge_with_toll(struct engine *engine, uint64_t units) {
+    if (LIKELY(engine_has_limits(engine))) {
+        units += engine->heap->toll;
+        engine->heap->toll = 0;
+    }
+    engine_charge(engine, units);
+    engine_allow_interrupt(engine);
+}
+
 /* The address space of the heap, in bytes. */
 uint64_t engine_region_size(const struct engine *engine);
 

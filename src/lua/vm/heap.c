@@ -7,11 +7,9 @@
 
 #include "base/check.h"
 
-enum { FINE_SIZE = 512 }; /* up to here each multiple of 16 has a class of its own */
-
-/* Above that there are four classes for each doubling. Requires a size above 0. */
+/* Above HEAP_FINE_SIZE there are four classes for each doubling. Requires a size above 0. */
 static uint32_t class_of(size_t size, size_t *rounded) {
-    if (size <= FINE_SIZE) {
+    if (size <= HEAP_FINE_SIZE) {
         uint32_t class = (uint32_t)((size + 15) / 16);
         *rounded = (size_t) class * 16;
         return class;
@@ -19,7 +17,7 @@ static uint32_t class_of(size_t size, size_t *rounded) {
     unsigned shift = 61 - (unsigned)__builtin_clzll((unsigned long long)(size - 1));
     size_t quarter = (size_t)1 << shift;
     *rounded = (size + quarter - 1) & ~(quarter - 1);
-    return FINE_SIZE / 16 + (shift - 7) * 4 + (uint32_t)(*rounded >> shift) - 4;
+    return HEAP_FINE_SIZE / 16 + (shift - 7) * 4 + (uint32_t)(*rounded >> shift) - 4;
 }
 
 struct heap *heap_begin(void *region, uint64_t reserved, uint64_t most, uint64_t reach) {
@@ -35,19 +33,6 @@ static void heap_free(struct heap *heap, void *block, uint32_t class) {
     uint32_t place = (uint32_t)((uint64_t)((char *)block - (char *)heap) / 16);
     memcpy(block, &heap->free[class], sizeof(place));
     heap->free[class] = place;
-}
-
-static void *heap_take(struct heap *heap, uint32_t class, size_t rounded) {
-    uint32_t place = heap->free[class];
-    if (place != 0) {
-        char *block = (char *)heap + (uint64_t)place * 16;
-        memcpy(&heap->free[class], block, sizeof(place));
-        return block;
-    }
-    if (rounded > heap->reach - heap->top) return NULL;
-    char *block = (char *)heap + heap->top;
-    heap->top += rounded;
-    return block;
 }
 
 void *heap_resize(struct heap *heap, void *block, size_t old_size, size_t size) {

@@ -10,10 +10,12 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 static const uint64_t HEAP_REACH = 1ull << 32;
 
-enum { HEAP_CLASSES = 126 }; /* of sizes that are rounded to the same */
+enum { HEAP_CLASSES = 126 };   /* of sizes that are rounded to the same */
+enum { HEAP_FINE_SIZE = 512 }; /* up to here each multiple of 16 has a class of its own */
 
 struct heap {
     uint64_t top;                /* offset of the first byte that was never given out */
@@ -31,3 +33,26 @@ struct heap *heap_begin(void *region, uint64_t reserved, uint64_t most, uint64_t
 /* As realloc and free, for a caller who knows each block's size: NULL when one of the bounds is
  * met. A size of 0 frees, and gives NULL. */
 void *heap_resize(struct heap *heap, void *block, size_t old_size, size_t size);
+
+/* Part of the two functions around it. NULL if the region has no room. */
+static inline void *heap_take(struct heap *heap, uint32_t class, size_t rounded) {
+    uint32_t place = heap->free[class];
+    if (place != 0) {
+        char *block = (char *)heap + (uint64_t)place * 16;
+        memcpy(&heap->free[class], block, sizeof(place));
+        return block;
+    }
+    if (rounded > heap->reach - heap->top) return NULL;
+    char *block = (char *)heap + heap->top;
+    heap->top += rounded;
+    return block;
+}
+
+/* The same as heap_resize(heap, NULL, 0, size), for 1 to HEAP_FINE_SIZE bytes. */
+static inline void *heap_allocate_small(struct heap *heap, size_t size) {
+    if (heap->held + size > heap->most) return NULL;
+    size_t class = (size + 15) / 16;
+    void *block = heap_take(heap, (uint32_t) class, class * 16);
+    if (block != NULL) heap->held += size;
+    return block;
+}

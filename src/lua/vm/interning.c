@@ -3,7 +3,6 @@
 
 #include "base/hash.h"
 #include "src/lua/vm/engine_internal.h"
-#include "src/lua/vm/library.h"
 
 enum {
     FULLY_HASHED_MAX = 31, /* bytes: Lua's hash reads all of such a string */
@@ -78,7 +77,7 @@ struct string_head *interning_string(lua_State *lua, const char *text, size_t si
         if (size == 0 || memcmp(string + 1, text, size) == 0) break;
         units += size / LONG_BYTES_PER_UNIT;
     }
-    library_charge(lua, units);
+    engine_charge_with_toll(engine, units);
     if (string == NULL) return create(lua, text, size, hash);
     bool is_dead = (string->marked & (global->current_white ^ WHITE_BITS) & WHITE_BITS) != 0;
     if (is_dead) string->marked ^= WHITE_BITS; /* The collector has not freed it yet. */

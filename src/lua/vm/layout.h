@@ -1,8 +1,8 @@
 /* layout.h: the internal structures of Lua 5.1, whose headers Debian does not install.
  *
  * Only engine_of() and the files that replace functions of the interpreter use them (costs.c,
- * lookups.c, interning.c), and variables.c. The probe (probe.h) notices a Lua whose layout differs.
- */
+ * lookups.c, interning.c), variables.c and the arguments of redis.call. The probe (probe.h) notices
+ * a Lua whose layout differs. */
 #pragma once
 
 #include <lua.h>

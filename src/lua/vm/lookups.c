@@ -92,8 +92,15 @@ const struct value *lookups_find(const struct table_head *table, const struct va
     return value == &luaO_nilobject_ ? NULL : value;
 }
 
+/* Most keys are strings, so they get a copy of the search that is compiled for them. */
+static inline const struct value *find_string(const struct table_head *table,
+                                              struct string_head *key) {
+    return find(table, &(struct value){.as.string = key, .type = LUA_TSTRING});
+}
+
 const struct value *__wrap_luaH_get(const struct table_head *table, const struct value *key) {
-    return heap_of(table)->counts_steps ? find(table, key) : __real_luaH_get(table, key);
+    if (!heap_of(table)->counts_steps) return __real_luaH_get(table, key);
+    return LIKELY(key->type == LUA_TSTRING) ? find_string(table, key->as.string) : find(table, key);
 }
 
 const struct value *__wrap_luaH_getnum(const struct table_head *table, int key) {
@@ -104,7 +111,7 @@ const struct value *__wrap_luaH_getnum(const struct table_head *table, int key) 
 
 const struct value *__wrap_luaH_getstr(const struct table_head *table, struct string_head *key) {
     if (!heap_of(table)->counts_steps) return __real_luaH_getstr(table, key);
-    return find(table, &(struct value){.as.string = key, .type = LUA_TSTRING});
+    return find_string(table, key);
 }
 
 /* The length is found by bisection: in the array, or by searches among the nodes. */

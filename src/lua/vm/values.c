@@ -30,6 +30,11 @@ static struct bytes take_line(struct cursor *cursor) {
 }
 
 static int64_t take_integer(struct cursor *cursor) {
+    const char *at = cursor->at;
+    if (LIKELY(cursor->end - at >= 3 && at[1] == '\r')) { /* one digit */
+        cursor->at += 3;
+        return at[0] - '0';
+    }
     int64_t integer;
     bool is_one = number_parse_i64(take_line(cursor), &integer);
     CHECK(is_one);
@@ -199,7 +204,7 @@ void values_push_reply(lua_State *lua, struct bytes reply) {
     engine_of(lua)->pushes_bytes = false;
     CHECK(cursor.at == cursor.end);
     if (engine_has_limits(engine_of(lua)))
-        library_charge(lua, cursor.elements * CALL_ELEMENT_UNITS);
+        engine_charge_with_toll(engine_of(lua), cursor.elements * CALL_ELEMENT_UNITS);
 }
 
 /* --- to a reply ---------------------------------------------------------------------------------
@@ -233,7 +238,7 @@ static void count_bytes(struct writer *writer, size_t size) {
     if (engine->room.limit != NULL && !reply_fits(engine, writer->size))
         engine_stop(engine, ENGINE_ROOM);
     if (engine->has_written || engine->run->host->owes_reply) reply_owe(writer->reply, size);
-    library_charge(writer->lua, size / REPLY_BYTES_PER_UNIT);
+    engine_charge_with_toll(engine, size / REPLY_BYTES_PER_UNIT);
 }
 
 static void write_value(struct writer *writer);
@@ -365,7 +370,7 @@ static void write_boolean(struct writer *writer, bool value) {
 static void write_value(struct writer *writer) {
     lua_State *lua = writer->lua;
     struct bytes text;
-    library_charge(lua, ELEMENT_UNITS);
+    engine_charge_with_toll(engine_of(lua), ELEMENT_UNITS);
     count_bytes(writer, ELEMENT_BYTES);
     if (!lua_checkstack(lua, 8)) {
         reply_error(writer->reply, "ERR reached lua stack limit");

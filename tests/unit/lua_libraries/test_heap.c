@@ -101,3 +101,27 @@ Test(heap, a_limit_on_address_space_leaves_no_region) {
     cr_assert_eq(setrlimit(RLIMIT_AS, &limit), 0);
     cr_expect_null(region);
 }
+
+Test(heap, the_fast_path_gives_the_same_blocks_and_meets_the_same_bounds) {
+    static const struct { uint64_t most, reach; } bounds[] = {{20000, REACH}, {REACH, 1 << 16}};
+    for (size_t i = 0; i < COUNT_OF(bounds); i++) {
+        void *regions[] = {region_create(REACH), region_create(REACH)};
+        struct heap *slow = heap_begin(regions[0], 0, bounds[i].most, bounds[i].reach);
+        struct heap *fast = heap_begin(regions[1], 0, bounds[i].most, bounds[i].reach);
+        uint32_t refused = 0;
+        for (size_t n = 0; n < 4 * (size_t)HEAP_FINE_SIZE; n++) {
+            size_t size = 1 + n * 37 % HEAP_FINE_SIZE;
+            void *expected = heap_resize(slow, NULL, 0, size);
+            void *block = heap_allocate_small(fast, size);
+            cr_assert_eq((uintptr_t)block % HEAP_REACH, (uintptr_t)expected % HEAP_REACH);
+            cr_assert_arr_eq(fast, slow, sizeof(*fast));
+            refused += block == NULL;
+            if (block == NULL || n % 3 != 0) continue;
+            (void)heap_resize(slow, expected, size, 0);
+            (void)heap_resize(fast, block, size, 0);
+        }
+        cr_expect_gt(refused, 0);
+        region_destroy(regions[0]);
+        region_destroy(regions[1]);
+    }
+}

@@ -375,7 +375,7 @@ run: the new password is empty; to remove the remembered one, use --forget requi
 $ scripts/run start --forget save -- '--HZ 30' --user b off >shown && head -n 1 shown
 run: these nodes are already running, and get the changed directives at their next start: 7001
 Using the remembered directives: requirepass user (--forget NAME drops one)
-$ scripts/run stop && scripts/run start -- --hz 40 --unixsocket missing/socket 2>&1 | grep remembered$
+$ scripts/run stop && scripts/run start -- --hz 40 --unixsocket /run/no/such/socket 2>&1 | grep remembered$
 run: the changed directives are not remembered
 $ scripts/run start >shown && export REDISCLI_AUTH=$AWKWARD && redis-cli -p 7001 --raw CONFIG GET hz
 hz

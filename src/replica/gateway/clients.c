@@ -156,6 +156,8 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     reply.is_read = !unit->is_logged;
     write_reply(replica, session, unit, &reply);
     if (UNLIKELY(reply.overflowed)) client_memory_refuse_read(session, &reply, before.bytes);
+    if (UNLIKELY(reply.errors > 0) && first->is_in_window)
+        client_memory_note_failed_read(session, before.bytes);
     if (UNLIKELY(unit->outcome == OUTCOME_TOO_LARGE)) reply_overflow(&reply);
     struct reply_extent added = reply_since(&reply, before);
     if (reply.owed_size > 0)

@@ -6,6 +6,7 @@
 #include "src/replica/session/admission.h"
 
 #include "src/replica/consensus/contention.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/driver_checks.h"
 #include "src/replica/session/module_checks.h"
 #include "src/replica/session/node_checks.h"
@@ -64,6 +65,14 @@ static struct verdict check_queued_commands(struct replica *replica, struct sess
     return verdict;
 }
 
+static struct verdict check_earlier_reads(const struct session *session,
+                                          const struct request *request) {
+    if (LIKELY((request->command->flags & COMMAND_NEVER_GROWS) == 0) ||
+        (session->queue.window_reads == 0 && !session->memory.follows_refused_read))
+        return verdict_run();
+    return client_memory_check_deletion(session, request);
+}
+
 /* The command could run now, but a short wait serves it, or other clients, better. */
 static struct verdict check_timing(struct replica *replica, struct session *session,
                                    const struct request *request) {
@@ -100,6 +109,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_queued_commands(replica, session, command);
     if (passes(verdict)) verdict = check_client_pause(replica, session, request);
     if (passes(verdict)) verdict = check_request_size(replica, session, request);
+    if (passes(verdict)) verdict = check_earlier_reads(session, request);
     if (passes(verdict)) verdict = check_queries(replica, session, request);
     if (passes(verdict)) verdict = check_timing(replica, session, request);
     if (passes(verdict) || verdict.kind == VERDICT_WAIT || command->module == 0) return verdict;

@@ -8,6 +8,8 @@
 #include "base/table.h"
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
+#include "src/replica/session/run.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/structures/scan_memory.h"
 
@@ -470,6 +472,47 @@ void client_memory_refuse_read(struct session *session, struct reply *reply, siz
     reply->overflowed = false;
     reply->errors++;
     count(session);
+    client_memory_note_failed_read(session, mark);
+}
+
+void client_memory_note_failed_read(struct session *session, size_t mark) {
+    struct bytes code = BYTES("-OOM");
+    session->memory.follows_refused_read |=
+        session->input_consumed < session->input.size &&
+        bytes_equal(bytes_slice(buffer_bytes(&session->output), mark, code.size), code);
+}
+
+/* Whether the deletion may remove more than a read could return. A command such as HDEL removes
+ * only the elements that it names. A gateway does not know the sizes of other shards' keys. */
+static bool may_delete_much(const struct session *session, const struct request *request) {
+    struct replica *replica = session->memory.replica;
+    const struct command *command = request->command;
+    bool names_elements =
+        (command->flags & COMMAND_FAST) != 0 && command->keys.first == command->keys.last;
+    uint64_t room = replica->client_memory.limit.total_bytes;
+    if (room == 0 || (names_elements && replica->free_memory.wanted_reserve == 0)) return false;
+    if (session->is_standalone && storages_shards(replica->storages) != NULL) return true;
+    size_t output_max = replica->config.output_limits.normal_bytes;
+    if (output_max != 0 && output_max < room) room = output_max;
+    struct command_call call;
+    enum run_check check =
+        run_begin(replica, RUN_MEASURED, (struct run_caller){0}, request, NULL, &call);
+    CHECK(check == RUN_ALLOWED);
+    return delivery_estimate_read(&call) > room;
+}
+
+/* Once it is in the log, the deletion runs whatever becomes of the reads before it. */
+struct verdict client_memory_check_deletion(const struct session *session,
+                                            const struct request *request) {
+    const uint64_t deletes = COMMAND_WRITE | COMMAND_NEVER_GROWS;
+    if ((request->command->flags & deletes) != deletes || command_delivers(request->command))
+        return verdict_run();
+    if (session->memory.follows_refused_read)
+        return verdict_refuse(REASON_OUT_OF_MEMORY,
+                              "OOM command not executed, because an earlier reply of its pipeline "
+                              "did not fit into memory.");
+    return may_delete_much(session, request) ? verdict_wait(REASON_EARLIER_COMMANDS)
+                                             : verdict_run();
 }
 
 bool client_memory_expect_pop(struct session *session, struct reply *reply) {

@@ -55,6 +55,13 @@ void client_memory_end_delivery(struct session *session, size_t start, int64_t g
 /* Call if a reply with `is_read` has overflowed. Unless the client has to be disconnected, an error
  * replaces the output from `mark` on, and the reply can continue. */
 void client_memory_refuse_read(struct session *session, struct reply *reply, size_t mark);
+/* Call if a read has replied with an error, which begins at `mark`. */
+void client_memory_note_failed_read(struct session *session, size_t mark);
+
+/* The admission check that keeps a pipeline such as LRANGE, LTRIM from deleting data that its read
+ * did not return. Requires a queued read or `follows_refused_read`. */
+struct verdict client_memory_check_deletion(const struct session *session,
+                                            const struct request *request);
 
 /* Before a blocking command writes an element that it has removed from its key. Other clients
  * cannot evict this one until the driver has begun to send the reply. Returns true if the reply

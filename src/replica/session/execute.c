@@ -112,6 +112,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
 
     /* Report its results. */
     if (UNLIKELY(reply.overflowed)) client_memory_refuse_read(session, &reply, before);
+    if (UNLIKELY(reply.errors > 0) && reply.is_read)
+        client_memory_note_failed_read(session, before);
     if (UNLIKELY((command->flags & COMMAND_MAY_QUERY) != 0))
         cursors_end_attempt(replica_cursors(replica), true);
     struct reply_extent added = reply_since(&reply, (struct reply_extent){.bytes = before});

@@ -57,7 +57,10 @@ char *session_input_room(struct session *session, size_t *size) {
 
 void session_trim_input(struct session *session) {
     bool is_empty = session->input_consumed == session->input.size;
-    if (is_empty) session->input.size = session->input_consumed = 0;
+    if (is_empty) {
+        session->input.size = session->input_consumed = 0;
+        session->memory.follows_refused_read = false;
+    }
     if (session->arrival != NULL && (is_empty || session->input_consumed > 0)) {
         arrival_end(session);
     } else if (is_empty && session->input.capacity > QUERY_BUFFER_KEPT_BYTES) {

@@ -12,7 +12,7 @@
 enum run_context {
     RUN_APPLY,       /* a committed record */
     RUN_CONDITIONS,  /* those of an EXEC, in the apply */
-    RUN_MEASURED,    /* a read of a transaction, for the size of its reply, in the apply */
+    RUN_MEASURED,    /* only for the size of its keys, or of a read's reply in the apply */
     RUN_SOURCE,      /* a command of a followed Redis, in the apply */
     RUN_READ,        /* a read, or a trial (trials.c), outside the log */
     RUN_REMOTE_READ, /* the same for a gateway */

@@ -73,6 +73,7 @@ struct session_memory {
     bool has_excess; /* of that surplus, so it is an ordinary client until it has read those */
     bool claims_for_read, was_refused; /* such a claim is refused instead of evicting it */
     bool holds_pop;                    /* client_memory_expect_pop() */
+    bool follows_refused_read;         /* the rest of its query buffer does */
     bool no_evict; /* CLIENT NO-EVICT; the driver sets it and calls replica_client_recount() */
 };
 

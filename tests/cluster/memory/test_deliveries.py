@@ -202,6 +202,28 @@ def test_reads():
         expect(numbers_in(pipeline(client, [["LPOP", "k"]] * 3), 7 * MB), {0, 1, 2}, "a pipeline of pops")
 
 
+def test_deletion_after_a_refused_read():
+    """On a follower and behind a write, the read is still queued when the deletion is parsed."""
+    count, size = SIZES["small"]
+    with limited("rlimit", [64] * 3) as members:
+        client = Connection(members.leader())
+        store(client, "list", count, size)
+        fill_up(client)
+        for node in members.leader(), members.follower():
+            for first in ("PING", "LREM none 0 v"):
+                for deletion in (f"LTRIM k {count} -1", "UNLINK k", "FLUSHDB", "MULTI; DEL k; EXEC"):
+                    commands = [line.split() for line in f"{first}; LRANGE k 0 -1; {deletion}; LLEN k".split(";")]
+                    replies = pipeline(Connection(node), commands)
+                    expect([replies[1][:4], replies[-1]], ["-OOM", count], f"the read and the length: {commands}")
+                    check("earlier reply of its pipeline" in str(replies), f"{replies}")
+        client = Connection(members.follower())
+        replies = pipeline(client, [["LRANGE", "k", 0, -1], ["LPOP", "k"]])
+        expect(numbers_in(replies, size), {0}, "a pop still runs")
+        replies = pipeline(client, [["LRANGE", "k", 0, 1], ["LTRIM", "k", 2, -1], ["LLEN", "k"]])
+        expect([numbers_in(replies[0], size), replies[2]], [{1, 2}, count - 3], "a smaller read and its deletion")
+        expect([client.ask("LRANGE k 0 -1")[:4], client.ask("DEL k")], ["-OOM", 1], "a deletion that is not pipelined")
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("options", [[], ["--io-threads", "3"], ["--maxmemory", "70%"]], ids=["default", "threads", "maxmemory"])
 def test_slow_workers(options):

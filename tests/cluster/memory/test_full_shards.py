@@ -235,3 +235,14 @@ def test_full_gateway_loses_no_job():
                    pipeline(client, [["MULTI"], ["LRANGE", "{a}jobs", 0, -1], ["DEL", "{a}jobs"], ["EXEC"]])[-1]]
         check(all("OOM" in reply for reply in replies), f"the large job is refused: {replies}")
         expect([len(client.ask("RPOP {a}jobs")), len(producer.ask("LPOP {a}jobs"))], [MB // 2, 20 * MB], "the jobs")
+
+
+def test_deletion_after_a_refused_read():
+    with limited_shards([SMALL], [SMALL]) as (first, second), Connection(second[0].standalone) as client:
+        length = fill_queue(Connection(first[0]), "{b}queue")
+        commands = [["LRANGE", "{b}queue", 0, -1], ["LTRIM", "{b}queue", length, -1], ["LLEN", "{b}queue"]]
+        read, deletion, left = pipeline(client, commands)
+        expect([read[:4], deletion[:4], left], ["-OOM", "-OOM", length], "the pipeline")
+        with contextlib.suppress(ConnectionError):  # A read that shares the entry of a write can disconnect its client.
+            pipeline(client, [["LREM", "{b}none", 0, "v"], *commands])
+        expect(Connection(second[0].standalone).do("LLEN", "{b}queue"), length, "the same behind a write")

@@ -124,20 +124,11 @@ static void cut_off_end(struct export_replay *replay) {
     if (is_cut_short && replay->last_index > committed) replay->last_index = committed;
 }
 
-/* The snapshot's data may leave no room for a large entry, and only --skip needs its body yet. */
-static uint64_t last_index_before_skips(const struct export_replay *replay) {
-    uint64_t last = UINT64_MAX;
-    for (uint32_t i = 0; i < replay->options->skip_count; i++) {
-        uint64_t index = replay->options->skips[i].index;
-        if (index > replay->snapshot.index && index <= last) last = index - 1;
-    }
-    return last;
-}
-
+/* The snapshot's data may leave no room for a large entry, so this pass reads only stubs. */
 static bool inspect_log(struct export_replay *replay) {
     struct offline_log_report *report = &replay->report;
     replay->log = export_source_log(replay->source, replay->base);
-    *report = visit_log(replay, inspect_entry, last_index_before_skips(replay));
+    *report = visit_log(replay, inspect_entry, UINT64_MAX);
     if (replay->last_index == 0) replay->last_index = report->start.index;
     compare_with_snapshot(replay, report->start);
     if (report->start.index > replay->snapshot.index) return fail_corrupt(replay);
@@ -251,6 +242,8 @@ static bool apply_entry(void *context, const char *image) {
     if (index > replay->last_index) return false;
     replay->reached_limit = index > options->until_index ||
                             wall_ms(replay, (int64_t)entry_stamp_ms(image)) > options->until_ms;
+    const char *problem = export_skips_request(&replay->skips, options, image, replay->replay);
+    if (problem != NULL) return fail(replay, "%s", problem);
     if (!replay->reached_limit) return apply_image(replay, image) && index < replay->last_index;
     if (options->before_record > 0) apply_before_record(replay, image, options->before_record);
     return false;

@@ -22,8 +22,8 @@ static bool find_only_command(const char *image, uint32_t *record) {
     return found == 1;
 }
 
-static void add_requested(struct export_skips *skips, struct export_skip wanted,
-                          const char *image) {
+static void add_requested(struct export_skips *skips, struct export_skip wanted, const char *image,
+                          struct replay *replay) {
     struct command_record record;
     if (wanted.record == EXPORT_ANY_RECORD && entry_is_of_kind(image, REPLICA_ENTRY_BATCH) &&
         !find_only_command(image, &wanted.record) &&
@@ -39,7 +39,7 @@ static void add_requested(struct export_skips *skips, struct export_skip wanted,
         struct skip skip = {.position = {wanted.index, entry_hash(image), wanted.record},
                             .kind = SKIP_FORCED,
                             .decided_index = UINT64_MAX};
-        (void)skips_add(&skips->skips, &skip);
+        replay_skip(replay, &skip);
     }
 }
 
@@ -48,11 +48,8 @@ void export_skips_inspect(struct export_skips *skips, const struct export_option
     struct skip decision;
     if (skip_of_entry(image, &decision) && skip_omits_command(&decision))
         (void)skips_add(&skips->skips, &decision);
-    for (uint32_t i = 0; i < options->skip_count; i++) {
-        if (options->skips[i].index != entry_index(image)) continue;
-        skips->is_found[i] = true;
-        add_requested(skips, options->skips[i], image);
-    }
+    for (uint32_t i = 0; i < options->skip_count; i++)
+        skips->is_found[i] |= options->skips[i].index == entry_index(image);
 }
 
 /* Like a node, it continues without a file that is corrupt. */
@@ -79,6 +76,14 @@ const char *export_skips_install(struct export_skips *skips, const struct export
     }
     for (uint32_t i = 0; i < skips->skips.count; i++)
         replay_skip(replay, &skips->skips.at[i]);
+    return skips->problem[0] == '\0' ? NULL : skips->problem;
+}
+
+const char *export_skips_request(struct export_skips *skips, const struct export_options *options,
+                                 const char *image, struct replay *replay) {
+    for (uint32_t i = 0; i < options->skip_count; i++)
+        if (options->skips[i].index == entry_index(image))
+            add_requested(skips, options->skips[i], image, replay);
     return skips->problem[0] == '\0' ? NULL : skips->problem;
 }
 

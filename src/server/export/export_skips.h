@@ -12,7 +12,7 @@ struct export_skips {
     char problem[256];               /* empty: none */
 };
 
-/* For each entry of the first pass. */
+/* For each entry of the first pass. A large one may be a stub. */
 void export_skips_inspect(struct export_skips *skips, const struct export_options *options,
                           const char *image);
 /* Adds the decisions in the file `skips`, which a leader sends ahead of their entries. */
@@ -20,4 +20,7 @@ void export_skips_read_file(struct export_skips *skips, const struct identity *i
 /* Before the replay applies its first entry. Returns NULL, or why it cannot omit them (lent). */
 const char *export_skips_install(struct export_skips *skips, const struct export_options *options,
                                  struct replay *replay) MUST_USE;
+/* Before each entry is applied: omits its commands that --skip names. Returns the same. */
+const char *export_skips_request(struct export_skips *skips, const struct export_options *options,
+                                 const char *image, struct replay *replay) MUST_USE;
 void export_skips_clear(struct export_skips *skips);

@@ -1,6 +1,7 @@
 """A large log entry fitted when it was accepted. Later it is replayed, read back and received by nodes that are full,
 or that hold other entries."""
 import concurrent.futures
+import pathlib
 import signal
 import subprocess
 
@@ -75,9 +76,11 @@ def test_start_of_a_full_node(kind, size, entry_mb, has_snapshot):
         expect(members[0].do("LLEN", "queue"), length, "the node has its data")
 
 
-def expect_export(node, size):
-    done = subprocess.run([*prefix("rlimit", size), build.SERVER, "--dir", node.directory, "--export",
-                           node.directory + ".rdb"], capture_output=True, check=False)
+def expect_export(node, size, *options):
+    path = pathlib.Path(node.directory + ".rdb")
+    path.unlink(missing_ok=True)
+    done = subprocess.run([*prefix("rlimit", size), build.SERVER, "--dir", node.directory, "--export", path, *options],
+                          capture_output=True, check=False)
     expect(done.returncode, 0, f"an export within {size} MB: {done.stderr[-300:]}")
 
 
@@ -116,10 +119,16 @@ def test_export_of_a_large_entry_after_a_full_snapshot():
         client = Connection(members[0])
         fill_queue(client)
         expect(client.ask("SAVE"), "+OK", "the snapshot leaves no room for the entry")
+        before = skipped = 0
+        while skipped != before + 1:  # The node may add entries of its own.
+            before = int(client.info("raft_commit_index"))
+            client.ask("LPOP queue")
+            skipped = int(client.info("raft_commit_index"))
         client.ask("DEL queue")
         pass_through(client, 31)
         members[0].kill()
         expect_export(members[0], size - 12)
+        expect_export(members[0], size - 12, "--skip", str(skipped))
         restart(members)
 
 

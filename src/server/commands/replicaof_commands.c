@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/commands/commands.h"
+#include "src/server/persistence/last_run.h"
 #include "src/server/replication/member_address.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
@@ -47,7 +48,7 @@ static bool poll_follow(struct task *task, struct command_call *call) {
             : member_address_check(server, request.address, &((struct follow_task *)task)->check);
     if (owner == ADDRESS_IN_DOUBT && !call->in_group) return false;
     if (owner == ADDRESS_OF_MEMBER && !call->is_alone)
-        replica_restrict(server->replica, RESTRICT_FLUSHES, false);
+        last_run_restrict_flushes(call_server(call), false);
     if (owner == ADDRESS_OF_MEMBER)
         reply_ok(call->reply);
     else if (owner == ADDRESS_OF_OTHER)
@@ -98,7 +99,7 @@ static void run_replicaof(struct command_call *call) {
     bool is_cluster_mode = storages_settings(call->storages)->cluster_enabled != 0;
     if (problem == NULL && request.is_no_one && !call->is_alone &&
         replica_follows_member(replica) && (!is_cluster_mode || call_session(call)->is_standalone))
-        replica_restrict(replica, RESTRICT_FLUSHES, true);
+        last_run_restrict_flushes(call_server(call), true);
     bool may_lift = problem == NULL && !request.is_no_one &&
                     (replica_restrictions(replica) & RESTRICT_FLUSHES) != 0;
     if (is_cluster_mode && !may_lift) problem = REPLY_REPLICAOF_IN_CLUSTER;

@@ -1,6 +1,6 @@
 /* last_run.c: see last_run.h. The file has a line for each field and one for `replicaof`. Then come
- * the two lines of struct instance and `imported_aof`, which releases before 0.23 ignore and drop.
- */
+ * the two lines of struct instance, `imported_aof` and `refuses_flushes`, which releases before
+ * 0.23 ignore and drop. */
 #include "src/server/persistence/last_run.h"
 
 #include <dirent.h>
@@ -20,6 +20,7 @@
 #include "src/server/os/durable_file.h"
 #include "src/server/os/text_file.h"
 #include "src/server/persistence/aof_import.h"
+#include "storages/core/command/restrictions.h"
 
 enum field {
     FIELD_DUMP, /* struct input.contents */
@@ -33,7 +34,7 @@ enum field {
 
 /* What tells the instances apart that share a directory under Redis. Empty: not known. */
 struct instance {
-    char dump[FILE_PATH_SIZE], address[FILE_PATH_SIZE];
+    char dump[FILE_PATH_SIZE], address[2 * FILE_PATH_SIZE];
 };
 
 struct last_run {
@@ -43,6 +44,7 @@ struct last_run {
     struct buffer source;           /* with a final zero byte */
     struct instance instance;       /* of the last run */
     uint64_t imported_aof;          /* its contents at the import; 0: none, or not known */
+    bool refuses_flushes;           /* RESTRICT_FLUSHES */
     struct buffer stored;           /* the file's contents */
 };
 
@@ -172,7 +174,8 @@ static struct instance own_instance(const struct server *server) {
     const char *socket = CONFIG_STRING(&server->config, UNIXSOCKET);
     snprintf(instance.dump, sizeof(instance.dump), "dbfilename \"%.400s\"",
              server->last_run->dump_name);
-    snprintf(instance.address, sizeof(instance.address), "port %lld, unixsocket \"%.400s\"",
+    snprintf(instance.address, sizeof(instance.address),
+             "bind %.400s, port %lld, unixsocket \"%.400s\"", CONFIG_STRING(&server->config, BIND),
              (long long)config_own_port(&server->config), socket);
     mask_controls(instance.dump);
     mask_controls(instance.address);
@@ -215,6 +218,7 @@ static bool load(struct last_run *run) {
         snprintf(last->address, sizeof(last->address), "%.*s", (int)line.size, line.data);
     if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->imported_aof))
         run->imported_aof = 0;
+    run->refuses_flushes = config_next_line(&rest, &line) && bytes_equal(line, BYTES("1"));
     return true;
 }
 
@@ -224,8 +228,8 @@ static void store(struct server *server) {
     struct instance own = own_instance(server);
     for (enum field field = 0; field < FIELD_COUNT; field++)
         buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
-    buffer_append_format(&text, "%s\n%s\n%s\n%" PRIu64 "\n", run->source.data, own.dump,
-                         own.address, run->imported_aof);
+    buffer_append_format(&text, "%s\n%s\n%s\n%" PRIu64 "\n%d\n", run->source.data, own.dump,
+                         own.address, run->imported_aof, run->refuses_flushes);
     bool is_stored =
         bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
         durable_file_replace(LAST_RUN_NAME, buffer_bytes(&text), LAST_RUN_NAME ".new", 0600);
@@ -261,6 +265,9 @@ void last_run_begin(struct server *server) {
     if (!run->is_known || server->founded_now)
         set_source(run, CONFIG_BYTES(&server->config, REPLICAOF));
     if (server->redis_log == NULL) last_run_retire_aof(server); /* An import has tried already. */
+    /* A restore or a recovery has really detached the node. */
+    run->refuses_flushes &= !server->founded_now && identity_known(&server->identity).count > 1;
+    replica_restrict(server->replica, RESTRICT_FLUSHES, run->refuses_flushes);
     bool had_dump = run->fields[FIELD_DUMP] != 0;
     find_files(server);
     store(server);
@@ -302,6 +309,13 @@ const char *last_run_source(const struct server *server) {
 
 void last_run_note_source(struct server *server, struct bytes source) {
     set_source(server->last_run, source);
+    store(server);
+}
+
+void last_run_restrict_flushes(struct server *server, bool is_imposed) {
+    if (server->last_run->refuses_flushes == is_imposed) return;
+    server->last_run->refuses_flushes = is_imposed;
+    replica_restrict(server->replica, RESTRICT_FLUSHES, is_imposed);
     store(server);
 }
 

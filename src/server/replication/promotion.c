@@ -4,9 +4,9 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/cluster/status.h"
+#include "src/server/persistence/last_run.h"
 #include "src/server/replication/source.h"
 #include "src/server/state/submission.h"
-#include "storages/core/command/restrictions.h"
 
 enum { TRANSFER_ELECTIONS = 4 }; /* election timeouts for which leadership is awaited */
 
@@ -131,8 +131,9 @@ static void await_leadership(struct server *server, struct promotion *promotion)
 }
 
 void promotions_tend(struct server *server) {
-    if (UNLIKELY(source_is_followed(server_source(server))))
-        replica_restrict(server->replica, RESTRICT_FLUSHES, false);
+    /* A node that does not serve yet may be replaying an earlier migration. */
+    if (UNLIKELY(source_is_followed(server_source(server))) && replica_serves(server->replica))
+        last_run_restrict_flushes(server, false);
     struct promotion *next;
     for (struct promotion *promotion = server->promotions; promotion != NULL; promotion = next) {
         next = promotion->next;

@@ -49,6 +49,12 @@ def three_nodes(*arguments):
         yield members
 
 
+def restart(node, members):
+    node.kill()
+    node.start()
+    nodes.wait_until_served(members)
+
+
 # --- REPLICAOF NO ONE ---------------------------------------------------------------------------------------------
 
 
@@ -85,10 +91,11 @@ def test_flush_in_the_same_transaction():
         check(promoted == "+OK" and NOT_DETACHED in flushed, f"a script: {promoted}, {flushed}")
         expect_no_flush(node)
 
-        node.kill()
-        node.start()
-        nodes.wait_until_served(members)
-        expect(pipeline(node, "GET key", "FLUSHALL"), ["value", "+OK"], "a restart replays the refusals, and lifts it")
+        restart(node, members)
+        expect_no_flush(node)
+        expect(pipeline(node, ["REPLICAOF", *node.address]), ["+OK"], "REPLICAOF")
+        restart(node, members)
+        expect(pipeline(node, "GET key", "FLUSHALL"), ["value", "+OK"], "a restart replays the refusals")
 
 
 def test_flush_after_cut_over():
@@ -101,6 +108,11 @@ def test_flush_after_cut_over():
         await_fact(lambda: Connection(node).info("source_state") == "streaming", "the full sync")
         expect(pipeline(node, "REPLICAOF NO ONE", "FLUSHALL"), ["+OK"] * 2, "the cut-over")
         expect(ask(earlier, "FLUSHALL"), "+OK", "the node of the earlier failover")
+
+        node = members.follower()
+        expect(pipeline(node, "SET key value", "REPLICAOF NO ONE"), ["+OK"] * 2, "a later failover")
+        restart(node, members)
+        check(NOT_DETACHED in ask(node, "FLUSHALL"), "the replay of the migration lifts nothing")
 
 
 # --- min-replicas-to-write ----------------------------------------------------------------------------------------

@@ -65,7 +65,9 @@ def redis_files(value, *lines):
 def set_option(node, name, value):
     node.command[node.command.index(name) + 1] = str(value)
     if name == "--port":
-        node.address = ("127.0.0.1", value)
+        node.address = (node.address[0], value)
+    elif name == "--bind":
+        node.address = (value, node.address[1])
     elif name == "--dir":
         node.directory = value
 
@@ -92,13 +94,13 @@ def test_two_instances_in_one_directory(end):
     expect([node.do("MGET", "key", "later") for node in instances], [["first", "1"], ["second", None]], "their data")
 
 
-@pytest.mark.parametrize("option", ["--port", "--unixsocket"])
+@pytest.mark.parametrize("option", ["--port", "--unixsocket", "--bind"])
 def test_one_instance_with_new_names(option, tmp_path):
-    node = new_node("--dbfilename", "a.rdb", "--unixsocket", str(tmp_path / "a"))
+    node = new_node("--dbfilename", "a.rdb", "--unixsocket", str(tmp_path / "a"), "--bind", "127.0.0.1")
     start(node)
     node.do("SET", "key", "own")
     stop(node)
-    address = nodes.free_port([]) if option == "--port" else tmp_path / "b"
+    address = {"--port": nodes.free_port([]), "--unixsocket": tmp_path / "b", "--bind": "127.0.0.2"}[option]
     set_option(node, option, address)
     set_option(node, "--dbfilename", "b\n.rdb")
     check("in two separate starts" in refusal(node), "both at once")

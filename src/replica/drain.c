@@ -18,6 +18,7 @@ enum {
     MOVED_BYTES_WEIGHT = 16,
     SLOW_ENTRY_US = 1000,             /* an announcement costs a few per cent of this */
     SLOW_US_MAX = 64 * SLOW_ENTRY_US, /* so announcements end after 64 fast entries */
+    FAST_COMMAND_US = 4, /* does not count, or a large batch of plain commands would be slow */
 };
 
 static bool drain_persisted(struct replica *replica) {
@@ -87,8 +88,10 @@ static bool awaits_cut_file(const struct replica *replica) {
 
 /* A leaky bucket: an entry that takes 20 ms pays for the announcements of the next 19, so slow
  * commands are still expected if some fast ones come between them. */
-static void note_apply_time(struct replica *replica, uint64_t elapsed_us) {
-    uint64_t slow_us = replica->announcements.slow_us + elapsed_us;
+static void note_apply_time(struct replica *replica, uint64_t elapsed_us, uint64_t commands) {
+    uint64_t usual_us = commands * FAST_COMMAND_US;
+    uint64_t slow_us = replica->announcements.slow_us;
+    if (elapsed_us > usual_us) slow_us += elapsed_us - usual_us;
     slow_us = slow_us > SLOW_ENTRY_US ? slow_us - SLOW_ENTRY_US : 0;
     replica->announcements.slow_us = slow_us < SLOW_US_MAX ? slow_us : SLOW_US_MAX;
 }
@@ -133,10 +136,12 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
         bool may_move = UNLIKELY(entry_is_of_kind(entry.image, REPLICA_ENTRY_SHARD));
         uint64_t moved_before = may_move ? moved_bytes(replica) : 0;
         uint64_t log_us = replica->snapshots.log_us;
+        uint64_t commands = replica->statistics.commands_applied;
         held_writes_begin_work(replica, entry_size(entry.image));
         replica_apply_entry(replica, entry.image);
         held_writes_end_work(replica);
-        note_apply_time(replica, replica->snapshots.log_us - log_us);
+        note_apply_time(replica, replica->snapshots.log_us - log_us,
+                        replica->statistics.commands_applied - commands);
         if (may_move) size += (moved_bytes(replica) - moved_before) * MOVED_BYTES_WEIGHT;
         *budget = size < *budget ? *budget - size : 0;
         if (may_move && awaits_cut_file(replica)) break;

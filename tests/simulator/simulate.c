@@ -177,6 +177,7 @@ static bool is_counted(const struct options *options, const char *name) {
                                                    "orders_accepted",
                                                    "goals_reached",
                                                    "shards_drained"};
+    if (strcmp(name, "commits_announced") == 0) return !options->world.has_search;
     for (size_t i = 0; i < COUNT_OF(only_with_search); i++)
         if (strcmp(name, only_with_search[i]) == 0) return options->world.has_search;
     for (size_t i = 0; i < COUNT_OF(only_standalone); i++)

@@ -150,6 +150,28 @@ Test(announcements, last_in_proportion_to_the_slow_entry) {
     }
 }
 
+Test(announcements, are_not_caused_by_a_large_batch_of_fast_commands) {
+    enum { COMMANDS = 1000 };
+    begin(NODES, 0);
+    struct buffer requests = {0}, replies = {0};
+    for (int i = 0; i < COMMANDS; i++) {
+        buffer_append_format(&requests, "SET k v\r\n");
+        buffer_append_format(&replies, "+OK\r\n");
+    }
+    buffer_append_byte(&requests, '\0');
+    buffer_append_byte(&replies, '\0');
+    entry_us = 3L * COMMANDS;
+    struct box_client *client = replica_box_client(&box, nodes[LEADER]);
+    box_client_send(&box, client, requests.data);
+    cr_expect(box_client_expect(&box, client, replies.data));
+    write_once(0);
+    cr_expect_eq(announced(), 0);
+    buffer_clear(&requests);
+    buffer_clear(&replies);
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
 Test(announcements, are_not_made_by_a_single_node) {
     begin(1, SLOW_US);
     write_once(SLOW_US);

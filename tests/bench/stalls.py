@@ -80,7 +80,9 @@ def save_until(node: servers.Node, command: str, stop: threading.Event) -> None:
 
 
 def measure_write_cache(options: Namespace, report: Any) -> None:
-    """One snapshot follows another, so that all measured writes fall into one."""
+    """One snapshot follows another, so that all measured writes fall into one.
+
+    Compression is off, because a slow CPU would otherwise write the snapshot no faster than the device flushes it."""
     def p90_ms(build: Namespace, cluster: servers.Cluster, command: str | None) -> float:
         contenders.await_idle(cluster)
         stop = threading.Event()
@@ -95,7 +97,8 @@ def measure_write_cache(options: Namespace, report: Any) -> None:
         return float(result["p90"])
 
     def run(build: Namespace) -> dict[str, tuple[float, float]]:
-        with idle_cluster(cloud.on_device(build, contenders.hamok(build, 1), cloud.CACHING_DEVICE)) as cluster:
+        contender = contenders.hamok(build, 1, ["--rdbcompression", "no"])
+        with idle_cluster(cloud.on_device(build, contender, cloud.CACHING_DEVICE)) as cluster:
             run_load(build, cluster, "fill")
             first, bgsave, save, last = (p90_ms(build, cluster, command) for command in (None, "BGSAVE", "SAVE", None))
         idle = min(first, last)  # A stall in the baseline would make the ratios look good.

@@ -122,6 +122,9 @@ bool replica_wants_to_seal(const struct replica *replica) {
     case GATHER_UNSURE:
         break;
     }
+    /* Without a sync or a round trip, a batch costs little more than that turn would. */
+    if (raft_members(replica->raft)->count == 1 && !journal_is_synced(replica->journal))
+        return true;
     return !replica->turn_had_input || replica->now.now_us - open->opened_us >= SEAL_GATHER_US;
 }
 

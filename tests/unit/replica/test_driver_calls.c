@@ -235,6 +235,18 @@ Test(driver_calls, a_write_is_synced_only_after_the_disk_has_it, .init = begin_o
     cr_expect_not(replica_sync_through(replica, index));
 }
 
+Test(driver_calls, an_unsynced_single_node_seals_without_a_further_poll, .init = begin_one,
+     .fini = end) {
+    box_client_send(&box, client, "SET a 1\r\n");
+    cr_expect_not(replica_has_batch_in_flight(replica));
+    exchange("", "+OK\r\n");
+    replica_set_sync(replica, JOURNAL_SYNC_EVERYSEC);
+    exchange("SET a 2\r\n", "+OK\r\n");
+    box_client_send(&box, client, "SET a 3\r\n");
+    cr_expect(replica_has_batch_in_flight(replica));
+    exchange("", "+OK\r\n");
+}
+
 static void never_sync(struct replica_config *config) {
     config->sync = config->sync_shared = JOURNAL_SYNC_EVERYSEC;
 }

@@ -374,7 +374,8 @@ static bool fill(struct disk *disk, int fd, uint64_t size) {
     int flags = fcntl(fd, F_GETFL);
     bool direct = flags >= 0 && fcntl(fd, F_SETFL, flags | O_DIRECT) == 0;
     for (uint64_t from = 0; from < size;) {
-        uint64_t slice = size - from < ZERO_SLICE ? size - from : ZERO_SLICE;
+        uint64_t slice = zero_pacer_slice(&disk->pacer);
+        if (slice > size - from) slice = size - from;
         struct bytes zeros = bytes_of(disk->zeros, slice);
         if (direct && (slice % DISK_APPEND_BLOCK != 0 || !write_rest(fd, zeros, from))) {
             if (fcntl(fd, F_SETFL, flags) != 0) return false;
@@ -763,7 +764,7 @@ static void disk_free(struct disk *disk) {
     memory_release(disk->list);
     for (int i = 0; i < LANES; i++)
         lane_destroy(disk->lanes[i]);
-    if (disk->zeros != NULL) munmap(disk->zeros, ZERO_SLICE);
+    if (disk->zeros != NULL) munmap(disk->zeros, ZERO_SLICE_MAX);
     memory_release(disk);
 }
 
@@ -790,7 +791,7 @@ enum error disk_open(const char *directory, const struct log *log, struct disk *
     disk->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     CHECK(disk->event >= 0);
     /* Only read, so it takes no memory; and it begins with a page, as direct writes demand. */
-    disk->zeros = mmap(NULL, ZERO_SLICE, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    disk->zeros = mmap(NULL, ZERO_SLICE_MAX, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     CHECK(disk->zeros != MAP_FAILED);
     start_threads(disk);
     *result = disk;

@@ -35,6 +35,10 @@ void zero_pacer_begin(struct zero_pacer *pacer) {
     pacer->credit = 0;
 }
 
+uint64_t zero_pacer_slice(const struct zero_pacer *pacer) {
+    return atomic_load(&pacer->is_on) ? ZERO_SLICE : ZERO_SLICE_MAX;
+}
+
 bool zero_pacer_yields(struct zero_pacer *pacer) {
     return !may_pass(pacer);
 }

@@ -10,7 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { ZERO_SLICE = 256 << 10 }; /* bytes; an append may wait for one */
+/* Bytes. An append may wait for a slice. Without pacing, the log may be waiting for the whole file,
+ * and larger slices finish it sooner on a device with a high latency. */
+enum { ZERO_SLICE = 256 << 10, ZERO_SLICE_MAX = 4 * ZERO_SLICE };
 
 /* Zeroed, with log_bytes set. Other threads change only *log_bytes and is_on. */
 struct zero_pacer {
@@ -22,6 +24,8 @@ struct zero_pacer {
 
 /* Before a file's first slice. */
 void zero_pacer_begin(struct zero_pacer *pacer);
+/* The size of the next slice. */
+uint64_t zero_pacer_slice(const struct zero_pacer *pacer);
 /* After a slice. True: sync the file, and call zero_pacer_pause(). */
 bool zero_pacer_yields(struct zero_pacer *pacer);
 /* Sleeps for up to 30 ms, unless the log is idle. Ends early if it grows or pacing is turned off.

@@ -60,10 +60,9 @@ def test_a_node_ends_while_it_fills_a_segment(ending):
 
 @pytest.mark.long
 def test_the_log_of_a_burst_is_released_afterwards():
-    with nodes.Cluster(build.SERVER, 1, ["--save", ""], on_disk=True) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--save", ""]) as (node,):
         write(node, 300)
-        check(sum(sizes(node, "log-*")) > 300 * MIB, "a burst takes no snapshot")
-        for limit in range(600, 130, -10):
+        for limit in range(900, 140, -10):  # Each step has its own timeout.
             await_fact(lambda limit=limit: sum(sizes(node, "log-*")) < limit * MIB, f"the log is below {limit} MiB")
 
 

@@ -433,6 +433,7 @@ Test(zero_pacer, lets_three_zeros_pass_for_each_byte_of_the_log) {
         struct zero_pacer pacer = {.log_bytes = &log_bytes, .is_on = cases[i].is_on};
         zero_pacer_begin(&pacer);
         log_bytes += cases[i].during;
+        cr_expect_eq(zero_pacer_slice(&pacer), cases[i].is_on ? ZERO_SLICE : ZERO_SLICE_MAX);
         uint32_t passed = 0;
         while (passed < 100 && !zero_pacer_yields(&pacer))
             passed++;

@@ -28,7 +28,8 @@ void client_append(struct replica *replica, struct gateway_client *client, struc
 
 void client_take_unit(struct replica *replica, struct session *session, struct unit *unit,
                       const struct request *request) {
-    session_push_gateway(replica, session, request, !unit->is_logged);
+    unit->was_read = !unit->is_logged;
+    session_push_gateway(replica, session, request, unit->was_read);
     /* Its client's later commands must not overtake one that blocks. */
     if (unit->may_block || request->command->waits) session_wait_for_last(session);
     if (UNLIKELY(command_is_sharded_subscription(request->command)))
@@ -61,6 +62,17 @@ bool client_take(struct replica *replica, struct session *session, const struct 
     }
     client_take_unit(replica, session, unit, request);
     return true;
+}
+
+bool client_may_follow_read(const struct session *session) {
+    enum { SEARCHED_MAX = 1024 }; /* or a long pipeline would take quadratic time */
+    if (session->place >= SLOT_COUNT || session->gateway == NULL ||
+        session->queue.count > SEARCHED_MAX)
+        return true;
+    for (const struct unit *unit = session->gateway->first; unit != NULL; unit = unit->next)
+        if (unit->was_read && (unit->place == session->place || unit->place >= SLOT_COUNT))
+            return true;
+    return false;
 }
 
 /* --- writing its reply ------------------------------------------------------------------------ */

@@ -57,6 +57,7 @@ struct unit {
     uint8_t shard; /* with PLACE_SHARD: a record's index, or SHARD_NOBODY */
     uint8_t state, outcome;
     bool is_logged; /* it cannot run as a read */
+    bool was_read;  /* when its client's queue took it; it may have gone to the log since */
     bool may_block, is_watch, has_watch_guard, is_part, is_optional;
     bool lacked_memory, ends_connection;
     bool is_listening;   /* RECORD_LISTEN */
@@ -221,6 +222,7 @@ void client_take_unit(struct replica *replica, struct session *session, struct u
                       const struct request *request);
 /* gateway_callbacks */
 bool client_take(struct replica *replica, struct session *session, const struct request *request);
+bool client_may_follow_read(const struct session *session);
 bool client_answer(struct replica *replica, struct session *session, const struct pending *first);
 bool client_depart(struct replica *replica, struct session *session, bool unsubscribes);
 void client_drop(struct replica *replica, struct session *session);

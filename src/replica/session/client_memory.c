@@ -483,7 +483,8 @@ void client_memory_note_failed_read(struct session *session, size_t mark) {
 }
 
 /* Whether the deletion may remove more than a read could return. A command such as HDEL removes
- * only the elements that it names. A gateway does not know the sizes of other shards' keys. */
+ * only the elements that it names. A gateway does not know the sizes of other shards' keys, so it
+ * goes by their slot. */
 static bool may_delete_much(const struct session *session, const struct request *request) {
     struct replica *replica = session->memory.replica;
     const struct command *command = request->command;
@@ -491,7 +492,8 @@ static bool may_delete_much(const struct session *session, const struct request 
         (command->flags & COMMAND_FAST) != 0 && command->keys.first == command->keys.last;
     uint64_t room = replica->client_memory.limit.total_bytes;
     if (room == 0 || (names_elements && replica->free_memory.wanted_reserve == 0)) return false;
-    if (session->is_standalone && storages_shards(replica->storages) != NULL) return true;
+    if (session->is_standalone && storages_shards(replica->storages) != NULL)
+        return replica->callbacks->gateway->may_follow_read(session);
     size_t output_max = replica->config.output_limits.normal_bytes;
     if (output_max != 0 && output_max < room) room = output_max;
     struct command_call call;

@@ -19,6 +19,8 @@ struct gateway_callbacks {
                        const struct request *request, bool or_any_part);
     /* For a command that it has admitted. False if that takes the ordinary path. */
     bool (*take)(struct replica *replica, struct session *session, const struct request *request);
+    /* For the command being admitted: whether a queued read may concern its keys. */
+    bool (*may_follow_read)(const struct session *session);
     /* After its input was parsed as far as possible, while it changes its subscriptions. */
     void (*end_parsing)(struct replica *replica, struct session *session);
     /* Writes the reply of the session's first PENDING_GATEWAY. False if it has none yet. */

@@ -246,3 +246,15 @@ def test_deletion_after_a_refused_read():
         with contextlib.suppress(ConnectionError):  # A read that shares the entry of a write can disconnect its client.
             pipeline(client, [["LREM", "{b}none", 0, "v"], *commands])
         expect(Connection(second[0].standalone).do("LLEN", "{b}queue"), length, "the same behind a write")
+
+
+def test_deletions_do_not_wait_for_reads_of_other_slots():
+    """A client library may send the commands of all its callers on one connection."""
+    pairs = 200
+    with limited_shards([LARGE], [LARGE]) as (first, second), Connection(second[0].standalone) as client:
+        def entries():
+            return int(Connection(first[0]).info("raft_entries_applied"))
+
+        before = entries()
+        expect(pipeline(client, [["GET", "{c}read"], ["DEL", "{b}deleted"]] * pairs), [None, 0] * pairs, "the replies")
+        check(entries() - before < pairs / 4, "the deletions share log entries")

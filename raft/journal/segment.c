@@ -89,6 +89,13 @@ bool segment_name_read(const char *name, uint64_t *sequence) {
     return true;
 }
 
+bool segment_name_is_temporary(const char *name) {
+    size_t prefix = sizeof(name_prefix) - 1;
+    return strncmp(name, name_prefix, prefix) == 0 &&
+           strspn(name + prefix, "0123456789") == NAME_DIGITS &&
+           strcmp(name + prefix + NAME_DIGITS, ".new") == 0;
+}
+
 void vote_write(char *file, const struct segment_owner *owner, struct vote vote) {
     memset(file, 0, VOTE_SIZE);
     store_u64(file + AT_FIELDS, vote.term);

@@ -46,10 +46,7 @@ enum error segment_header_read(struct bytes bytes, const struct segment_owner *o
 void segment_name(char name[DISK_NAME_SIZE], uint64_t sequence);
 bool segment_name_read(const char *name, uint64_t *sequence);
 /* "log-0000000001.new": a segment that is being made, or was when the node crashed. */
-static inline bool segment_name_is_temporary(const char *name) {
-    const char *dot = strchr(name, '.');
-    return strncmp(name, "log-", strlen("log-")) == 0 && dot != NULL && strcmp(dot, ".new") == 0;
-}
+bool segment_name_is_temporary(const char *name);
 
 #define VOTE_NAME "vote"
 #define VOTE_COPY_NAME "vote.copy"

@@ -2,12 +2,17 @@
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/source_planted.h"
 #include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 
 void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t apply_us) {
     struct snapshots *snapshots = &replica->snapshots;
     snapshots->log_bytes += entry_size(image) + journal_take_padding(replica->journal);
     snapshots->log_us += apply_us;
+    if (UNLIKELY(replica->storages->flushed_keys)) {
+        replica->storages->flushed_keys = false;
+        snapshots->flush_index = entry_index(image);
+    }
     if (entry_index(image) > snapshots->position.index) return;
     snapshots->snapshot_bytes = snapshots->log_bytes;
     snapshots->snapshot_us = snapshots->log_us;
@@ -33,7 +38,9 @@ static bool log_exceeds(const struct replica *replica, double share) {
     uint64_t limit = snapshots->size / 100 * limits->log_ratio;
     if (limit < limits->log_min) limit = limits->log_min;
     uint64_t scaled = 2 * replica->disk_space.budget.scale;
-    if (scaled > limits->busy_log_min) scaled = limits->busy_log_min;
+    /* A mistaken flush can be undone only until the next snapshot. */
+    bool has_flush = snapshots->flush_index > snapshots->position.index;
+    if (has_flush || scaled > limits->busy_log_min) scaled = limits->busy_log_min;
     if (limit < scaled) limit = scaled;
     uint64_t affordable = replica->disk_space.budget.snapshot_after;
     if (limit > affordable) limit = affordable;

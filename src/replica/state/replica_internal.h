@@ -125,6 +125,7 @@ struct snapshots {
     char next_name[DISK_NAME_SIZE];
     uint64_t log_bytes;             /* of the entries applied so far */
     uint64_t snapshot_bytes;        /* of log_bytes the snapshot covers */
+    uint64_t flush_index;           /* of the last entry whose flush has deleted keys */
     uint64_t log_us;                /* the time that applying the entries has taken so far */
     uint64_t snapshot_us, next_us;  /* log_us when the present and the next snapshot began */
     uint64_t cost_us, next_cost_us; /* CPU time to write the present and the next one; 0: unknown */

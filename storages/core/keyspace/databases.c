@@ -629,6 +629,7 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
     if (db == 0 && storages->settings.cluster_enabled != 0) /* the counters of a new slot index */
         work_add(storages, cost_of_new_bytes(SLOT_COUNT * sizeof(uint32_t)));
     uint64_t keys = table_size(database->table);
+    storages->flushed_keys |= keys > 0;
     if (database->table != storages->no_keys) detach_database(storages, db);
     if (db == 0 && storages->catalog->drop_indexes != NULL)
         storages->catalog->drop_indexes(storages);

@@ -142,6 +142,7 @@ struct storages {
     const struct view_hooks *view_hooks;   /* set while `view` is not NULL */
     struct storages_statistics statistics; /* node-local */
     uint64_t loaded_keys; /* node-local: of the RDB file that was last read into it */
+    bool flushed_keys;    /* node-local: a flush has deleted keys; the caller resets it */
     /* The first `databases_allocated` (node-local; never decreases) own a table. The others share
      * `no_keys`, which stays empty because storages_run() refuses to put keys there. */
     unsigned databases_allocated;

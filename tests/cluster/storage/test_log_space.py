@@ -3,13 +3,14 @@ import contextlib
 import os
 import pathlib
 import signal
+import subprocess
 
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.waits import await_fact
+from harness.waits import PATIENCE_SECONDS, await_fact
 from versions import old_releases
 
 MIB = 1 << 20
@@ -56,6 +57,29 @@ def test_a_node_ends_while_it_fills_a_segment(ending):
         nodes.wait_until_served([node])
         expect(node.do("GET", "counter"), str(counts[-1]), "no write is lost")
         await_fact(lambda: not sizes(node, "log-*.new"), "no half-filled segment is left")
+
+
+def test_a_start_keeps_files_that_only_resemble_a_segment():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        paths = [pathlib.Path(node.directory, name) for name in ("log-rotation.new", "log-2024.new")]
+        for path in paths:
+            path.write_text("another program's")
+        node.kill()
+        node.start()
+        nodes.wait_until_served([node])
+        expect([path.name for path in paths if not path.exists()], [], "no file is removed")
+
+
+@pytest.mark.long
+def test_a_flush_can_be_undone_after_the_write_rate_has_fallen():
+    with nodes.Cluster(build.SERVER, 1) as (flushed,), nodes.Cluster(build.SERVER, 1) as (other,):
+        write(flushed, 50)
+        expect(flushed.do("FLUSHALL"), "+OK", "FLUSHALL")
+        write(other, 50)
+        await_fact(lambda: sizes(other, "snapshot.rdb"), "the same load without a flush leads to a snapshot")
+        listed = subprocess.run([build.SERVER, "--dir", flushed.directory, "--list"], capture_output=True, text=True,
+                                check=True, timeout=PATIENCE_SECONDS)
+        check("FLUSHALL removed 1 key" in listed.stdout, listed.stdout)
 
 
 @pytest.mark.long

@@ -38,9 +38,10 @@ static bool log_exceeds(const struct replica *replica, double share) {
     uint64_t limit = snapshots->size / 100 * limits->log_ratio;
     if (limit < limits->log_min) limit = limits->log_min;
     uint64_t scaled = 2 * replica->disk_space.budget.scale;
-    /* A mistaken flush can be undone only until the next snapshot. */
-    bool has_flush = snapshots->flush_index > snapshots->position.index;
-    if (has_flush || scaled > limits->busy_log_min) scaled = limits->busy_log_min;
+    /* A mistaken flush can be undone only until the next snapshot. A witness sees no flush, and
+     * would make a data node write one. It still fetches some of those that they write anyway. */
+    bool waits = snapshots->flush_index > snapshots->position.index || replica->config.is_witness;
+    if (waits || scaled > limits->busy_log_min) scaled = limits->busy_log_min;
     if (limit < scaled) limit = scaled;
     uint64_t affordable = replica->disk_space.budget.snapshot_after;
     if (limit > affordable) limit = affordable;

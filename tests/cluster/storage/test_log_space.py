@@ -72,14 +72,15 @@ def test_a_start_keeps_files_that_only_resemble_a_segment():
 
 @pytest.mark.long
 def test_a_flush_can_be_undone_after_the_write_rate_has_fallen():
-    with nodes.Cluster(build.SERVER, 1) as (flushed,), nodes.Cluster(build.SERVER, 1) as (other,):
-        write(flushed, 50)
-        expect(flushed.do("FLUSHALL"), "+OK", "FLUSHALL")
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM, witnesses=1) as members, nodes.Cluster(build.SERVER, 1) as (other,):
+        write(members.leader(), 50)
+        expect(members.leader().do("FLUSHALL"), "+OK", "FLUSHALL")
         write(other, 50)
         await_fact(lambda: sizes(other, "snapshot.rdb"), "the same load without a flush leads to a snapshot")
-        listed = subprocess.run([build.SERVER, "--dir", flushed.directory, "--list"], capture_output=True, text=True,
-                                check=True, timeout=PATIENCE_SECONDS)
-        check("FLUSHALL removed 1 key" in listed.stdout, listed.stdout)
+        for node in members:
+            listed = subprocess.run([build.SERVER, "--dir", node.directory, "--list"], capture_output=True, text=True,
+                                    check=True, timeout=PATIENCE_SECONDS)
+            check("FLUSHALL removed 1 key" in listed.stdout, listed.stdout)
 
 
 @pytest.mark.long

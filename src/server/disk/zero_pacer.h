@@ -12,7 +12,7 @@
 
 /* Bytes. An append may wait for a slice. Without pacing, the log may be waiting for the whole file,
  * and larger slices finish it sooner on a device with a high latency. */
-enum { ZERO_SLICE = 256 << 10, ZERO_SLICE_MAX = 4 * ZERO_SLICE };
+enum { ZERO_SLICE = 128 << 10, ZERO_SLICE_MAX = 8 * ZERO_SLICE };
 
 /* Zeroed, with log_bytes set. Other threads change only *log_bytes and is_on. */
 struct zero_pacer {

@@ -15,7 +15,7 @@ import textwrap
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # Their flags or notes do not tell the whole story, so configuration.md describes them in prose.
-DESCRIBED_IN_PROSE = {"databases", "dbfilename", "requirepass"}
+DESCRIBED_IN_PROSE = {"databases", "dbfilename", "maxmemory", "requirepass"}
 SCOPES = {"CLUSTER": "Cluster setting.", "NODE": "Node setting.", "START-UP": "Start-up setting."}
 SPECIAL_SCOPE = "See [special cases](../operate/configuration.md#special-cases)."
 

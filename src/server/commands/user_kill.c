@@ -8,6 +8,7 @@
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/config/log_arguments.h"
+#include "src/server/sentinel/sentinel.h"
 #include "src/server/state/submission.h"
 #include "storages/core/acl/user_kills.h"
 #include "storages/core/cluster/shard_state.h"
@@ -111,8 +112,10 @@ static const char *find_obstacle(const struct command_call *call,
 
 void user_kill_finish(struct command_call *call, const struct client_filter *filter,
                       uint64_t count) {
-    const struct server *server = call_server(call);
+    struct server *server = call_server(call);
     const struct bytes *user = filter->required[CLIENT_FIELD_USER].values;
+    if (user != NULL && !has_other_conditions(filter))
+        sentinel_kill_user(server, (uint32_t)filter->required[CLIENT_FIELD_USER].number);
     bool has_others =
         identity_known(&server->identity).count > 1 || storages_shards(call->storages) != NULL;
     if (user != NULL && has_others) {

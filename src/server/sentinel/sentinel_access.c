@@ -6,7 +6,7 @@
 #include "src/server/monitor/login_log.h"
 #include "src/server/psync/handover.h"
 #include "src/server/sentinel/sentinel_internal.h"
-#include "storages/core/acl/users.h"
+#include "storages/core/acl/user_kills.h"
 #include "storages/core/cluster/cut_state.h"
 
 static const char still_loading[] = "LOADING Redis is loading the dataset in memory";
@@ -42,6 +42,28 @@ static bool is_cluster_user(const struct server *server,
            !(sentinel_has_password(server) && needs_no_password(server, credentials->user));
 }
 
+static int64_t last_kill_ms(const struct sentinel_client *client) {
+    const struct users *users = storages_users(replica_storages(client->server->replica));
+    return user_kills_find(users, client->user).wall_ms;
+}
+
+static void note_user(struct sentinel_client *client, uint32_t number) {
+    client->user = number;
+    int64_t earlier_ms = replica_cluster_wall_ms(client->server->replica) - USER_KILL_TOLERANCE_MS;
+    client->spared_ms = last_kill_ms(client) > earlier_ms ? last_kill_ms(client) : earlier_ms;
+}
+
+bool sentinel_is_killed(const struct sentinel_client *client) {
+    return client->has_user && last_kill_ms(client) > client->spared_ms;
+}
+
+void sentinel_kill_user(struct server *server, uint32_t user) {
+    if (server->sentinel == NULL) return;
+    for (struct sentinel_client *client = server->sentinel->clients; client != NULL;
+         client = client->next)
+        if (client->has_user && client->user == user) sentinel_disconnect(&client->session);
+}
+
 const char *sentinel_authenticate(struct sentinel_session *session,
                                   const struct sentinel_credentials *credentials) {
     struct sentinel_client *client = session->owner;
@@ -54,7 +76,7 @@ const char *sentinel_authenticate(struct sentinel_session *session,
     if (is_user || is_sentinel_password(server, credentials)) {
         /* Without a password it stays anonymous, because this node may lag. */
         client->has_user = is_user && !(number == USER_DEFAULT && server_lets_in(server));
-        client->user = number;
+        note_user(client, number);
         return NULL;
     }
     if (!server_knows_users(server)) return still_loading;

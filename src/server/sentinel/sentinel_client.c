@@ -163,7 +163,7 @@ static void set_watcher(struct ev_loop *loop, struct ev_io *watcher, bool is_wan
 static void serve(struct sentinel_client *client) {
     struct sentinel_session *session = &client->session;
     struct server *server = client->server;
-    if (client->must_close) {
+    if (client->must_close || sentinel_is_killed(client)) {
         close_client(client);
         return;
     }
@@ -221,6 +221,7 @@ static bool is_timed_out(const struct sentinel_client *client) {
 void sentinel_clients_sweep(struct server *server) {
     for (struct sentinel_client *client = server->sentinel->clients; client != NULL;
          client = client->next) {
-        if (is_timed_out(client)) sentinel_disconnect(&client->session);
+        if (is_timed_out(client) || sentinel_is_killed(client))
+            sentinel_disconnect(&client->session);
     }
 }

@@ -20,6 +20,7 @@ struct sentinel_client {
     uint64_t progress_us;
     bool has_user; /* it has authenticated as a user of the cluster */
     uint32_t user;
+    int64_t spared_ms; /* a CLIENT KILL USER up to this time came before that login */
 };
 
 struct sentinel_listener {
@@ -67,7 +68,7 @@ void sentinel_client_open(struct server *server, struct stream stream);
 void sentinel_client_mark_ready(struct sentinel_client *client);
 /* Serves the ready clients, but leaves the rest for later once the iteration has taken long. */
 void sentinel_clients_serve(struct server *server);
-/* Marks the clients that are stalled, idle or unauthenticated for too long for closing. */
+/* Marks for closing the clients that are killed, or stalled, idle or unauthenticated too long. */
 void sentinel_clients_sweep(struct server *server);
 void sentinel_clients_close(struct server *server);
 /* Callbacks of struct sentinel_service. */
@@ -75,8 +76,10 @@ struct sentinel_session *sentinel_next_session(const struct sentinel_session *as
                                                const struct sentinel_session *previous);
 void sentinel_disconnect(struct sentinel_session *session);
 
-/* --- sentinel_access.c: the callbacks of struct sentinel_service ------------------------------ */
+/* --- sentinel_access.c: mostly the callbacks of struct sentinel_service ----------------------- */
 bool sentinel_has_password(const struct server *server);
+/* Whether the log has a CLIENT KILL USER for this client's login. */
+bool sentinel_is_killed(const struct sentinel_client *client);
 const char *sentinel_authenticate(struct sentinel_session *session,
                                   const struct sentinel_credentials *credentials);
 const char *sentinel_authorize_failover(struct sentinel_session *session);

@@ -1,6 +1,8 @@
 """CLIENT KILL USER reaches the other nodes and shards. Late kills are in tests/unit/replica/test_rights.c."""
 import contextlib
 
+import pytest
+
 from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -37,6 +39,23 @@ def test_all_nodes():
         check(operator.ask("CLIENT KILL USER default SKIPME no") >= 1 and operator.ends(), "except with SKIPME no")
         check(nodes.equal_states(members), "all nodes come to one state")
         check(not any("query buffer" in node.log() for node in members), "no limit is blamed")
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_sentinel_port(count):
+    """A connection there has its user's permission for SENTINEL FAILOVER and CLIENT PAUSE."""
+    cluster = nodes.Cluster(build.SERVER, count)
+    port = ("127.0.0.1", nodes.free_port([]))
+    cluster.nodes[-1].command += ["--sentinel-port", str(port[1])]
+    with cluster as members, contextlib.ExitStack() as stack:
+        operator = log_in(stack, members[0], "default")
+        expect(members[-1].do(*USER.split()), "+OK", "ACL SETUSER")
+        operator.ask("RAFT BARRIER")  # Its node must know the user.
+        client, other = log_in(stack, port), log_in(stack, port, "default")
+        expect(operator.ask("CLIENT KILL USER u"), 0, "the reply counts only the data ports")
+        check(client.ends(), "the user's connection is closed")
+        expect([each.ask("CLIENT UNPAUSE") for each in (other, log_in(stack, port))], ["+OK"] * 2,
+               "another user's connection, and a later login")
 
 
 def test_without_leader():

@@ -270,13 +270,19 @@ static bool propose(struct replica *replica, struct relay_peer *peer,
     return true;
 }
 
+/* A change of users does not wait for a forgotten shard, which learns of it only from a report. */
+static bool has_outdated_users(const struct shard_state *state, const struct shard_record *sender) {
+    return shard_is_forgotten(sender) &&
+           catalog_version_compare(sender->status.catalog_content, state->catalog.head.content) < 0;
+}
+
 /* A batch that cannot be proposed now gets no answer. The sender's next probe does. */
 static void take_batch(struct replica *replica, const struct shard_envelope *envelope,
                        struct relay_peer *peer, uint64_t ticket, struct relay_batch batch) {
     struct incoming *in = &peer->in;
-    const struct shard_record *sender =
-        &storages_shards(replica->storages)->records[envelope->sender];
-    if (!relay_accepts(replica->storages, sender)) return;
+    const struct shard_state *state = storages_shards(replica->storages);
+    const struct shard_record *sender = &state->records[envelope->sender];
+    if (!relay_accepts(replica->storages, sender) || has_outdated_users(state, sender)) return;
     struct relay_position delivered = relay_delivered(sender);
     struct relay_position before = {batch.first.term, batch.first.serial - 1};
     if (relay_is_after(delivered, in->accepted)) in->accepted = delivered;

@@ -402,6 +402,23 @@ Test(relay, a_forgotten_shard_publishes_before_and_after_it_knows_that) {
     end();
 }
 
+Test(relay, a_forgotten_shard_relays_nothing_after_a_change_of_users_that_it_has_missed) {
+    begin(2, 1);
+    struct client *reader = subscribe(A, 1), *writer = connect_to(B, 1);
+    forget(B);
+    shard_box_run(&box, 2 * SECOND);
+    EXPECT(ask(writer, "PUBLISH c 1\r\n"), ":0");
+    EXPECT(received(reader), MESSAGE("1"));
+    box.is_cut[B] = true;
+    EXPECT(ask(connect_to(A, 1), "RAFT USER default allchannels -publish\r\n"), "+OK");
+    EXPECT(ask(writer, "PUBLISH c 2\r\n"), ":0");
+    box.is_cut[B] = false;
+    shard_box_run(&box, 12 * SECOND);
+    EXPECT(received(reader), "");
+    cr_expect_eq(statistics_of(B)->publish_relay_dropped, 1);
+    end();
+}
+
 Test(relay, a_lost_shard_refuses_to_publish) {
     begin(2, 1);
     box.is_cut[B] = true;

@@ -8,8 +8,9 @@
  * Release 0.22 reads and writes only those. Later ones add:
  *
  *   tracked IS_TRACKED 0
- *   NAME OVERRODE IS_KEPT       for each item that has either; if it is kept, three lines follow:
- *   kept VALUE 0, since SINCE IS_TRACKED, and drop VALUE BASIS
+ *   NAME OVERRODE FLAGS         for each item that has either, followed by
+ *   replaced VALUE 0            with IS_REPLACED
+ *   kept VALUE 0, since SINCE IS_TRACKED, and drop VALUE BASIS, with IS_KEPT
  *   end 0 0 */
 #include "src/server/config/config_record.h"
 
@@ -22,6 +23,7 @@
 #include "src/server/config/config_text.h"
 
 enum { FORMAT = 1 };
+enum { IS_KEPT = 1, IS_REPLACED = 2 };
 
 static struct bytes key_of_item(const void *entry) {
     const struct config_item *item = entry;
@@ -92,9 +94,12 @@ void config_record_encode(const struct config_record *record, struct buffer *out
     put_line(out, (struct line){BYTES("tracked"), record->is_tracked, 0});
     for (uint32_t i = 0; i < config_record_count(record); i++) {
         const struct config_item *item = config_record_at(record, i);
-        if (item->kept.is_set || item->overrode != 0)
-            put_line(out,
-                     (struct line){buffer_bytes(&item->name), item->overrode, item->kept.is_set});
+        uint64_t flags =
+            (item->kept.is_set ? IS_KEPT : 0u) | (item->replaced.is_set ? IS_REPLACED : 0u);
+        if (flags != 0 || item->overrode != 0)
+            put_line(out, (struct line){buffer_bytes(&item->name), item->overrode, flags});
+        if (item->replaced.is_set)
+            put_line(out, (struct line){BYTES("replaced"), item->replaced.value, 0});
         if (!item->kept.is_set) continue;
         put_line(out, (struct line){BYTES("kept"), item->kept.value, 0});
         put_line(out, (struct line){BYTES("since"), item->kept.since, item->kept.is_tracked});
@@ -114,14 +119,18 @@ static bool take_line(struct bytes *rest, struct config_words *words, struct lin
 
 static bool take_kept_lines(struct bytes text, struct config_words *words,
                             struct config_record *record) {
-    struct line line, kept, since, drop;
+    struct line line, replaced, kept, since, drop;
     if (!take_line(&text, words, &line)) return false;
     record->is_tracked = line.first != 0;
     while (take_line(&text, words, &line)) {
         if (bytes_equal(line.word, BYTES("end"))) return true;
         struct config_item *item = config_record_item(record, line.word);
         item->overrode = line.first;
-        if (line.second == 0) continue;
+        if ((line.second & IS_REPLACED) != 0) {
+            if (!take_line(&text, words, &replaced)) return false;
+            item->replaced = (struct replaced_line){true, replaced.first};
+        }
+        if ((line.second & IS_KEPT) == 0) continue;
         if (!take_line(&text, words, &kept) || !take_line(&text, words, &since) ||
             !take_line(&text, words, &drop))
             return false;

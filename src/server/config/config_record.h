@@ -19,6 +19,13 @@ struct dropped_line {
     uint64_t basis; /* a hash of the cluster's value and members at that time */
 };
 
+/* The line of the previous start, if CONFIG REWRITE, ACL SAVE or ACL LOAD has replaced it since.
+ * It outlasts the starts that omit the line, until the removal is complete. */
+struct replaced_line {
+    bool is_set;
+    uint64_t value;
+};
+
 struct config_item {
     struct buffer name; /* a directive, or "user:" and a user's name */
     uint64_t hash;      /* of the name */
@@ -31,6 +38,7 @@ struct config_item {
     bool is_unsettled; /* the node may have applied another value since */
     struct kept_line kept;
     struct dropped_line drop;
+    struct replaced_line replaced;
 };
 
 /* What an edit is compared with. */

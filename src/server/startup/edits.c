@@ -45,6 +45,24 @@ static void keep_line(struct startup *startup, struct config_item *item, bool is
     }
 }
 
+static void note_replaced_line(struct startup *startup, struct config_item *item) {
+    struct config_item *line[LINE_ITEMS_MAX];
+    if (item->replaced.is_set) return;
+    for (size_t i = list_line(startup, item, line); i-- > 0;)
+        line[i]->replaced = (struct replaced_line){true, config_item_base(line[i])};
+}
+
+/* Charts and configuration tools undo CONFIG REWRITE. A user's line that is then as it was at the
+ * previous start is skipped, because a command may have revoked it before that start. */
+static bool has_line_returned(struct startup *startup, struct config_item *item) {
+    struct config_item *line[LINE_ITEMS_MAX];
+    size_t count = list_line(startup, item, line);
+    bool has_returned = item->current != 0 || count > 1;
+    for (size_t i = 0; i < count; i++)
+        has_returned &= line[i]->replaced.is_set && line[i]->replaced.value == line[i]->current;
+    return has_returned;
+}
+
 static void record_files(struct startup *startup, struct startup_actions *actions) {
     for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
         struct config_item *item = config_record_at(&startup->record, i);
@@ -177,7 +195,9 @@ static void follow_completed_removals(const struct step *step) {
              number > startup->followed[scope] && (edit = edit_history_at(history, number)) != NULL;
              number--) {
             struct config_item *item = config_record_find(&startup->record, edit->item);
-            if (edit->author == EDIT_BY_ALL && item != NULL) keep_line(startup, item, false);
+            if (edit->author != EDIT_BY_ALL || item == NULL) continue;
+            keep_line(startup, item, false);
+            item->replaced.is_set = false;
         }
         startup->followed[scope] = history->count;
     }
@@ -372,6 +392,9 @@ void edits_propose(const struct step *step) {
         struct config_item *item = next_item(step);
         struct edit_decision *decision = &queue->decision;
         *decision = edit_decide(step, item);
+        if (has_line_returned(step->startup, item))
+            *decision = (struct edit_decision){.outdated = decision->applied | decision->removed |
+                                                           decision->outdated};
         if (decision->removed != 0 &&
             removal_is_immediate(step, item_scope(buffer_bytes(&item->name)))) {
             decision->applied |= decision->removed;
@@ -414,6 +437,7 @@ void edits_finish(const struct step *step) {
     bool lacks_acl_file = file->current == 0 && config_item_base(file) != 0;
     for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
         struct config_item *item = config_record_at(&startup->record, i);
+        item->replaced.is_set &= item->kept.is_set;
         if (!item->kept.is_set || !is_missing_user(item) || lacks_acl_file ||
             edit_hash_of_cluster(step, buffer_bytes(&item->name)) != 0)
             continue;
@@ -436,6 +460,7 @@ static void note_files(struct startup *startup, struct startup_actions *actions)
     for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
         struct config_item *item = config_record_at(&startup->record, i);
         if (rank_of(item) == RANK_NONE || !is_line_unsettled(startup, item)) continue;
+        if (rank_of(item) >= RANK_USER) note_replaced_line(startup, item);
         keep_line(startup, item, false);
         item->drop = (struct dropped_line){0};
     }

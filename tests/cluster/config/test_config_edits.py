@@ -278,6 +278,46 @@ def test_config_rewrite_is_no_edit():
         expect(setting(node), "3", "and so is an included file that was edited before the rewrite")
 
 
+@pytest.mark.parametrize("lines", [("requirepass p", "user a on >1"), ("user a on >1",)])
+def test_undone_config_rewrite_restores_no_login(lines):
+    """A chart writes the same file before every start."""
+    with cluster(1, *lines) as (node,):
+        for command in ("CONFIG SET requirepass q", "ACL DELUSER a"):
+            check(not shards.is_error(do(node, command)), command)
+        restart(node)
+        for _ in range(2):
+            expect(do(node, "CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
+            expect(edit(node, *lines).count(OUTDATED), 2, "the warnings that name the commands")
+            expect((logins(node, "p", "q", "a 1"), is_open(node)), (["q"], False), "the logins")
+        expect(do(node, "CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
+        edit(node, "requirepass r", "user a on >2")
+        expect(logins(node, "q", "r", "a 2"), ["r", "a 2"], "other lines are edits")
+
+
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_config_rewrite_after_an_omission_restores_no_login(is_repeated):
+    with cluster(2, "requirepass p") as (first, second):
+        expect(do(first, "CONFIG SET requirepass q"), "+OK", "CONFIG SET")
+        edit(second)
+        expect(do(second, "CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
+        if is_repeated:
+            edit(second)
+        edit(second, "requirepass p")
+        expect(logins(second, "p", "q"), ["q"], "the logins")
+
+
+def test_line_returns_after_config_rewrite_and_a_completed_removal():
+    with cluster(2, "requirepass p") as (first, second):
+        expect(do(first, "CONFIG SET requirepass q"), "+OK", "CONFIG SET")
+        edit(second)
+        expect(do(second, "CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
+        edit(second)
+        edit(first)
+        await_fact(lambda: is_open(second), "the removal is complete")
+        edit(second, "requirepass p")
+        expect((logins(second, "p"), is_open(second)), (["p"], False), "the line is an edit again")
+
+
 def test_config_rewrite_leaves_the_password_editable():
     for lines in (["requirepass p"], ["user a on"]):
         with cluster(1, *lines) as (node,):

@@ -132,14 +132,17 @@ def test_job_queues(prepared):
 @pytest.mark.parametrize("options, family", [pytest.param("", "address6", marks=pytest.mark.full),
                                              pytest.param("--no-tls", "address", marks=pytest.mark.long)])
 def test_addresses_witness_and_sentinel(prepared, options, family):
-    operator = Operator(prepared, "cab")  # The witness has the lowest address, so its users count at the bootstrap.
+    operator = Operator(prepared, "cab")  # The witness has the lowest address, but its users must not count.
     if family == "address6" and not all(machine.enable_ipv6() for machine in operator.machines.values()):
         pytest.skip("the kernel has no IPv6")
     a, b, c = (getattr(operator.machines[name], family) for name in "abc")
     operator.create(f"{options} --sentinel {a} {b} --witness {c}", 3)
     operator.expect_python("redis-py")
     operator.expect_python("sentinel")
-    check("raft_node_role:witness" in operator.ask(c, "INFO raft"), "the administrator can log in to the witness")
+    check("WRONGPASS" in operator.ask(c, "PING"), "the witness does not have the cluster's password")
+    own = f"sed -n 's/^user admin on >\\([^ ]*\\).*/\\1/p' hamok-setup/{c}/hamok.conf"
+    command = operator.admin.replace("cat /session/hamok-setup/admin-password", own)
+    check("raft_node_role:witness" in operator.shell(f"{command} -h {c} INFO raft"), "it has that of its file")
     operator.expect_no_differences()
 
 

@@ -117,6 +117,16 @@ def test_secrets(work):
     expect(len(set(re.findall("[0-9a-f]{64}", " ".join(texts)))), 10, "different secrets in two set-ups")
 
 
+def test_witness_has_its_own_password(work):
+    """It does not learn of ACL SETUSER, and would give raft-secret to a revoked administrator."""
+    succeed(work, "a", "b", "--witness", "c")
+    succeed(work, "--add", "d", "--witness", "e")
+    logins = [login for host in "ace" for login in
+              re.findall(r"^user (\w+ on \S+)", (work / "hamok-setup" / host / "hamok.conf").read_text(), re.M)]
+    expect([login.split()[0] for login in logins], ["admin", "app", "admin", "admin"], "the users")
+    expect(len(set(logins)), 4, "different passwords")
+
+
 def test_repeated_runs(work):
     (work / "hamok-setup").mkdir()
     succeed(work, *THREE)

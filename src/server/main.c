@@ -119,8 +119,6 @@ static bool enter_directory(struct server *server, bool *is_created, struct buff
     }
     if (getcwd(server->directory, sizeof(server->directory)) == NULL)
         snprintf(server->directory, sizeof(server->directory), "%s", dir);
-    /* Relative names, also those with "..", still resolve from the removed directory. */
-    if (server->only_checks && *is_created) (void)rmdir(server->directory);
     /* CONFIG GET dir is for who works elsewhere: a backup script. */
     struct bytes whole = bytes_of_text(server->directory);
     return config_assign(&server->config, CONFIG_DIR_ROW, CONFIG_FROM_FILE, &whole, 1, error);
@@ -311,11 +309,9 @@ static bool load_config(struct server *server, int count, char **arguments, stru
            cluster_directives_check(config, error);
 }
 
-static bool start(struct server *server, struct buffer *error) {
+static bool start_in_directory(struct server *server, bool is_created, struct buffer *error) {
     const struct config *config = &server->config;
-    bool is_created;
-    if (!enter_directory(server, &is_created, error) || !open_log(server, error)) return false;
-    if (!secret_files_read(&server->config, error)) return false;
+    if (!open_log(server, error) || !secret_files_read(&server->config, error)) return false;
     bool detach = !server->only_checks && should_detach(server);
     if (detach && (server->report = daemon_detach()) < 0) {
         buffer_append_format(error, "can't daemonize: %s", strerror(errno));
@@ -331,6 +327,14 @@ static bool start(struct server *server, struct buffer *error) {
     log_memory_limit(server);
     if (CONFIG_IS_ON(config, DISABLE_THP)) daemon_disable_huge_pages(&server->log);
     return server_open(server, error);
+}
+
+static bool start(struct server *server, struct buffer *error) {
+    bool is_created;
+    bool done = enter_directory(server, &is_created, error) &&
+                start_in_directory(server, is_created, error);
+    if (server->only_checks && is_created) (void)rmdir(server->directory);
+    return done;
 }
 
 /* To whoever started it, and into the log. A daemon that has let its parent go has the log only. */

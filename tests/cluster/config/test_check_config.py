@@ -46,6 +46,7 @@ REFUSALS = [
 # Arguments, and a part of each warning.
 WARNINGS = [
     ("--requirepass-file ../password --unixsocket s --http-port 9121 --sentinel-port 26379", []),
+    ("--unixsocket ../data/s", []),  # The start creates `dir`.
     ("--requirepass PASSWORD --raft-secret SECRET", ["requirepass is a", "raft-secret is a"]),
     ("--user app on >APP_PASSWORD --user safe on >other", ["these users: app."]),
     ("--rename-command config ''", ["rename RAFT too"]),

@@ -8,10 +8,24 @@
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/waiters.h"
 
+/* A push that came after the disconnect may have overtaken the pop. A client that has closed only
+ * its sending side still gets its earlier replies. Later ones would be taken for that of the pop.
+ */
+static bool has_left_in_election(const struct apply *apply, const struct session *session,
+                                 const struct command_call *call) {
+    return session->departure != DEPARTURE_NONE && apply->own->awaited_leader && !call->in_group &&
+           session->queue.count == 0 && waiters_command_pops(call->command);
+}
+
 bool apply_prepare_blocking(struct apply *apply, struct session *session, struct command_call *call,
                             struct buffer *undo) {
     struct replica *replica = apply->replica;
     bool is_gone = session == NULL || session->ending == SESSION_ENDS_NOW;
+    if (!is_gone && has_left_in_election(apply, session, call)) {
+        session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+        *call->reply = (struct reply){.protocol = call->reply->protocol};
+        is_gone = true;
+    }
     call->is_deaf = is_gone && apply->own != NULL && !call->in_group;
     bool pops = !is_gone && !call->in_group && waiters_command_pops(call->command);
     if (call->is_deaf || (apply->remote != NULL && !call->in_group) ||

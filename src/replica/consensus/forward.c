@@ -306,10 +306,12 @@ static bool is_abandoned_wait(void *context, const struct batch *batch, uint32_t
 
 void replica_resend_to_new_leader(struct replica *replica) {
     if (replica->proposer.open != NULL) replica->proposer.open->awaited_leader = true;
-    /* A full node has no memory for the copy of a large batch. */
-    for (struct batch *batch = replica->proposer.oldest; batch != NULL; batch = batch->next)
+    for (struct batch *batch = replica->proposer.oldest; batch != NULL; batch = batch->next) {
+        batch->awaited_leader = true;
+        /* A full node has no memory for the copy of a large batch. */
         if (batch->instead == NULL && batch->body_size <= CHUNK_SIZE)
             batch_cancel_sealed(batch, is_abandoned_wait, replica);
+    }
     replica_resend(replica, 0);
 }
 

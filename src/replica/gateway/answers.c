@@ -186,7 +186,9 @@ static bool note_leader(struct replica *replica, struct route *route,
     bool is_new = status->term > route->term;
     if (status->term < route->term) return false;
     if (route->shard != SHARD_SELF) route->contact.address = from->address;
-    route->term = status->term;
+    if (route->origin != 0 && status->term != route->last_term)
+        route->elected_us = replica->now.now_us;
+    route->term = route->last_term = status->term;
     route->contacted_us = replica->now.now_us;
     route->unanswered_us = 0;
     route->is_full = (status->flags & STATUS_FULL) != 0;

@@ -153,6 +153,13 @@ static enum unit_removal removal_of(const struct replica *replica, const struct 
     return command->flags & (COMMAND_SCRIPTED | COMMAND_BLOCKING) ? MAY_REMOVE : REMOVES_NOTHING;
 }
 
+/* A client that has closed only its sending side gets its element, unless the pop had to wait for a
+ * push or for an election. That push may have come after the disconnect. */
+static bool is_abandoned_pop(const struct session *session, const struct unit *unit) {
+    return unit->undo.size > 0 && session->departure != DEPARTURE_NONE &&
+           (unit->is_served || unit->route->elected_us > session->last_active_us);
+}
+
 bool client_answer(struct replica *replica, struct session *session, const struct pending *first) {
     struct gateway_client *client = session->gateway;
     struct unit *unit = client->first;
@@ -160,6 +167,8 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     client->first = unit->next;
     if (client->first == NULL) client->stalled_us = 0;
     if (UNLIKELY(unit->is_watch)) transactions_end_watch(unit);
+    bool is_abandoned = UNLIKELY(is_abandoned_pop(session, unit));
+    if (is_abandoned) unit->reply.size = 0;
 
     struct reply reply = session_begin_reply(replica, session, session->protocol, first->silent);
     struct reply_extent before = reply_extent(&reply);
@@ -180,13 +189,13 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     if (UNLIKELY(session->tracking != 0))
         caches_end_unit(replica, session, unit, first->is_tracked);
     replica->statistics.error_replies += reply.errors;
-    if (session->ending != SESSION_ENDS_NOW) buffer_clear(&unit->undo);
+    if (session->ending != SESSION_ENDS_NOW && !is_abandoned) buffer_clear(&unit->undo);
     observe(replica, session, unit, first->name_case, added);
     if (UNLIKELY(first->waits)) session_drop_own(session);
     replica->gateway->has_resumed |= session->paused || session->holds;
     if (UNLIKELY(session->subscriptions > 0)) listeners_deliver_due(replica);
 
-    bool ends = unit->ends_connection;
+    bool ends = unit->ends_connection || is_abandoned;
     unit_destroy(replica, unit);
     if (LIKELY(!ends)) return true;
     session_end(session, SESSION_ENDS_AFTER_OUTPUT);

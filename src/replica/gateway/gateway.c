@@ -160,6 +160,13 @@ bool replica_gateway_is_busy(const struct replica *replica) {
     return false;
 }
 
+bool replica_gateway_has_blocked(const struct replica *replica) {
+    const struct gateway *gateway = replica->gateway;
+    for (uint32_t i = 0; gateway != NULL && i < gateway->route_count; i++)
+        if (gateway->routes[i] != NULL && gateway->routes[i]->blocked_count > 0) return true;
+    return false;
+}
+
 struct gateway_figures replica_gateway_figures(const struct replica *replica) {
     const struct gateway *gateway = replica->gateway;
     struct gateway_figures figures =

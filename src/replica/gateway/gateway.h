@@ -34,5 +34,7 @@ bool session_print_keyspace(struct replica *replica, const struct session *sessi
 /* Whether a reachable shard has yet to learn that blocked clients have left, or to get back what
  * they were served. A node should not stop before that. */
 bool replica_gateway_is_busy(const struct replica *replica);
+/* Whether a client of this node is blocked through the gateway. */
+bool replica_gateway_has_blocked(const struct replica *replica);
 
 struct gateway_figures replica_gateway_figures(const struct replica *replica);

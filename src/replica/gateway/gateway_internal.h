@@ -123,6 +123,8 @@ struct route {
     struct remote_peer contact; /* the node that is believed to lead */
     uint32_t next_node;
     uint64_t term, contacted_us, redirected_us;
+    uint64_t last_term;       /* of the last status; `term` is reset with the contact */
+    uint64_t elected_us;      /* when it last changed while the route had an origin */
     uint64_t hello_us;        /* when the last one was sent; 0: the next one is due */
     uint64_t unanswered_us;   /* when the oldest one without a status was sent; 0: there is none */
     uint64_t unusable_us;     /* since when queued writes could not be sealed; 0: they can */

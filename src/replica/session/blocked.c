@@ -46,7 +46,9 @@ struct waiter_answer replica_begin_answer(void *driver, const struct waiter_clie
     struct session *session = replica_find_session(replica, client->id);
     struct waiter_answer answer = {.reply = {.protocol = client->protocol}};
     if (session == NULL || !session->is_parked) return answer;
-    answer.needs_undo = session->ending == SESSION_ENDS_NOW;
+    bool has_left = client->pops && session->departure != DEPARTURE_NONE;
+    if (has_left) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+    answer.needs_undo = has_left || session->ending == SESSION_ENDS_NOW;
     if (answer.needs_undo) return answer;
     answer.reply.out = &session->answer;
     answer.reply.guard = &session->memory.guard;

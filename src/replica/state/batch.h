@@ -187,7 +187,7 @@ struct batch {
     bool has_allowance;    /* its first record is RECORD_ALLOWANCE */
     bool is_taken_back;    /* its records were deferred and are in a later batch */
     bool is_apart;         /* batch_create_apart() */
-    bool awaited_leader;   /* it was open during an election */
+    bool awaited_leader;   /* it was open or in flight during an election */
     bool lacks_groups;     /* batch_drop_commands(): the records inside groups have only slots */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */
 };

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/replica/gateway/gateway.h"
 #include "src/replica/session/prefetch.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/task.h"
@@ -29,6 +30,7 @@
 #include "src/server/peer/watchdog.h"
 #include "src/server/state/output_limits.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/keyspace/waiters.h"
 #include "storages/core/structures/settings.h"
 
 /* Who takes nothing of its replies for so long does not read them. */
@@ -783,12 +785,23 @@ static void handle_event(struct client *client, enum io_event_kind kind) {
     }
 }
 
+/* The peers' sockets were read after the poll, so they may have brought an element that was pushed
+ * after its client had left. */
+static void poll_without_input(struct server *server) {
+    struct hangups *hangups = &server->client_list->hangups;
+    if (LIKELY(hangups->count == 0)) return;
+    if (waiters_count(storages_waiters(replica_storages(server->replica))) > 0 ||
+        replica_gateway_has_blocked(server->replica))
+        hangups_poll(hangups);
+}
+
 /* After a slow command, the remaining events wait for the next turn (SAFETY 16). */
 static __attribute__((noinline)) void read_from_threads(struct server *server) {
     struct input_group group = {0};
     struct io_event event;
     io_threads_collect(server->io_threads);
-    for (uint32_t taken = 1; io_threads_next(server->io_threads, &event); taken++) {
+    uint32_t taken = 1;
+    for (; io_threads_next(server->io_threads, &event); taken++) {
         if (taken == 1) hangups_poll(&server->client_list->hangups);
         if (event.kind == IO_EVENT_INPUT) {
             buffer_input(event.owner, event.input, &group);
@@ -801,6 +814,7 @@ static __attribute__((noinline)) void read_from_threads(struct server *server) {
         if (watchdog_turn_is_long(server->watchdog)) break;
     }
     run_group(server, &group);
+    if (taken == 1) poll_without_input(server);
 }
 
 /* Nothing is owed to it, and the next bytes in its socket begin a command. */
@@ -843,7 +857,10 @@ bool clients_have_peeked(const struct server *server) {
  * not read from, in the same order. */
 void clients_read(struct server *server) {
     if (UNLIKELY(server->client_list->has_peeked)) read_peeked(server);
-    if (server->io_threads != NULL) read_from_threads(server);
+    if (server->io_threads != NULL)
+        read_from_threads(server);
+    else if (server->client_list->readable == NULL)
+        poll_without_input(server);
     while (server->client_list->readable != NULL) {
         read_group(server);
         if (watchdog_turn_is_long(server->watchdog)) server->client_list->readable = NULL;

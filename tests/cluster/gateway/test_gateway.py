@@ -147,19 +147,40 @@ def test_blocking():
         expect(reader.read(), [[f"{b}stream", [["2-1", ["f", "v"]]]]], "a reader whose slot has moved")
 
 
-def test_leaving_while_the_node_stalls():
-    """The node reads the end of the connection and the popped element in the same iteration."""
+@pytest.mark.parametrize("threads", ["1", "2"], ids=["main_thread", "io_threads"])
+def test_leaving_while_the_node_stalls(threads):
+    """The node finds the end of the connection, which may be behind other input, together with the popped element."""
     _, b = tags(2)
-    with sharded([1, 1]) as (first, second):
-        for number in range(3):
+    with sharded([1, 1], ["--io-threads", threads]) as (first, second):
+        for number in range(4):
             key = f"{b}{number}"
             with Connection(first[0].standalone) as leaving:
                 leaving.send("BLPOP", key, 0)
                 await_blocked(first[0], 1)
                 suspend(first[0])
+                if number % 2 == 1:
+                    leaving.send("PING")
             second.do("RPUSH", key, "element")
             first[0].process.send_signal(signal.SIGCONT)
             await_fact(lambda key=key: second.do("LLEN", key) == 1, "the element is put back")
+
+
+def test_leaving_during_an_election():
+    """The pop is in flight, and the push reaches the new leader first."""
+    _, b = tags(2)
+    with sharded([1, 3], QUICK) as (first, second), Connection(follower(second)) as producer:
+        leader = second.leader()
+        with Connection(first[0].standalone) as leaving, Connection(first[0]) as observer:
+            expect(leaving.do("DEL", b), 0, "a write, which opens the route")
+            suspend(leader)
+            leaving.send("BLPOP", b, 0)
+            wait_until(lambda: "cmd=blpop" in observer.ask("CLIENT LIST"), "the pop is read", first)
+            leaving.close()
+            producer.send("RPUSH", b, "element")
+            leader.kill()
+            expect(producer.read(), 1, "RPUSH")
+            await_fact(lambda: "cmd=blpop" not in observer.ask("CLIENT LIST"), "its connection is closed")
+        await_fact(lambda: producer.do("LLEN", b) == 1, "the element is put back")
 
 
 def test_blocked_before_the_first_shard():

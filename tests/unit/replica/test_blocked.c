@@ -442,6 +442,18 @@ Test(parked, a_departure_precedes_later_commands_at_every_stage, .init = begin, 
     }
 }
 
+/* The push is in the log before the departure, and the driver has not closed the client yet. */
+Test(parked, an_element_for_a_departed_client_is_put_back, .init = begin, .fini = end) {
+    block(waiting, "BLPOP k 0\r\nSET behind 1\r\n");
+    box.cut[waiting->node] = true;
+    exchange(pushing, "RPUSH k x\r\nLLEN k\r\n", ":1\r\n:0\r\n");
+    depart(waiting, DEPARTURE_HUNG_UP);
+    box.cut[waiting->node] = false;
+    replica_box_run(&box, 2000L * 1000);
+    cr_expect_eq(waiting->replies.size, 0);
+    exchange(pushing, "LLEN k\r\nEXISTS behind\r\n", ":1\r\n:0\r\n");
+}
+
 /* The push waits for the same election, on either node, and may be appended first. */
 static void depart_during_an_election(const char *wait, const char *push, const char *take,
                                       uint32_t variant) {
@@ -486,6 +498,24 @@ Test(parked, a_client_that_departs_during_an_election_takes_nothing) {
         depart_during_an_election("XREADGROUP GROUP g gone BLOCK 0 STREAMS s >\r\n",
                                   "XADD s * job 1\r\n", "XREADGROUP GROUP g live STREAMS s >\r\n",
                                   variant);
+    }
+}
+
+/* It is not disconnected at once, because it may still read the first reply. */
+Test(parked, a_pop_behind_a_write_takes_nothing_after_an_election) {
+    for (uint32_t variant = 0; variant < 4; variant++) {
+        begin();
+        struct box_client *worker = variant & 1 ? waiting : pushing;
+        struct box_client *producer = variant & 1 ? pushing : waiting;
+        replica_box_kill(&box, leader);
+        if (variant & 2) replica_box_run(&box, 20L * 1000);
+        box_client_send(&box, worker, "SET done 1\r\nBLPOP k 0\r\n");
+        depart(worker, DEPARTURE_INPUT_ENDED);
+        box_client_send(&box, producer, "RPUSH k x\r\n");
+        replica_box_run(&box, 2000L * 1000);
+        exchange(producer, "LLEN k\r\n", ":1\r\n:1\r\n");
+        cr_expect(bytes_equal(buffer_bytes(&worker->replies), BYTES("+OK\r\n")), "%u", variant);
+        end();
     }
 }
 

@@ -76,12 +76,12 @@ static void put_queued(struct replica *replica, struct session *session, struct 
         struct command_record fields = fields_of(session, RECORD_OWN, RECORD_IN_GROUP);
         fields.db = walk.db;
         if (command_is_node_local(request->command)) {
-            session_keep_own(session, request, RECORD_OF_NOBODY);
+            session_keep_own(replica, session, request, RECORD_OF_NOBODY);
         } else {
             fields.id = request->command->id;
             fields.count = request->count - 1;
             fields.restrictions = record_restrictions(replica, session, request->command);
-            session_note_data_after_own(session);
+            session_note_data_after_own(replica, session, request, walk.db);
             if (session->no_touch) fields.flags |= RECORD_NO_TOUCH;
         }
         put_record(out, &fields, request->args + 1);

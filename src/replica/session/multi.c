@@ -176,7 +176,7 @@ static void append_own(struct replica *replica, struct session *session,
     struct command_record fields = {.id = RECORD_OWN,
                                     .flags = (uint8_t)(request->protocol | RECORD_IN_GROUP),
                                     .client = session->id};
-    session_keep_own(session, request, user);
+    session_keep_own(replica, session, request, user);
     batch_append(replica->proposer.open, &fields, NULL, NULL);
 }
 
@@ -268,7 +268,7 @@ static void append_guarded(struct replica *replica, struct session *session,
             (void)multi_plan_database(replica, session, request, &session->db);
         } else {
             multi_append_record(replica, session, request);
-            session_note_data_after_own(session);
+            session_note_data_after_own(replica, session, request, session->db);
         }
         /* It is planned only in the apply, but the client may disconnect before that. */
         session->subscribed_ever |= command_begins_subscription(request->command);

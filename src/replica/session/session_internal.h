@@ -162,9 +162,12 @@ bool session_watch_is_lost(struct replica *replica, const struct session *sessio
 struct request exec_of_guard(struct replica *replica, const struct command_record *guard);
 /* A guarded group's commands that are this node's affair: kept, run in their turn, dropped.
  * Each is checked against `user`, or with RECORD_OF_NOBODY against the session's user then. */
-void session_keep_own(struct session *session, const struct request *request, uint32_t user);
-/* A command on data follows those kept so far, so a login among them cannot restrict it. */
-void session_note_data_after_own(struct session *session);
+void session_keep_own(const struct replica *replica, struct session *session,
+                      const struct request *request, uint32_t user);
+/* A command on data follows those kept so far, so a login among them cannot restrict it. That login
+ * fails if its user may be denied the command. */
+void session_note_data_after_own(const struct replica *replica, struct session *session,
+                                 const struct request *request, uint8_t db);
 /* They cannot change cluster settings. `reason` ends that error: "... in a transaction that". */
 void session_run_own(struct replica *replica, struct session *session, const char *reason,
                      struct reply *reply);

@@ -11,6 +11,7 @@
 #include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
+#include "storages/core/acl/users.h"
 
 void session_begin_watching(struct replica *replica, struct session *session,
                             const struct request *request) {
@@ -58,7 +59,32 @@ struct request exec_of_guard(struct replica *replica, const struct command_recor
 /* --- this node's own commands -------------------------------------------------------------------
  */
 
-void session_keep_own(struct session *session, const struct request *request, uint32_t user) {
+/* Finds the user that AUTH or HELLO names. False for a HELLO without a login. */
+static bool find_login(const struct request *request, struct bytes *name) {
+    bool has_login = strcmp(request->command->name, "auth") == 0;
+    *name = request->count == 3 ? request->args[1] : BYTES("default");
+    for (uint32_t i = 2; i + 2 < request->count; i += 2) {
+        if (!bytes_equal_ignoring_case(request->args[i], BYTES("auth"))) continue;
+        *name = request->args[++i];
+        has_login = true;
+    }
+    return has_login;
+}
+
+/* After several logins, the user depends on which of them succeed. */
+static void note_login(const struct replica *replica, struct session *session,
+                       const struct request *request) {
+    struct bytes name;
+    if (!find_login(request, &name)) return;
+    const struct account *account = storages_find_user(replica->storages, name);
+    bool is_known = account != NULL && !session->has_own_login;
+    session->own_login = is_known ? account->number : RECORD_OF_NOBODY;
+    session->has_own_login = true;
+}
+
+void session_keep_own(const struct replica *replica, struct session *session,
+                      const struct request *request, uint32_t user) {
+    if ((request->command->flags & COMMAND_NO_AUTH) != 0) note_login(replica, session, request);
     struct command_record fields = {.id = request->command->id,
                                     .user = user,
                                     .client = request_name_case(request),
@@ -68,8 +94,17 @@ void session_keep_own(struct session *session, const struct request *request, ui
     session->own.size += size;
 }
 
-void session_note_data_after_own(struct session *session) {
-    session->own_before_data = session->own.size;
+void session_note_data_after_own(const struct replica *replica, struct session *session,
+                                 const struct request *request, uint8_t db) {
+    if (!session->has_own_login) return;
+    struct acl_request judged = {
+        .command = request->command, .args = request->args, .count = request->count, .db = db};
+    uint32_t at;
+    if (session->own_login == RECORD_OF_NOBODY ||
+        (request->command->flags & COMMAND_SCRIPTED) != 0 ||
+        storages_judge(replica->storages, replica->config.registry, session->own_login, &judged,
+                       &at) != VERDICT_ALLOWED)
+        session->own_before_data = session->own.size;
 }
 
 void session_run_own(struct replica *replica, struct session *session, const char *reason,
@@ -107,5 +142,6 @@ void session_run_own(struct replica *replica, struct session *session, const cha
 
 void session_drop_own(struct session *session) {
     session->own_consumed = session->own_before_data = 0;
+    session->has_own_login = false;
     buffer_clear(&session->own);
 }

@@ -200,7 +200,9 @@ struct session {
     struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */
     struct buffer own;         /* a watched group's commands that are this node's affair, encoded */
     size_t own_consumed;
-    size_t own_before_data; /* the bytes of `own` that a command on data follows */
+    size_t own_before_data; /* the bytes of `own` before a command that a login may forbid */
+    uint32_t own_login;     /* the user of the login in `own`; RECORD_OF_NOBODY: not known */
+    bool has_own_login;
 
     /* Written by: session/, gateway/, state/watches.c */
     struct watch *watches; /* watches.h; NULL: none */

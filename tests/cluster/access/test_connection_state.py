@@ -165,6 +165,10 @@ def test_login_in_watched_transaction(node):
     check(replies[0].endswith("log in before MULTI") and replies[2] == "default", f"before a read: {replies}")
     expect(transaction("GET secret", "AUTH app pw"), ["value", "+OK", "app"], "after it")
     expect(transaction("AUTH default pw", "GET secret"), ["+OK", "value", "default"], "as the same user")
+    expect(transaction("AUTH app pw", "SET app:1 1", "GET app:1"), ["+OK", "+OK", "1", "app"], "permitted commands")
+    expect(transaction("HELLO 2 SETNAME auth AUTH app pw", "HELLO 2", "GET app:1")[2:], ["1", "app"], "HELLO")
+    for later in (["GET app:1", "GET secret"], ["AUTH default wrong", "GET secret"], ["EVAL return(1) 0"]):
+        check(transaction("AUTH app pw", *later)[0].endswith("log in before MULTI"), f"before {later}")
 
 
 def test_password_returns(node):

@@ -249,7 +249,8 @@ def test_users():
     a, b = tags(2)
     with sharded([1, 1]) as (first, second), Connection(first[0].standalone) as client:
         first.do("ACL", "SETUSER", "ann", "on", ">a", "+@all", "~*mine")
-        converse(client, [("AUTH ann a", "+OK"), (f"SET {b}mine 1", "+OK"), (f"GET {b}other", "-NOPERM"),
+        converse(client, [("MULTI", "+OK"), ("AUTH ann a", "+QUEUED"), (f"SET {b}mine 1", "+QUEUED"),
+                          ("EXEC", ["+OK", "+OK"]), (f"GET {b}other", "-NOPERM"),
                           (f"MGET {a}mine {b}other", "-NOPERM"), (f"MGET {a}mine {b}mine", [None, "1"]),
                           (f"EVAL return(redis.call('get','{b}other')) 1 {b}mine", "-ERR")])
         converse(client, [(f"WATCH {b}other", "-NOPERM"), ("MULTI", "+OK"), (f"INCR {b}mine", "+QUEUED"),

@@ -121,8 +121,8 @@ static bool is_answered_at_once(struct replica *replica, struct session *session
         return true;
     if (session->in_multi || is_multi_command(session, command->id)) return false;
     switch (command_place_of(command, replica->storages, parser->args, parser->count)) {
-    case COMMAND_LOG: /* An exception: deferred commands may be waiting for this eviction. */
-        return command->id == COMMAND_ID_RAFT_EVICT && replica->deferral.is_holding;
+    case COMMAND_LOG: /* An exception: the writes that fill the window may need this eviction. */
+        return command->id == COMMAND_ID_RAFT_EVICT;
     case COMMAND_READ:
         return read_runs_at_once(replica);
     case COMMAND_SESSION:

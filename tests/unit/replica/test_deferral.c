@@ -120,6 +120,23 @@ Test(deferral, waits_for_eviction_and_lets_it_pass) {
     end(client);
 }
 
+/* The writes that fill the window are deferred, so they never leave it without the eviction. */
+Test(deferral, lets_an_eviction_pass_that_met_a_full_window) {
+    struct box_client *client = begin(), *evictor = replica_box_client(&box, client->node);
+    struct replica *replica = box.replicas[client->node];
+    box_client_send(&box, client, GROW("a") GROW("b"));
+    replica->config.inflight_bytes_max = 1;
+    box_client_send(&box, evictor, "RAFT EVICT \"\"\r\n");
+    cr_expect(box_client_expect(&box, client, GROWN));
+    cr_assert(replica->deferral.is_holding);
+    report(client->node, -1000, true);
+    cr_expect(box_client_expect(&box, evictor, ":0\r\n"));
+    report(client->node, 1000, true);
+    cr_expect(box_client_expect(&box, client, GROWN));
+    box_client_close(&box, evictor);
+    end(client);
+}
+
 Test(deferral, retries_when_the_limit_is_removed) {
     struct box_client *client = begin();
     box_client_send(&box, client, GROW("a") GROW("b") GROW("c"));

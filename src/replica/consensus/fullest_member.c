@@ -13,7 +13,8 @@
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/delivery/delivery.h"
 
-enum { REPORT_SIZE = 42, LAG_US = 1000 * 1000, TOLERANCE_MIN_BYTES = 256 << 10 };
+enum { REPORT_SIZE = 42, LEADER_REPORT_SIZE = REPORT_SIZE + 9 };
+enum { LAG_US = 1000 * 1000, TOLERANCE_MIN_BYTES = 256 << 10 };
 
 static int64_t smaller(int64_t one, int64_t other) {
     return one < other ? one : other;
@@ -61,29 +62,40 @@ static int64_t unapplied_intake(const struct replica *replica, uint32_t node) {
 }
 
 static int64_t own_free_without_buffers(const struct replica *replica) {
-    return own_report(replica)->free_bytes + (int64_t)replica->free_memory.buffer_bytes;
+    return own_report(replica)->free_bytes + (int64_t)own_report(replica)->buffer_bytes;
+}
+
+/* Requires is_current(). */
+static int64_t present_free(const struct replica *replica, uint32_t node) {
+    const struct free_memory_report *report = &replica->free_memory.reports[node];
+    int64_t least = report->free_bytes - larger(unapplied_intake(replica, node), 0) / 2 * 3;
+    int64_t expected = own_free_without_buffers(replica) + replica->free_memory.offsets[node];
+    /* Its clients may hold large replies, which this node's memory does not show. */
+    if (report->index < replica->free_memory.delivered_index) expected = least;
+    return smaller(larger(expected, least), report->free_bytes);
+}
+
+/* What a member without a current report is taken to use. Writes would wait forever for a shortage
+ * that the evicting leader does not see, so this is never more than the leader assumes. */
+static int64_t estimate_use(const struct replica *replica) {
+    int64_t own = (int64_t)own_report(replica)->process_bytes - own_free_without_buffers(replica);
+    uint32_t leader = replica->known_leader;
+    const struct free_memory_report *report = &replica->free_memory.reports[leader];
+    if (!report->evicts || !is_current(replica, leader)) return own;
+    return smaller(own, (int64_t)report->process_bytes - present_free(replica, leader) -
+                            (int64_t)report->buffer_bytes);
 }
 
 /* Zeroed if nothing is known of the member, not even from the log. */
 static struct fullest_member describe(const struct replica *replica, uint32_t node) {
-    const struct free_memory_report *report = &replica->free_memory.reports[node];
     const struct memory_limit *logged = &storages_meter(replica->storages)->limit;
-    struct fullest_member member = {node, report->process_bytes, report->free_bytes};
+    struct fullest_member member = {node, replica->free_memory.reports[node].process_bytes};
     if (member.process_bytes == 0 && logged->node == node)
         member.process_bytes = (uint64_t)allowance_clamp(logged->process_bytes);
     if (member.process_bytes == 0) return (struct fullest_member){0};
-    int64_t own_free = own_free_without_buffers(replica);
-    if (is_current(replica, node)) {
-        int64_t least = report->free_bytes - larger(unapplied_intake(replica, node), 0) / 2 * 3;
-        int64_t expected = own_free + replica->free_memory.offsets[node];
-        /* Its clients may hold large replies, which this node's memory does not show. */
-        if (report->index < replica->free_memory.delivered_index) expected = least;
-        member.free_bytes = smaller(larger(expected, least), report->free_bytes);
-        return member;
-    }
-    member.is_estimate = true;
-    member.free_bytes =
-        own_free + (int64_t)member.process_bytes - (int64_t)own_report(replica)->process_bytes;
+    member.is_estimate = !is_current(replica, node);
+    member.free_bytes = member.is_estimate ? (int64_t)member.process_bytes - estimate_use(replica)
+                                           : present_free(replica, node);
     return member;
 }
 
@@ -203,16 +215,18 @@ void fullest_member_send_report(struct replica *replica, uint32_t to) {
     buffer_append_u64(&packet->head, own->index);
     buffer_append_byte(&packet->head, (char)own->is_releasing);
     buffer_append_byte(&packet->head, (char)own->evicts);
-    if (replica->leading && storages_level(replica->storages) >= LEVEL_OF_DELIVERIES)
+    if (replica->leading && storages_level(replica->storages) >= LEVEL_OF_DELIVERIES) {
         buffer_append_byte(&packet->head, (char)replica->free_memory.waiter_class);
+        buffer_append_u64(&packet->head, own->buffer_bytes);
+    }
     replica_send(replica, packet, 0);
 }
 
 static bool is_valid(const struct free_memory_report *report) {
     const uint64_t bytes_max = (uint64_t)ALLOWANCE_BYTES_MAX / 8;
     return report->process_bytes != 0 && report->process_bytes <= bytes_max &&
-           report->host_shortfall <= bytes_max && report->free_bytes <= (int64_t)bytes_max &&
-           report->free_bytes >= -(int64_t)bytes_max;
+           report->host_shortfall <= bytes_max && report->buffer_bytes <= bytes_max &&
+           report->free_bytes <= (int64_t)bytes_max && report->free_bytes >= -(int64_t)bytes_max;
 }
 
 static void update_offset(struct replica *replica, uint32_t node) {
@@ -223,7 +237,7 @@ static void update_offset(struct replica *replica, uint32_t node) {
 
 enum error fullest_member_receive_report(struct replica *replica, uint32_t from,
                                          struct bytes body) {
-    if (body.size != REPORT_SIZE && body.size != REPORT_SIZE + 1) return ERROR_MALFORMED;
+    if (body.size != REPORT_SIZE && body.size != LEADER_REPORT_SIZE) return ERROR_MALFORMED;
     struct free_memory_report report = {.process_bytes = load_u64(body.data),
                                         .free_bytes = (int64_t)load_u64(body.data + 8),
                                         .host_shortfall = load_u64(body.data + 16),
@@ -231,6 +245,7 @@ enum error fullest_member_receive_report(struct replica *replica, uint32_t from,
                                         .index = load_u64(body.data + 32),
                                         .is_releasing = body.data[40] != 0,
                                         .evicts = body.data[41] != 0};
+    if (body.size > REPORT_SIZE) report.buffer_bytes = load_u64(body.data + REPORT_SIZE + 1);
     if (!is_valid(&report)) return ERROR_MALFORMED;
     replica->free_memory.reports[from] = report;
     if (body.size > REPORT_SIZE && !replica->leading)
@@ -279,11 +294,11 @@ static void note_deliveries(struct replica *replica, struct free_memory_report *
     struct free_memory *memory = &replica->free_memory;
     const struct client_memory *clients = &replica->client_memory;
     int64_t borrowed = smaller((int64_t)(clients->evictable_bytes - clients->arriving_bytes),
-                               (int64_t)memory->buffer_bytes);
+                               (int64_t)report->buffer_bytes);
     borrowed = smaller(larger(borrowed, 0), memory->kept_reserve);
     report->free_bytes += borrowed;
     memory->owed_bytes = clients->owed_bytes;
-    memory->buffer_bytes -= (uint64_t)borrowed;
+    report->buffer_bytes -= (uint64_t)borrowed;
 
     uint64_t delivered = storages_meter(replica->storages)->delivered_bytes;
     if (delivered - memory->delivered_bytes > MEMORY_LARGE_ELEMENT_BYTES) {
@@ -306,11 +321,11 @@ void replica_report_free_memory(struct replica *replica,
     struct free_memory_report report = {.process_bytes = measurement->process_bytes,
                                         .free_bytes = measurement->free_bytes,
                                         .host_shortfall = measurement->host_shortfall,
+                                        .buffer_bytes = measurement->buffer_bytes,
                                         .intake = storages_meter(replica->storages)->intake,
                                         .index = replica->applied_index,
                                         .is_releasing = measurement->is_releasing,
                                         .evicts = measurement->evicts};
-    memory->buffer_bytes = measurement->buffer_bytes;
     memory->wanted_reserve = (int64_t)measurement->delivery_reserve;
     note_deliveries(replica, &report);
     CHECK(is_valid(&report));

@@ -69,6 +69,7 @@ struct free_memory_report {
     uint64_t process_bytes;
     int64_t free_bytes;
     uint64_t host_shortfall;
+    uint64_t buffer_bytes;  /* of the other members, only the leader sends it */
     uint64_t intake, index; /* the meter's, and the applied one, at the measurement */
     bool is_releasing, evicts;
 };
@@ -78,7 +79,7 @@ struct free_memory {
     /* By member: how much more it had free than this node, buffers aside, with the same data. */
     int64_t offsets[RAFT_NODES_MAX + 1];
     struct free_memory_report announced; /* this node's, at the last large change */
-    uint64_t buffer_bytes, owed_bytes;   /* of this node's last measurement */
+    uint64_t owed_bytes;                 /* of this node's last measurement */
     /* A member lags if it has not reached `lag_index`, which this node applied a while ago. */
     uint64_t lag_index, next_lag_index, next_lag_us;
     struct fullest_member fullest;

@@ -264,6 +264,28 @@ Test(memory_gate, judges_a_silent_member_by_the_own_data) {
     end(client);
 }
 
+/* Only the leader evicts, so a follower must not wait for a shortage that it alone sees. */
+Test(memory_gate, judges_a_silent_member_as_a_leader_that_evicts) {
+    enum { DIFFERENCE = (LARGE_MB - SMALL_MB) * MB, BUFFERS = 4 * MB };
+    struct box_client *client = begin(OPEN);
+    box.cut[small] = true;
+    box_client_send(&box, client, "DEL list\r\n");
+    for (int i = 0; i < 15; i++) {
+        report_one(leader,
+                   (struct free_memory_measurement){LARGE_MB * MB, DIFFERENCE + FULL,
+                                                    .buffer_bytes = BUFFERS, .evicts = true});
+        report_one(other, (struct free_memory_measurement){LARGE_MB * MB, DIFFERENCE + FULL});
+        if (i == 12) box_client_send(&box, client, "SET k 1\r\n");
+        replica_box_run(&box, 300 * MS);
+    }
+    cr_expect_eq(replica_fullest_member(box.replicas[leader])->free_bytes, FULL + BUFFERS);
+    cr_expect_eq(replica_fullest_member(box.replicas[other])->free_bytes, FULL + BUFFERS);
+    cr_expect(box_client_expect(&box, client, ":1\r\n+OK\r\n"));
+    box.cut[small] = false;
+    replica_box_run(&box, 2000 * MS);
+    end(client);
+}
+
 Test(memory_gate, subtracts_what_a_member_has_yet_to_apply) {
     struct box_client *client = begin(OPEN);
     report_one(small, (struct free_memory_measurement){SMALL_MB * MB, 60 * MB});

@@ -67,7 +67,7 @@ static struct verdict check_queued_commands(struct replica *replica, struct sess
 
 static struct verdict check_earlier_reads(const struct session *session,
                                           const struct request *request) {
-    if (LIKELY((request->command->flags & COMMAND_NEVER_GROWS) == 0) ||
+    if (LIKELY((request->command->flags & (COMMAND_READONLY | COMMAND_DENYOOM)) != 0) ||
         (session->queue.window_reads == 0 && !session->memory.follows_refused_read))
         return verdict_run();
     return client_memory_check_deletion(session, request);

@@ -482,14 +482,22 @@ void client_memory_note_failed_read(struct session *session, size_t mark) {
         bytes_equal(bytes_slice(buffer_bytes(&session->output), mark, code.size), code);
 }
 
+/* Reads are often refused then. A cache is left out: it is always near its limit, and may lose any
+ * key anyway. */
+static bool is_short_of_memory(const struct replica *replica) {
+    return fullest_member_is_low(&replica->free_memory.fullest) &&
+           !replica_evicts_for_fullest(replica);
+}
+
 /* Whether the deletion may remove more than a read could return. A command such as HDEL removes
  * only the elements that it names. A gateway does not know the sizes of other shards' keys, so it
  * goes by their slot. */
 static bool may_delete_much(const struct session *session, const struct request *request) {
     struct replica *replica = session->memory.replica;
     const struct command *command = request->command;
+    const uint64_t small = COMMAND_FAST | COMMAND_NEVER_GROWS;
     bool names_elements =
-        (command->flags & COMMAND_FAST) != 0 && command->keys.first == command->keys.last;
+        (command->flags & small) == small && command->keys.first == command->keys.last;
     uint64_t room = replica->client_memory.limit.total_bytes;
     if (room == 0 || (names_elements && replica->free_memory.wanted_reserve == 0)) return false;
     if (session->is_standalone && storages_shards(replica->storages) != NULL)
@@ -500,15 +508,24 @@ static bool may_delete_much(const struct session *session, const struct request 
     enum run_check check =
         run_begin(replica, RUN_MEASURED, (struct run_caller){0}, request, NULL, &call);
     CHECK(check == RUN_ALLOWED);
-    return delivery_estimate_read(&call) > room;
+    uint64_t bytes = delivery_estimate_read(&call);
+    /* A queued write such as RENAME may still create the key. */
+    return bytes > room || (bytes == 0 && session->queue.writes > 0 && is_short_of_memory(replica));
+}
+
+/* Scripts and commands such as EXPIRE rarely delete, so they count only on a nearly full node. */
+static bool may_delete(const struct replica *replica, const struct command *command) {
+    const uint64_t deletes = COMMAND_WRITE | COMMAND_NEVER_GROWS;
+    if (command_delivers(command)) return false;
+    return (command->flags & deletes) == deletes ||
+           ((command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0 &&
+            is_short_of_memory(replica));
 }
 
 /* Once it is in the log, the deletion runs whatever becomes of the reads before it. */
 struct verdict client_memory_check_deletion(const struct session *session,
                                             const struct request *request) {
-    const uint64_t deletes = COMMAND_WRITE | COMMAND_NEVER_GROWS;
-    if ((request->command->flags & deletes) != deletes || command_delivers(request->command))
-        return verdict_run();
+    if (!may_delete(session->memory.replica, request->command)) return verdict_run();
     if (session->memory.follows_refused_read)
         return verdict_refuse(REASON_OUT_OF_MEMORY,
                               "OOM command not executed, because an earlier reply of its pipeline "

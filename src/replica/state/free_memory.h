@@ -48,6 +48,11 @@ struct fullest_member {
 static inline int64_t fullest_member_headroom(const struct fullest_member *member) {
     return member->free_bytes - memory_threshold(member->process_bytes, MEMORY_FULL);
 }
+/* Whether it is full, or nearly so. */
+static inline bool fullest_member_is_low(const struct fullest_member *member) {
+    return member->state != MEMORY_OPEN ||
+           fullest_member_headroom(member) < (int64_t)member->process_bytes / 10;
+}
 const struct fullest_member *replica_fullest_member(const struct replica *replica);
 /* Whether that figure includes the log up to `index`, and all memory that could be released. */
 bool replica_fullest_is_confirmed(const struct replica *replica, uint64_t index);

@@ -292,10 +292,8 @@ void process_memory_measure_indexes(struct server *server) {
 
 enum memory_condition server_memory_condition(const struct server *server) {
     const struct fullest_member *fullest = replica_fullest_member(server->replica);
-    if (fullest->state == MEMORY_OPEN) {
-        bool is_low = fullest_member_headroom(fullest) < (int64_t)fullest->process_bytes / 10;
-        return is_low ? MEMORY_IS_LOW : MEMORY_IS_OK;
-    }
+    if (fullest->state == MEMORY_OPEN)
+        return fullest_member_is_low(fullest) ? MEMORY_IS_LOW : MEMORY_IS_OK;
     if (replica_evicts_for_fullest(server->replica)) return MEMORY_IS_EVICTING;
     return fullest->state == MEMORY_FULL ? MEMORY_IS_FULL : MEMORY_IS_EXHAUSTED;
 }

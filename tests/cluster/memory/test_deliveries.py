@@ -211,17 +211,35 @@ def test_deletion_after_a_refused_read():
         fill_up(client)
         for node in members.leader(), members.follower():
             for first in ("PING", "LREM none 0 v"):
-                for deletion in (f"LTRIM k {count} -1", "UNLINK k", "FLUSHDB", "MULTI; DEL k; EXEC"):
+                for deletion in (f"LTRIM k {count} -1", "UNLINK k", "FLUSHDB", "MULTI; DEL k; EXEC", "EXPIRE k 0",
+                                 "EVAL redis.call('DEL',KEYS[1]) 1 k"):
                     commands = [line.split() for line in f"{first}; LRANGE k 0 -1; {deletion}; LLEN k".split(";")]
                     replies = pipeline(Connection(node), commands)
                     expect([replies[1][:4], replies[-1]], ["-OOM", count], f"the read and the length: {commands}")
                     check("earlier reply of its pipeline" in str(replies), f"{replies}")
         client = Connection(members.follower())
+        replies = pipeline(client, [["RENAME", "k", "taken"], ["LRANGE", "taken", 0, -1], ["DEL", "taken"]])
+        expect([replies[1][:4], client.ask("RENAME taken k")], ["-OOM", "+OK"], "a key that an earlier command creates")
+        replies = pipeline(client, [["LLEN", "k"], ["EVAL", "return 1", 9, "k"], ["EVAL", "return 1", 1, "k"]])
+        expect([replies[0], replies[1][:4], replies[2]], [count, "-ERR", 1], "scripts after a read that fits")
         replies = pipeline(client, [["LRANGE", "k", 0, -1], ["LPOP", "k"]])
         expect(numbers_in(replies, size), {0}, "a pop still runs")
         replies = pipeline(client, [["LRANGE", "k", 0, 1], ["LTRIM", "k", 2, -1], ["LLEN", "k"]])
         expect([numbers_in(replies[0], size), replies[2]], [{1, 2}, count - 3], "a smaller read and its deletion")
         expect([client.ask("LRANGE k 0 -1")[:4], client.ask("DEL k")], ["-OOM", 1], "a deletion that is not pipelined")
+
+
+def test_writes_of_a_full_cache_do_not_wait_for_reads():
+    rounds = 200
+    with limited("rlimit", [64] * 3, "--maxmemory", "100%", "--maxmemory-policy", "allkeys-lru") as members:
+        leader, client = Connection(members.leader()), Connection(members.follower())
+        for start in range(0, 64 * MB // 30000, 20):
+            pipeline(leader, [["SET", key, "v" * 30000] for key in range(start, start + 20)])
+        check(int(leader.info("evicted_keys")) > 0, "the cache is full")
+        before = int(leader.info("raft_entries_applied"))
+        commands = [line.split() for line in ("GET k", "SET k v", "GET k", "EXPIRE k 9", "GET k", "DEL k")]
+        check("OOM" not in str(pipeline(client, commands * rounds)), "nothing is refused")
+        check(int(leader.info("raft_entries_applied")) - before < rounds / 2, "the writes share log entries")
 
 
 @pytest.mark.full

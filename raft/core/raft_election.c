@@ -127,6 +127,17 @@ static void ask_voters(struct raft *raft, struct raft_message question) {
     }
 }
 
+/* An election waits for the candidate's vote to be written, and then for the voters'. On slow disks
+ * that outlasts the election timeout every time, so each vote that brings no leader doubles the
+ * time for the next one. */
+static void await_outcome(struct raft *raft) {
+    const uint64_t extra_max_us = 2 * RAFT_DISK_STALL_MIN_US;
+    raft_reset_election_timer(raft);
+    raft->election_deadline_us += raft->election_extra_us;
+    uint64_t extra_us = 2 * raft->election_extra_us + raft->config.election_us;
+    raft->election_extra_us = extra_us < extra_max_us ? extra_us : extra_max_us;
+}
+
 static void campaign(struct raft *raft, enum raft_cause cause) {
     raft_because(raft, cause, raft->leader, 0);
     raft->role = RAFT_CANDIDATE;
@@ -139,7 +150,7 @@ static void campaign(struct raft *raft, enum raft_cause cause) {
     raft->leader_excuse = (struct raft_excuse){0};
     /* Its own vote counts once it is durable: raft_count_own_vote(). */
     raft->votes_granted = raft->votes_refused = 0;
-    raft_reset_election_timer(raft);
+    await_outcome(raft);
     ask_voters(raft, (struct raft_message){
                          .type = RAFT_VOTE,
                          .as.vote = {.last_index = raft_log_last_index(&raft->log),
@@ -301,7 +312,7 @@ void raft_on_vote(struct raft *raft, const struct raft_message *message) {
             raft_because(raft, RAFT_CAUSE_VOTED, message->from, 0);
         raft_become_follower(raft, raft->term, 0);
         raft->voted_for = message->from;
-        raft_reset_election_timer(raft);
+        await_outcome(raft);
     }
     raft_send(raft, (struct raft_message){.type = RAFT_VOTE_REPLY,
                                           .to = message->from,

@@ -152,6 +152,7 @@ struct raft {
     /* Follower and candidates. */
     uint64_t verified_index; /* equal to this term's leader's log up to here */
     uint64_t election_deadline_us;
+    uint64_t election_extra_us; /* added to the timeout after its next vote; 0 with a leader */
     uint64_t
         heard_us;   /* when its leader was last heard, or it last led; 0: never since the start */
     bool is_needed; /* since then a voter would have led that lacks what this log has */

@@ -5,9 +5,11 @@
 #include "src/server/peer/peers.h"
 #include "storages/core/structures/settings.h"
 
+/* With priority 0, the core never campaigns, so it keeps the id of a leader that has gone. */
 static uint32_t core_leader(const struct server *server) {
     const struct raft *raft = replica_raft(server->replica);
-    return raft == NULL ? 0 : raft_leader(raft);
+    if (raft == NULL || raft_declines_election(raft, server->turn_began_us)) return 0;
+    return raft_leader(raft);
 }
 
 uint32_t status_leader(const struct server *server) {
@@ -33,11 +35,9 @@ bool status_takes_writes(const struct server *server) {
     return server_serves(server) && replica_outage(server->replica) == OUTAGE_NONE;
 }
 
-/* A node receives heartbeats on the leader's connections, but sends on its own. With priority 0, it
- * also keeps the id of a leader that has gone. */
+/* A node receives heartbeats on the leader's connections, but sends on its own. */
 static bool reaches_leader(const struct server *server) {
     if (status_is_leader(server)) return true;
-    if (raft_declines_election(replica_raft(server->replica), server->turn_began_us)) return false;
     struct peer_status link;
     return server->peers != NULL && peers_status(server->peers, core_leader(server), &link) &&
            link.connected;

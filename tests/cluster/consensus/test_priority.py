@@ -42,6 +42,7 @@ def test_no_candidate(leader_returns):
             await_fact(lambda node=node: f"{TROUBLE}: run {REMEDY}" in ask(node, "RAFT STATUS"), "RAFT STATUS")
             await_fact(lambda node=node: f"{TROUBLE}: run {REMEDY}" in node.log(), "the server log")
             check("raft_serves:0" in ask(node, "INFO raft"), "it does not claim to serve")
+            check("raft_leader_id:0" in ask(node, "INFO raft"), "it names no leader")
 
         expect(ask(survivors[0], REMEDY), "+OK", "the remedy")
         for node in survivors:

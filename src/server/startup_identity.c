@@ -128,10 +128,11 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
     bool is_read = !restore_is_wanted(server) && import_is_missing(server);
     if (wrong == ERROR_NONE && !is_read && !restore_judge(server, &begins_anew, error))
         return false;
-    bool has_nothing = wrong == ERROR_NOT_FOUND || begins_anew || import_is_missing(server);
+    bool is_usable = wrong == ERROR_NONE || wrong == ERROR_NOT_FOUND;
+    bool is_new = is_usable && !identity_is_founded(&server->identity);
+    bool has_nothing = is_new || begins_anew || import_is_missing(server);
     if (has_nothing && !restore_is_pending(server) && !aof_import_choose(server, error))
         return false;
-    bool is_usable = wrong == ERROR_NONE || wrong == ERROR_NOT_FOUND;
     if (is_usable && !witness_check_directory(server, error)) return false;
     if (wrong == ERROR_NOT_FOUND || begins_anew) {
         if (!begins_anew && has_orphaned_log(server, error)) return false;

@@ -254,6 +254,21 @@ def import_aof(form):
     return node, redis, name
 
 
+def test_restart_before_the_bootstrap_with_an_aof():
+    redis = redis_files("new")
+    members = nodes.Cluster(build.SERVER, 2, ["--appendonly", "yes"]).nodes
+    first = members[0]
+    shutil.copytree(path(redis, "appendonlydir"), path(first, "appendonlydir"))
+    shutil.copy(path(redis_files("stale")), first.directory)
+    first.start()
+    wait_until(path(first, "node").exists, "the node waits for the other one", [first])
+    first.kill()
+    for node in members:
+        node.start()
+    nodes.wait_until_served(members)
+    expect([node.do("GET", "key") for node in members], ["new"] * 2, "the data of the AOF")
+
+
 def read_from_redis(redis, *arguments):
     redis.command += arguments
     redis.start()

@@ -55,13 +55,14 @@ def differences(here, there):
 
 
 def normalize(entry):
-    """Without the fields of XINFO STREAM that only newer servers have."""
+    """Without the fields of XINFO STREAM that only newer servers have, and without the lag. That is not stored:
+    each version computes it in its own way, from fields that are compared."""
     entry = dataset.normalize(entry)
     if not isinstance(entry, tuple) or entry[0] != b"stream":
         return entry
     value = entry[2]
     for field in (b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added",
-                  b"iids-duplicates", b"nacked-count"):
+                  b"iids-duplicates", b"nacked-count", b"lag"):
         value = corpus.without(value, field)
     return entry[0], entry[1], value
 

@@ -166,6 +166,14 @@ static struct bytes batch_image(const struct batch *batch) {
     return bytes_of(batch->image, ENTRY_HEADER_SIZE + batch->body_size);
 }
 
+/* A single node with a lazy `appendfsync` may lose its last writes, but a revoked login must not
+ * return. */
+static bool needs_sync(const struct replica *replica, const struct batch *batch) {
+    return !journal_is_synced(replica->journal) &&
+           replica->config.sync_shared == JOURNAL_SYNC_ALWAYS &&
+           batch_may_change_catalog(batch_image(batch).data, replica->config.registry);
+}
+
 /* The image may stand in the log (and be on its way to the disk) from an earlier term: then a copy
  * of it is proposed. */
 static void propose_own(struct replica *replica, struct batch *batch) {
@@ -179,6 +187,8 @@ static void propose_own(struct replica *replica, struct batch *batch) {
         return;
     }
     origin->last = batch->number;
+    if (UNLIKELY(needs_sync(replica, batch)))
+        journal_write_synced(replica->journal, raft_last_index(replica->raft) + 1);
     if (!batch->header_used && batch->instead == NULL) {
         batch->header_used = true;
         replica_propose_image(replica, chunk_hold(batch->chunk), batch->image);

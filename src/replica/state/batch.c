@@ -185,6 +185,14 @@ bool batch_has_script(const char *image, const struct command_registry *registry
     return has_command(image, registry, is_script);
 }
 
+static bool changes_catalog(const struct command *command) {
+    return command->changes_catalog != NULL;
+}
+
+bool batch_may_change_catalog(const char *image, const struct command_registry *registry) {
+    return has_command(image, registry, changes_catalog);
+}
+
 /* Lua's % and the sign of NaN differ. The other commands compute with a long double, which for a
  * blocking pop is its timeout. */
 static bool depends_on_architecture(const struct command *command) {

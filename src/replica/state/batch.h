@@ -161,6 +161,8 @@ static inline bool command_record_begins_unit(const struct command_record *recor
 bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record);
 /* Whether the entry has a command of the group "scripting", also inside a transaction. */
 bool batch_has_script(const char *image, const struct command_registry *registry);
+/* Whether it has a command that can change users, functions or settings. */
+bool batch_may_change_catalog(const char *image, const struct command_registry *registry);
 /* Whether it has a command whose result may differ between x86-64 and arm64. Scripts are such. */
 bool batch_depends_on_architecture(const char *image, const struct command_registry *registry);
 

@@ -102,6 +102,17 @@ def test_power_loss_after_a_new_password(mode):
     expect((accepts(node, "new"), accepts(node, "old")), (True, False), "the passwords that work")
 
 
+@pytest.mark.parametrize("lines", ["ACL DELUSER app", "ACL SETUSER app off", "MULTI; ACL SETUSER app <secret; EXEC"])
+def test_power_loss_after_a_revocation(lines):
+    node = single_node(*EVERYSEC, "--user", "app", "on", ">secret", "~*", "+@all")
+    client = start(node)
+    write_unsynced(client)
+    for line in lines.split("; "):
+        check(client.ask(line) in (1, "+OK", "+QUEUED", ["+OK"]), line)
+    lose_power(node)
+    check(start(node).do("AUTH", "app", "secret").startswith("-WRONGPASS"), "the login stays revoked")
+
+
 def test_power_loss_after_the_bootstrap():
     node = single_node(*EVERYSEC, "--user", "app", "on", ">secret", "~*", "+@all")
     start(node)

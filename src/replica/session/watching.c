@@ -94,14 +94,21 @@ void session_keep_own(const struct replica *replica, struct session *session,
     session->own.size += size;
 }
 
+/* It may reach keys that no argument names, as do the patterns of SORT, the labels and rules of
+ * time series, and RAFT FEED. The permissions for those are checked only while it runs. */
+static bool may_reach_unnamed_keys(const struct command *command) {
+    return (command->flags & (COMMAND_SCRIPTED | COMMAND_ADMIN)) != 0 ||
+           command->module == MODULE_TIME_SERIES ||
+           strncmp(command->name, "sort", strlen("sort")) == 0;
+}
+
 void session_note_data_after_own(const struct replica *replica, struct session *session,
                                  const struct request *request, uint8_t db) {
     if (!session->has_own_login) return;
     struct acl_request judged = {
         .command = request->command, .args = request->args, .count = request->count, .db = db};
     uint32_t at;
-    if (session->own_login == RECORD_OF_NOBODY ||
-        (request->command->flags & COMMAND_SCRIPTED) != 0 ||
+    if (session->own_login == RECORD_OF_NOBODY || may_reach_unnamed_keys(request->command) ||
         storages_judge(replica->storages, replica->config.registry, session->own_login, &judged,
                        &at) != VERDICT_ALLOWED)
         session->own_before_data = session->own.size;

@@ -14,7 +14,7 @@ NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as
 
 @pytest.fixture(scope="module")
 def roles():
-    with nodes.Cluster(build.SERVER, 3) as cluster:
+    with nodes.Cluster(build.SERVER, 3, ["--enabled-modules", "all"]) as cluster:
         nodes.avoid_elections(cluster)
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
         nodes.await_ok(leader, "ACL SETUSER app on >pw ~app:* +@all")
@@ -167,7 +167,9 @@ def test_login_in_watched_transaction(node):
     expect(transaction("AUTH default pw", "GET secret"), ["+OK", "value", "default"], "as the same user")
     expect(transaction("AUTH app pw", "SET app:1 1", "GET app:1"), ["+OK", "+OK", "1", "app"], "permitted commands")
     expect(transaction("HELLO 2 SETNAME auth AUTH app pw", "HELLO 2", "GET app:1")[2:], ["1", "app"], "HELLO")
-    for later in (["GET app:1", "GET secret"], ["AUTH default wrong", "GET secret"], ["EVAL return(1) 0"]):
+    for later in (["GET app:1", "GET secret"], ["AUTH default wrong", "GET secret"], ["EVAL return(1) 0"],
+                  ["SORT app:list BY nosort GET secret*"], ["SORT_RO app:list BY secret*"], ["TS.MGET FILTER a=b"],
+                  ["RAFT FEED DROP secret"]):
         check(transaction("AUTH app pw", *later)[0].endswith("log in before MULTI"), f"before {later}")
 
 

@@ -245,6 +245,19 @@ Test(admission, a_command_runs_if_nothing_stands_against_it, .init = begin, .fin
     exchange(client, "MULTI\r\nPROBE a b\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n+RAN\r\n");
 }
 
+Test(admission, restricted_writes_are_refused_in_scripts_too, .init = begin, .fini = end) {
+    static const char *const catches =
+        "EVAL \"return redis.pcall('SET', 'k', 1).err and 1 or 0\" 0\r\n";
+    fence();
+    exchange(client, "SET k 1\r\n", "-" REPLY_NO_REPLICAS "\r\n");
+    exchange(client, "EVAL \"#!lua\\nreturn 1\" 0\r\n", "-" REPLY_NO_REPLICAS "\r\n");
+    exchange(client, catches, ":1\r\n");
+    exchange(client, "EXISTS k\r\n", ":0\r\n");
+    replica_restrict(replica, RESTRICT_WRITES, false);
+    exchange(client, catches, ":0\r\n");
+    exchange(client, "EXISTS k\r\n", ":1\r\n");
+}
+
 Test(admission, the_earlier_of_two_reasons_decides_a_command) {
     expect_order(command_reasons, COUNT_OF(command_reasons), false);
 }

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/random.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/replica_internal.h"
 #include "tests/unit/fixtures/replica_box.h"
@@ -307,6 +308,58 @@ Test(client_memory, tracked_keys_are_forgotten_above_their_limit) {
     cr_expect_eq(replica_tracking_figures(replica).keys, 10);
 }
 
+Test(client_memory, the_driver_can_evict_the_largest_clients_regardless_of_the_limit) {
+    static const size_t sizes[] = {1200 * KB, 3000 * KB, 3000 * KB, 100 * KB};
+    set_limit(0, false);
+    clients[2]->session->memory.no_evict = true;
+    for (uint32_t i = 0; i < COUNT_OF(sizes); i++) {
+        box_client_send(&box, clients[i], "MULTI\r\n");
+        send_large(clients[i], 3, "SET key", sizes[i]);
+    }
+    replica_evict_spared_clients(replica, 1);
+    cr_expect(is_evicted(1) && evictions == 1);
+    replica_evict_spared_clients(replica, UINT64_MAX);
+    cr_expect(is_evicted(0) && evictions == 2, "the small and the exempt client stay");
+}
+
+/* --- refused reads ---------------------------------------------------------------------------- */
+
+#define READ_REFUSED "-" REPLY_READ_TOO_LARGE "\r\n"
+#define DELETION_REFUSED                                                                           \
+    "-OOM command not executed, because an earlier reply of its pipeline did not fit into "        \
+    "memory.\r\n"
+
+static void expect_no_deletion_after_a_refused_read(void) {
+    static const char *const cases[][2] = {
+        {"GET big\r\nDEL big\r\n", READ_REFUSED DELETION_REFUSED},
+        {"GET big\r\nFLUSHDB\r\n", READ_REFUSED DELETION_REFUSED},
+        {"SET a 1\r\nGET big\r\nUNLINK big\r\n", "+OK\r\n" READ_REFUSED DELETION_REFUSED},
+        {"MULTI\r\nGET big\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n" READ_REFUSED},
+        {"GET a\r\nDEL a\r\n", "$1\r\n1\r\n:1\r\n"},
+        {"GET big\r\n", READ_REFUSED},
+        {"DEL big\r\n", ":1\r\n"}, /* The client has seen the error. */
+    };
+    send_large(control, 3, "SET big", 2 * LIMIT);
+    settle();
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        box_client_send(&box, clients[0], cases[i][0]);
+        cr_expect(box_client_expect(&box, clients[0], cases[i][1]), "%s", cases[i][0]);
+    }
+    cr_expect_eq(evictions, 0);
+}
+
+Test(client_memory, a_read_above_the_default_limit_stops_the_deletions_of_its_pipeline) {
+    set_limit(LIMIT, false);
+    expect_no_deletion_after_a_refused_read();
+}
+
+Test(client_memory, a_read_above_the_default_output_limit_stops_the_deletions_of_its_pipeline) {
+    set_limit(8 * LIMIT, false);
+    replica_set_output_limits(
+        replica, (struct replica_output_limits){.normal_bytes = LIMIT, .is_default = true});
+    expect_no_deletion_after_a_refused_read();
+}
+
 /* --- blocked clients -------------------------------------------------------------------------- */
 
 static void push_jobs(void) {
@@ -345,6 +398,21 @@ Test(client_memory, the_default_limit_refuses_no_popped_element) {
     set_limit(LIMIT, false);
     all_send("BLPOP jobs 0\r\n");
     push_jobs();
+    cr_expect_eq(count_served(100 * KB), CLIENTS);
+    expect_jobs(0);
+}
+
+Test(client_memory, a_popped_element_may_exceed_the_default_output_limit) {
+    set_limit(LIMIT, false);
+    replica_set_output_limits(
+        replica, (struct replica_output_limits){.normal_bytes = 50 * KB, .is_default = true});
+    for (uint32_t i = 0; i < CLIENTS / 2; i++)
+        box_client_send(&box, clients[i], "BLPOP jobs 0\r\n");
+    settle();
+    push_jobs();
+    settle();
+    for (uint32_t i = CLIENTS / 2; i < CLIENTS; i++)
+        box_client_send(&box, clients[i], "BLPOP jobs 0\r\n");
     cr_expect_eq(count_served(100 * KB), CLIENTS);
     expect_jobs(0);
 }

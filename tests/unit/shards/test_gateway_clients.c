@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "src/replica/gateway/gateway.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/slot_checks.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/cluster/slot_rules.h"
@@ -456,4 +457,46 @@ Test(gateway, a_departure_precedes_later_commands_at_every_stage) {
         EXPECT(ask(producer, "RPUSH b job\r\n"), ":1");
         EXPECT(ask(producer, "DEL b\r\n"), ":1");
     }
+}
+
+/* The push is in the shard's log before the departure, and the session is not closed yet. */
+Test(gateway, an_element_for_a_departed_client_is_put_back) {
+    cr_expect_not(replica_gateway_has_blocked(gateway));
+    struct client *worker = block(connect_to(A, true), "BLPOP b 0\r\n");
+    cr_expect(replica_gateway_has_blocked(gateway));
+    separate(A, B);
+    EXPECT(call(B, "RPUSH", "b", "job"), ":1");
+    EXPECT(CALL(B, BYTES("LLEN"), BYTES("b")), ":0");
+    replica_client_departs(gateway, worker->box->session, DEPARTURE_HUNG_UP);
+    heal();
+    AWAIT(is_ending(worker));
+    EXPECT(after(SECOND, worker), "");
+    EXPECT(ask(client, "LLEN b\r\n"), ":1");
+    cr_expect_not(replica_gateway_has_blocked(gateway));
+}
+
+Test(gateway, a_half_closed_client_gets_an_element_that_was_there_already) {
+    EXPECT(ask(client, "RPUSH b job\r\n"), ":1");
+    replica_client_departs(gateway, client->box->session, DEPARTURE_HUNG_UP);
+    cr_expect_not_null(strstr(ask(client, "BLPOP b 0\r\n"), "job"));
+    shard_box_run(&box, SECOND);
+    EXPECT(CALL(B, BYTES("LLEN"), BYTES("b")), ":0");
+}
+
+Test(gateway, a_refused_read_stops_the_deletions_that_may_reach_its_key) {
+    static const char *const pipelines[] = {"GET b\r\nDEL b\r\n", "GET b\r\nFLUSHDB\r\n",
+                                            "MGET b c\r\nDEL b\r\n", "GET c\r\nGET b\r\nDEL b\r\n"};
+    EXPECT(ask(client, "SETRANGE b 299999 x\r\n"), ":300000");
+    replica_set_client_memory_limit(gateway,
+                                    (struct client_memory_limit){.total_bytes = 200 * KIB});
+    for (size_t i = 0; i < COUNT_OF(pipelines); i++) {
+        const char *replies = ask(client, pipelines[i]);
+        cr_expect(strstr(replies, REPLY_READ_TOO_LARGE) != NULL &&
+                      strstr(replies, "an earlier reply of its pipeline") != NULL,
+                  "%s%s", pipelines[i], replies);
+        EXPECT(ask(client, "STRLEN b\r\n"), ":300000");
+    }
+    send_text(client, "GET c\r\nDEL b\r\n");
+    shard_box_run(&box, SECOND);
+    EXPECT(CALL(B, BYTES("EXISTS"), BYTES("b")), ":0");
 }

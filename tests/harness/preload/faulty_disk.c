@@ -219,5 +219,8 @@ int openat64(int directory, const char *path, int flags, ...) {
     mode_t mode = flags & O_CREAT ? va_arg(arguments, mode_t) : 0;
     va_end(arguments);
     if (fails((flags & O_CREAT) != 0 && is_on("closed"), EIO)) return -1;
+    /* A snapshot would free log files for reuse, so the log would never run out of space. */
+    bool is_new_snapshot = (flags & O_CREAT) != 0 && strncmp(path, "snapshot-", 9) == 0;
+    if (fails(is_new_snapshot && is_on("full"), ENOSPC)) return -1;
     return (int)syscall(SYS_openat, directory, path, flags, mode);
 }

@@ -248,12 +248,15 @@ def test_interruptions(node, tries_both):
             node.kill()
         else:
             expect(set(os.listdir(node.directory)) - {"known-dumps"},
-                   {"access", "before-recovery-1", "lock", "node", "recovered", "snapshot.rdb"}, f"step {step}")
+                   {"access", "before-recovery-1", "last-run", "lock", "node", "recovered", "snapshot.rdb"},
+                   f"step {step}")
+            check(pathlib.Path(node.directory, "last-run").samefile(pathlib.Path(original, "last-run")),
+                  f"step {step}: the record of the dump, the AOF and the configuration stays with them")
             check(f"2 keys: term 2, last index {index + 1}," in run(node.directory, "--recover").stdout,
                   f"step {step}: the new directory")
         old = pathlib.Path(node.directory, "before-recovery-1")
         check(all(old.joinpath(name).samefile(pathlib.Path(original, name))
-                  for name in old_names - {"lock", "known-dumps"}), f"step {step}: the old files are kept")
+                  for name in old_names - {"lock", "known-dumps", "last-run"}), f"step {step}: the old files are kept")
         outcomes.add((is_committed, by_start))
     expect(len(outcomes), 3, "failures before and after the commit point")
 

@@ -6,7 +6,10 @@
  * its end, and the node is killed before any of its effects leave.
  *
  * The key of an acknowledged transaction must exist in the end, unless the operator forced a skip.
- * A node that has applied a command that was skipped without FORCE fails the digest check. */
+ * A node that has applied a command that was skipped without FORCE fails the digest check.
+ *
+ * Random faults seldom hide the only node that has applied a command until its skip is forced. With
+ * --forced-skips, the first transaction spares the node that gets it, and a partition follows. */
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -17,6 +20,7 @@
 #include "tests/simulator/world.h"
 
 enum { POISONS_MAX = 5, SHARD_POISONS_MAX = 2, COMMAND_ID_CRASH = 699, ANSWER_US = 300 * 1000 };
+enum { ISOLATION_US = 15 * 1000 * 1000 };
 
 struct poison {
     uint32_t victims;    /* the nodes that it kills, as bits 1 << id */
@@ -34,7 +38,8 @@ struct crashing {
     struct poison poisons[POISONS_MAX + 1]; /* the last one for crashing_send() */
     uint32_t count;
     uint64_t next_poison_us, next_look_us;
-    bool is_impatient; /* the operator forces skips while faults go on */
+    bool is_impatient;          /* the operator forces skips while faults go on */
+    uint64_t isolated_until_us; /* of the first poison's survivor; 0: not isolated yet */
 };
 
 /* A command's function has no context of its own. Of several shards, only one has crashes. */
@@ -89,6 +94,7 @@ static const struct command_family crash_family = {&crash_row, 1};
 
 void crashing_create(struct world *world) {
     bool is_wanted = random_mix(world->options->seed ^ 0xc4a5) % 4 == 0;
+    is_wanted |= world->options->forces_skips;
     if (world->coordinator != NULL)
         is_wanted = current_world == NULL && random_mix(world->options->seed ^ 0xc4a5) % 24 == 0;
     is_wanted &=
@@ -98,7 +104,7 @@ void crashing_create(struct world *world) {
     random_init(&crashing->random, world->options->seed);
     if (world->coordinator == NULL)
         crashing->next_poison_us = random_next(&crashing->random) % 2000000;
-    crashing->is_impatient = by_chance(crashing, 400);
+    crashing->is_impatient = by_chance(crashing, 400) || world->options->forces_skips;
     command_registry_add(world->registry, &crash_family);
     current_world = world;
 }
@@ -138,6 +144,8 @@ static void send_poison(struct world *world, struct node *node) {
     crashing->poisons[number] =
         (struct poison){.victims = victims[random_next(&crashing->random) % COUNT_OF(victims)],
                         .only_in_replay = by_chance(crashing, 250)};
+    if (world->options->forces_skips && number == 0)
+        crashing->poisons[0] = (struct poison){.victims = ~(1u << node->id)};
     crashing->next_poison_us = world->now_us + (by_chance(crashing, 400) ? 0 : 1500 * 1000);
     world_trace(world, number, "n%u gets poison %u for the nodes of mask %x%s", node->id, number,
                 crashing->poisons[number].victims,
@@ -317,15 +325,34 @@ static bool is_only_copy_corrupt(const struct world *world, const struct node *s
 
 /* A shard gets its few poisons during handovers. */
 static bool may_poison(const struct world *world) {
+    if (world->options->forces_skips) return world->crashing->count == 0;
     if (world->coordinator == NULL) return world->crashing->count < POISONS_MAX;
     return world->crashing->count < SHARD_POISONS_MAX && ownership_has_open_step(world) &&
            !world->coordinator->split.has_begun;
+}
+
+static void isolate_survivor(struct world *world, const struct node *node) {
+    struct crashing *crashing = world->crashing;
+    bool has_survived = (crashing->poisons[0].applied_by & 1u << node->id) != 0;
+    if (!has_survived || world->healed || crashing->isolated_until_us != 0) return;
+    crashing->isolated_until_us = world->now_us + ISOLATION_US;
+    faults_isolate(world, node->id, ISOLATION_US);
+}
+
+static bool is_forced(struct world *world) {
+    return world->crashing->poisons[0].is_forced;
+}
+
+void crashing_await_force(struct world *world) {
+    if (world->crashing != NULL && world->node_count > 1)
+        world_run_until(world, world->crashing->isolated_until_us, is_forced);
 }
 
 void crashing_tend(struct world *world, struct node *node) {
     struct crashing *crashing = world->crashing;
     if (replica_state(node->replica) != REPLICA_RUNNING) return;
     count_skips(world, node);
+    if (world->options->forces_skips) isolate_survivor(world, node);
     struct halt_status halt = replica_halt_status(node->replica);
     trace_halt(world, node, &halt);
     if (!world->healed && may_poison(world) && replica_serves(node->replica) &&

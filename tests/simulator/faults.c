@@ -137,17 +137,25 @@ static void part_pair(struct world *world, uint64_t us) {
     world_trace(world, a << 8 | b, "partition: between n%u and n%u", a, b);
 }
 
+static void cut_sides(struct world *world, uint32_t side, uint64_t us) {
+    for (uint32_t from = 1; from <= world->node_count; from++) {
+        for (uint32_t to = 1; to <= world->node_count; to++)
+            if ((side >> from & 1) != (side >> to & 1)) cut(world, FAULT_partitions, from, to, us);
+    }
+    world_trace(world, side, "partition: nodes of mask %x on one side", side);
+}
+
+void faults_isolate(struct world *world, uint32_t id, uint64_t us) {
+    cut_sides(world, 1u << id, us);
+}
+
 static void part_sides(struct world *world, uint64_t us) {
     uint32_t side = 1u << victim(world)->id;
     if (world->node_count > 3 && world_chance(world, 500)) side |= 1u << victim(world)->id;
     /* Where nodes come and go, old and new ones on either side. */
     bool is_mixed = world->fault_on[FAULT_members] && world_chance(world, 500);
     if (is_mixed) side |= (uint32_t)world_below(world, 1u << (NODES_MAX + 1));
-    for (uint32_t from = 1; from <= world->node_count; from++) {
-        for (uint32_t to = 1; to <= world->node_count; to++)
-            if ((side >> from & 1) != (side >> to & 1)) cut(world, FAULT_partitions, from, to, us);
-    }
-    world_trace(world, side, "partition: nodes of mask %x on one side", side);
+    cut_sides(world, side, us);
 }
 
 static void part(struct world *world) {

@@ -17,9 +17,10 @@ struct planted_bug {
     uint32_t witness; /* bits of enum witness_planted */
     uint32_t search;  /* bits of enum search_planted; these bugs are sought with --search */
     uint32_t gateway; /* bits of enum gateway_planted; these bugs are sought with --standalone */
-    bool needs_witnesses;  /* the other bugs are sought in seeds without them */
-    bool needs_sieges;     /* it is sought with --sieges */
-    bool needs_slow_nodes; /* it is sought with --slow-nodes */
+    bool needs_witnesses;    /* the other bugs are sought in seeds without them */
+    bool needs_sieges;       /* it is sought with --sieges */
+    bool needs_slow_nodes;   /* it is sought with --slow-nodes */
+    bool needs_forced_skips; /* it is sought with --forced-skips */
 };
 enum { PLANTED_CHEAP = 100 };
 

@@ -50,6 +50,7 @@ static void usage(void) {
         "         --standalone    the same, with clients that stay on one node\n"
         "         --sieges        every seed that is not calm has sieges, instead of one in five\n"
         "         --slow-nodes    most faults are pauses, and a fault that stays is a slow disk\n"
+        "         --forced-skips  a command is skipped that a partitioned node has applied\n"
         "         --search        clients also write indexed hashes and query them\n"
         "         --witness       every seed has witnesses, instead of one in eight\n"
         "         --planted NAME  switches a mistake on; NAME is one of:\n");
@@ -280,6 +281,7 @@ static void complain(const struct options *options, uint64_t seed,
     if (options->world.has_search) printf(" --search");
     if (options->world.has_sieges) printf(" --sieges");
     if (options->world.has_slow_nodes) printf(" --slow-nodes");
+    if (options->world.forces_skips) printf(" --forced-skips");
     if (options->world.witnesses == WITNESSES_ALWAYS) printf(" --witness");
     if (options->only != NULL) printf(" --planted %s", options->only);
     printf("\n");
@@ -423,6 +425,7 @@ static void choose_seeds_for(struct world_options *world, const struct planted_b
     world->has_search |= bug->search != 0;
     world->has_sieges |= bug->needs_sieges;
     world->has_slow_nodes |= bug->needs_slow_nodes;
+    world->forces_skips |= bug->needs_forced_skips;
     if (bug->needs_witnesses) world->witnesses = WITNESSES_ALWAYS;
     if (world->witnesses == WITNESSES_BY_SEED) world->witnesses = WITNESSES_NEVER;
 }
@@ -583,6 +586,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.has_sieges = true;
         } else if (strcmp(name, "--slow-nodes") == 0) {
             options.world.has_slow_nodes = true;
+        } else if (strcmp(name, "--forced-skips") == 0) {
+            options.world.forces_skips = true;
         } else if (strcmp(name, "--trace") == 0) {
             options.world.trace = true;
         } else if (strcmp(name, "--cheap") == 0) {
@@ -597,6 +602,7 @@ static struct options options_of(int count, char **arguments) {
     }
     if (options.jobs < 1 || options.jobs > JOBS_MAX || options.world.nodes > NODES_MAX) usage();
     if (options.world.has_search && options.world.has_shards) usage();
+    if (options.world.forces_skips && options.world.has_shards) usage();
     if (options.only == NULL) return options;
     choose_seeds_for(&options.world, planted_of(options.only));
     if (!options.find_planted) plant(&options.world, planted_of(options.only));

@@ -680,6 +680,7 @@ static bool lives_through_a_hang(struct world *world) {
 
 static void live(struct world *world) {
     world_run_until(world, world_between(world, 2000, 8000) * 1000, NULL);
+    if (world->options->forces_skips && !world->result->violated) crashing_await_force(world);
     if (world->result->violated) return;
     bool has_witnesses = world->witnesses.is_used;
     if (has_witnesses && !witness_stages_under_faults(world)) return;

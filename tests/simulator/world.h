@@ -285,6 +285,7 @@ struct world_options {
     bool has_search;     /* searching.c */
     bool has_sieges;     /* in every seed that is not calm */
     bool has_slow_nodes; /* most faults are pauses, and every ailment is a slow disk */
+    bool forces_skips;   /* a command is skipped that a partitioned node has applied */
     bool has_shards;     /* several Raft groups */
     bool has_standalone; /* and clients that do not follow slots: shards/standalone.h */
     bool trace;          /* a line an event on standard output */
@@ -664,6 +665,7 @@ void faults_end(struct world *world, const struct event *event);
 void faults_heal(struct world *world, bool leaves_one);
 /* One node of a cluster that is well falls ill. */
 void faults_fall_ill(struct world *world);
+void faults_isolate(struct world *world, uint32_t id, uint64_t us);
 void faults_hang_one(struct world *world); /* a disk, until the next healing */
 void faults_flap(struct world *world, const struct event *event);
 /* There is a new leader, or a leader begins a change of the members: trouble likes such moments. */
@@ -814,6 +816,7 @@ bool crashing_excuses_digest(const struct node *node);
  * transaction counts the changes before it, so it may then hold on one of the two states only. */
 bool crashing_has_rewritten(const struct world *world);
 uint64_t crashing_patience_us(const struct world *world);
+void crashing_await_force(struct world *world); /* Prolongs the faults for --forced-skips. */
 void crashing_judge(struct world *world);
 void crashing_destroy(struct world *world);
 

@@ -226,7 +226,10 @@ Test(disk, a_full_follower_holds_nobody_up) {
 Test(disk, one_that_copies_on_write_is_full_and_not_broken) {
     struct cluster *cluster = create_running(1);
     redisContext *first = node_connect(cluster, 0), *later = node_connect(cluster, 0);
+    long long appends = node_info(cluster, 0, "raft_log_appends");
     cr_expect_eq(ask_integer(first, "INCR counter"), 1);
+    /* The durable marker follows. It must not find the disk full before the next command does. */
+    AWAIT(node_info(cluster, 0, "raft_log_appends") >= appends + 2);
     switch_on(cluster, 0, "copying");
     redisReply *reply = NULL;
     int sent = 0;

@@ -28,6 +28,7 @@ ACCEPTED = (
     ("SETBIT wa 9 1", "SETBIT wb 10 1", "RPUSH l a b", "SORT l BY w* ALPHA"),
     (PLACES, f"GEOSEARCH z {NEAREST} 1"),
     (PLACES, f"GEOSEARCHSTORE near z {NEAREST} 1", "ZRANGE near 0 -1"),
+    ("XADD x 1 a 1", "WATCH x", "XSETID x 2", "MULTI", "SET k a", "EXEC", "GET k"),
 )
 
 
@@ -54,6 +55,7 @@ REPORTED = (
     ((r'RPUSH l a "\x00"', "SORT l ALPHA"), sides.encode([b"a", b"\0"])),
     (("GEOADD z 1 0 a 2 0 b", f"GEOSEARCH z {NEAREST} 1"), array("b")),
     ((PLACES, f"GEOSEARCH z {NEAREST} 2"), array("b")),
+    (("XADD x 1 a 1", "XSETID x 2", "MULTI", "SET k a", "EXEC"), b"*-1\r\n"),
 )
 
 

@@ -13,17 +13,20 @@ UNSTABLE_FROM = 7
 
 
 class Sort:
-    """The options of SORT that affect its order."""
+    """The options of SORT that affect its order, and the key in which it stores the result."""
 
     VALUE_COUNTS = {b"BY": 1, b"GET": 1, b"STORE": 1, b"LIMIT": 2}
 
     def __init__(self, words):
         self.options, patterns, at = set(), [], 2
+        self.destination = None
         while at < len(words):
             option = words[at].upper()
             self.options.add(option)
             if option == b"BY":
                 patterns += words[at + 1:at + 2]
+            if option == b"STORE" and at + 1 < len(words):
+                self.destination = words[at + 1]
             at += 1 + self.VALUE_COUNTS.get(option, 0)
         self.keeps_order = any(b"*" not in pattern for pattern in patterns)
         self.weights = patterns[-1] if patterns and not self.keeps_order else b"#"

@@ -8,9 +8,10 @@ import time
 
 import pytest
 
-from compare import sides
+from compare import sides, ties
 from compare.grammar import read_commands
-from compare.sequences import Sequences
+from compare.judge import Story, elements
+from compare.sequences import Asked, Sequences, probes
 from compare.values import take_dumps
 from harness import build, corpus, dataset, nodes, programs, references, seeds
 from harness.checks import check, expect
@@ -60,6 +61,41 @@ def first_difference(here, there):
     return None
 
 
+def with_lengths(values, keys):
+    """Reduces the lists under these keys to their expiry and length. A digest shows only that the key exists."""
+    def reduced(entry):
+        if isinstance(entry, bytes):
+            return "exists"
+        return [entry[1], len(elements(entry[2]))] if entry[0] == b"list" else entry
+    return {key: reduced(entry) if key[1] in keys else entry for key, entry in values.items()}
+
+
+class UnorderedStores:
+    """Follows a sequence to find the lists that SORT stores in an order that Redis leaves unspecified."""
+
+    def __init__(self):
+        self.story, self.queued = Story(), []
+
+    def executed(self, step, replies):
+        """Each command with its reply. Those of a transaction follow at its EXEC."""
+        for asked, reply in zip(step, replies):
+            if reply == b"+QUEUED\r\n":
+                self.queued.append(asked)
+                continue
+            yield from zip(self.queued, elements(reply) or ()) if asked.name == "exec" else [(asked, reply)]
+            if asked.name in ("exec", "discard"):
+                self.queued = []
+
+    def destinations(self, step, replies):
+        keys = []
+        for asked, reply in self.executed(step, replies):
+            if (asked.name == "sort" and re.match(rb":[1-9]", reply)
+                    and ties.is_unordered(asked.name, asked.words, self.story.probed)):
+                keys.append(ties.Sort(asked.words[3:] if asked.words[0] == b"EVAL" else asked.words).destination)
+            self.story.add(asked, reply)
+        return keys
+
+
 class Pair:
     def __init__(self, redis, replica, node):
         self.node, self.replica = node, Connection(replica)
@@ -102,8 +138,9 @@ class Pair:
                    "the replica catches up")
         return info(self.replica, "stats")["unexpected_error_replies"] != "0"
 
-    def compare(self, title):
-        """A key may expire between the two readings, so a difference must persist."""
+    def compare(self, title, unordered=()):
+        """A key may expire between the two readings, so a difference must persist. The lists under the keys in
+        `unordered` may have other elements."""
         for _ in range(3):
             if problem := self.await_copy():
                 # Redis 8.8 sends MSETEX with two expiry options, which its own replica skips with an error.
@@ -111,7 +148,7 @@ class Pair:
                 self.reset()
                 self.synchronize()
                 return False
-            if not (found := first_difference(*map(self.read, self.clients))):
+            if not (found := first_difference(*(with_lengths(self.read(each), unordered) for each in self.clients))):
                 break
         check(not found, f"{title}: {found}")
         return True
@@ -160,6 +197,23 @@ def breaks_redis_6(asked):
     return pattern is not None and any(re.fullmatch(pattern, word) for word in asked.words)
 
 
+def run_sequence(pair, side, steps, title):
+    stores = UnorderedStores()
+    for step in steps:
+        if pair.is_old and any(map(breaks_redis_6, step)):
+            continue
+        client = side.client(2)
+        # Redis 6.2 has no SORT_RO.
+        dataset.send_all(client, [[b"SORT", *asked.words[1:]] if pair.is_old and asked.is_probe
+                                  and asked.name == "sort_ro" else asked.words for asked in step])
+        unordered = stores.destinations(step, sides.read(client, len(step)))
+        shown = [corpus.join_words(asked.words)[:200] for asked in step]
+        if pair.has_new_writes() and not pair.compare(f"{title}: {shown}", unordered):
+            break
+        if unordered:  # Later commands would spread the difference.
+            dataset.ask_all(client, [[b"DEL", *unordered]])
+
+
 def run_random_commands(pair, numbered):
     """Every tenth sequence also goes through a full sync. `numbered` yields the seed and the number of each."""
     side = sides.Side("source", pair.redis.address)
@@ -169,13 +223,7 @@ def run_random_commands(pair, numbered):
     commands = {name: row for name, row in theirs.items() if name in known}
     for seed, number in numbered:
         pair.reset()
-        for step in Sequences(commands, seed).make(number):
-            if pair.is_old and any(map(breaks_redis_6, step)):
-                continue
-            dataset.ask_all(side.client(2), [asked.words for asked in step])
-            shown = [corpus.join_words(asked.words)[:200] for asked in step]
-            if pair.has_new_writes() and not pair.compare(f"seed {seed}, sequence {number}: {shown}"):
-                break
+        run_sequence(pair, side, Sequences(commands, seed).make(number), f"seed {seed}, sequence {number}")
         dataset.ask_all(side.client(2), [[b"DISCARD"], [b"SELECT", b"0"]])
         if number % 10 == 0:
             pair.synchronize()
@@ -193,6 +241,16 @@ def pair(reference):
 @pytest.mark.full
 def test_random_commands(pair):
     run_random_commands(pair, ((1, number) for number in range(10)))
+
+
+@pytest.mark.full
+def test_sort_with_equal_weights(pair):
+    """Each Redis process orders the ties by its own hash table, so even its replicas differ from each other."""
+    members = " ".join(f"{number} m{number}" for number in range(20))
+    sort = Asked.text("SORT z BY missing* LIMIT 2 3 ALPHA STORE list")
+    step = [*probes(sort.name, sort.words), sort]
+    steps = [[Asked.text(f"ZADD z {members}")], step, [Asked.text("MULTI")], step, [Asked.text("EXEC")]]
+    run_sequence(pair, sides.Side("source", pair.redis.address), steps, "equal weights")
 
 
 @pytest.mark.long

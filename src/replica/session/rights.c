@@ -192,17 +192,39 @@ static void follow_kills(struct replica *replica, struct session *session) {
 /* --- sessions -----------------------------------------------------------------------------------
  */
 
+/* NULL if the user has no account. */
+static const struct user *user_of(struct replica *replica, const struct session *session) {
+    return users_may_bind(storages_users(replica->storages), session->user)
+               ? storages_user(replica->storages, replica->config.registry, session->user)
+               : NULL;
+}
+
 static void bind(struct replica *replica, struct session *session) {
-    const struct users *users = storages_users(replica->storages);
-    const struct user *user =
-        users_may_bind(users, session->user)
-            ? storages_user(replica->storages, replica->config.registry, session->user)
-            : NULL;
+    const struct user *user = user_of(replica, session);
     session->is_bound = session->awaits_user || (user != NULL && !user_is_free(user));
 }
 
+/* As in Redis, a subscriber that switches users keeps its subscriptions. They are checked only when
+ * the new user's channel permissions change. */
+static void inherit_topics(struct replica *replica, struct session *session) {
+    const struct user *user = session->subscriptions == 0 ? NULL : user_of(replica, session);
+    session->login.has_inherited_topics = user != NULL && !session_may_hear_all(session, user);
+    if (session->login.has_inherited_topics)
+        session->login.channels_hash = user_channels_hash(user);
+}
+
+static bool keeps_topics(struct session *session, const struct user *user) {
+    if (session->login.has_inherited_topics &&
+        session->login.channels_hash == user_channels_hash(user))
+        return true;
+    session->login.has_inherited_topics = false;
+    return session->subscriptions == 0 || session_may_hear_all(session, user);
+}
+
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user) {
+    bool switches = user != session->user;
     session->user = user;
+    if (switches) inherit_topics(replica, session);
     session->authenticated = true;
     session->is_tolerated = false;
     session->awaits_user = false;
@@ -225,8 +247,7 @@ void replica_note_users(struct replica *replica) {
         const struct user *user =
             storages_user(replica->storages, replica->config.registry, session->user);
         bind(replica, session);
-        if (user != NULL && (session->subscriptions == 0 || session_may_hear_all(session, user)))
-            continue;
+        if (user != NULL && keeps_topics(session, user)) continue;
         session->authenticated = session->authenticated && user != NULL;
         session_end(session, SESSION_ENDS_AFTER_OUTPUT);
         session_mark_dirty(replica, session);

@@ -96,12 +96,15 @@ struct session_subscribing {
     uint64_t stopped_us; /* when the oldest of that input arrived */
 };
 
-/* What decides whether a CLIENT KILL USER on another node concerns a client: session/rights.c. */
+/* What decides whether a CLIENT KILL USER on another node, or a change of users, concerns a client:
+ * session/rights.c. */
 struct session_login {
     int64_t wall_ms;
     uint64_t barrier;     /* when it has passed, the node has applied all earlier kills */
     int64_t last_kill_ms; /* the last kill of its user that was considered */
     bool is_killed;
+    bool has_inherited_topics; /* a previous user subscribed to a topic that this one is denied */
+    uint64_t channels_hash;    /* if so: user_channels_hash() at the login */
 };
 
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */

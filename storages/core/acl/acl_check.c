@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/glob.h"
+#include "base/hash.h"
 #include "base/number.h"
 #include "storages/core/command/command_docs.h"
 #include "storages/core/command/exec_condition.h"
@@ -326,4 +327,14 @@ bool user_may_hear(const struct user *user, struct bytes channel, bool is_patter
     for (uint32_t i = 0; i < user->selector_count; i++)
         if (allows_channel(&user->selectors[i], channel, is_pattern)) return true;
     return false;
+}
+
+uint64_t user_channels_hash(const struct user *user) {
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+        hash =
+            hash_bytes(buffer_bytes(&selector->channels), hash_chain(hash, selector->all_channels));
+    }
+    return hash;
 }

@@ -45,3 +45,5 @@ bool acl_check_indirect(const struct user *user, const struct rights *rights,
 
 /* Whether it may hear this channel, or what matches this pattern. */
 bool user_may_hear(const struct user *user, struct bytes channel, bool is_pattern);
+/* A hash of its channel permissions, to find out later whether they have changed. */
+uint64_t user_channels_hash(const struct user *user);

@@ -437,13 +437,20 @@ def shrink(redis, side, is_protected, lines, text):
     return lines, text
 
 
-def compare(started, numbers):
+@contextlib.contextmanager
+def with_redis(started):
+    """Yields Redis and the sides to compare with it, all with the same users."""
     # With `hz`, Redis notices the short timeouts of blocked clients soon.
     with started as sides, RedisServer("hz 500", "enable-debug-command yes") as server:
         redis = Reference("Redis", server.address, sides[0].kind)
         for side in (redis, *sides):
             side.administer(*(f"ACL SETUSER {name} reset on >pw {rules}" for name, rules in USERS.items()),
                             "AUTH admin pw")
+        yield redis, sides
+
+
+def compare(started, numbers):
+    with with_redis(started) as (redis, sides):
         for seed in numbers:
             for side in sides:
                 is_protected, lines = generate(seed, side.kind)
@@ -479,6 +486,15 @@ def three_shards(kind, directives=()):
 @pytest.mark.parametrize("count", [50, pytest.param(100, marks=pytest.mark.long)])
 def test_one_group(count):
     compare(one_group(), range(1, count + 1))
+
+
+def test_subscriber_switches_to_a_user_without_channels():
+    """A change of another user does not disconnect it."""
+    lines = ["HELLO 3 AUTH admin pw", "SSUBSCRIBE app:c", "MULTI", "ACL SETUSER changing -ping", "AUTH split pw", "EXEC"]
+    with with_redis(one_group()) as (redis, sides):
+        for side in sides:
+            text = difference(redis, side, False, lines)
+            check(text is None, f"on the {side.name}: {text}")
 
 
 @pytest.mark.long

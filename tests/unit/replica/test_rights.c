@@ -283,6 +283,30 @@ Test(rights, refuse_a_subscription_where_it_is_applied) {
     exchange(operating, "PUBLISH news x\r\n", ":0\r\n");
 }
 
+static void log_in_as(struct box_client *client, const char *name) {
+    struct replica *replica = box.replicas[client->node];
+    const struct account *account =
+        storages_find_user(replica_storages(replica), bytes_of_text(name));
+    replica_session_log_in(replica, client->session, account->number);
+}
+
+static void change_user(const char *request) {
+    exchange(operating, request, "+OK\r\n");
+    replica_box_run(&box, 1000 * 1000);
+}
+
+Test(rights, keep_a_subscription_from_before_a_login_until_the_users_channels_change) {
+    change_user("RAFT USER guest resetchannels on &room +@all\r\n");
+    exchange(working, "SUBSCRIBE news\r\n", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n");
+    log_in_as(working, "guest");
+    change_user("RAFT USER worker resetchannels resetchannels\r\n");
+    log_in_as(working, "guest");
+    change_user("RAFT USER guest resetchannels -get\r\n");
+    cr_expect_eq(working->session->ending, SESSION_STAYS);
+    change_user("RAFT USER guest resetchannels resetchannels\r\n");
+    cr_expect_eq(working->session->ending, SESSION_ENDS_AFTER_OUTPUT);
+}
+
 Test(rights, end_a_subscriber_who_may_no_longer_listen) {
     exchange(working, "SUBSCRIBE weather\r\n",
              "-NOPERM this user has no permissions to access one of the channels used as "

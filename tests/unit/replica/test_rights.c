@@ -307,6 +307,14 @@ Test(rights, keep_a_subscription_from_before_a_login_until_the_users_channels_ch
     cr_expect_eq(working->session->ending, SESSION_ENDS_AFTER_OUTPUT);
 }
 
+Test(rights, keep_a_subscription_that_the_new_user_may_have_when_it_gets_more_channels) {
+    change_user("RAFT USER guest resetchannels on &news +@all\r\n");
+    exchange(working, "SUBSCRIBE news\r\n", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n");
+    log_in_as(working, "guest");
+    change_user("RAFT USER guest resetchannels &room\r\n");
+    cr_expect_eq(working->session->ending, SESSION_STAYS);
+}
+
 Test(rights, end_a_subscriber_who_may_no_longer_listen) {
     exchange(working, "SUBSCRIBE weather\r\n",
              "-NOPERM this user has no permissions to access one of the channels used as "

@@ -14,12 +14,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     bool has_standalone = profile.standalone_port != 0 || profile.standalone_tls_port != 0;
     size_t breakage_size = strlen(profile.breakage);
     size_t behind = (has_standalone ? 4 : 0) + (breakage_size > 0 ? 1 + breakage_size : 0);
+    behind += profile.has_priority ? 4 : 0;
     CHECK(memcmp(wire.data + 1, data + 1, wire.size - 1 - behind) == 0);
     CHECK(profile_decode(buffer_bytes(&wire), &again) == ERROR_NONE);
     CHECK(again.serves == profile.serves && again.is_stopping == profile.is_stopping);
     CHECK(again.standalone_port == profile.standalone_port);
     CHECK(again.standalone_tls_port == profile.standalone_tls_port);
     CHECK(strcmp(again.breakage, profile.breakage) == 0);
+    CHECK(again.has_priority == profile.has_priority && again.priority == profile.priority);
     buffer_clear(&wire);
     return 0;
 }

@@ -490,12 +490,15 @@ static struct disk_request small_append(const char *name, uint64_t offset) {
     return append;
 }
 
-/* A busy machine can make a write slow, and inline appends then pause. */
+/* A busy machine can make a write slow, and inline appends then pause. Another lane may also still
+ * be closing the previous file, which only a poll notices. */
 static void await_inline_append(struct place *place, const char *name, uint64_t *end) {
     struct disk_request append = small_append(name, (*end)++);
     for (int tries = 0; !disk_append_inline(place->disk, &append); tries++) {
         cr_assert_lt(tries, 60000, "no inline append at %llu", (unsigned long long)append.offset);
         nanosleep(&(struct timespec){.tv_nsec = 1000 * 1000}, NULL);
+        struct disk_completion completion;
+        cr_assert_not(disk_poll(place->disk, &completion));
     }
 }
 

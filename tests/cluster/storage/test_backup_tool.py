@@ -89,5 +89,11 @@ def test_no_leader(directory):
         for node in members:
             if node is not survivor:
                 node.kill()
-        done = run(survivor.address[1], directory)
-        check(done.returncode == 1 and "has no leader" in done.stderr and not list(directory.iterdir()), done)
+
+        def names_the_cause():
+            """At first, the node still waits for its leader, and the barrier times out."""
+            done = run(survivor.address[1], directory)
+            check(done.returncode == 1 and "NOMASTERLINK" in done.stderr and not list(directory.iterdir()), done)
+            return "has no leader" in done.stderr
+
+        await_fact(names_the_cause, "the error says that the node has no leader")

@@ -386,6 +386,8 @@ def test_three_nodes():
         stop(last)
         start(last)
         nodes.await_ok(others[0], "SET key own")
+        source = " ".join(map(str, redis.address))
+        await_fact(lambda: source not in path(last, "last-run").read_text().splitlines(), "the removal is recorded")
         stop(last)
         start(last, "--replicaof", *redis.address)
         await_log(last, "the cluster has made its cut-over")

@@ -12,7 +12,7 @@ import time
 import pytest
 
 from harness import build, nodes, scope
-from harness.checks import expect
+from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
 
@@ -96,6 +96,29 @@ def directives(folder, name="server", prefix="tls"):
 
 def await_line(node, text):
     await_fact(lambda: text in node.log(), f"the log has {text!r}")
+
+
+def test_the_tool_overwrites_no_key(directory):
+    def contents():
+        return {path.name: path.read_bytes() for path in directory.iterdir()}
+
+    run(CERTIFICATES, directory)
+    first = contents()
+    (directory / "server.crt").unlink()
+    (directory / "ca.key").rename(directory / "away")
+    before = contents()
+    done = subprocess.run([CERTIFICATES, directory], capture_output=True, check=False)
+    expect((done.returncode, contents()), (1, before), "a renewal without the CA's key changes nothing")
+
+    (directory / "away").rename(directory / "ca.key")
+    for name in ("server", "ca"):
+        (directory / f"{name}.crt").unlink(missing_ok=True)
+        check(f"{name}.key.~1~".encode() in run(CERTIFICATES, directory), "the output names the old key")
+        expect(contents()[f"{name}.key.~1~"], first[f"{name}.key"], "the old key")
+        expect(run("openssl", "pkey", "-pubout", "-in", directory / f"{name}.key"),
+               run("openssl", "x509", "-noout", "-pubkey", "-in", directory / f"{name}.crt"), "the new pair")
+        check(contents()[f"{name}.key"] != first[f"{name}.key"], "a renewal still rotates the key")
+    expect({path.stat().st_mode & 0o777 for path in directory.glob("*.key*")}, {0o600}, "the modes of all keys")
 
 
 def test_renewals():

@@ -166,11 +166,10 @@ static struct bytes batch_image(const struct batch *batch) {
     return bytes_of(batch->image, ENTRY_HEADER_SIZE + batch->body_size);
 }
 
-/* A single node with a lazy `appendfsync` may lose its last writes, but a revoked login must not
+/* A single node that does not sync each write may lose the last ones, but a revoked login must not
  * return. */
 static bool needs_sync(const struct replica *replica, const struct batch *batch) {
-    return !journal_is_synced(replica->journal) &&
-           replica->config.sync_shared == JOURNAL_SYNC_ALWAYS &&
+    return !journal_is_synced(replica->journal) && raft_members(replica->raft)->count == 1 &&
            batch_may_change_catalog(batch_image(batch).data, replica->config.registry);
 }
 

@@ -102,9 +102,11 @@ def test_power_loss_after_a_new_password(mode):
     expect((accepts(node, "new"), accepts(node, "old")), (True, False), "the passwords that work")
 
 
-@pytest.mark.parametrize("lines", ["ACL DELUSER app", "ACL SETUSER app off", "MULTI; ACL SETUSER app <secret; EXEC"])
-def test_power_loss_after_a_revocation(lines):
-    node = single_node(*EVERYSEC, "--user", "app", "on", ">secret", "~*", "+@all")
+@pytest.mark.parametrize("mode, lines", [*((mode, "ACL DELUSER app") for mode in MODES),
+                                         ("everysec", "ACL SETUSER app off"),
+                                         ("everysec", "MULTI; ACL SETUSER app <secret; EXEC")])
+def test_power_loss_after_a_revocation(mode, lines):
+    node = single_node(*MODES[mode], "--user", "app", "on", ">secret", "~*", "+@all")
     client = start(node)
     write_unsynced(client)
     for line in lines.split("; "):

@@ -111,6 +111,9 @@ def test_the_tool_overwrites_no_key(directory):
     expect((done.returncode, contents()), (1, before), "a renewal without the CA's key changes nothing")
 
     (directory / "away").rename(directory / "ca.key")
+    (directory / "server.key").rename(directory / "target")
+    (directory / "server.key").symlink_to("target")
+    (directory / "target").chmod(0o640)
     for name in ("server", "ca"):
         (directory / f"{name}.crt").unlink(missing_ok=True)
         check(f"{name}.key.~1~".encode() in run(CERTIFICATES, directory), "the output names the old key")
@@ -118,7 +121,10 @@ def test_the_tool_overwrites_no_key(directory):
         expect(run("openssl", "pkey", "-pubout", "-in", directory / f"{name}.key"),
                run("openssl", "x509", "-noout", "-pubkey", "-in", directory / f"{name}.crt"), "the new pair")
         check(contents()[f"{name}.key"] != first[f"{name}.key"], "a renewal still rotates the key")
-    expect({path.stat().st_mode & 0o777 for path in directory.glob("*.key*")}, {0o600}, "the modes of all keys")
+    expect((directory / "target").read_bytes(), contents()["server.key"], "the file stays, and so does its owner")
+    modes = {path.name: path.stat().st_mode & 0o777 for path in directory.glob("*.key*")}
+    expect(modes, {"server.key": 0o640, "client.key": 0o600, "ca.key": 0o600, "server.key.~1~": 0o600,
+                   "ca.key.~1~": 0o600}, "the modes")
 
 
 def test_renewals():

@@ -94,24 +94,47 @@ void session_keep_own(const struct replica *replica, struct session *session,
     session->own.size += size;
 }
 
-/* It may reach keys that no argument names, as do the patterns of SORT, the labels and rules of
- * time series, and RAFT FEED. The permissions for those are checked only while it runs. */
-static bool may_reach_unnamed_keys(const struct command *command) {
-    return (command->flags & (COMMAND_SCRIPTED | COMMAND_ADMIN)) != 0 ||
-           command->module == MODULE_TIME_SERIES ||
-           strncmp(command->name, "sort", strlen("sort")) == 0;
+/* Through the patterns of SORT, the labels and rules of time series, or a search index. */
+static bool may_reach_unnamed_keys(const struct request *request) {
+    const struct command *command = request->command;
+    bool is_sort = strncmp(command->name, "sort", strlen("sort")) == 0;
+    for (uint32_t i = 2; is_sort && i < request->count; i++)
+        if (bytes_equal_ignoring_case(request->args[i], BYTES("by")) ||
+            bytes_equal_ignoring_case(request->args[i], BYTES("get")))
+            return true;
+    return command->module == MODULE_TIME_SERIES || command->key_prefixes != NULL;
+}
+
+/* What a script or an administrative command needs is known only while it runs. */
+static bool is_surely_allowed(const struct replica *replica, uint32_t number,
+                              const struct request *request, uint8_t db) {
+    struct acl_request judged = {
+        .command = request->command, .args = request->args, .count = request->count, .db = db};
+    uint32_t at;
+    if ((request->command->flags & (COMMAND_SCRIPTED | COMMAND_ADMIN)) != 0 ||
+        storages_judge(replica->storages, replica->config.registry, number, &judged, &at) !=
+            VERDICT_ALLOWED)
+        return false;
+    if (!may_reach_unnamed_keys(request)) return true;
+    const struct user *user = storages_user(replica->storages, replica->config.registry, number);
+    return user->selector_count == 1 && user->selectors[0].all_keys;
 }
 
 void session_note_data_after_own(const struct replica *replica, struct session *session,
                                  const struct request *request, uint8_t db) {
     if (!session->has_own_login) return;
-    struct acl_request judged = {
-        .command = request->command, .args = request->args, .count = request->count, .db = db};
-    uint32_t at;
-    if (session->own_login == RECORD_OF_NOBODY || may_reach_unnamed_keys(request->command) ||
-        storages_judge(replica->storages, replica->config.registry, session->own_login, &judged,
-                       &at) != VERDICT_ALLOWED)
-        session->own_before_data = session->own.size;
+    session->own_before_data = session->own.size;
+    session->own_user_changes = storages_users(replica->storages)->changes;
+    if (session->own_login == RECORD_OF_NOBODY ||
+        !is_surely_allowed(replica, session->own_login, request, db))
+        session->own_before_denial = session->own.size;
+}
+
+bool replica_session_login_is_late(const struct replica *replica, const struct session *session) {
+    bool is_check_current = session->own_user_changes == storages_users(replica->storages)->changes;
+    return session->own_consumed > 0 &&
+           session->own_consumed <=
+               (is_check_current ? session->own_before_denial : session->own_before_data);
 }
 
 void session_run_own(struct replica *replica, struct session *session, const char *reason,
@@ -148,7 +171,7 @@ void session_run_own(struct replica *replica, struct session *session, const cha
 }
 
 void session_drop_own(struct session *session) {
-    session->own_consumed = session->own_before_data = 0;
+    session->own_consumed = session->own_before_data = session->own_before_denial = 0;
     session->has_own_login = false;
     buffer_clear(&session->own);
 }

@@ -824,6 +824,9 @@ int64_t replica_cluster_wall_ms(const struct replica *replica);
 
 /* The session is this user's from now on (storages/core/acl/users.h). */
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user);
+/* Whether a login that runs now, in a watched or forwarded transaction, precedes a command that its
+ * user may be denied. */
+bool replica_session_login_is_late(const struct replica *replica, const struct session *session);
 /* The client was admitted without credentials: see session/provisional_login.h. */
 void replica_session_confirm_login(struct replica *replica, struct session *session);
 

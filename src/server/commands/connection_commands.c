@@ -137,8 +137,8 @@ const char commands_still_loading[] = "LOADING Redis is loading the dataset in m
  * names the earlier user for all its commands, so the restrictions of this one would not apply. */
 static bool comes_too_late(const struct command_call *call, uint32_t number) {
     const struct session *session = call_session(call);
-    if (!call->in_group || session->own_consumed == 0 ||
-        session->own_consumed > session->own_before_data || number == session->user)
+    if (!call->in_group || number == session->user ||
+        !replica_session_login_is_late(call_server(call)->replica, session))
         return false;
     const struct user *user = storages_user(call->storages, call->registry, number);
     return user != NULL && !user_is_free(user);

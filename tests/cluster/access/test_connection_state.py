@@ -1,12 +1,14 @@
 """A command runs with the state that its connection had when it was sent, whatever follows it in
 the pipeline. Each case runs on a leader and on a follower."""
 import pathlib
+import signal
 
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.process import suspend
 from harness.waits import wait_until
 
 NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
@@ -169,8 +171,26 @@ def test_login_in_watched_transaction(node):
     expect(transaction("HELLO 2 SETNAME auth AUTH app pw", "HELLO 2", "GET app:1")[2:], ["1", "app"], "HELLO")
     for later in (["GET app:1", "GET secret"], ["AUTH default wrong", "GET secret"], ["EVAL return(1) 0"],
                   ["SORT app:list BY nosort GET secret*"], ["SORT_RO app:list BY secret*"], ["TS.MGET FILTER a=b"],
-                  ["RAFT FEED DROP secret"]):
+                  ["RAFT FEED DROP secret"], ["FT.SEARCH later *"], ["FT.DROPINDEX later DD"]):
         check(transaction("AUTH app pw", *later)[0].endswith("log in before MULTI"), f"before {later}")
+    expect(transaction("AUTH app pw", "SORT app:none ALPHA"), ["+OK", [], "app"], "SORT without a pattern")
+
+    expect(connect(node).ask("ACL SETUSER wide reset on >pw ~* +@all -flushall"), "+OK", "a user with all keys")
+    expect(transaction("AUTH wide pw", "SORT app:none GET *", "TS.MGET FILTER a=b"), ["+OK", [], [], "wide"], "its login")
+
+
+def test_watched_login_on_a_lagging_follower(roles):
+    admin, client = connect(roles["leader"]), connect(roles["follower"])
+    expect(admin.ask("ACL SETUSER narrowed reset on >pw ~* +@all -flushall"), "+OK", "the user")
+    pipeline(client, "WATCH a", "MULTI", "AUTH narrowed pw", "GET secret")
+    suspend(roles["follower"])
+    try:
+        send(client, "EXEC")
+        expect(admin.ask("ACL SETUSER narrowed resetkeys"), "+OK", "the revocation")
+    finally:
+        roles["follower"].process.send_signal(signal.SIGCONT)
+    login = client.read()[0]
+    check(login.endswith("log in before MULTI"), f"the login is checked against the new rules: {login}")
 
 
 def test_password_returns(node):

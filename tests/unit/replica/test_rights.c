@@ -8,10 +8,13 @@
 #include "storages/generic/user_commands.h"
 #include "tests/unit/fixtures/replica_box.h"
 
+static struct replica_box box;
+static struct box_client *operating, *working; /* on the leader; on a follower, as "worker" */
+
 /* Replies whether AUTH or HELLO could change the user at this point of a watched transaction. */
 static void run_login(struct command_call *call) {
-    const struct session *session = call->session;
-    reply_integer(call->reply, session->own_consumed > session->own_before_data);
+    const struct replica *replica = box.replicas[operating->node];
+    reply_integer(call->reply, !replica_session_login_is_late(replica, call->session));
 }
 
 #define LOGIN                                                                                      \
@@ -28,9 +31,6 @@ static const struct command commands[] = {{.id = 829,
                                           {.id = 828, .name = "auth", LOGIN},
                                           {.id = 827, .name = "hello", LOGIN}};
 static const struct command_family family = {commands, COUNT_OF(commands)};
-
-static struct replica_box box;
-static struct box_client *operating, *working; /* on the leader; on a follower, as "worker" */
 
 static void exchange(struct box_client *client, const char *request, const char *expected) {
     box_client_send(&box, client, request);
@@ -129,10 +129,21 @@ Test(rights, a_watched_login_precedes_only_commands_that_its_user_may_run) {
         {{"HELLO 2 SETNAME auth AUTH worker pw", "STRLEN b"}, ":0\r\n:0\r\n"},
         /* These may reach keys that they do not name. */
         {{"AUTH pw", "EVAL return(7) 0"}, ":0\r\n:7\r\n"},
-        {{"AUTH pw", "SORT none"}, ":0\r\n*0\r\n"},
+        {{"AUTH worker pw", "SORT none"}, ":0\r\n*0\r\n"},
+        {{"AUTH sorter pw", "SORT none ALPHA"}, ":1\r\n*0\r\n"},
+        {{"AUTH sorter pw", "SORT none BY *"}, ":0\r\n*0\r\n"},
+        {{"AUTH sorter pw", "SORT none GET *"}, ":0\r\n*0\r\n"},
+        {{"AUTH selecting pw", "SORT none GET *"}, ":0\r\n*0\r\n"},
+        {{"AUTH pw", "SORT none GET *"}, ":1\r\n*0\r\n"},
+        /* The rules were checked before this change. */
+        {{"RAFT USER sorter resetchannels -del", "AUTH sorter pw", "SORT none"},
+         "+OK\r\n:0\r\n*0\r\n"},
+        {{"RAFT USER sorter resetchannels +del", "AUTH sorter pw"}, "+OK\r\n:1\r\n"},
     };
     /* The default user has no account until its rules change. */
     exchange(operating, "RAFT USER default allchannels -del\r\n", "+OK\r\n");
+    exchange(operating, "RAFT USER sorter resetchannels on ~none +@all\r\n", "+OK\r\n");
+    exchange(operating, "RAFT USER selecting resetchannels on ~* \"(+sort ~none)\"\r\n", "+OK\r\n");
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct buffer request = {0}, expected = {0};
         buffer_append_format(&request, "WATCH w\r\nMULTI\r\n");

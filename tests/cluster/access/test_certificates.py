@@ -111,6 +111,12 @@ def test_the_tool_overwrites_no_key(directory):
     expect((done.returncode, contents()), (1, before), "a renewal without the CA's key changes nothing")
 
     (directory / "away").rename(directory / "ca.key")
+    (directory / "server.key").chmod(0o400)
+    before = contents()
+    as_user = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
+    done = subprocess.run([*as_user, CERTIFICATES, directory], capture_output=True, check=False)
+    expect((done.returncode, contents()), (1, before), "nor does one with a read-only key")
+
     (directory / "server.key").rename(directory / "target")
     (directory / "server.key").symlink_to("target")
     (directory / "target").chmod(0o640)

@@ -7,6 +7,7 @@
  * the guard is known to hold, so the session keeps them; the log has an empty record in the place
  * of each, and their passwords never get there. Unwatched groups have them run when EXEC is parsed.
  */
+#include "base/hash.h"
 #include "base/number.h"
 #include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"
@@ -71,6 +72,12 @@ static bool find_login(const struct request *request, struct bytes *name) {
     return has_login;
 }
 
+/* 0 if there is no such user. */
+static uint64_t hash_rules(const struct replica *replica, uint32_t number) {
+    const struct account *account = users_find_number(storages_users(replica->storages), number);
+    return account == NULL ? 0 : hash_bytes(buffer_bytes(&account->text), 0);
+}
+
 /* After several logins, the user depends on which of them succeed. */
 static void note_login(const struct replica *replica, struct session *session,
                        const struct request *request) {
@@ -79,6 +86,7 @@ static void note_login(const struct replica *replica, struct session *session,
     const struct account *account = storages_find_user(replica->storages, name);
     bool is_known = account != NULL && !session->has_own_login;
     session->own_login = is_known ? account->number : RECORD_OF_NOBODY;
+    session->own_rules_hash = hash_rules(replica, session->own_login);
     session->has_own_login = true;
 }
 
@@ -108,30 +116,34 @@ static bool may_reach_unnamed_keys(const struct request *request) {
 /* What a script or an administrative command needs is known only while it runs. */
 static bool is_surely_allowed(const struct replica *replica, uint32_t number,
                               const struct request *request, uint8_t db) {
-    struct acl_request judged = {
-        .command = request->command, .args = request->args, .count = request->count, .db = db};
+    struct acl_request judged = {.command = request->command,
+                                 .args = request->args,
+                                 .count = request->count,
+                                 .db = db,
+                                 .storages = replica->storages};
     uint32_t at;
     if ((request->command->flags & (COMMAND_SCRIPTED | COMMAND_ADMIN)) != 0 ||
         storages_judge(replica->storages, replica->config.registry, number, &judged, &at) !=
             VERDICT_ALLOWED)
         return false;
-    if (!may_reach_unnamed_keys(request)) return true;
-    const struct user *user = storages_user(replica->storages, replica->config.registry, number);
-    return user->selector_count == 1 && user->selectors[0].all_keys;
+    struct acl_indirect keys = {.reads_all = true,
+                                .writes_all = request->command->place == COMMAND_LOG};
+    return !may_reach_unnamed_keys(request) ||
+           storages_allows_indirect(replica->storages, replica->config.registry, number, &judged,
+                                    keys);
 }
 
 void session_note_data_after_own(const struct replica *replica, struct session *session,
                                  const struct request *request, uint8_t db) {
     if (!session->has_own_login) return;
     session->own_before_data = session->own.size;
-    session->own_user_changes = storages_users(replica->storages)->changes;
     if (session->own_login == RECORD_OF_NOBODY ||
         !is_surely_allowed(replica, session->own_login, request, db))
         session->own_before_denial = session->own.size;
 }
 
 bool replica_session_login_is_late(const struct replica *replica, const struct session *session) {
-    bool is_check_current = session->own_user_changes == storages_users(replica->storages)->changes;
+    bool is_check_current = session->own_rules_hash == hash_rules(replica, session->own_login);
     return session->own_consumed > 0 &&
            session->own_consumed <=
                (is_check_current ? session->own_before_denial : session->own_before_data);

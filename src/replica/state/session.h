@@ -203,10 +203,10 @@ struct session {
     struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */
     struct buffer own;         /* a watched group's commands that are this node's affair, encoded */
     size_t own_consumed;
-    size_t own_before_data;    /* the bytes of `own` before the last command on data */
-    size_t own_before_denial;  /* likewise, before one that a login may forbid */
-    uint64_t own_user_changes; /* users.changes, when that was checked */
-    uint32_t own_login;        /* the user of the login in `own`; RECORD_OF_NOBODY: not known */
+    size_t own_before_data;   /* the bytes of `own` before the last command on data */
+    size_t own_before_denial; /* likewise, before one that a login may forbid */
+    uint64_t own_rules_hash;  /* of that user, when this was checked */
+    uint32_t own_login;       /* the user of the login in `own`; RECORD_OF_NOBODY: not known */
     bool has_own_login;
 
     /* Written by: session/, gateway/, state/watches.c */

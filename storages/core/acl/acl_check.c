@@ -307,6 +307,7 @@ enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
 static bool allows_indirect(const struct selector *selector, struct acl_indirect keys) {
     if (selector->all_keys) return true;
     return (!keys.reads_all || allows_every_key(selector, KEY_READ)) &&
+           (!keys.writes_all || allows_every_key(selector, KEY_WRITE)) &&
            (keys.read == NULL || patterns_match(&selector->keys, KEY_READ, *keys.read)) &&
            (keys.written == NULL || patterns_match(&selector->keys, KEY_WRITE, *keys.written));
 }

@@ -36,7 +36,7 @@ enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
 
 /* Keys that a command uses although its row does not declare them, as in SORT's BY and GET. */
 struct acl_indirect {
-    bool reads_all;
+    bool reads_all, writes_all;
     const struct bytes *read, *written; /* or NULL */
 };
 /* Whether one selector allows both the command and these keys. */

@@ -177,6 +177,10 @@ def test_login_in_watched_transaction(node):
 
     expect(connect(node).ask("ACL SETUSER wide reset on >pw ~* +@all -flushall"), "+OK", "a user with all keys")
     expect(transaction("AUTH wide pw", "SORT app:none GET *", "TS.MGET FILTER a=b"), ["+OK", [], [], "wide"], "its login")
+    expect(connect(node).ask("ACL SETUSER reader reset on >pw %R~* +@all"), "+OK", "a user who may only read")
+    expect(transaction("AUTH reader pw", "FT.SEARCH later *")[0], "+OK", "before a search")
+    for later in ("FT.DROPINDEX later DD", "FT.DROP later"):
+        check(transaction("AUTH reader pw", later)[0].endswith("log in before MULTI"), f"before {later}")
 
 
 def test_watched_login_on_a_lagging_follower(roles):

@@ -134,14 +134,19 @@ Test(rights, a_watched_login_precedes_only_commands_that_its_user_may_run) {
         {{"AUTH sorter pw", "SORT none BY *"}, ":0\r\n*0\r\n"},
         {{"AUTH sorter pw", "SORT none GET *"}, ":0\r\n*0\r\n"},
         {{"AUTH selecting pw", "SORT none GET *"}, ":0\r\n*0\r\n"},
+        {{"AUTH reader pw", "SORT_RO none GET *"}, ":1\r\n*0\r\n"},
+        {{"AUTH reader pw", "SORT none GET *"}, ":0\r\n*0\r\n"},
         {{"AUTH pw", "SORT none GET *"}, ":1\r\n*0\r\n"},
-        /* The rules were checked before this change. */
+        /* The rules were checked before these changes. */
+        {{"RAFT USER other resetchannels on", "AUTH sorter pw", "SORT none"},
+         "+OK\r\n:1\r\n*0\r\n"},
         {{"RAFT USER sorter resetchannels -del", "AUTH sorter pw", "SORT none"},
          "+OK\r\n:0\r\n*0\r\n"},
         {{"RAFT USER sorter resetchannels +del", "AUTH sorter pw"}, "+OK\r\n:1\r\n"},
     };
     /* The default user has no account until its rules change. */
     exchange(operating, "RAFT USER default allchannels -del\r\n", "+OK\r\n");
+    exchange(operating, "RAFT USER reader resetchannels on %R~* ~none +@all\r\n", "+OK\r\n");
     exchange(operating, "RAFT USER sorter resetchannels on ~none +@all\r\n", "+OK\r\n");
     exchange(operating, "RAFT USER selecting resetchannels on ~* \"(+sort ~none)\"\r\n", "+OK\r\n");
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

@@ -541,11 +541,10 @@ static void run_snapshot(struct command_call *call) {
         return;
     }
     /* A running snapshot may have begun before this client's last write, so it does not count. */
-    bool is_busy = replica_snapshot_status(server->replica).phase > REPLICA_SNAPSHOT_IDLE;
     struct snapshot_task *snapshot = memory_allocate(sizeof(*snapshot));
     *snapshot = (struct snapshot_task){
         .task = {.poll = poll_snapshot, .release = task_free},
-        .finished = saver_figures(server->saver)->finished + (is_busy ? 2 : 1),
+        .finished = saver_figures(server->saver)->attempts + 1,
     };
     replica_snapshot_ask(server->replica);
     task_start(call, &snapshot->task);

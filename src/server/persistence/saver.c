@@ -99,6 +99,7 @@ static void begin(struct saver *saver, enum error obstacle) {
     saver->is_for_save = saver->is_saving;
     saver->began_us = clock_us();
     saver->figures.began_ms = wall_clock_ms();
+    saver->figures.attempts++;
     struct snapshot_writer *writer = replica_snapshot_begin(server->replica, &options, saver->name);
     if (obstacle != ERROR_NONE) {
         snapshot_writer_destroy(writer);
@@ -172,7 +173,7 @@ static void tell_end(struct saver *saver, const struct replica_snapshot_status *
     bool good = status->made > saver->made_told;
     saver->made_told = status->made;
     saver->failed_told = status->failed;
-    figures->finished++;
+    figures->finished = figures->attempts;
     figures->last_took_ms = took_ms;
     if (!saver->is_for_save) figures->began_ms = 0;
     figures->last_error = good ? ERROR_NONE : status->last_error;

@@ -61,7 +61,8 @@ struct saver_figures {
     uint64_t last_early_bytes;       /* copied meanwhile because they were about to change */
     uint64_t changes_at_save;        /* commands_changing when the last good save began */
     uint64_t saved_digest;           /* the rolling digest of the state in the last dump */
-    uint64_t finished;               /* good and failed ones so far */
+    uint64_t attempts;               /* so far, including those that were cancelled or restarted */
+    uint64_t finished;               /* the number of the last attempt that succeeded or failed */
     enum error last_error;           /* of the last one */
     uint64_t saves_finished;         /* good and failed */
     enum error last_save_error;

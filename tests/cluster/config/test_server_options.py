@@ -97,6 +97,21 @@ def test_cancel(node):
     expect([client.ask("FLUSHALL"), client.ask("SAVE"), os.path.exists(dump)], ["+OK", "+OK", True], "a later save")
 
 
+def test_raft_snapshot_behind_a_cancelled_one():
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as saver, Connection(node) as waiter:
+        saver.do("EVAL", "for i = 1, 16 do redis.call('setrange', i, 2^20, 'x') end", 0)
+
+        def cancels_in_time():
+            await_fact(lambda: saver.ask("BGSAVE") == "+Background saving started", "the previous save ends")
+            waiter.send("RAFT", "SNAPSHOT")
+            is_behind = saver.info("aof_rewrite_scheduled") == "1"
+            is_cancelled = saver.ask("BGSAVE CANCEL") == "+Background saving cancelled"
+            check(isinstance(waiter.read(), int), "RAFT SNAPSHOT replies with the index")
+            return is_behind and is_cancelled
+
+        await_fact(cancels_in_time, "a save is cancelled while RAFT SNAPSHOT waits for it")
+
+
 def test_database_rules(node):
     operator, tenant = Connection(node), Connection(node)
     expect([tenant.ask(line) for line in ("AUTH tenant x", "GET a", "SELECT 2", "SET a 1")],

@@ -111,7 +111,7 @@ def run_with_witness(project, terminal, password):
     project.await_healthy("hamok-3")
     terminal.prelude.append(project.published_ports())
     terminal.run_steps(try_it)
-    with Writers(lambda: project.network.records["hamok"], password) as writers:
+    with Writers(lambda: project.network.records.get("hamok", []), password) as writers:
         for name in ("hamok-1", "hamok-2"):
             project.down(name, kills=True)
             writers.await_progress(f"without {name}")
@@ -162,7 +162,7 @@ def test_compose():
     terminal.run_steps(try_it)
     check(project.reply(first, "wrong", "GET", "greeting").startswith("-NOAUTH"), "clients need the password")
 
-    with Writers(lambda: project.network.records["hamok"], password) as writers:
+    with Writers(lambda: project.network.records.get("hamok", []), password) as writers:
         for name in names:
             expect(project.down(name), 0, f"{name} stops within its grace period")
             project.up(name)

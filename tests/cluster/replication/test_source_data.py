@@ -30,6 +30,13 @@ NOT_FOR_REDIS_6 = {"setrange": rb"\d{19}", "hincrbyfloat": rb"(?i)[+-]?inf(inity
                    "decrby": rb"-9223372036854775808"}
 
 
+def read_scores(client, key):
+    """In place of a sorted set's digest. Redis 6.2 keeps a score of -0, where 7.0 stores 0 in a small set."""
+    (_, ttl), (_, words) = dataset.ask_all(client, [[b"PTTL", key], [b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"]])
+    scores = [(member, float(score) + 0.0) for (_, member), (_, score) in zip(words[::2], words[1::2])]
+    return repr((int(ttl) != -1, scores)).encode()
+
+
 def read_digests(client):
     """For Redis 6.2, which has neither PEXPIRETIME nor functions. A digest covers whether the key has an expiry."""
     values = {}
@@ -37,6 +44,8 @@ def read_digests(client):
         keys = [key for _, key in dataset.ask_all(client, [[b"SELECT", b"%d" % db], [b"KEYS", b"*"]])[1][1]]
         digests = dataset.ask_all(client, [[b"DEBUG", b"DIGEST-VALUE", *keys]])[0][1]
         values.update({(db, key): digest for key, (_, digest) in zip(keys, digests, strict=True)})
+        types = dataset.ask_all(client, [[b"TYPE", key] for key in keys])
+        values.update({(db, key): read_scores(client, key) for key, (_, name) in zip(keys, types) if name == b"zset"})
     return values
 
 

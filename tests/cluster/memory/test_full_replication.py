@@ -104,9 +104,10 @@ def test_follower_is_too_small(load, is_streaming):
 def test_replica_of_an_exhausted_node():
     with limited("rlimit", [SMALL]) as (node,):
         client = Connection(node)
-        client.do("SETRANGE", "large", 8 * MB - 1, "x")
         value = os.urandom(1000)
-        length = 10 * len(fill(client, lambda _: ["RPUSH", "queue", *[value] * 10], 50))
+        length = client.do("RPUSH", "queue", *[value] * 20)  # With I/O threads, the string alone fills the node.
+        client.do("SETRANGE", "large", 8 * MB - 1, "x")
+        length += 10 * len(fill(client, lambda _: ["RPUSH", "queue", *[value] * 10], 50))
         exhaust(client, "rest")
         with Replica(node) as replica:
             await_fact(replica.is_linked, "the full sync")

@@ -144,6 +144,8 @@ Test(rights, a_watched_login_precedes_only_commands_that_its_user_may_run) {
          "+OK\r\n:0\r\n*0\r\n"},
         {{"RAFT USER sorter resetchannels +del", "AUTH sorter pw"}, "+OK\r\n:1\r\n"},
     };
+    exchange(operating, "MULTI\r\nAUTH worker pw\r\nSTRLEN b\r\nEXEC\r\n",
+             "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:0\r\n"); /* without WATCH */
     /* The default user has no account until its rules change. */
     exchange(operating, "RAFT USER default allchannels -del\r\n", "+OK\r\n");
     exchange(operating, "RAFT USER reader resetchannels on %R~* ~none +@all\r\n", "+OK\r\n");

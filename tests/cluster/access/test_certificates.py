@@ -122,15 +122,15 @@ def test_the_tool_overwrites_no_key(directory):
     (directory / "target").chmod(0o640)
     for name in ("server", "ca"):
         (directory / f"{name}.crt").unlink(missing_ok=True)
-        check(f"{name}.key.~1~".encode() in run(CERTIFICATES, directory), "the output names the old key")
-        expect(contents()[f"{name}.key.~1~"], first[f"{name}.key"], "the old key")
+        check(f"{name}.key.1".encode() in run(CERTIFICATES, directory), "the output names the old key")
+        expect(contents()[f"{name}.key.1"], first[f"{name}.key"], "the old key")
         expect(run("openssl", "pkey", "-pubout", "-in", directory / f"{name}.key"),
                run("openssl", "x509", "-noout", "-pubkey", "-in", directory / f"{name}.crt"), "the new pair")
         check(contents()[f"{name}.key"] != first[f"{name}.key"], "a renewal still rotates the key")
     expect((directory / "target").read_bytes(), contents()["server.key"], "the file stays, and so does its owner")
     modes = {path.name: path.stat().st_mode & 0o777 for path in directory.glob("*.key*")}
-    expect(modes, {"server.key": 0o640, "client.key": 0o600, "ca.key": 0o600, "server.key.~1~": 0o600,
-                   "ca.key.~1~": 0o600}, "the modes")
+    expect(modes, {"server.key": 0o640, "client.key": 0o600, "ca.key": 0o600, "server.key.1": 0o600,
+                   "ca.key.1": 0o600}, "the modes")
 
 
 def test_renewals():

@@ -268,6 +268,7 @@ static void note_state(struct server *server) {
         status_log_progress(&state->status_log, server);
     note_parent(server, runs);
     if (runs && server->log.role == 'X') note_recovery(server);
+    if (runs) disk_watch_files(server->disk);
     server->log.role = !runs ? 'X' : leads ? 'M' : 'S';
     server->write_refusal = replica_write_refusal(server->replica);
     status_log_disk(&state->status_log, server);
@@ -370,7 +371,8 @@ static void end_turn(struct server *server) {
         flushed = FLUSHED_SLICE; /* Commands may be waiting for this, so the loop does not sleep. */
     }
     replica_search_end_iteration(server->replica); /* after the replies, which it would delay */
-    if (membership_note_level(server)) saver_tend(server->saver, membership_level_error(server));
+    if (membership_note_level(server) || replica_files_are_deleted(server->replica))
+        saver_tend(server->saver, membership_level_error(server));
     verifier_tend(server->verifier);
     server->ring_bytes =
         saver_progress(server->saver).ring_bytes + verifier_ring_bytes(server->verifier);
@@ -390,7 +392,8 @@ static void end_turn(struct server *server) {
         has_appended || clients_have_peeked(server) || server->unsent_kills != NULL)
         ev_idle_start(server->loop, &server->event_loop->no_wait);
     disk_pace_zeros(server->disk, !journal_awaits_segment(replica_journal(server->replica)));
-    bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
+    /* The log's last mark would wait, too. */
+    bool cant_close = disk_awaits_room(server->disk) || replica_files_are_deleted(server->replica);
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))
         ev_break(server->loop, EVBREAK_ALL);
     if (server->stopping && !cant_close) exit_if_stalled(server);
@@ -467,6 +470,13 @@ static void on_replica_timer(struct ev_loop *loop, struct ev_timer *watcher, int
     tick_unless_late(server);
 }
 
+static void note_deleted_files(struct server *server) {
+    if (!disk_files_are_deleted(server->disk) || replica_files_are_deleted(server->replica)) return;
+    replica_note_deleted_files(server->replica);
+    outage_log_deletion(server);
+    server->event_loop->exit_status = 1;
+}
+
 static void on_disk(struct ev_loop *loop, struct ev_io *watcher, int events) {
     (void)loop;
     (void)events;
@@ -479,6 +489,7 @@ static void on_disk(struct ev_loop *loop, struct ev_io *watcher, int events) {
         replica_disk_completed(server->replica, &completion, server_moment(server));
     }
     journal_note_room(replica_journal(server->replica), disk_awaits_room(server->disk));
+    note_deleted_files(server);
 }
 
 static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) {
@@ -597,6 +608,12 @@ int server_run(struct server *server) {
     if (server->report < 0 || identity_known(&server->identity).count != 1)
         server_let_parent_go(server);
     ev_run(server->loop, 0);
+    if (disk_find_deleted_files(server->disk)) {
+        note_deleted_files(server);
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Shutdown: the Raft log was not saved, because files in %s were deleted",
+                 server->directory);
+    }
     log_line(&server->log, LOG_LEVEL_WARNING, "Hamok is now ready to exit, bye bye...");
     return server->event_loop->exit_status;
 }

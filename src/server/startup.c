@@ -395,7 +395,8 @@ void server_close(struct server *server) {
     profiles_destroy(server->profiles);
     membership_destroy(server->membership);
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
-                    replica_state(server->replica) == REPLICA_RUNNING;
+                    replica_state(server->replica) == REPLICA_RUNNING &&
+                    !replica_files_are_deleted(server->replica);
     bool is_dump_current = is_clean && final_dump_has_all_writes(server);
     saver_destroy(server->saver);
     evictor_destroy(server->evictor);

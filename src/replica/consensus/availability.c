@@ -16,6 +16,14 @@ bool replica_lacks_space(const struct replica *replica) {
     return replica_disk_report(replica, replica->config.raft.id).lacks_space;
 }
 
+void replica_note_deleted_files(struct replica *replica) {
+    replica->availability.files_are_deleted = true;
+}
+
+bool replica_files_are_deleted(const struct replica *replica) {
+    return replica->availability.files_are_deleted;
+}
+
 const char *disk_report_fault(struct disk_report disk) {
     return disk.lacks_space ? "full" : "stalled";
 }
@@ -41,6 +49,8 @@ static bool is_isolated_since_start(const struct replica *replica) {
 }
 
 const char *replica_unavailable_error(const struct replica *replica) {
+    if (replica_files_are_deleted(replica))
+        return "CLUSTERDOWN this node's data files were deleted: not executed";
     if (replica_lacks_space(replica)) return "CLUSTERDOWN this node's disk is full: not executed";
     if (replica_outage(replica) == OUTAGE_OWN_DISK)
         return "CLUSTERDOWN this node's disk is stalled: not executed";

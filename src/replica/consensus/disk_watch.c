@@ -63,8 +63,8 @@ static void advance_timers(struct replica *replica, uint64_t limit_us) {
     if (step_us > limit_us / STEP_MAX_DIVISOR) step_us = limit_us / STEP_MAX_DIVISOR;
     availability->updated_us = replica->now.now_us;
 
-    advance(&availability->write, journal_is_writing(replica->journal),
-            journal_finished(replica->journal), step_us);
+    bool is_writing = availability->files_are_deleted || journal_is_writing(replica->journal);
+    advance(&availability->write, is_writing, journal_finished(replica->journal), step_us);
 
     /* A snapshot will replace the end of this log, whatever the cluster commits. */
     uint64_t commit = raft_commit_index(replica->raft);
@@ -76,10 +76,12 @@ static void advance_timers(struct replica *replica, uint64_t limit_us) {
 static void report_own_disk(struct replica *replica, uint64_t limit_us) {
     uint32_t self = replica->config.raft.id;
     struct disk_report disk = {.waited_us = replica->availability.write.waited_us};
-    disk.state = disk.waited_us > limit_us           ? DISK_STATE_STALLED
-                 : journal_is_full(replica->journal) ? DISK_STATE_FULL
-                                                     : DISK_STATE_OK;
-    disk.lacks_space = disk.state == DISK_STATE_STALLED && journal_is_exhausted(replica->journal);
+    bool is_deleted = replica->availability.files_are_deleted;
+    disk.state = is_deleted || disk.waited_us > limit_us ? DISK_STATE_STALLED
+                 : journal_is_full(replica->journal)     ? DISK_STATE_FULL
+                                                         : DISK_STATE_OK;
+    disk.lacks_space =
+        disk.state == DISK_STATE_STALLED && !is_deleted && journal_is_exhausted(replica->journal);
     struct disk_report last = replica_disk_report(replica, self);
     bool has_changed = disk.state != last.state;
     /* A node whose disk stalled before it had applied a feature level sends no clock packets. */

@@ -109,7 +109,7 @@ void replica_set_snapshot_limits(struct replica *replica, struct replica_snapsho
     replica_snapshots_look(replica); /* On a full disk the log does not grow any more. */
 }
 
-bool replica_snapshot_may_begin(const struct replica *replica) {
+bool replica_state_may_be_saved(const struct replica *replica) {
     if (replica->config.is_witness) return false; /* witness/fetch.c */
     if (replica_loads_source(replica) &&
         !INJECTED(replica->config.planted_source, SOURCE_PLANTED_SNAPSHOT))
@@ -119,9 +119,13 @@ bool replica_snapshot_may_begin(const struct replica *replica) {
     bool has_come_as_far =
         replica->applied_index > 0 && replica->applied_index >= replica->snapshots.position.index;
     return replica->state == REPLICA_RUNNING && !replica->stopping && has_come_as_far &&
-           !storages_has_view(replica->storages) &&
-           replica->snapshots.phase == REPLICA_SNAPSHOT_IDLE && !receives &&
-           !snapshots_must_keep_corrupt(replica) && replica_halt_allows_snapshot(replica);
+           !storages_has_view(replica->storages) && !receives &&
+           replica_halt_allows_snapshot(replica);
+}
+
+bool replica_snapshot_may_begin(const struct replica *replica) {
+    return replica->snapshots.phase == REPLICA_SNAPSHOT_IDLE &&
+           replica_state_may_be_saved(replica) && !snapshots_must_keep_corrupt(replica);
 }
 
 static bool may_become_due(const struct replica *replica) {

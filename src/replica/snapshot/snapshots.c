@@ -83,8 +83,8 @@ const struct disk_request *replica_snapshots_request(struct replica *replica) {
 /* --- making -------------------------------------------------------------------------------------
  */
 
-static struct snapshot_writer *read_state(struct replica *replica,
-                                          const struct snapshot_options *options) {
+struct snapshot_writer *replica_read_state(struct replica *replica,
+                                           const struct snapshot_options *options) {
     struct snapshot_head head = {
         .position = {replica->applied_index, replica->applied_term, replica->applied_hash},
         .digest = replica_digest(replica),
@@ -99,16 +99,12 @@ static struct snapshot_writer *read_state(struct replica *replica,
     return writer;
 }
 
-struct snapshot_writer *replica_read_state(struct replica *replica) {
-    return read_state(replica, &(struct snapshot_options){0});
-}
-
 struct snapshot_writer *replica_snapshot_begin(struct replica *replica,
                                                const struct snapshot_options *options,
                                                char name[DISK_NAME_SIZE]) {
     CHECK(replica_snapshot_may_begin(replica));
     struct snapshots *snapshots = &replica->snapshots;
-    struct snapshot_writer *writer = read_state(replica, options);
+    struct snapshot_writer *writer = replica_read_state(replica, options);
     snapshots->phase = REPLICA_SNAPSHOT_WRITING;
     snapshots->looked_bytes = LOOK_SOON;
     snapshots->next_is_received = false;

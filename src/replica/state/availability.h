@@ -61,6 +61,7 @@ struct availability {
     uint32_t released;      /* stalled for so long that their clients must move to other nodes */
     bool lacks_disk_quorum; /* as in OUTAGE_DISKS, whatever the state of this node's disk */
     bool is_sidelined;      /* this node is in `released` */
+    bool files_are_deleted; /* this node's */
     enum replica_outage outage;
     struct delay delays[DELAYS_MAX]; /* disjoint, the newest first */
 };
@@ -72,6 +73,10 @@ uint32_t replica_available_nodes(const struct replica *replica, uint32_t reachab
 struct disk_report replica_disk_report(const struct replica *replica, uint32_t node);
 /* Whether this node's disk is stalled because it is full. */
 bool replica_lacks_space(const struct replica *replica);
+/* The driver has found this node's files deleted, and completes no disk request any more. The disk
+ * counts as stalled at once, even without a write, and until a restart. */
+void replica_note_deleted_files(struct replica *replica);
+bool replica_files_are_deleted(const struct replica *replica);
 /* The word for a stalled disk in messages: "stalled" or "full". */
 const char *disk_report_fault(struct disk_report disk);
 enum replica_outage replica_outage(const struct replica *replica);

@@ -585,6 +585,8 @@ struct snapshot_writer *replica_snapshot_begin(struct replica *replica,
                                                const struct snapshot_options *options,
                                                char name[DISK_NAME_SIZE]);
 bool replica_snapshot_may_begin(const struct replica *replica);
+/* The part of that which concerns the data: replica_read_state() would return all of it. */
+bool replica_state_may_be_saved(const struct replica *replica);
 /* While it is written the log grows: so much that somebody should see to it. */
 bool replica_snapshot_is_late(const struct replica *replica);
 /* By the last measurement, the volume has too little room for the next snapshot. */
@@ -666,7 +668,8 @@ bool replica_verify_is_due(const struct replica *replica);
 void replica_verify_begin(struct replica *replica);
 /* Over all replicated state, in array order; costs a walk. Not inside of an entry's apply. */
 uint64_t replica_full_digest(const struct replica *replica);
-struct snapshot_writer *replica_read_state(struct replica *replica);
+struct snapshot_writer *replica_read_state(struct replica *replica,
+                                           const struct snapshot_options *options);
 /* The others are told, and whoever differs from a majority takes no part any more. */
 void replica_verify_done(struct replica *replica, enum error error, uint64_t digest,
                          struct replica_moment moment);

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "src/replica/gateway/gateway.h"
+#include "src/replica/state/availability.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/node_figures.h"
@@ -308,7 +309,9 @@ void server_stop(struct server *server, struct stop_options options) {
     }
     daemon_notify(&server->config, &server->log, "STOPPING=1\n");
     uint64_t timeout_us = (uint64_t)CONFIG_NUMBER(&server->config, SHUTDOWN_TIMEOUT) * 1000000;
-    server->stop->skips_draining = options.now || timeout_us == 0;
+    bool cannot_commit =
+        replica_files_are_deleted(server->replica) && replica_members(server->replica)->count == 1;
+    server->stop->skips_draining = options.now || timeout_us == 0 || cannot_commit;
     if (!runs(server)) {
         begin_closing(server);
         return;

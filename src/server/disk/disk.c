@@ -44,6 +44,7 @@ enum {
     PATH_SIZE = 64,
     FILES_NICE = 10,
     ROOM_PAUSE_MS = 100,
+    WATCH_PERIOD_MS = 200,
 };
 
 _Static_assert(sizeof(struct bytes) == sizeof(struct iovec), "spans are handed to pwritev as is");
@@ -64,6 +65,7 @@ struct lane {
     _Atomic uint32_t submitted, done;
     uint32_t taken, polled; /* the thread's and the loop's own */
     _Atomic uint32_t sleeps;
+    bool is_reader;
     struct disk_request requests[RING_SIZE];
     struct disk_completion completions[RING_SIZE];
 
@@ -89,6 +91,9 @@ struct disk {
     char *zeros;
     struct zero_pacer pacer;
     struct disk_keeper keeper; /* zeroed: none */
+
+    _Atomic bool watches_files, files_are_deleted;
+    _Atomic uint64_t watched_segment; /* the one in use; 0: none, or this node is removing it */
 
     _Atomic uint64_t appends, append_bytes, reads, read_bytes;
     uint64_t syncs, sync_us_last, sync_us_max; /* counted by the loop, like the next two */
@@ -118,6 +123,53 @@ static enum error error_of_errno(void) {
     default:
         return ERROR_IO;
     }
+}
+
+/* --- deleted files --------------------------------------------------------------------------- */
+
+static void tell_loop(struct disk *disk);
+
+/* Only ENOENT counts: on overlayfs and NFS, inodes, link counts and other errors prove nothing. */
+static bool is_missing(const struct disk *disk, const char *name) {
+    struct stat status;
+    return fstatat(disk->directory, name, &status, 0) != 0 && errno == ENOENT;
+}
+
+static bool is_segment_missing(const struct disk *disk) {
+    uint32_t generation = atomic_load(&disk->generation);
+    uint64_t sequence = atomic_load(&disk->watched_segment);
+    if (sequence == 0) return false;
+    char name[DISK_NAME_SIZE];
+    segment_name(name, sequence);
+    /* This node may have removed the file itself meanwhile. */
+    return is_missing(disk, name) && atomic_load(&disk->watched_segment) == sequence &&
+           atomic_load(&disk->generation) == generation;
+}
+
+static void note_deletion(struct disk *disk) {
+    atomic_store(&disk->files_are_deleted, true);
+    tell_loop(disk);
+}
+
+bool disk_find_deleted_files(struct disk *disk) {
+    if (atomic_load(&disk->watches_files) && !disk_files_are_deleted(disk) &&
+        (is_missing(disk, "node") || is_segment_missing(disk)))
+        note_deletion(disk);
+    return disk_files_are_deleted(disk);
+}
+
+bool disk_files_are_deleted(const struct disk *disk) {
+    return atomic_load(&disk->files_are_deleted);
+}
+
+void disk_watch_files(struct disk *disk) {
+    atomic_store_explicit(&disk->watches_files, true, memory_order_release);
+}
+
+static void unwatch_if_removed(struct disk *disk, const struct disk_request *request) {
+    bool loses_name = request->call == DISK_REMOVE || request->call == DISK_RENAME;
+    if (strcmp(loses_name ? request->name : request->old, disk->append_name) == 0)
+        atomic_store(&disk->watched_segment, 0);
 }
 
 /* --- writing --------------------------------------------------------------------------------- */
@@ -186,15 +238,20 @@ static bool has_open_file(const struct lane *lane, const char *name, uint32_t ge
     return lane->append_generation == generation && strcmp(lane->append_name, name) == 0;
 }
 
-static void open_for_appends(struct lane *lane, const struct disk_request *request) {
-    const struct disk *disk = lane->disk;
+/* False if the file was deleted. */
+static bool open_for_appends(struct lane *lane, const struct disk_request *request) {
+    struct disk *disk = lane->disk;
     uint32_t generation = atomic_load(&disk->generation);
     const char *name = request->name;
-    if (has_open_file(lane, name, generation)) return;
-    if (!append_file_open(lane->append_file, disk->directory, name, request->sequence))
-        end_process(disk, "open", name);
+    if (has_open_file(lane, name, generation)) return true;
+    if (!append_file_open(lane->append_file, disk->directory, name, request->sequence)) {
+        if (errno != ENOENT || !atomic_load(&disk->watches_files)) end_process(disk, "open", name);
+        note_deletion(disk);
+        return false;
+    }
     snprintf(lane->append_name, sizeof(lane->append_name), "%s", name);
     lane->append_generation = generation;
+    return true;
 }
 
 /* Such a request comes from close_previous_file(), and its completion is not passed on. */
@@ -245,7 +302,6 @@ static enum error replace(struct disk *disk, const struct disk_request *request)
 }
 
 static void lane_done(struct lane *lane, const struct disk_completion *completion);
-static void tell_loop(struct disk *disk);
 
 static const struct disk_request *request_at(const struct lane *lane, uint32_t count) {
     return &lane->requests[count % RING_SIZE];
@@ -294,7 +350,7 @@ static void finish_appends(struct lane *lane, bool sync, struct disk_completion 
 static uint32_t run_appends(struct lane *lane, uint32_t waiting, struct disk_completion *last) {
     struct disk *disk = lane->disk;
     const struct disk_request *first = request_at(lane, lane->taken);
-    open_for_appends(lane, first);
+    if (!open_for_appends(lane, first)) return waiting;
     append_file_use_cache(lane->append_file, !first->sync);
     uint32_t count = 0;
     uint64_t bytes = 0;
@@ -611,14 +667,21 @@ static void tell_loop(struct disk *disk) {
 }
 
 static void lane_done(struct lane *lane, const struct disk_completion *completion) {
+    if (completion->error != ERROR_NONE) (void)disk_find_deleted_files(lane->disk);
+    if (disk_files_are_deleted(lane->disk)) return;
     uint32_t done = atomic_load_explicit(&lane->done, memory_order_relaxed);
     lane->completions[done % RING_SIZE] = *completion;
     atomic_store(&lane->done, done + 1);
     tell_loop(lane->disk);
 }
 
-static void sleep_on(_Atomic uint32_t *word, uint32_t value) {
-    syscall(SYS_futex, word, FUTEX_WAIT_PRIVATE, value, NULL, NULL, 0);
+/* The reader's thread has little else to do, so it wakes up to watch the files. */
+static void sleep_on(struct lane *lane, uint32_t submitted) {
+    static const struct timespec period = {.tv_nsec = WATCH_PERIOD_MS * 1000 * 1000};
+    if (syscall(SYS_futex, &lane->submitted, FUTEX_WAIT_PRIVATE, submitted,
+                lane->is_reader ? &period : NULL, NULL, 0) != 0 &&
+        errno == ETIMEDOUT)
+        (void)disk_find_deleted_files(lane->disk);
 }
 
 static void wake(_Atomic uint32_t *word) {
@@ -634,15 +697,18 @@ static uint32_t lane_wait(struct lane *lane) {
         atomic_store(&lane->sleeps, 1);
         /* Looks again: who submits after this line sees that it has to wake us. */
         if (atomic_load(&lane->submitted) == submitted && !atomic_load(&lane->disk->ends))
-            sleep_on(&lane->submitted, submitted);
+            sleep_on(lane, submitted);
         atomic_store(&lane->sleeps, 0);
     }
 }
 
 static void *lane_run(struct lane *lane, uint32_t (*run)(struct lane *, uint32_t)) {
     uint32_t waiting;
-    while ((waiting = lane_wait(lane)) > 0)
-        lane->taken += run(lane, waiting);
+    while ((waiting = lane_wait(lane)) > 0) {
+        if (request_at(lane, lane->taken)->call != DISK_APPEND)
+            (void)disk_find_deleted_files(lane->disk);
+        lane->taken += disk_files_are_deleted(lane->disk) ? waiting : run(lane, waiting);
+    }
     return NULL;
 }
 
@@ -673,6 +739,7 @@ static void lane_destroy(struct lane *lane) {
 static struct lane *lane_start(struct disk *disk, const char *name, void *(*run)(void *)) {
     struct lane *lane = memory_allocate_zeroed(sizeof(*lane));
     lane->disk = disk;
+    lane->is_reader = run == reader_thread;
     if (run == log_thread) lane->append_file = append_file_create(await_room, lane);
     if (thread_start(&lane->thread, name, run, lane)) return lane;
     lane_destroy(lane);
@@ -842,6 +909,8 @@ static void close_previous_file(struct disk *disk, const struct disk_request *ne
             lane_submit(disk->lanes[i], &(struct disk_request){.call = DISK_APPEND});
     disk->appending_lanes = 0;
     memcpy(disk->append_name, next->name, sizeof(disk->append_name));
+    uint64_t sequence;
+    atomic_store(&disk->watched_segment, segment_name_read(next->name, &sequence) ? sequence : 0);
 }
 
 void disk_submit(struct disk *disk, const struct disk_request *request) {
@@ -850,6 +919,8 @@ void disk_submit(struct disk *disk, const struct disk_request *request) {
     if (request->call == DISK_APPEND) {
         if (strcmp(request->name, disk->append_name) != 0) close_previous_file(disk, request, lane);
         disk->appending_lanes |= 1u << lane;
+    } else {
+        unwatch_if_removed(disk, request);
     }
     lane_submit(disk->lanes[lane], request);
 }
@@ -900,7 +971,9 @@ static void note_inline_write(struct disk *disk, const char *name, uint64_t star
 }
 
 bool disk_append_inline(struct disk *disk, const struct disk_request *request) {
-    if (request->call != DISK_APPEND || request->sync || !log_lanes_are_idle(disk)) return false;
+    if (request->call != DISK_APPEND || request->sync || !log_lanes_are_idle(disk) ||
+        disk_files_are_deleted(disk))
+        return false;
     struct lane *lane = disk->lanes[lane_for(disk, request)];
     uint64_t size = 0;
     for (uint32_t i = 0; i < request->span_count; i++)

@@ -67,6 +67,14 @@ void disk_wait(struct disk *disk, int timeout_ms);
 /* An APPEND waits for room, and all behind it. The descriptor is readable when that changes. */
 bool disk_awaits_room(const struct disk *disk);
 
+/* From now on, the threads check that the file `node` and the log file in use still exist: a few
+ * times a second, and before each request other than an APPEND. Once one is missing, no request is
+ * carried out or completed any more, as on a disk that hangs, and the descriptor is readable. */
+void disk_watch_files(struct disk *disk);
+bool disk_files_are_deleted(const struct disk *disk);
+/* Makes that check on the calling thread, which it may block. */
+bool disk_find_deleted_files(struct disk *disk);
+
 /* Whether a CREATE may take seconds so that appends hardly notice it. Initially it may not. The
  * change also affects a CREATE that is running. */
 void disk_pace_zeros(struct disk *disk, bool is_paced);

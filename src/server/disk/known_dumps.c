@@ -92,7 +92,7 @@ bool known_dumps_look(const char *name, struct known_dump *dump) {
 }
 
 /* A Redis that was told not to compute the sum writes 0. */
-static bool is_same(const struct known_dump *a, const struct known_dump *b) {
+bool known_dumps_are_same(const struct known_dump *a, const struct known_dump *b) {
     return a->size == b->size && a->size > 0 && a->check == b->check &&
            (a->check != 0 || a->written_ns == b->written_ns);
 }
@@ -110,7 +110,7 @@ static enum known_dump_kind judge(const char *name, bool strictly) {
     if (!(is_file || is_link) || !known_dumps_look(name, &dump)) return DUMP_FOREIGN;
     struct rows rows = load_rows();
     for (enum row row = 0; row < ROW_COUNT; row++) {
-        if (!is_same(&dump, &rows.at[row])) continue;
+        if (!known_dumps_are_same(&dump, &rows.at[row])) continue;
         if (strictly && is_touched(&dump, &rows.at[row])) continue;
         if (row == ROW_TAKEN) return DUMP_TAKEN;
         if (is_file) return DUMP_OWN; /* We make no links. */
@@ -136,7 +136,7 @@ bool known_dumps_note_own(const struct known_dump *dump) {
 void known_dumps_note_renamed(const char *name) {
     struct rows rows = load_rows();
     struct known_dump dump;
-    if (!known_dumps_look(name, &dump) || !is_same(&dump, &rows.at[ROW_OWN])) return;
+    if (!known_dumps_look(name, &dump) || !known_dumps_are_same(&dump, &rows.at[ROW_OWN])) return;
     rows.at[ROW_OWN].changed_ns = dump.changed_ns;
     (void)store_rows(&rows); /* else it counts as untouched */
 }

@@ -31,6 +31,7 @@ enum known_dump_kind known_dumps_judge(const char *name);
 enum known_dump_kind known_dumps_judge_strictly(const char *name);
 /* False, with errno, if it can't be read. */
 bool known_dumps_look(const char *name, struct known_dump *dump) MUST_USE;
+bool known_dumps_are_same(const struct known_dump *a, const struct known_dump *b);
 /* What is about to stand under the name; durable on return. What was known as the own one before
  * stays known until the next: the name may not have changed hands yet. */
 bool known_dumps_note_own(const struct known_dump *dump) MUST_USE;

@@ -165,11 +165,17 @@ static struct health describe_leaderless(const struct health_facts *facts) {
 }
 
 static const char stalled_advice[] =
-    "Check the volume and its storage system. A node returns by itself when its disk does.";
+    "Check the volume and its storage system. A node returns by itself when its disk does, "
+    "unless its files were deleted.";
 static const char full_advice[] =
     "Free disk space or enlarge the volume. A full node returns by itself.";
 
 static struct health describe_outage(const struct health_facts *facts) {
+    if (facts->files_are_deleted)
+        return (struct health){"critical", "This node's data files were deleted.",
+                               "Replace this node. If no other node has the data, first save it "
+                               "with redis-cli --rdb.",
+                               "operate/disks.md"};
     if (facts->outage == OUTAGE_NO_COMMIT)
         return (struct health){"critical", "Writes are waiting: no entry is being committed.",
                                "Check the disks of all nodes and the network between them.",

@@ -24,9 +24,10 @@ struct health_facts {
     bool is_stopping, has_leader, is_ready, is_learner;
     uint32_t voters, voters_available; /* available: reachable, and serving if there is a leader */
     uint32_t unreachable, not_serving, lagging;
-    uint32_t stalled; /* reachable, with a stalled disk */
-    uint32_t full;    /* those of them whose disk is stalled because it is full */
-    bool lacks_space; /* this node is one of those */
+    uint32_t stalled;       /* reachable, with a stalled disk */
+    uint32_t full;          /* those of them whose disk is stalled because it is full */
+    bool lacks_space;       /* this node is one of those */
+    bool files_are_deleted; /* this node's */
     enum replica_outage outage;
     bool lacks_candidate; /* outage_is_due_to_priority() */
     enum health_source source;

@@ -234,6 +234,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .lacks_candidate = outage_is_due_to_priority(server),
         .source = source_health(storages_source(replica_storages(server->replica))),
         .lacks_space = replica_lacks_space(server->replica),
+        .files_are_deleted = replica_files_are_deleted(server->replica),
         .refuses_writes = server->write_refusal != NULL,
         .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
         .is_out_of_memory = server->over_memory,

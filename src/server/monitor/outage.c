@@ -2,6 +2,7 @@
 #include "src/server/monitor/outage.h"
 
 #include "src/replica/state/availability.h"
+#include "src/replica/state/mend.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
 
@@ -51,10 +52,34 @@ bool outage_is_due_to_priority(const struct server *server) {
     return has_quorum(raft, nodes, node_figures_list(server, nodes));
 }
 
+static void describe_deletion(const struct server *server, struct buffer *out) {
+    buffer_append_format(out,
+                         "Files in %s were deleted or moved while this node was running, so it "
+                         "accepts no writes. ",
+                         server->directory);
+    if (replica_members(server->replica)->count > 1)
+        buffer_append_format(out, "Stop it and replace it: " MEND_REPLACE("%u"),
+                             server->identity.id);
+    else
+        buffer_append_format(out, "Its data is only in memory: before you stop it, run redis-cli "
+                                  "--rdb dump.rdb, and start a new node on that file");
+}
+
+void outage_log_deletion(const struct server *server) {
+    struct buffer text = {0};
+    describe_deletion(server, &text);
+    log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
+    buffer_clear(&text);
+}
+
 void outage_describe(const struct server *server, struct buffer *out) {
     struct replica *replica = server->replica;
     if (replica_state(replica) != REPLICA_RUNNING || replica_is_removed(replica)) return;
     enum replica_outage outage = replica_outage(replica);
+    if (replica_files_are_deleted(replica)) {
+        describe_deletion(server, out);
+        return;
+    }
     if (outage == OUTAGE_OWN_DISK) {
         buffer_append_format(out, "The disk of %s is %s: no write has completed for %llu ms",
                              server->directory, fault_of(server, server->identity.id),
@@ -100,6 +125,7 @@ void outage_describe_witness(const struct server *server, struct buffer *out) {
 
 static void log_disk(const struct server *server, uint32_t id, bool is_stalled) {
     const struct log *log = &server->log;
+    if (id == server->identity.id && replica_files_are_deleted(server->replica)) return;
     if (id == server->identity.id && is_stalled)
         log_line(log, LOG_LEVEL_WARNING,
                  "The disk of %s is %s: no write has completed for %llu ms. This node counts "

@@ -23,3 +23,5 @@ struct outage_log {
 /* At the end of each event-loop iteration: logs the disks that have stalled or returned, and an
  * election that raft-priority prevents. */
 void outage_log_update(struct outage_log *logged, const struct server *server);
+/* Once, when the node has found its files deleted. */
+void outage_log_deletion(const struct server *server);

@@ -37,7 +37,9 @@ struct backup_writer {
 
     /* The thread's while it is busy. */
     char *name; /* owned: CONFIG SET may change the directive meanwhile */
+    const char *source;
     char temporary[DISK_NAME_SIZE];
+    struct known_dump rescued; /* the last dump since the node's files were deleted */
     uint64_t after_s, saved_s;
     enum error error;
 };
@@ -100,7 +102,7 @@ static bool set_time(struct backup_writer *backup, int fd) {
 /* A copy under a name that a start removes; as readable for others as Redis's. */
 static bool make_copy(struct backup_writer *backup) {
     struct stat status;
-    int from = open(SNAPSHOT_NAME, O_RDONLY | O_CLOEXEC);
+    int from = open(backup->source, O_RDONLY | O_CLOEXEC);
     int to =
         from < 0 ? -1 : open(backup->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
     bool done =
@@ -141,10 +143,14 @@ static bool put_in_place(struct backup_writer *backup) {
         errno = EISDIR;
         return false;
     }
+    if (known_dumps_look(backup->name, &dump) && known_dumps_are_same(&dump, &backup->rescued))
+        kind = DUMP_OWN;
     if ((kind == DUMP_FOREIGN || kind == DUMP_TAKEN) && !keep_foreign(backup, kind)) return false;
     if (!known_dumps_look(backup->temporary, &dump)) return false;
     dump.changed_ns = 0;
-    if (!known_dumps_note_own(&dump)) return false;
+    bool is_rescue = disk_find_deleted_files(backup->server->disk); /* No state file returns. */
+    if (is_rescue) backup->rescued = dump;
+    if (!is_rescue && !known_dumps_note_own(&dump)) return false;
     int old = shrink_open(AT_FDCWD, backup->name);
     if (!file_move(backup->temporary, backup->name)) {
         int reason = errno;
@@ -153,7 +159,7 @@ static bool put_in_place(struct backup_writer *backup) {
         return false;
     }
     shrink_begin(old);
-    known_dumps_note_renamed(backup->name);
+    if (!is_rescue) known_dumps_note_renamed(backup->name);
     return true;
 }
 
@@ -167,7 +173,7 @@ static bool stamp_snapshot(struct backup_writer *backup) {
 
 static bool write_dump(struct backup_writer *backup) {
     if (backup->name[0] == '\0') return set_time(backup, -1); /* No file is wanted. */
-    if (strcmp(backup->name, SNAPSHOT_NAME) == 0) return stamp_snapshot(backup);
+    if (strcmp(backup->name, backup->source) == 0) return stamp_snapshot(backup);
     if (own_files_have(backup->name)) {
         errno = EEXIST; /* and has to */
         return false;
@@ -215,11 +221,12 @@ static void on_ended(void *context) {
     if (backup->ended != NULL) backup->ended(backup->context, backup->error, backup->saved_s);
 }
 
-void backup_writer_begin(struct backup_writer *backup, uint64_t after_s) {
+void backup_writer_begin(struct backup_writer *backup, const char *source, uint64_t after_s) {
     const char *name = CONFIG_STRING(&backup->server->config, DBFILENAME);
     CHECK(!backup->job.is_running);
     atomic_store(&backup->gives_up, false);
     atomic_store(&backup->is_cancelled, false);
+    backup->source = source;
     backup->after_s = after_s;
     backup->saved_s = 0;
     backup->error = ERROR_NONE;

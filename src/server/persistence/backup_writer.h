@@ -22,9 +22,10 @@ struct backup_writer *backup_writer_create(struct server *server,
 /* Gives up what is being done. NULL is allowed. */
 void backup_writer_destroy(struct backup_writer *backup);
 
-/* after_s: saved_s is to be another second than this one, since scripts wait for LASTSAVE to
+/* Copies `source`, which is lent: the snapshot, or the file of saver_rescue().
+ * after_s: saved_s is to be another second than this one, since scripts wait for LASTSAVE to
  * change; 0: any. One at a time. */
-void backup_writer_begin(struct backup_writer *backup, uint64_t after_s);
+void backup_writer_begin(struct backup_writer *backup, const char *source, uint64_t after_s);
 /* `ended` gets ERROR_CANCELLED, unless the new dump is already in place. */
 void backup_writer_cancel(struct backup_writer *backup);
 bool backup_writer_is_busy(const struct backup_writer *backup);

@@ -29,13 +29,13 @@ static bool is_current(const struct server *server) {
 
 static bool can_save(const struct replica *replica) {
     return replica_state(replica) == REPLICA_RUNNING && !replica_is_halted(replica) &&
-           replica_outage(replica) != OUTAGE_OWN_DISK;
+           (replica_outage(replica) != OUTAGE_OWN_DISK || replica_files_are_deleted(replica));
 }
 
 static bool fail(const struct server *server) {
-    log_line(&server->log, LOG_LEVEL_WARNING,
-             "Shutdown: %s was not updated, but the Raft log has all data",
-             CONFIG_STRING(&server->config, DBFILENAME));
+    log_line(&server->log, LOG_LEVEL_WARNING, "Shutdown: %s was not updated%s",
+             CONFIG_STRING(&server->config, DBFILENAME),
+             replica_files_are_deleted(server->replica) ? "" : ", but the Raft log has all data");
     return true;
 }
 

@@ -223,6 +223,7 @@ static bool load(struct last_run *run) {
 }
 
 static void store(struct server *server) {
+    if (disk_files_are_deleted(server->disk)) return;
     struct last_run *run = server->last_run;
     struct buffer text = {0};
     struct instance own = own_instance(server);

@@ -2,12 +2,15 @@
  */
 #include "src/server/persistence/saver.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/memory.h"
 #include "src/replica/shards/cuts.h"
+#include "src/replica/state/availability.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/history/history.h"
 #include "src/server/os/memory_usage.h"
@@ -19,6 +22,15 @@
 #include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 #include "storages/core/cluster/shard_state.h"
+
+/* The file of saver_rescue(). */
+struct rescue {
+    int fd; /* -1: there is none yet */
+    char path[sizeof("/proc/self/fd/2147483647")];
+    uint64_t index;
+    bool is_complete;
+    enum error error; /* of the last attempt, until a caller has got it */
+};
 
 struct saver {
     struct server *server;
@@ -47,6 +59,9 @@ struct saver {
     uint64_t snapshot_failed_us;
     unsigned retries; /* of failed snapshots, by saver_cron(), since the last good one */
     struct saver_figures figures;
+
+    uint64_t save_index; /* the applied index when the save was requested */
+    struct rescue rescue;
 };
 
 /* --- snapshots -------------------------------------------------------------------------------- */
@@ -84,7 +99,23 @@ static void end_writing(struct saver *saver) {
     replica_snapshot_written(server->replica, report->error, report->size, server_moment(server));
 }
 
-static void begin(struct saver *saver, enum error obstacle) {
+static struct snapshot_thread *start_thread(struct saver *saver, struct snapshot_writer *writer,
+                                            const char *name) {
+    struct server *server = saver->server;
+    server_limit_snapshot(server);
+    struct snapshot_thread_options options = {
+        .name = name,
+        .compress = CONFIG_IS_ON(&server->config, RDBCOMPRESSION),
+        .disk = server->disk,
+        .memory_max = server_transient_limits(server).snapshot_bytes,
+        .loop = server->loop,
+        .watcher = &saver->watcher,
+    };
+    return snapshot_thread_start(writer, &options);
+}
+
+/* Notes the state that is about to be read. */
+static struct snapshot_options note_beginning(struct saver *saver) {
     struct server *server = saver->server;
     struct snapshot_options options = {
         .redis_version = BYTES(REDIS_VERSION),
@@ -95,9 +126,15 @@ static void begin(struct saver *saver, enum error obstacle) {
     saver->changes = replica_statistics(server->replica)->commands_changing;
     saver->digest = storages_rolling_digest(replica_storages(server->replica));
     saver->used_memory = options.used_memory;
+    saver->began_us = clock_us();
+    return options;
+}
+
+static void begin(struct saver *saver, enum error obstacle) {
+    struct server *server = saver->server;
+    struct snapshot_options options = note_beginning(saver);
     history_update(server->history);
     saver->is_for_save = saver->is_saving;
-    saver->began_us = clock_us();
     saver->figures.began_ms = wall_clock_ms();
     saver->figures.attempts++;
     struct snapshot_writer *writer = replica_snapshot_begin(server->replica, &options, saver->name);
@@ -106,16 +143,7 @@ static void begin(struct saver *saver, enum error obstacle) {
         replica_snapshot_written(server->replica, obstacle, 0, server_moment(server));
         return;
     }
-    server_limit_snapshot(server);
-    struct snapshot_thread_options scribe = {
-        .name = saver->name,
-        .compress = options.compress,
-        .disk = server->disk,
-        .memory_max = server_transient_limits(server).snapshot_bytes,
-        .loop = server->loop,
-        .watcher = &saver->watcher,
-    };
-    saver->scribe = snapshot_thread_start(writer, &scribe);
+    saver->scribe = start_thread(saver, writer, saver->name);
     saver->figures.begin_us = clock_us() - saver->began_us;
     if (saver->scribe == NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING,
@@ -165,6 +193,11 @@ static void on_dumped(void *context, enum error error, uint64_t saved_s) {
     end_save(saver, error);
 }
 
+static void begin_dump(struct saver *saver, const char *source) {
+    backup_writer_begin(saver->dumper, source,
+                        saver->in_background ? saver->figures.last_save_s : 0);
+}
+
 /* The replica has given the file its name, or given it up. */
 static void tell_end(struct saver *saver, const struct replica_snapshot_status *status) {
     const struct log *log = &saver->server->log;
@@ -194,8 +227,7 @@ static void tell_end(struct saver *saver, const struct replica_snapshot_status *
              (unsigned long long)status->position.index, (unsigned long long)saver->report.keys,
              (unsigned long long)(status->size >> 20), (unsigned long long)took_ms,
              (unsigned long long)figures->begin_us);
-    if (saver->is_for_save)
-        backup_writer_begin(saver->dumper, saver->in_background ? figures->last_save_s : 0);
+    if (saver->is_for_save) begin_dump(saver, SNAPSHOT_NAME);
 }
 
 /* Another snapshot follows the one under way, at once; but that one goes on to its end. */
@@ -242,9 +274,85 @@ static void tend_cut(struct saver *saver, enum error obstacle) {
     saver_hurry(saver);
 }
 
+/* The data directory itself may be gone. */
+static int open_unlinked_file(void) {
+    char names[][sizeof(P_tmpdir "/hamok-XXXXXX")] = {"hamok-XXXXXX", P_tmpdir "/hamok-XXXXXX"};
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        int fd = mkostemp(names[i], O_CLOEXEC);
+        if (fd < 0) continue;
+        unlink(names[i]);
+        return fd;
+    }
+    return -1;
+}
+
+static void fail_rescue(struct saver *saver, int reason) {
+    log_line(&saver->server->log, LOG_LEVEL_WARNING, "Can't write the data to a temporary file: %s",
+             strerror(reason));
+    saver->rescue.error = reason == ENOSPC || reason == EDQUOT ? ERROR_DISK_FULL : ERROR_IO;
+}
+
+static void begin_rescue(struct saver *saver) {
+    struct replica *replica = saver->server->replica;
+    struct rescue *rescue = &saver->rescue;
+    int fd = open_unlinked_file();
+    if (fd < 0) {
+        fail_rescue(saver, errno);
+        return;
+    }
+    if (rescue->fd >= 0) close(rescue->fd);
+    *rescue = (struct rescue){.fd = fd, .index = replica_applied_index(replica)};
+    (void)snprintf(rescue->path, sizeof(rescue->path), "/proc/self/fd/%d", fd);
+    struct snapshot_options options = note_beginning(saver);
+    saver->scribe = start_thread(saver, replica_read_state(replica, &options), rescue->path);
+    if (saver->scribe == NULL) fail_rescue(saver, EAGAIN);
+    saver_hurry(saver);
+}
+
+enum error saver_rescue(struct saver *saver, uint64_t index, const char **path) {
+    struct replica *replica = saver->server->replica;
+    struct rescue *rescue = &saver->rescue;
+    bool is_current = rescue->is_complete && rescue->index >= index;
+    *path = is_current ? rescue->path : NULL;
+    if (is_current || saver->scribe != NULL || backup_writer_is_busy(saver->dumper) ||
+        storages_has_view(replica_storages(replica)))
+        return ERROR_NONE;
+    if (!replica_state_may_be_saved(replica)) return ERROR_REFUSED;
+    if (rescue->error == ERROR_NONE) begin_rescue(saver);
+    enum error error = rescue->error;
+    rescue->error = ERROR_NONE;
+    return error;
+}
+
+/* The replica's snapshot stays in its phase, as on a disk that hangs. */
+static void tend_rescue(struct saver *saver) {
+    if (saver->scribe != NULL && snapshot_thread_tend(saver->scribe, &saver->report)) {
+        snapshot_thread_destroy(saver->scribe);
+        saver->scribe = NULL;
+        enum error error = saver->report.error;
+        saver->rescue.is_complete = saver->rescue.fd >= 0 && error == ERROR_NONE;
+        if (error != ERROR_NONE && error != ERROR_CANCELLED)
+            fail_rescue(saver, saver->report.error_number);
+    }
+    if (saver->scribe == NULL && saver->name[0] != '\0') {
+        unlink(saver->name); /* of a snapshot that began before the deletion was noticed */
+        saver->name[0] = '\0';
+        saver->figures.began_ms = 0;
+    }
+    if (!saver->is_saving || backup_writer_is_busy(saver->dumper)) return;
+    const char *path;
+    enum error error = saver_rescue(saver, saver->save_index, &path);
+    if (error != ERROR_NONE) end_save(saver, error);
+    if (path != NULL) begin_dump(saver, path);
+}
+
 void saver_tend(struct saver *saver, enum error obstacle) {
     struct replica *replica = saver->server->replica;
     if (replica_is_witness(replica)) return; /* It fetches its snapshots. */
+    if (UNLIKELY(replica_files_are_deleted(replica))) {
+        tend_rescue(saver);
+        return;
+    }
     if (saver->scribe != NULL && holds_too_much(saver)) put_off(saver);
     if (saver->scribe != NULL && snapshot_thread_tend(saver->scribe, &saver->report))
         end_writing(saver);
@@ -302,7 +410,9 @@ void saver_save(struct saver *saver, bool in_background) {
     saver->is_saving = true;
     saver->in_background = in_background;
     saver->is_awaited = !in_background;
-    replica_snapshot_ask(saver->server->replica);
+    struct replica *replica = saver->server->replica;
+    saver->save_index = replica_applied_index(replica);
+    if (!replica_files_are_deleted(replica)) replica_snapshot_ask(replica);
 }
 
 enum saver_cancellation saver_cancel(struct saver *saver) {
@@ -412,6 +522,7 @@ static void on_scribe(struct ev_loop *loop, struct ev_async *watcher, int events
 struct saver *saver_create(struct server *server) {
     struct saver *saver = memory_allocate_zeroed(sizeof(*saver));
     saver->server = server;
+    saver->rescue.fd = -1;
     ev_async_init(&saver->watcher, on_scribe);
     saver->watcher.data = saver;
     ev_async_start(server->loop, &saver->watcher);
@@ -432,6 +543,7 @@ void saver_destroy(struct saver *saver) {
         snapshot_thread_destroy(saver->scribe);
         unlink(saver->name);
     }
+    if (saver->rescue.fd >= 0) close(saver->rescue.fd);
     thread_join_released();
     ev_async_stop(saver->server->loop, &saver->watcher);
     memory_release(saver);

@@ -45,6 +45,11 @@ bool saver_rewrites_next(const struct saver *saver);
  * second. */
 void saver_save(struct saver *saver, bool in_background);
 
+/* A node whose files were deleted makes no snapshot. For a save or a transfer, it writes its state
+ * to an unlinked temporary file instead. Call this in each iteration until it fails, or sets *path
+ * to such a file that has all entries up to `index`. */
+enum error saver_rescue(struct saver *saver, uint64_t index, const char **path) MUST_USE;
+
 enum saver_cancellation {
     SAVER_NOTHING_TO_CANCEL,
     SAVER_CANCELLED_SCHEDULED,

@@ -43,7 +43,8 @@ static void begin(struct verifier *verifier) {
         .loop = server->loop,
         .watcher = &verifier->watcher,
     };
-    verifier->scribe = snapshot_thread_start(replica_read_state(server->replica), &options);
+    verifier->scribe = snapshot_thread_start(
+        replica_read_state(server->replica, &(struct snapshot_options){0}), &options);
     server_limit_snapshot(server);
     if (verifier->scribe == NULL)
         end(verifier, &(struct snapshot_thread_report){.error = ERROR_IO});

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "src/lua/runner.h"
+#include "src/replica/state/availability.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/rdb_transfer.h"
 #include "src/server/replication/source.h"
@@ -303,7 +304,8 @@ static void request_snapshot(struct psync_link *link) {
     link->snapshots_before = saver_figures(server->saver)->started;
     link->failures_before = status.failed;
     link->state = LINK_SNAPSHOTTING;
-    if (status.position.index < link->snapshot_index) replica_snapshot_ask(server->replica);
+    if (status.position.index < link->snapshot_index && !replica_files_are_deleted(server->replica))
+        replica_snapshot_ask(server->replica);
 }
 
 static void begin_sync(struct psync_link *link, uint64_t now_us) {
@@ -357,10 +359,10 @@ static enum rdb_transfer_format format_of(const struct psync_link *link) {
 }
 
 /* At the limit, the link stays in its state and tries again. */
-static void start_transfer(struct psync_link *link) {
+static void start_transfer(struct psync_link *link, const char *path) {
     struct psync_links *links = server_of(link)->psync_links;
     if (links->transfer_count == TRANSFERS_MAX) return;
-    link->transfer = rdb_transfer_start(format_of(link));
+    link->transfer = rdb_transfer_start(path, format_of(link));
     if (link->transfer == NULL) {
         link_fail(link, "can't start the transfer: %s", strerror(errno));
         return;
@@ -370,11 +372,22 @@ static void start_transfer(struct psync_link *link) {
     link->state = LINK_OPENING;
 }
 
+static void await_rescue(struct psync_link *link) {
+    const char *path;
+    enum error error = saver_rescue(server_of(link)->saver, link->snapshot_index, &path);
+    if (error != ERROR_NONE) link_fail(link, "no snapshot was made: %s", error_text(error));
+    if (path != NULL) start_transfer(link, path);
+}
+
 static void await_snapshot(struct psync_link *link) {
     struct server *server = server_of(link);
+    if (replica_files_are_deleted(server->replica)) {
+        await_rescue(link);
+        return;
+    }
     struct replica_snapshot_status status = replica_snapshot_status(server->replica);
     if (status.position.index >= link->snapshot_index) {
-        start_transfer(link);
+        start_transfer(link, SNAPSHOT_NAME);
         return;
     }
     saver_hurry(server->saver); /* At idle priority it could outlast the replica's output limit. */

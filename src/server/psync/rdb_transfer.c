@@ -25,6 +25,7 @@ enum { PIECE_SIZE = 256 << 10, EOF_MARK_SIZE = 40, NICE = 10 };
 enum stage { STAGE_OPENING, STAGE_SENDING, STAGE_ENDED };
 
 struct rdb_transfer {
+    char path[DISK_NAME_SIZE];
     enum rdb_transfer_format format;
     pthread_t thread;
     int loop_fd, thread_fd;
@@ -92,7 +93,7 @@ static bool read_outline(struct rdb_transfer *transfer) {
 
 static bool open_snapshot(struct rdb_transfer *transfer) {
     struct stat status;
-    transfer->file = open(SNAPSHOT_NAME, O_RDONLY | O_CLOEXEC);
+    transfer->file = open(transfer->path, O_RDONLY | O_CLOEXEC);
     if (transfer->file < 0 || fstat(transfer->file, &status) != 0)
         return fail(transfer, strerror(errno));
     transfer->file_size = (uint64_t)status.st_size;
@@ -188,10 +189,11 @@ static void *run(void *argument) {
 
 /* --- the loop --------------------------------------------------------------------------------- */
 
-struct rdb_transfer *rdb_transfer_start(enum rdb_transfer_format format) {
+struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_format format) {
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) return NULL;
     struct rdb_transfer *transfer = memory_allocate_zeroed(sizeof(*transfer));
+    (void)snprintf(transfer->path, sizeof(transfer->path), "%s", path);
     transfer->format = format;
     transfer->loop_fd = pair[0];
     transfer->thread_fd = pair[1];

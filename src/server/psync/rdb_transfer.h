@@ -17,8 +17,8 @@ enum rdb_transfer_format {
 
 struct rdb_transfer;
 
-/* NULL with errno. */
-struct rdb_transfer *rdb_transfer_start(enum rdb_transfer_format format);
+/* `path` names a snapshot, and is shorter than DISK_NAME_SIZE. NULL with errno. */
+struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_format format);
 /* Does not wait for the thread. NULL is allowed. */
 void rdb_transfer_destroy(struct rdb_transfer *transfer);
 

@@ -447,7 +447,7 @@ Test(driver_calls, a_backlog_of_slow_entries_is_applied_over_several_turns, .ini
 Test(driver_calls, the_state_can_be_read_for_its_digest, .init = begin_one, .fini = end) {
     exchange("SET a 1\r\n", "+OK\r\n");
     uint64_t digest = replica_full_digest(replica);
-    struct snapshot_writer *writer = replica_read_state(replica);
+    struct snapshot_writer *writer = replica_read_state(replica, &(struct snapshot_options){0});
     exchange("SET a 2\r\n", "+OK\r\n");
     struct buffer file = {0};
     while (!snapshot_writer_next(writer, &file, 1000))

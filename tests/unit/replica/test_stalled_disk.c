@@ -345,3 +345,21 @@ Test(stalled_disk, a_former_leader_does_not_claim_to_have_seen_none, .init = beg
     while (replica_next_change(box.replicas[leader], &change))
         cr_expect_neq(change.cause, RAFT_CAUSE_STARTED);
 }
+
+static void delete_files(uint32_t node) {
+    simulated_disk_hang(box.disks[node], true);
+    replica_note_deleted_files(box.replicas[node]);
+    replica_box_run(&box, SECOND / 2);
+}
+
+Test(stalled_disk, an_idle_leader_with_deleted_files_fails_at_once, .init = begin, .fini = end) {
+    delete_files(leader);
+    expect_available(ALL & ~(1u << leader));
+    struct box_client *refused = send_to(leader, "SET a 1\r\n");
+    EXPECT_REPLY(send_to(first, "SET b 1\r\n"), "+OK\r\n");
+    replica_box_run(&box, 6 * SECOND);
+    EXPECT_REPLY(refused, "-CLUSTERDOWN this node's data files were deleted: not executed\r\n");
+    cr_expect_neq(raft_role(replica_raft(box.replicas[leader])), RAFT_LEADER);
+    cr_expect_not(replica_lacks_space(box.replicas[leader]));
+    EXPECT_REPLY(send_to(second, "EXISTS a b\r\n"), ":1\r\n");
+}

@@ -1164,7 +1164,8 @@ Test(transfer, a_file_must_end_where_its_sender_said) {
 
 Test(transfer, the_data_is_not_freed_while_it_is_being_read, .init = begin, .fini = end) {
     struct cast cast = fall_behind_with_data();
-    struct snapshot_writer *writer = replica_read_state(cast.replica);
+    struct snapshot_writer *writer =
+        replica_read_state(cast.replica, &(struct snapshot_options){0});
     run_to_phase(&cast, REPLICA_RECEIVE_UNLOADING);
     replica_box_run(&box, 100 * 1000);
     cr_expect_not(replica_is_unloaded(cast.replica));

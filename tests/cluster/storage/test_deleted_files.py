@@ -1,0 +1,134 @@
+"""Files that are deleted under a running node: it stops acknowledging writes, and can hand out its data."""
+import os
+import pathlib
+import shutil
+import subprocess
+
+import pytest
+
+from harness import build, nodes, web
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.waits import PATIENCE_SECONDS, await_fact
+
+pytestmark = pytest.mark.http
+
+NOTICE = "were deleted or moved while this node was running"
+REFUSAL = "CLUSTERDOWN this node's data files were deleted: not executed"
+SOON = ["--raft-unsealed-timeout", "200"]
+EVERYSEC = ["--appendonly", "yes", "--appendfsync", "everysec"]
+
+
+def delete(node, pattern="*"):
+    for path in pathlib.Path(node.directory).glob(pattern):
+        if path.is_dir():
+            shutil.rmtree(path)
+        else:
+            path.unlink(missing_ok=True)
+
+
+def await_notice(node):
+    await_fact(lambda: NOTICE in node.log(), "the node notices the deletion")
+
+
+def stop(node):
+    node.process.terminate()
+    return node.process.wait(PATIENCE_SECONDS)
+
+
+def expect_in_dump(path, value):
+    cluster = nodes.Cluster(build.SERVER, 1)
+    os.makedirs(cluster.nodes[0].directory, exist_ok=True)
+    shutil.copy(path, os.path.join(cluster.nodes[0].directory, "dump.rdb"))
+    with cluster as (node,):
+        expect(node.do("GET", "a"), value, "the value in the dump")
+
+
+@pytest.mark.smoke
+@pytest.mark.parametrize("pattern, arguments", [("*", []), ("*", EVERYSEC), ("node", []), ("log-*", EVERYSEC)])
+def test_single_node(pattern, arguments, directory):
+    with web.cluster(build.SERVER, 1, [*SOON, *arguments]) as (node,):
+        expect(node.do("SET", "a", "1"), "+OK", "SET")
+        delete(node, pattern)
+        await_notice(node)
+        left = set(os.listdir(node.directory))
+        check(REFUSAL in Connection(node).ask("SET a 2"), "a write is refused")
+        expect(node.do("GET", "a"), "1", "a read")
+        await_fact(lambda: "[-]disk failed" in web.get(node, "/readyz").text, "/readyz names the disk")
+        await_fact(lambda: "files were deleted" in web.summary(node), "the status page")
+        expect(Connection(node).info("raft_disk_state"), "stalled", "INFO")
+        check(NOTICE in node.ask("RAFT STATUS").decode(), "RAFT STATUS")
+
+        fetched = os.path.join(directory, "fetched.rdb")
+        subprocess.run(["redis-cli", "-p", str(node.address[1]), "--rdb", fetched], check=True, capture_output=True,
+                       timeout=PATIENCE_SECONDS)
+        expect(stop(node), 1, "the exit status")
+        expect(set(os.listdir(node.directory)) - left, set(), "new files")
+    expect_in_dump(fetched, "1")
+
+
+def test_save_and_restart_keep_the_data():
+    with nodes.Cluster(build.SERVER, 1, ["--save", "3600 1"]) as (node,):
+        expect(node.do("SET", "a", "1"), "+OK", "SET")
+        delete(node)
+        await_notice(node)
+        expect([node.do("SAVE"), node.do("SAVE")], ["+OK", "+OK"], "SAVE")
+        expect(stop(node), 1, "the exit status")
+        expect(os.listdir(node.directory), ["dump.rdb"], "the files")
+        node.start()
+        nodes.wait_until_served([node])
+        expect(node.do("INCR", "a"), 2, "the value after the restart")
+
+
+@pytest.mark.parametrize("arguments, files", [([], []), (["--save", "3600 1"], ["dump.rdb"])])
+def test_shutdown_directly_after_the_deletion(arguments, files):
+    with nodes.Cluster(build.SERVER, 1, arguments) as (node,):
+        expect(node.do("SET", "a", "1"), "+OK", "SET")
+        delete(node)
+        expect(stop(node), 1, "the exit status")
+        check(NOTICE in node.log(), "the log has the reason")
+        expect(os.listdir(node.directory), files, "the files")
+
+
+def test_the_directory_itself_is_deleted(directory):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        expect(node.do("SET", "a", "1"), "+OK", "SET")
+        shutil.rmtree(node.directory)
+        await_notice(node)
+        check("not written" in Connection(node).ask("SAVE"), "SAVE fails")
+        fetched = os.path.join(directory, "fetched.rdb")
+        subprocess.run(["redis-cli", "-p", str(node.address[1]), "--rdb", fetched], check=True, capture_output=True,
+                       timeout=PATIENCE_SECONDS)
+    expect_in_dump(fetched, "1")
+
+
+def test_a_member_neither_acknowledges_nor_votes():
+    with nodes.Cluster(build.SERVER, 3, SOON) as members:
+        leader = members.leader()
+        emptied, other = (node for node in members if node is not leader)
+        delete(emptied)
+        await_notice(emptied)
+        check("REPLACE" in emptied.log(), "the log names the remedy")
+        await_fact(lambda: Connection(leader).info("connected_slaves") == "1", "the leader counts it as failed")
+        nodes.await_ok(leader, "SET a 1")
+
+        leader.kill()
+        await_fact(lambda: Connection(other).info("raft_role") != "follower", "the other node campaigns")
+        check("CLUSTERDOWN" in Connection(other).ask("SET a 2"), "two nodes without its vote are no majority")
+        leader.start()
+        nodes.await_ok(other, "SET b 1")
+        expect(other.do("GET", "a"), "1", "the acknowledged write")
+        expect(os.listdir(emptied.directory), [], "the files")
+
+
+def test_ordinary_changes_of_the_directory_are_no_deletion():
+    with nodes.Cluster(build.SERVER, 1, ["--raft-log-retain", "0"]) as (node,):
+        expect(node.do("SAVE"), "+OK", "SAVE")
+        delete(node, "dump.rdb")
+        moved = node.directory + "-moved"
+        os.rename(node.directory, moved)
+        for _ in range(5):
+            expect(node.do("SET", "a", "x" * (4 << 20)), "+OK", "SET")
+            check(node.do("RAFT", "SNAPSHOT") > 0, "a snapshot, after which log files are removed or reused")
+        os.rename(moved, node.directory)
+        expect(stop(node), 0, "the exit status")

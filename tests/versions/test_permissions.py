@@ -9,10 +9,10 @@ from harness.connection import Connection
 from harness.waits import await_fact
 from versions import old_releases
 
-pytestmark = [pytest.mark.full, old_releases.MAY_COMPILE]
+pytestmark = old_releases.MAY_COMPILE
 
 ALL = "allkeys allchannels"
-# The rules, and the commands that this build denies on purpose; see docs/SECURITY.md.
+# The rules, and the commands that 0.22 allowed and later releases deny on purpose; see docs/SECURITY.md.
 USERS = {
     "administrator": (f"{ALL} +@all", []),
     "application": (f"{ALL} +@all -@admin -@dangerous +info", []),
@@ -52,15 +52,18 @@ def allowed(node, commands):
                 for user in USERS}
 
 
-def compare(before, after):
+def compare(release, before, after):
     for user, (_, denied) in USERS.items():
         check(before[user], f"{user} may run some commands")
         expect(sorted(after[user] - before[user]), [], f"the commands that {user} has gained")
-        expect(sorted(before[user] - after[user]), denied, f"the commands that {user} has lost")
+        expect(sorted(before[user] - after[user]), denied if release == "74968c4" else [],
+               f"the commands that {user} has lost")
 
 
-def test_permissions():
-    with nodes.Cluster(old_releases.server(old_releases.NEWEST), 1) as (node,):
+@pytest.mark.full
+@pytest.mark.parametrize("release", [old_releases.NEWEST, "74968c4"])
+def test_permissions(release):
+    with nodes.Cluster(old_releases.server(release), 1) as (node,):
         create_users(node)
         commands = calls(node)
         before = allowed(node, commands)
@@ -70,7 +73,7 @@ def test_permissions():
         nodes.wait_until_served([node])
         level = f"level {node.do('CONFIG', 'GET', 'raft-peer-protocol')[1]}\n"
         await_fact(lambda: level in pathlib.Path(node.directory, "node").read_text(), "the newest feature level")
-        compare(before, allowed(node, commands))
+        compare(release, before, allowed(node, commands))
     with nodes.Cluster(build.SERVER, 1) as (node,):
         create_users(node)
-        compare(before, allowed(node, commands))
+        compare(release, before, allowed(node, commands))

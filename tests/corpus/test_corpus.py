@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from harness import corpus, references
+from harness import corpus, descriptions, references
 from harness.checks import check, expect
 
 pytestmark = pytest.mark.no_sanitizers
@@ -73,6 +73,20 @@ COMPARISONS = [
     ("shape (x)", b"+OK\r\n", b"", False),
 ]
 
+# A command, its reply, and what is recorded and compared of that.
+DESCRIPTIONS = [
+    ("OBJECT HELP", b"*3\r\n+FREQ <key>\r\n+    A text.\r\n+HELP\r\n", b"*2\r\n+FREQ <key>\r\n+HELP\r\n"),
+    ("OBJECT HELP", b"-ERR no\r\n", b"-ERR no\r\n"),
+    ("COMMAND DOCS a", b"%2\r\n$7\r\nsummary\r\n$6\r\nA text\r\n$5\r\nsince\r\n$5\r\n1.0.0\r\n",
+     b"%2\r\n$7\r\nsummary\r\n$1\r\n-\r\n$5\r\nsince\r\n$5\r\n1.0.0\r\n"),
+    ("COMMAND DOCS a", b"%1\r\n$7\r\nsummary\r\n$0\r\n\r\n", b"%1\r\n$7\r\nsummary\r\n$0\r\n\r\n"),
+    ("COMMAND DOCS a", b"%1\r\n$11\r\nreplaced_by\r\n$11\r\n`SET k GET`\r\n",
+     b"%1\r\n$11\r\nreplaced_by\r\n$5\r\n`SET`\r\n"),
+    ("COMMAND DOCS a", b"*2\r\n$5\r\n6.2.0\r\n$6\r\nA text\r\n", b"*2\r\n$5\r\n6.2.0\r\n$1\r\n-\r\n"),
+    ("COMMAND INFO a", b"%1\r\n$5\r\nnotes\r\n$6\r\nA text\r\n", b"%1\r\n$5\r\nnotes\r\n$1\r\n-\r\n"),
+    ("HGETALL h", b"%1\r\n$5\r\nnotes\r\n$6\r\nA text\r\n", b"%1\r\n$5\r\nnotes\r\n$6\r\nA text\r\n"),
+]
+
 
 @pytest.fixture(scope="module")
 def recorded():
@@ -131,6 +145,19 @@ def test_the_changes_of_redis_8_fit_the_questions_and_hold_no_documentation(reco
             for old_line, line in zip(old_section.lines, section.lines):
                 if references.is_documentation(line):
                     expect(line.replies, old_line.replies, line.text)
+
+
+def test_only_descriptions_are_removed():
+    for command, reply, kept in DESCRIPTIONS:
+        expect(descriptions.removed(command, reply), kept, f"{command}: {reply}")
+
+
+def test_no_description_is_recorded(recorded):
+    for sections in recorded.values():
+        for section in sections:
+            for line in section.lines:
+                for reply in line.replies.values():
+                    expect(reply, descriptions.removed(line.command, reply), line.text)
 
 
 def test_what_is_equal_and_what_is_not():

@@ -3,7 +3,7 @@ import fnmatch
 import os
 
 from compare import sides
-from harness import checks, corpus, references
+from harness import checks, corpus, descriptions, references
 
 SETTLE_SECONDS = 0.05  # how long bytes beyond the expected replies are waited for after a @read
 PATIENCE_SECONDS = 20  # how long a reply is waited for: longer than until a node gives up
@@ -107,7 +107,7 @@ class Replay:
             yield from (*replies, last + client.pending)
 
     def judge(self, place, family, line, got):
-        reply = line.replies[self.protocol]
+        reply, got = line.replies[self.protocol], descriptions.removed(line.command, got)
         if line.is_tidy() or corpus.equal(line.comparison, reply, got):
             self.passed += 1
             return

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from harness import build, nodes, shards
+from harness import build, corpus, descriptions, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -88,11 +88,12 @@ def members():
 def tell(server):
     """The story's replies, and what MONITOR shows of it."""
     seen = []
-    client, monitor = Connection(server), Connection(server)
-    client.do("DBSIZE")  # Earlier writes are applied before MONITOR begins.
+    client, monitor = corpus.Client(server.address, 2, PATIENCE_SECONDS), Connection(server)
+    client.ask("DBSIZE")  # Earlier writes are applied before MONITOR begins.
     expect(monitor.do("MONITOR"), "+OK", "MONITOR")
-    replies = [(line, client.ask(line)) for line in STORY.strip().split("\n")]
-    client.do("ECHO", "the end")
+    replies = [(line, descriptions.removed(line, client.ask(line))) for line in STORY.strip().split("\n")]
+    client.ask('ECHO "the end"')
+    client.close()
     while not seen or "the end" not in seen[-1]:
         seen.append(re.sub(r"^\+[\d.]+ \[(\d+) [^]]*\]", r"\1", monitor.read()))
     return replies, seen

@@ -14,6 +14,7 @@
 #include "src/lua/script_info.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/module_table.h"
+#include "storages/core/command/old_help.h"
 #include "storages/core/command/restrictions.h"
 #include "storages/core/command/wait_arguments.h"
 #include "storages/core/delivery/delivery.h"
@@ -150,8 +151,12 @@ static void run_info(struct caller *caller, const struct bytes *args, uint32_t c
     }
 }
 
-static void run_help(struct caller *caller, const struct bytes *args, uint32_t count,
-                     struct reply *reply) {
+static void run_object_help(struct caller *caller, const struct bytes *args, uint32_t count,
+                            struct reply *reply) {
+    if (!command_has_level(caller->outer, LEVEL_OF_OWN_HELP)) {
+        old_help_reply_object(reply);
+        return;
+    }
     struct command_call call = local_call(caller, args, count, reply);
     call.command->run(&call);
 }
@@ -215,7 +220,7 @@ static const struct own_command {
     {"time", run_time, 0},
     {"debug", run_debug, 0},
     {"info", run_info, LEVEL_OF_PARITY},
-    {"object|help", run_help, LEVEL_OF_PARITY},
+    {"object|help", run_object_help, LEVEL_OF_PARITY},
     {"wait", run_wait, LEVEL_OF_REDIS_8},
     {"waitaof", run_wait, LEVEL_OF_REDIS_8},
 };

@@ -223,21 +223,21 @@ enum {
 };
 
 static const char list_replicas[] = "List the members other than the master.";
-static const char show_master[] = "Show the state of the master.";
+static const char show_master[] = "Describe the leader as a master.";
 static const char show_masters[] = "Show the state of the master under each of its names.";
 static const char show_address[] = "Return the host and port of the master.";
 static const char no_keys[] = "Return an error: no command of this port has keys.";
-static const char show_help[] = "Show this help.";
+static const char show_help[] = "List these subcommands.";
 static const char set_names[] =
     "this port reports only its own cluster; set sentinel-master-name and restart the node";
 static const char no_votes[] = "the nodes elect their leader with Raft; do not list this port in "
                                "the configuration of a Redis Sentinel";
 
 static const struct sentinel_command commands[] = {
-    {"auth", sentinel_run_auth, -2, OPEN, "", "Authenticate the connection."},
+    {"auth", sentinel_run_auth, -2, OPEN, "", "Log in to this port."},
     {"hello", sentinel_run_hello, -1, OPEN, "", "Choose the protocol version."},
     {"ping", sentinel_run_ping, -1, PUBSUB, "", "Check the connection."},
-    {"quit", sentinel_run_quit, -1, OPEN | PUBSUB, "", "Close the connection."},
+    {"quit", sentinel_run_quit, -1, OPEN | PUBSUB, "", "Reply with OK, and disconnect."},
     {"info", sentinel_run_info, -1, 0, "", "Show the state of this Sentinel."},
     {"role", sentinel_run_role, 1, 0, "", "Return the role and the master names."},
     {"subscribe", sentinel_run_subscribe, -2, PUBSUB, "", "Subscribe to events."},
@@ -275,7 +275,7 @@ static const struct sentinel_command commands[] = {
     {"client|help", sentinel_run_help, 2, 0, "", show_help},
 
     {"command", sentinel_run_command_info, -1, 0, "", "Describe the commands of this port."},
-    {"command|count", sentinel_run_command_count, 2, 0, "", "Return the number of commands."},
+    {"command|count", sentinel_run_command_count, 2, 0, "", "Count this port's commands."},
     {"command|docs", sentinel_run_command_docs, -2, 0, " [<name> ...]", "Summarize commands."},
     {"command|getkeys", sentinel_run_command_getkeys, -3, 0, " <command> ...", no_keys},
     {"command|getkeysandflags", sentinel_run_command_getkeys, -3, 0, " <command> ...", no_keys},
@@ -297,7 +297,8 @@ static const struct sentinel_command commands[] = {
     {"sentinel|primary", sentinel_run_master, 3, NAMED | HELD, " <name>", show_master},
     {"sentinel|masters", sentinel_run_masters, 2, HELD, "", show_masters},
     {"sentinel|primaries", sentinel_run_masters, 2, HELD, "", show_masters},
-    {"sentinel|myid", sentinel_run_myid, 2, 0, "", "Return the id of this Sentinel."},
+    {"sentinel|myid", sentinel_run_myid, 2, 0, "",
+     "Show the id by which other ports list this one."},
     {"sentinel|pending-scripts", sentinel_run_pending_scripts, 2, 0, "",
      "Return an empty list: there are no notification scripts."},
     {"sentinel|replicas", sentinel_run_replicas, 3, NAMED | HELD, " <name>", list_replicas},

@@ -1,6 +1,7 @@
 /* emitter_commands.c: SUBSCRIBE, PUBLISH and their kin. */
 
 #include "storages/core/cluster/shard_state.h"
+#include "storages/core/command/old_help.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/publish.h"
 #include "storages/core/keyspace/state.h"
@@ -180,21 +181,25 @@ static void run_pubsub_numpat(struct command_call *call) {
     reply_integer(call->reply, emitter_topics(storages_emitter(call->storages), TOPIC_PATTERN));
 }
 
+/* Scripts can store this reply, so a change of its text needs a feature level. */
 static void run_pubsub_help(struct command_call *call) {
-    /* Under redis-compatibility 7.0 the text stays that of Redis 7.0. */
+    /* Under redis-compatibility 7.0 the subcommands are those of Redis 7.0. */
     bool lists_metadata = storages_replies_as_redis_8(call->storages);
+    if (!command_has_level(call, LEVEL_OF_OWN_HELP)) {
+        old_help_reply_pubsub(call->reply, lists_metadata);
+        return;
+    }
     const char *const lines[] = {
         "CHANNELS [<pattern>]",
-        "    Return the currently active channels matching a <pattern> (default: '*').",
+        "    Name the channels that have a subscriber, or only those that fit a glob pattern.",
         "NUMPAT",
-        "    Return number of subscriptions to patterns.",
+        "    Count the distinct patterns that have a subscriber.",
         "NUMSUB [<channel> ...]",
-        "    Return the number of subscribers for the specified channels, excluding",
-        "    pattern subscriptions(default: no channels).",
+        "    Count each channel's subscribers. Those of PSUBSCRIBE are left out.",
         "SHARDCHANNELS [<pattern>]",
-        "    Return the currently active shard level channels matching a <pattern> (default: '*').",
+        "    Like CHANNELS, for the channels of SSUBSCRIBE.",
         "SHARDNUMSUB [<shardchannel> ...]",
-        "    Return the number of subscribers for the specified shard level channel(s)",
+        "    Like NUMSUB, for the channels of SSUBSCRIBE.",
         lists_metadata ? "SETMETA <channel> <value> [IFEQ <old>]" : NULL,
         "    Attach a value to this connection's subscription to <channel>.",
         "SUBSCRIBERS <channel>",
@@ -218,8 +223,8 @@ static const struct command emitter_commands[] = {
      .flags = SUBSCRIBE_FLAGS,
      .group = "pubsub",
      .since = "2.0.0",
-     .complexity = "O(N) where N is the number of channels to subscribe to.",
-     .summary = "Listen for messages published to the given channels",
+     .complexity = "O(1) per channel",
+     .summary = "Receive what is published to these channels through any node",
      .arguments = "s:channel*"},
     {.id = 601,
      .name = "unsubscribe",
@@ -231,8 +236,8 @@ static const struct command emitter_commands[] = {
      .flags = SUBSCRIBE_FLAGS | COMMAND_NEVER_GROWS,
      .group = "pubsub",
      .since = "2.0.0",
-     .complexity = "O(N) where N is the number of clients already subscribed to a channel.",
-     .summary = "Stop listening for messages posted to the given channels",
+     .complexity = "O(1) per channel",
+     .summary = "Leave these channels, or all of them",
      .arguments = "s:channel?*"},
     {.id = 602,
      .name = "psubscribe",
@@ -244,8 +249,8 @@ static const struct command emitter_commands[] = {
      .flags = SUBSCRIBE_FLAGS,
      .group = "pubsub",
      .since = "2.0.0",
-     .complexity = "O(N) where N is the number of patterns the client is already subscribed to.",
-     .summary = "Listen for messages published to channels matching the given patterns",
+     .complexity = "O(1) per pattern",
+     .summary = "Receive what is published to any channel that fits a glob pattern",
      .arguments = "b:pattern*(p:pattern)"},
     {.id = 603,
      .name = "punsubscribe",
@@ -257,9 +262,8 @@ static const struct command emitter_commands[] = {
      .flags = SUBSCRIBE_FLAGS | COMMAND_NEVER_GROWS,
      .group = "pubsub",
      .since = "2.0.0",
-     .complexity = "O(N+M) where N is the number of patterns the client is already subscribed and "
-                   "M is the number of total patterns subscribed in the system (by any client).",
-     .summary = "Stop listening for messages posted to channels matching the given patterns",
+     .complexity = "O(1) per pattern",
+     .summary = "End these pattern subscriptions, or all of them",
      .arguments = "p:pattern?*"},
     {.id = 604,
      .name = "publish",
@@ -271,9 +275,8 @@ static const struct command emitter_commands[] = {
      .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .group = "pubsub",
      .since = "2.0.0",
-     .complexity = "O(N+M) where N is the number of clients subscribed to the receiving channel "
-                   "and M is the total number of subscribed patterns (by any client).",
-     .summary = "Post a message to a channel",
+     .complexity = "O(N+P) for N receivers and P distinct patterns with a subscriber",
+     .summary = "Deliver a message to a channel's subscribers on every node",
      .arguments = "s:channel s:message"},
     {.id = 605,
      .name = "pubsub",
@@ -282,8 +285,8 @@ static const struct command emitter_commands[] = {
      .place = COMMAND_READ,
      .group = "pubsub",
      .since = "2.8.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for Pub/Sub commands"},
+     .complexity = "That of the subcommand",
+     .summary = "Inspect the subscriptions of all nodes"},
     {.id = 606,
      .name = "pubsub|channels",
      .scope = SCOPE_ALL_SHARDS,
@@ -293,9 +296,8 @@ static const struct command emitter_commands[] = {
      .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
      .group = "pubsub",
      .since = "2.8.0",
-     .complexity = "O(N) where N is the number of active channels, and assuming constant time "
-                   "pattern matching (relatively short channels and patterns)",
-     .summary = "List active channels",
+     .complexity = "O(N) for N channels with a subscriber",
+     .summary = "Name the channels that have a subscriber",
      .arguments = "p:pattern?"},
     {.id = 607,
      .name = "pubsub|numsub",
@@ -306,8 +308,8 @@ static const struct command emitter_commands[] = {
      .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
      .group = "pubsub",
      .since = "2.8.0",
-     .complexity = "O(N) for the NUMSUB subcommand, where N is the number of requested channels",
-     .summary = "Get the count of subscribers for channels",
+     .complexity = "O(1) per channel. In cluster mode, O(N) for its N subscribers",
+     .summary = "Count each channel's subscribers, without those of patterns",
      .arguments = "s:channel?*"},
     {.id = 608,
      .name = "pubsub|numpat",
@@ -319,7 +321,7 @@ static const struct command emitter_commands[] = {
      .group = "pubsub",
      .since = "2.8.0",
      .complexity = "O(1)",
-     .summary = "Get the count of unique patterns pattern subscriptions"},
+     .summary = "Count the distinct patterns that have a subscriber"},
     {.id = 609,
      .name = "pubsub|help",
      .scope = SCOPE_NODE,
@@ -330,7 +332,7 @@ static const struct command emitter_commands[] = {
      .group = "pubsub",
      .since = "6.2.0",
      .complexity = "O(1)",
-     .summary = "Show helpful text about the different subcommands"},
+     .summary = "List the subcommands of PUBSUB"},
     {.id = 610,
      .name = "ssubscribe",
      .run = run_subscribe,
@@ -343,8 +345,8 @@ static const struct command emitter_commands[] = {
      .key_flags = "NOT_KEY",
      .group = "pubsub",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of shard channels to subscribe to.",
-     .summary = "Listen for messages published to the given shard channels",
+     .complexity = "O(1) per channel",
+     .summary = "Receive what SPUBLISH sends to these sharded channels",
      .arguments = "s:shardchannel*"},
     {.id = 611,
      .name = "sunsubscribe",
@@ -358,8 +360,8 @@ static const struct command emitter_commands[] = {
      .key_flags = "NOT_KEY",
      .group = "pubsub",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of clients already subscribed to a shard channel.",
-     .summary = "Stop listening for messages posted to the given shard channels",
+     .complexity = "O(1) per channel",
+     .summary = "Leave these sharded channels, or all of them",
      .arguments = "s:shardchannel?*"},
     {.id = 612,
      .name = "spublish",
@@ -373,9 +375,8 @@ static const struct command emitter_commands[] = {
      .key_flags = "NOT_KEY",
      .group = "pubsub",
      .since = "7.0.0",
-     .complexity =
-         "O(N) where N is the number of clients subscribed to the receiving shard channel.",
-     .summary = "Post a message to a shard channel",
+     .complexity = "O(N) for N receivers",
+     .summary = "Deliver a message to a sharded channel's subscribers within its shard",
      .arguments = "s:shardchannel s:message"},
     {.id = 613,
      .name = "pubsub|shardchannels",
@@ -387,10 +388,8 @@ static const struct command emitter_commands[] = {
      .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
      .group = "pubsub",
      .since = "7.0.0",
-     .complexity =
-         "O(N) where N is the number of active shard channels, and assuming constant time "
-         "pattern matching (relatively short shard channels).",
-     .summary = "List active shard channels",
+     .complexity = "O(N) for N sharded channels with a subscriber",
+     .summary = "Name the sharded channels that have a subscriber",
      .arguments = "p:pattern?"},
     {.id = 614,
      .name = "pubsub|shardnumsub",
@@ -402,9 +401,8 @@ static const struct command emitter_commands[] = {
      .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
      .group = "pubsub",
      .since = "7.0.0",
-     .complexity =
-         "O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels",
-     .summary = "Get the count of subscribers for shard channels",
+     .complexity = "O(1) per channel. In cluster mode, O(N) for its N subscribers",
+     .summary = "Count each sharded channel's subscribers",
      .arguments = "s:shardchannel?*"},
 };
 

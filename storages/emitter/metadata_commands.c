@@ -79,7 +79,7 @@ static const struct command commands[] = {
      .flags = COMMAND_PUBSUB | COMMAND_DENYOOM | COMMAND_NOSCRIPT | COMMAND_STALE,
      .group = "pubsub",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of clients subscribed to the channel's events",
+     .complexity = "O(N) for N subscribers of the channel's events",
      .summary = "Attach a value to this connection's subscription to a channel",
      .arguments = "s:channel s:metadata s:old-metadata=IFEQ?"},
     {.id = 616,
@@ -92,7 +92,7 @@ static const struct command commands[] = {
      .flags = COMMAND_PUBSUB | COMMAND_STALE,
      .group = "pubsub",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of clients subscribed to the channel",
+     .complexity = "O(N) for the channel's N subscribers",
      .summary = "List the subscribers of a channel on all nodes, with their metadata",
      .arguments = "s:channel"},
 };

@@ -194,11 +194,7 @@ static void run_restore(struct command_call *call) {
 /* --- rows ------------------------------------------------------------------------------------ */
 
 #define RESTORE_COMPLEXITY                                                                         \
-    "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where " \
-    "N is the number of Redis objects composing the value and M their average size. For small "    \
-    "string values the time complexity is thus O(1)+O(1*M) where M is small, so simply O(1). "     \
-    "However for sorted set values the complexity is O(N*M*log(N)) because inserting values into " \
-    "sorted sets is O(log(N))."
+    "O(N) for a value of N bytes, or O(M log M) for a sorted set of M members"
 #define RESTORE_ARGUMENTS                                                                          \
     "k:key#0 i:ttl s:serialized-value t:replace=REPLACE@3.0.0? t:absttl=ABSTTL@5.0.0? "            \
     "i:seconds=IDLETIME@5.0.0? i:frequency=FREQ@5.0.0?"
@@ -216,11 +212,8 @@ static const struct command commands[] = {
      .categories = "keyspace",
      .group = "generic",
      .since = "2.6.0",
-     .complexity = "O(1) to access the key and additional O(N*M) to serialize it, where N is the "
-                   "number of Redis objects composing the value and M their average size. For "
-                   "small string values the time complexity is thus O(1)+O(1*M) where M is small, "
-                   "so simply O(1).",
-     .summary = "Return a serialized version of the value stored at the specified key.",
+     .complexity = "O(N) for a value of N bytes",
+     .summary = "Encode a key's value in the RDB format, for RESTORE",
      .tips = "nondeterministic_output",
      .arguments = "k:key#0"},
     {.id = 135,
@@ -238,7 +231,7 @@ static const struct command commands[] = {
      .group = "generic",
      .since = "2.6.0",
      .complexity = RESTORE_COMPLEXITY,
-     .summary = "Create a key using the provided serialized value, previously obtained using DUMP.",
+     .summary = "Decode a DUMP payload and store it under a key",
      .arguments = RESTORE_ARGUMENTS},
     {.id = 136,
      .name = "restore-asking",
@@ -255,7 +248,7 @@ static const struct command commands[] = {
      .group = "server",
      .since = "3.0.0",
      .complexity = RESTORE_COMPLEXITY,
-     .summary = "An internal command for migrating keys in a cluster",
+     .summary = "RESTORE with an implied ASKING, as MIGRATE sends it in cluster mode",
      .arguments = RESTORE_ARGUMENTS},
 };
 

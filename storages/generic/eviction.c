@@ -366,7 +366,7 @@ static const struct command commands[] = {
      .flags = COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of keys",
+     .complexity = "O(N) for N keys",
      .summary = "Remove keys that the leader has chosen because memory is full"},
 };
 

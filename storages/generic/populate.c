@@ -159,7 +159,7 @@ static const struct command commands[] = {
      .categories = "= admin slow dangerous",
      .group = "server",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of keys",
+     .complexity = "O(N) for N keys",
      .summary = "Create test keys: the log's record of DEBUG POPULATE",
      .arguments = "i:count b:names?(s:prefix i:size?)"},
 };

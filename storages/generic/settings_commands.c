@@ -267,8 +267,8 @@ static const struct command settings_commands[] = {
      .place = COMMAND_LOCAL,
      .group = "server",
      .since = "7.0.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for the commands of the Raft cluster"},
+     .complexity = "That of the subcommand",
+     .summary = "Inspect and administer this Raft group"},
     {.id = COMMAND_ID_RAFT_SET,
      .name = "raft|set",
      .scope = SCOPE_ALL_SHARDS,
@@ -281,7 +281,7 @@ static const struct command settings_commands[] = {
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_IGNORES_PAUSE | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
-     .complexity = "O(N) when N is the number of settings provided",
+     .complexity = "O(N) for N settings",
      .summary = "Change settings that are the same on every node"},
 };
 

@@ -480,18 +480,14 @@ static const struct command commands[] = {
               .list_from = 2,
               .valued = "BY GET LIMIT LIMIT"},
      .key_flags = "RO ACCESS;? RO ACCESS;? OW UPDATE",
-     .key_notes =
-         ";For the optional BY/GET keyword. It is marked 'unknown' because the key names derive "
-         "from the content of the key we sort;For the optional STORE keyword. It is marked "
-         "'unknown' because the keyword can appear "
-         "anywhere in the argument array",
+     .key_notes = ";BY and GET build key names from the elements, so no position gives them;The "
+                  "destination follows STORE, which has no fixed position",
      .categories = "set sortedset list dangerous",
      .group = "generic",
      .since = "1.0.0",
-     .complexity =
-         "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the "
-         "number of returned elements. When the elements are not sorted, complexity is O(N).",
-     .summary = "Sort the elements in a list, set or sorted set",
+     .complexity = "O(N log N) for N elements, or O(N) if BY turns sorting off",
+     .summary =
+         "Order a list, set or sorted set by value or by other keys, and optionally store it",
      .arguments =
          "k:key#0 p:pattern#1=BY? b:offset_count=LIMIT?(i:offset i:count) p:pattern#1=GET?*+ "
          "o:order?(t:asc=ASC t:desc=DESC) t:sorting=ALPHA? k:destination#2=STORE?"},
@@ -504,16 +500,12 @@ static const struct command commands[] = {
      .flags = COMMAND_READONLY | COMMAND_MOVABLEKEYS,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RO ACCESS;? RO ACCESS",
-     .key_notes =
-         ";For the optional BY/GET keyword. It is marked 'unknown' because the key names derive "
-         "from the content of the key we sort",
+     .key_notes = ";BY and GET build key names from the elements, so no position gives them",
      .categories = "set sortedset list dangerous",
      .group = "generic",
      .since = "7.0.0",
-     .complexity =
-         "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the "
-         "number of returned elements. When the elements are not sorted, complexity is O(N).",
-     .summary = "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
+     .complexity = "O(N log N) for N elements, or O(N) if BY turns sorting off",
+     .summary = "SORT without STORE, which always runs as a read",
      .arguments =
          "k:key#0 p:pattern#1=BY? b:offset_count=LIMIT?(i:offset i:count) p:pattern#1=GET?*+ "
          "o:order?(t:asc=ASC t:desc=DESC) t:sorting=ALPHA?"},

@@ -267,7 +267,7 @@ static const struct command commands[] = {
      .flags = SUBSTITUTE_FLAGS,
      .group = "server",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of rules",
+     .complexity = "O(N) for N rules",
      .summary = "Make or change a user of the cluster: what ACL SETUSER becomes in the log"},
     {.id = COMMAND_ID_RAFT_PASSWORD,
      .name = "raft|password",
@@ -295,7 +295,7 @@ static const struct command commands[] = {
      .flags = SUBSTITUTE_FLAGS | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of rules",
+     .complexity = "O(N) for N rules",
      .summary = "Make these all the users of the cluster: what ACL LOAD becomes in the log"},
     {.id = COMMAND_ID_RAFT_KILL,
      .name = "raft|kill",
@@ -309,7 +309,7 @@ static const struct command commands[] = {
      .flags = SUBSTITUTE_FLAGS | COMMAND_IGNORES_PAUSE | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of client connections",
+     .complexity = "O(N) for a node's N connections",
      .summary = "The log's record of CLIENT KILL USER"},
 };
 

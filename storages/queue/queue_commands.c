@@ -490,9 +490,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "1.0.0",
-     .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "
-                   "called with multiple arguments.",
-     .summary = "Prepend one or multiple elements to a list",
+     .complexity = "O(1) per element",
+     .summary = "Add elements at the head of a list, so that the last argument comes first",
      .arguments = "k:key#0 s:element*"},
     {.id = 301,
      .name = "rpush",
@@ -507,9 +506,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "1.0.0",
-     .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "
-                   "called with multiple arguments.",
-     .summary = "Append one or multiple elements to a list",
+     .complexity = "O(1) per element",
+     .summary = "Add elements at the tail of a list, in the order given",
      .arguments = "k:key#0 s:element*"},
     {.id = 302,
      .name = "lpushx",
@@ -524,9 +522,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "2.2.0",
-     .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "
-                   "called with multiple arguments.",
-     .summary = "Prepend an element to a list, only if the list exists",
+     .complexity = "O(1) per element",
+     .summary = "Like LPUSH, but never creates the list",
      .arguments = "k:key#0 s:element*"},
     {.id = 303,
      .name = "rpushx",
@@ -541,9 +538,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "2.2.0",
-     .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "
-                   "called with multiple arguments.",
-     .summary = "Append an element to a list, only if the list exists",
+     .complexity = "O(1) per element",
+     .summary = "Like RPUSH, but never creates the list",
      .arguments = "k:key#0 s:element*"},
     {.id = 306,
      .name = "llen",
@@ -557,7 +553,7 @@ static const struct command queue_commands[] = {
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(1)",
-     .summary = "Get the length of a list",
+     .summary = "Count a list's elements",
      .arguments = "k:key#0"},
     {.id = 307,
      .name = "lindex",
@@ -570,9 +566,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "1.0.0",
-     .complexity = "O(N) where N is the number of elements to traverse to get to the element at "
-                   "index. This makes asking for the first or the last element of the list O(1).",
-     .summary = "Get an element from a list by its index",
+     .complexity = "O(B) for B blocks from the nearer end, plus a walk within one block",
+     .summary = "Read the list element at a position; -1 is the tail",
      .arguments = "k:key#0 i:index"},
     {.id = 308,
      .name = "lset",
@@ -586,9 +581,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "1.0.0",
-     .complexity = "O(N) where N is the length of the list. Setting either the first or the last "
-                   "element of the list is O(1).",
-     .summary = "Set the value of an element in a list by its index",
+     .complexity = "O(B) for B blocks from the nearer end, plus a walk within one block",
+     .summary = "Overwrite the list element at a position; -1 is the tail",
      .arguments = "k:key#0 i:index s:element"},
     {.id = 309,
      .name = "lrange",
@@ -601,10 +595,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "1.0.0",
-     .complexity = "O(S+N) where S is the distance of start offset from HEAD for small lists, from "
-                   "nearest end (HEAD or TAIL) for large lists; and N is the number of elements in "
-                   "the specified range.",
-     .summary = "Get a range of elements from a list",
+     .complexity = "O(B+M) for B blocks from the nearer end to the start, and M elements",
+     .summary = "Read the list elements between two positions, both included",
      .arguments = "k:key#0 i:start i:stop"},
     {.id = 310,
      .name = "ltrim",
@@ -618,8 +610,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "1.0.0",
-     .complexity = "O(N) where N is the number of elements to be removed by the operation.",
-     .summary = "Trim a list to the specified range",
+     .complexity = "O(B) for B dropped blocks, plus a walk within one block at each end",
+     .summary = "Drop the list elements outside two positions",
      .arguments = "k:key#0 i:start i:stop"},
     {.id = 311,
      .name = "lrem",
@@ -633,9 +625,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "1.0.0",
-     .complexity =
-         "O(N+M) where N is the length of the list and M is the number of elements removed.",
-     .summary = "Remove elements from a list",
+     .complexity = "O(N) for N compared elements, plus a shift within a block per match",
+     .summary = "Delete some or all occurrences of a value from a list",
      .arguments = "k:key#0 i:count s:element"},
     {.id = 312,
      .name = "linsert",
@@ -649,11 +640,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "2.2.0",
-     .complexity =
-         "O(N) where N is the number of elements to traverse before seeing the value pivot. This "
-         "means that inserting somewhere on the left end on the list (head) can be considered O(1) "
-         "and inserting somewhere on the right end (tail) is O(N).",
-     .summary = "Insert an element before or after another element in a list",
+     .complexity = "O(N) for the N elements before the pivot, plus a shift within a block",
+     .summary = "Find a value in a list, and put a new element next to it",
      .arguments = "k:key#0 o:where(t:before=BEFORE t:after=AFTER) s:pivot s:element"},
     {.id = 313,
      .name = "lpos",
@@ -666,10 +654,8 @@ static const struct command queue_commands[] = {
      .categories = "list",
      .group = "list",
      .since = "6.0.6",
-     .complexity = "O(N) where N is the number of elements in the list, for the average case. When "
-                   "searching for elements near the head or the tail of the list, or when the "
-                   "MAXLEN option is provided, the command may run in constant time.",
-     .summary = "Return the index of matching elements on a list",
+     .complexity = "O(N) for N compared elements, which MAXLEN limits",
+     .summary = "Search a list for a value, and return where it occurs",
      .arguments = "k:key#0 s:element i:rank=RANK? i:num-matches=COUNT? i:len=MAXLEN?"},
 };
 

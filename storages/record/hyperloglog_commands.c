@@ -310,8 +310,8 @@ static const struct command commands[] = {
      .categories = "hyperloglog",
      .group = "hyperloglog",
      .since = "2.8.9",
-     .complexity = "O(1) to add every element.",
-     .summary = "Adds the specified elements to the specified HyperLogLog.",
+     .complexity = "O(1) per element. A small, sparse value is scanned",
+     .summary = "Record elements in a HyperLogLog, and report whether it changed",
      .arguments = "k:key#0 s:element?*"},
     {.id = 31,
      .name = "pfcount",
@@ -324,18 +324,12 @@ static const struct command commands[] = {
      .flags = COMMAND_READONLY | COMMAND_MAY_REPLICATE | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_flags = "RW ACCESS",
-     .key_notes =
-         "RW because it may change the internal representation of the key, and propagate to "
-         "replicas",
+     .key_notes = "Counting one key stores the result in its value, which is replicated",
      .categories = "hyperloglog",
      .group = "hyperloglog",
      .since = "2.8.9",
-     .complexity =
-         "O(1) with a very small average constant time when called with a single key. O(N) with N "
-         "being the number of keys, and much bigger constant times, when called with multiple "
-         "keys.",
-     .summary =
-         "Return the approximated cardinality of the set(s) observed by the HyperLogLog at key(s).",
+     .complexity = "O(1) if one key has a cached count, else a pass over each key's registers",
+     .summary = "Estimate how many distinct elements some HyperLogLogs have seen together",
      .arguments = "k:key#0*"},
     {.id = 32,
      .name = "pfmerge",
@@ -351,8 +345,8 @@ static const struct command commands[] = {
      .categories = "hyperloglog",
      .group = "hyperloglog",
      .since = "2.8.9",
-     .complexity = "O(N) to merge N HyperLogLogs, but with high constant times.",
-     .summary = "Merge N different HyperLogLogs into a single one.",
+     .complexity = "A pass over the 16384 registers of each key",
+     .summary = "Fold HyperLogLogs into the destination, which then counts their union",
      .arguments = "k:destkey#0 k:sourcekey#1*"},
     {.id = 33,
      .name = "pfdebug",
@@ -368,8 +362,8 @@ static const struct command commands[] = {
      .categories = "hyperloglog dangerous",
      .group = "hyperloglog",
      .since = "2.8.9",
-     .complexity = "N/A",
-     .summary = "Internal commands for debugging HyperLogLog values",
+     .complexity = "At most a pass over the 16384 registers",
+     .summary = "Show a HyperLogLog's registers or encoding, or make it dense",
      .arguments = "s:subcommand k:key#0"},
     {.id = 34,
      .name = "pfselftest",
@@ -382,8 +376,8 @@ static const struct command commands[] = {
      .categories = "hyperloglog dangerous",
      .group = "hyperloglog",
      .since = "2.8.9",
-     .complexity = "N/A",
-     .summary = "An internal command for testing HyperLogLog values"},
+     .complexity = "A fixed amount of work",
+     .summary = "Check the sparse and dense HyperLogLog encodings with random elements"},
 };
 
 const struct command_family hyperloglog_family = {commands, COUNT_OF(commands)};

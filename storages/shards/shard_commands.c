@@ -364,7 +364,7 @@ static const struct command commands[] = {
               COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",
-     .complexity = "O(N) where N is the number of slots",
+     .complexity = "O(N) for N slots",
      .summary = "The log's record of the CLUSTER commands that change shards"},
 };
 

@@ -185,10 +185,8 @@ static const struct command commands[] = {
      .categories = "geo",
      .group = "geo",
      .since = "3.2.0",
-     .complexity =
-         "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
-     .summary = "Add one or more geospatial items in the geospatial index represented using a "
-                "sorted set",
+     .complexity = "O(log N) per member, in a B+tree of N members",
+     .summary = "Store named coordinates in a sorted set, with geohashes as scores",
      .arguments = "k:key#0 o:condition@6.2.0?(t:nx=NX t:xx=XX) t:change=CH@6.2.0? "
                   "b:longitude_latitude_member*(d:longitude d:latitude s:member)"},
     {.id = 41,
@@ -203,8 +201,8 @@ static const struct command commands[] = {
      .categories = "geo",
      .group = "geo",
      .since = "3.2.0",
-     .complexity = "O(log(N))",
-     .summary = "Returns the distance between two members of a geospatial index",
+     .complexity = "O(1)",
+     .summary = "Measure how far apart two stored places are on the globe",
      .arguments = "k:key#0 s:member1 s:member2 " GEO_UNIT_ARGUMENT "?" GEO_UNITS},
     {.id = 42,
      .name = "geohash",
@@ -218,9 +216,8 @@ static const struct command commands[] = {
      .categories = "geo",
      .group = "geo",
      .since = "3.2.0",
-     .complexity = "O(log(N)) for each member requested, where N is the number of elements in the "
-                   "sorted set.",
-     .summary = "Returns members of a geospatial index as standard geohash strings",
+     .complexity = "O(1) per member",
+     .summary = "Encode stored places as geohashes of 11 characters",
      .arguments = "k:key#0 s:member*"},
     {.id = 43,
      .name = "geopos",
@@ -234,8 +231,8 @@ static const struct command commands[] = {
      .categories = "geo",
      .group = "geo",
      .since = "3.2.0",
-     .complexity = "O(N) where N is the number of members requested.",
-     .summary = "Returns longitude and latitude of members of a geospatial index",
+     .complexity = "O(1) per member",
+     .summary = "Decode the coordinates of stored places",
      .arguments = "k:key#0 s:member*"},
 };
 

@@ -436,11 +436,8 @@ static void run_geosearchstore(struct command_call *call) {
 #define SHOWN "t:withcoord=WITHCOORD? t:withdist=WITHDIST? t:withhash=WITHHASH? "
 #define TARGETS "k:key#1=STORE? k:key#2=STOREDIST?"
 #define SEARCH_COMPLEXITY                                                                          \
-    "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area around "  \
-    "the shape provided as the filter and M is the number of items inside the shape"
-#define RADIUS_COMPLEXITY                                                                          \
-    "O(N+log(M)) where N is the number of elements inside the bounding box of the circular area "  \
-    "delimited by center and radius and M is the number of items inside the index."
+    "O(log N + C) for N members, of which C are in the geohash cells that cover the area, and "    \
+    "O(M log M) to sort or store M matches"
 
 static const struct command commands[] = {
     {.id = 44,
@@ -456,8 +453,7 @@ static const struct command commands[] = {
      .group = "geo",
      .since = "6.2.0",
      .complexity = SEARCH_COMPLEXITY,
-     .summary = "Query a sorted set representing a geospatial index to fetch members inside an "
-                "area of a box or a circle.",
+     .summary = "Find the stored places within a circle, a box or a polygon",
      .arguments = "k:key#0 " SHAPE SHOWN},
     {.id = 45,
      .name = "geosearchstore",
@@ -474,8 +470,7 @@ static const struct command commands[] = {
      .group = "geo",
      .since = "6.2.0",
      .complexity = SEARCH_COMPLEXITY,
-     .summary = "Query a sorted set representing a geospatial index to fetch members inside an "
-                "area of a box or a circle, and store the result in another key.",
+     .summary = "Replace a key with a sorted set of the places that GEOSEARCH finds",
      .arguments = "k:destination#0 k:source#1 " SHAPE "t:storedist=STOREDIST?"},
     {.id = 46,
      .name = "georadius",
@@ -491,12 +486,11 @@ static const struct command commands[] = {
      .key_flags = "RO ACCESS;STORE@6 OW UPDATE;STOREDIST@6 OW UPDATE",
      .categories = "geo",
      .deprecated_since = "6.2.0",
-     .replaced_by = "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
+     .replaced_by = "`GEOSEARCH` or `GEOSEARCHSTORE` ... `FROMLONLAT` ... `BYRADIUS`",
      .group = "geo",
      .since = "3.2.0",
-     .complexity = RADIUS_COMPLEXITY,
-     .summary = "Query a sorted set representing a geospatial index to fetch members matching a "
-                "given maximum distance from a point",
+     .complexity = SEARCH_COMPLEXITY,
+     .summary = "Find the stored places in a circle around coordinates, and optionally store them",
      .arguments = "k:key#0 d:longitude d:latitude d:radius " UNIT SHOWN
                   "b:count?(i:count=COUNT t:any=ANY@6.2.0?) " ORDER TARGETS},
     {.id = 47,
@@ -510,11 +504,11 @@ static const struct command commands[] = {
      .key_flags = "RO ACCESS",
      .categories = "geo",
      .deprecated_since = "6.2.0",
-     .replaced_by = "`GEOSEARCH` with the `BYRADIUS` argument",
+     .replaced_by = "`GEOSEARCH key FROMLONLAT ... BYRADIUS ...`",
      .group = "geo",
      .since = "3.2.10",
-     .complexity = RADIUS_COMPLEXITY,
-     .summary = "A read-only variant for GEORADIUS",
+     .complexity = SEARCH_COMPLEXITY,
+     .summary = "GEORADIUS without STORE and STOREDIST",
      .arguments = "k:key#0 d:longitude d:latitude d:radius " UNIT SHOWN
                   "b:count?(i:count=COUNT t:any=ANY@6.2.0?) " ORDER},
     {.id = 48,
@@ -531,13 +525,11 @@ static const struct command commands[] = {
      .key_flags = "RO ACCESS;STORE@5 OW UPDATE;STOREDIST@5 OW UPDATE",
      .categories = "geo",
      .deprecated_since = "6.2.0",
-     .replaced_by =
-         "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
+     .replaced_by = "`GEOSEARCH` or `GEOSEARCHSTORE` ... `FROMMEMBER` ... `BYRADIUS`",
      .group = "geo",
      .since = "3.2.0",
-     .complexity = RADIUS_COMPLEXITY,
-     .summary = "Query a sorted set representing a geospatial index to fetch members matching a "
-                "given maximum distance from a member",
+     .complexity = SEARCH_COMPLEXITY,
+     .summary = "Like GEORADIUS, with a stored place as the center",
      .arguments = "k:key#0 s:member d:radius " UNIT SHOWN
                   "b:count?(i:count=COUNT t:any=ANY?) " ORDER TARGETS},
     {.id = 49,
@@ -551,11 +543,11 @@ static const struct command commands[] = {
      .key_flags = "RO ACCESS",
      .categories = "geo",
      .deprecated_since = "6.2.0",
-     .replaced_by = "`GEOSEARCH` with the `BYRADIUS` and `FROMMEMBER` arguments",
+     .replaced_by = "`GEOSEARCH key FROMMEMBER ... BYRADIUS ...`",
      .group = "geo",
      .since = "3.2.10",
-     .complexity = RADIUS_COMPLEXITY,
-     .summary = "A read-only variant for GEORADIUSBYMEMBER",
+     .complexity = SEARCH_COMPLEXITY,
+     .summary = "GEORADIUSBYMEMBER without STORE and STOREDIST",
      .arguments =
          "k:key#0 s:member d:radius " UNIT SHOWN "b:count?(i:count=COUNT t:any=ANY?) " ORDER},
 };

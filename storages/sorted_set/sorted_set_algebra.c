@@ -396,9 +396,8 @@ static const struct command sorted_set_algebra_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "6.2.0",
-     .complexity = "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, "
-                   "and M being the number of elements in the resulting sorted set.",
-     .summary = "Add multiple sorted sets",
+     .complexity = "O(N log M) for N members in all inputs, and M in the result",
+     .summary = "Return the members that any input has, with their scores combined",
      .arguments = "i:numkeys k:key#0* i:weight=WEIGHTS?* o:aggregate=AGGREGATE?(t:sum=SUM "
                   "t:min=MIN t:max=MAX t:count=COUNT@8.8.0) t:withscores=WITHSCORES?"},
     {.id = 525,
@@ -412,10 +411,8 @@ static const struct command sorted_set_algebra_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "6.2.0",
-     .complexity = "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
-                   "being the number of input sorted sets and M being the number of elements in "
-                   "the resulting sorted set.",
-     .summary = "Intersect multiple sorted sets",
+     .complexity = "O(N*K + M log M) for K inputs, the smallest of N members, and M results",
+     .summary = "Return the members that all inputs have, with their scores combined",
      .arguments = "i:numkeys k:key#0* i:weight=WEIGHTS?* o:aggregate=AGGREGATE?(t:sum=SUM "
                   "t:min=MIN t:max=MAX t:count=COUNT@8.8.0) t:withscores=WITHSCORES?"},
     {.id = 526,
@@ -429,9 +426,8 @@ static const struct command sorted_set_algebra_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "6.2.0",
-     .complexity = "O(L + (N-K)log(N)) worst case where L is the total number of elements in all "
-                   "the sets, N is the size of the first set, and K is the size of the result set.",
-     .summary = "Subtract multiple sorted sets",
+     .complexity = "O(N*K + M log M) for K inputs, the first of N members, and M results",
+     .summary = "Return the members of the first input that none of the others has",
      .arguments = "i:numkeys k:key#0* t:withscores=WITHSCORES?"},
     {.id = 527,
      .name = "zunionstore",
@@ -446,9 +442,8 @@ static const struct command sorted_set_algebra_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.0.0",
-     .complexity = "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, "
-                   "and M being the number of elements in the resulting sorted set.",
-     .summary = "Add multiple sorted sets and store the resulting sorted set in a new key",
+     .complexity = "O(N log M) for N members in all inputs, and M in the result",
+     .summary = "Replace a key with the result of ZUNION",
      .arguments = "k:destination#0 i:numkeys k:key#1* i:weight=WEIGHTS?* "
                   "o:aggregate=AGGREGATE?(t:sum=SUM t:min=MIN t:max=MAX t:count=COUNT@8.8.0)"},
     {.id = 528,
@@ -464,10 +459,8 @@ static const struct command sorted_set_algebra_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.0.0",
-     .complexity = "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
-                   "being the number of input sorted sets and M being the number of elements in "
-                   "the resulting sorted set.",
-     .summary = "Intersect multiple sorted sets and store the resulting sorted set in a new key",
+     .complexity = "O(N*K + M log M) for K inputs, the smallest of N members, and M results",
+     .summary = "Replace a key with the result of ZINTER",
      .arguments = "k:destination#0 i:numkeys k:key#1* i:weight=WEIGHTS?* "
                   "o:aggregate=AGGREGATE?(t:sum=SUM t:min=MIN t:max=MAX t:count=COUNT@8.8.0)"},
     {.id = 529,
@@ -483,9 +476,8 @@ static const struct command sorted_set_algebra_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "6.2.0",
-     .complexity = "O(L + (N-K)log(N)) worst case where L is the total number of elements in all "
-                   "the sets, N is the size of the first set, and K is the size of the result set.",
-     .summary = "Subtract multiple sorted sets and store the resulting sorted set in a new key",
+     .complexity = "O(N*K + M log M) for K inputs, the first of N members, and M results",
+     .summary = "Replace a key with the result of ZDIFF",
      .arguments = "k:destination#0 i:numkeys k:key#1*"},
     {.id = 530,
      .name = "zintercard",
@@ -498,9 +490,8 @@ static const struct command sorted_set_algebra_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "7.0.0",
-     .complexity = "O(N*K) worst case with N being the smallest input sorted set, K being the "
-                   "number of input sorted sets.",
-     .summary = "Intersect multiple sorted sets and return the cardinality of the result",
+     .complexity = "O(N*K): the smallest input's N members are looked up in K inputs",
+     .summary = "Count the members that all inputs have, up to a limit",
      .arguments = "i:numkeys k:key#0* i:limit=LIMIT?"},
 };
 const struct command_family sorted_set_algebra_family = {sorted_set_algebra_commands,

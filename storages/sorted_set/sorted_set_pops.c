@@ -226,9 +226,8 @@ static const struct command commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "5.0.0",
-     .complexity = "O(log(N)*M) with N being the number of elements in the sorted set, and M being "
-                   "the number of elements popped.",
-     .summary = "Remove and return members with the lowest scores in a sorted set",
+     .complexity = "O(log N) per member, in a B+tree of N members",
+     .summary = "Take members from the low end of a sorted set",
      .arguments = "k:key#0 i:count?"},
     {.id = 517,
      .name = "zpopmax",
@@ -243,9 +242,8 @@ static const struct command commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "5.0.0",
-     .complexity = "O(log(N)*M) with N being the number of elements in the sorted set, and M being "
-                   "the number of elements popped.",
-     .summary = "Remove and return members with the highest scores in a sorted set",
+     .complexity = "O(log N) per member, in a B+tree of N members",
+     .summary = "Take members from the high end of a sorted set",
      .arguments = "k:key#0 i:count?"},
     {.id = 531,
      .name = "zmpop",
@@ -260,9 +258,8 @@ static const struct command commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "7.0.0",
-     .complexity = "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number "
-                   "of elements in the sorted set, and M being the number of elements popped.",
-     .summary = "Remove and return members with scores in a sorted set",
+     .complexity = "O(1) per key, and O(log N) per member in a B+tree of N members",
+     .summary = "Take members from one end of the first sorted set that has any",
      .arguments = "i:numkeys k:key#0* o:where(t:min=MIN t:max=MAX) i:count=COUNT?"},
     {.id = 532,
      .name = "bzpopmin",
@@ -279,9 +276,8 @@ static const struct command commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "5.0.0",
-     .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
-     .summary = "Remove and return the member with the lowest score from one or more sorted sets, "
-                "or block until one is available",
+     .complexity = "O(1) per key, and O(log N) in a B+tree of N members",
+     .summary = "Take the lowest member of the first sorted set that has one, or wait for it",
      .arguments = "k:key#0* d:timeout"},
     {.id = 533,
      .name = "bzpopmax",
@@ -298,9 +294,8 @@ static const struct command commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "5.0.0",
-     .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
-     .summary = "Remove and return the member with the highest score from one or more sorted sets, "
-                "or block until one is available",
+     .complexity = "O(1) per key, and O(log N) in a B+tree of N members",
+     .summary = "Take the highest member of the first sorted set that has one, or wait for it",
      .arguments = "k:key#0* d:timeout"},
     {.id = 534,
      .name = "bzmpop",
@@ -316,10 +311,8 @@ static const struct command commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "7.0.0",
-     .complexity = "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number "
-                   "of elements in the sorted set, and M being the number of elements popped.",
-     .summary =
-         "Remove and return members with scores in a sorted set or block until one is available",
+     .complexity = "O(1) per key, and O(log N) per member in a B+tree of N members",
+     .summary = "Like ZMPOP, but waits while all sorted sets are empty",
      .arguments = "d:timeout i:numkeys k:key#0* o:where(t:min=MIN t:max=MAX) i:count=COUNT?"},
 };
 

@@ -341,8 +341,8 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.0.0",
-     .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
-     .summary = "Count the members in a sorted set with scores within the given values",
+     .complexity = "O(log N) in a B+tree of N members, however many are counted",
+     .summary = "Tell how many scores of a sorted set lie between two bounds",
      .arguments = "k:key#0 d:min d:max"},
     {.id = 507,
      .name = "zlexcount",
@@ -355,8 +355,8 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.8.9",
-     .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
-     .summary = "Count the number of members in a sorted set between a given lexicographical range",
+     .complexity = "O(log N) in a B+tree of N members, however many are counted",
+     .summary = "Tell how many members of equal score lie between two strings",
      .arguments = "k:key#0 s:min s:max"},
     {.id = 510,
      .name = "zrange",
@@ -369,9 +369,8 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "1.2.0",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements returned.",
-     .summary = "Return a range of members in a sorted set",
+     .complexity = "O(log N) to seek in a B+tree of N members, then O(1) per member",
+     .summary = "Read members in order, between two ranks, scores or strings",
      .arguments =
          "k:key#0 s:start s:stop o:sortby@6.2.0?(t:byscore=BYSCORE t:bylex=BYLEX) t:rev=REV@6.2.0? "
          "b:offset_count=LIMIT@6.2.0?(i:offset i:count) t:withscores=WITHSCORES?"},
@@ -386,12 +385,10 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "1.0.5",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements being returned. If M is constant (e.g. always asking for "
-                   "the first 10 elements with LIMIT), you can consider it O(log(N)).",
-     .summary = "Return a range of members in a sorted set, by score",
+     .complexity = "O(log N) to seek in a B+tree of N members, then O(1) per member",
+     .summary = "Read the members between two scores, lowest first",
      .deprecated_since = "6.2.0",
-     .replaced_by = "`ZRANGE` with the `BYSCORE` argument",
+     .replaced_by = "`ZRANGE key min max BYSCORE`",
      .arguments = "k:key#0 d:min d:max t:withscores=WITHSCORES@2.0.0? "
                   "b:offset_count=LIMIT?(i:offset i:count)"},
     {.id = 512,
@@ -405,13 +402,10 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.2.0",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements being returned. If M is constant (e.g. always asking for "
-                   "the first 10 elements with LIMIT), you can consider it O(log(N)).",
-     .summary = "Return a range of members in a sorted set, by score, with scores ordered from "
-                "high to low",
+     .complexity = "O(log N) to seek in a B+tree of N members, then O(1) per member",
+     .summary = "Read the members between two scores, highest first",
      .deprecated_since = "6.2.0",
-     .replaced_by = "`ZRANGE` with the `REV` and `BYSCORE` arguments",
+     .replaced_by = "`ZRANGE key max min BYSCORE REV`",
      .arguments =
          "k:key#0 d:max d:min t:withscores=WITHSCORES? b:offset_count=LIMIT?(i:offset i:count)"},
     {.id = 513,
@@ -425,12 +419,10 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "1.2.0",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements returned.",
-     .summary = "Return a range of members in a sorted set, by index, with scores ordered from "
-                "high to low",
+     .complexity = "O(log N) to seek in a B+tree of N members, then O(1) per member",
+     .summary = "Read the members between two ranks, counted from the highest score",
      .deprecated_since = "6.2.0",
-     .replaced_by = "`ZRANGE` with the `REV` argument",
+     .replaced_by = "`ZRANGE key start stop REV`",
      .arguments = "k:key#0 i:start i:stop t:withscores=WITHSCORES?"},
     {.id = 514,
      .name = "zrangebylex",
@@ -443,12 +435,10 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.8.9",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements being returned. If M is constant (e.g. always asking for "
-                   "the first 10 elements with LIMIT), you can consider it O(log(N)).",
-     .summary = "Return a range of members in a sorted set, by lexicographical range",
+     .complexity = "O(log N) to seek in a B+tree of N members, then O(1) per member",
+     .summary = "Read the members of equal score between two strings, in byte order",
      .deprecated_since = "6.2.0",
-     .replaced_by = "`ZRANGE` with the `BYLEX` argument",
+     .replaced_by = "`ZRANGE key min max BYLEX`",
      .arguments = "k:key#0 s:min s:max b:offset_count=LIMIT?(i:offset i:count)"},
     {.id = 515,
      .name = "zrevrangebylex",
@@ -461,13 +451,10 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.8.9",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements being returned. If M is constant (e.g. always asking for "
-                   "the first 10 elements with LIMIT), you can consider it O(log(N)).",
-     .summary = "Return a range of members in a sorted set, by lexicographical range, ordered from "
-                "higher to lower strings.",
+     .complexity = "O(log N) to seek in a B+tree of N members, then O(1) per member",
+     .summary = "Read the members of equal score between two strings, in reverse byte order",
      .deprecated_since = "6.2.0",
-     .replaced_by = "`ZRANGE` with the `REV` and `BYLEX` arguments",
+     .replaced_by = "`ZRANGE key max min BYLEX REV`",
      .arguments = "k:key#0 s:max s:min b:offset_count=LIMIT?(i:offset i:count)"},
     {.id = 520,
      .name = "zremrangebyrank",
@@ -481,9 +468,8 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.0.0",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements removed by the operation.",
-     .summary = "Remove all members in a sorted set within the given indexes",
+     .complexity = "O(log N) per deleted member, in a B+tree of N members",
+     .summary = "Delete the members between two ranks",
      .arguments = "k:key#0 i:start i:stop"},
     {.id = 521,
      .name = "zremrangebyscore",
@@ -497,9 +483,8 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "1.2.0",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements removed by the operation.",
-     .summary = "Remove all members in a sorted set within the given scores",
+     .complexity = "O(log N) per deleted member, in a B+tree of N members",
+     .summary = "Delete the members between two scores",
      .arguments = "k:key#0 d:min d:max"},
     {.id = 522,
      .name = "zremrangebylex",
@@ -513,9 +498,8 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "2.8.9",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements removed by the operation.",
-     .summary = "Remove all members in a sorted set between the given lexicographical range",
+     .complexity = "O(log N) per deleted member, in a B+tree of N members",
+     .summary = "Delete the members of equal score between two strings",
      .arguments = "k:key#0 s:min s:max"},
     {.id = 523,
      .name = "zrangestore",
@@ -530,9 +514,8 @@ static const struct command sorted_set_range_commands[] = {
      .categories = "sortedset",
      .group = "sorted-set",
      .since = "6.2.0",
-     .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                   "number of elements stored into the destination key.",
-     .summary = "Store a range of members from sorted set into another key",
+     .complexity = "O(log N) to seek among N members, and O(M log M) to store M of them",
+     .summary = "Replace a key with the members and scores that ZRANGE selects",
      .arguments = "k:dst#0 k:src#1 s:min s:max o:sortby?(t:byscore=BYSCORE t:bylex=BYLEX) "
                   "t:rev=REV? b:offset_count=LIMIT?(i:offset i:count)"},
 };

@@ -457,9 +457,7 @@ static void run_xrevrange(struct command_call *call) {
 /* --- rows ---------------------------------------------------------------------------------------
  */
 
-#define RANGE_COMPLEXITY                                                                           \
-    "O(N) with N being the number of elements being returned. If N is constant (e.g. always "      \
-    "asking for the first 10 elements with COUNT), you can consider it O(1)."
+#define RANGE_COMPLEXITY "O(log B + M) for a stream of B blocks and M returned entries"
 #define TRIM_ARGUMENTS                                                                             \
     "(o:strategy(t:maxlen=MAXLEN t:minid=MINID@6.2.0) o:operator?(t:equal== t:approximately=~) "   \
     "s:threshold i:count=LIMIT@6.2.0?)"
@@ -476,14 +474,13 @@ static const struct command commands[] = {
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST | COMMAND_ADDS_ARGUMENTS,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",
-     .key_notes = "UPDATE instead of INSERT because of the optional trimming feature",
+     .key_notes = "MAXLEN and MINID can delete existing entries",
      .categories = "stream",
      .tips = "nondeterministic_output",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(1) when adding a new entry, O(N) when trimming where N being the number of "
-                   "entries evicted.",
-     .summary = "Appends a new entry to a stream",
+     .complexity = "O(log B) for a stream of B blocks, plus that of XTRIM",
+     .summary = "Write an entry at the end of a stream, and optionally trim its start",
      .arguments = "k:key#0 t:nomkstream=NOMKSTREAM@6.2.0?" POLICY_ARGUMENT
                   " o:idmp@8.6.0?(s:pid=IDMPAUTO b:idmp=IDMP(s:pid s:iid)) b:trim?" TRIM_ARGUMENTS
                   " o:id_or_auto(t:auto_id=* s:id) b:field_value*(s:field s:value)"},
@@ -501,11 +498,8 @@ static const struct command commands[] = {
      .tips = "nondeterministic_output",
      .group = "stream",
      .since = "5.0.0",
-     .complexity =
-         "O(N), with N being the number of evicted entries. Constant times are very small however, "
-         "since entries are organized in macro nodes containing multiple entries that can be "
-         "released with a single deallocation.",
-     .summary = "Trims the stream to (approximately if '~' is passed) a certain size",
+     .complexity = "O(log B) per dropped block, of B. With DELREF or ACKED, a step per entry",
+     .summary = "Drop a stream's oldest entries, by length or by ID",
      .arguments = "k:key#0 b:trim" TRIM_ARGUMENTS POLICY_ARGUMENT},
     {.id = 902,
      .name = "xdel",
@@ -520,11 +514,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity =
-         "O(1) for each single item to delete in the stream, regardless of the stream size.",
-     .summary = "Removes the specified entries from the stream. Returns the number of items "
-                "actually deleted, that may be different from the number of IDs passed in case "
-                "certain IDs do not exist.",
+     .complexity = "O(log B) per ID for a stream of B blocks, plus a walk within a block",
+     .summary = "Delete stream entries by ID, and count those that existed",
      .arguments = "k:key#0 s:id*"},
     {.id = 903,
      .name = "xsetid",
@@ -540,7 +531,7 @@ static const struct command commands[] = {
      .group = "stream",
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "An internal command for replicating stream values",
+     .summary = "Overwrite a stream's last ID, and its records of added and deleted entries",
      .arguments = "k:key#0 s:last-id i:entries_added=ENTRIESADDED@7.0.0? "
                   "s:max_deleted_entry_id=MAXDELETEDID@7.0.0?"},
     {.id = 904,
@@ -556,7 +547,7 @@ static const struct command commands[] = {
      .group = "stream",
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "Return the number of entries in a stream",
+     .summary = "Count a stream's entries",
      .arguments = "k:key#0"},
     {.id = 905,
      .name = "xrange",
@@ -571,8 +562,7 @@ static const struct command commands[] = {
      .group = "stream",
      .since = "5.0.0",
      .complexity = RANGE_COMPLEXITY,
-     .summary =
-         "Return a range of elements in a stream, with IDs matching the specified IDs interval",
+     .summary = "Read the stream entries between two IDs, oldest first",
      .arguments = "k:key#0 s:start s:end i:count=COUNT?"},
     {.id = 906,
      .name = "xrevrange",
@@ -586,11 +576,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(N) with N being the number of elements returned. If N is constant (e.g. "
-                   "always asking for the first 10 elements with COUNT), you can consider it O(1).",
-     .summary =
-         "Return a range of elements in a stream, with IDs matching the specified IDs interval, in "
-         "reverse order (from greater to smaller IDs) compared to XRANGE",
+     .complexity = RANGE_COMPLEXITY,
+     .summary = "Read the stream entries between two IDs, newest first",
      .arguments = "k:key#0 s:end s:start i:count=COUNT?"},
 };
 

@@ -177,19 +177,19 @@ static void run_delconsumer(struct command_call *call) {
 static void run_xgroup_help(struct command_call *call) {
     static const char *const lines[] = {
         "CREATE <key> <groupname> <id|$> [option]",
-        "    Create a new consumer group. Options are:",
+        "    Add a group that reads from after <id>, or with $ only future entries.",
         "    * MKSTREAM",
-        "      Create the empty stream if it does not exist.",
+        "      A missing key becomes a stream without entries, instead of an error.",
         "    * ENTRIESREAD entries_read",
-        "      Set the group's entries_read counter (internal use).",
+        "      How many entries count as read. XINFO computes the lag from that.",
         "CREATECONSUMER <key> <groupname> <consumer>",
-        "    Create a new consumer in the specified group.",
+        "    Register a consumer's name before it first reads.",
         "DELCONSUMER <key> <groupname> <consumer>",
-        "    Remove the specified consumer.",
+        "    Drop a consumer, and count the pending entries that go with it.",
         "DESTROY <key> <groupname>",
-        "    Remove the specified group.",
+        "    Delete a group with its consumers and pending entries.",
         "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
-        "    Set the current group ID and entries_read counter.",
+        "    Choose after which ID the group continues, and how many entries count as read.",
         NULL,
     };
     command_reply_help(call, lines);
@@ -592,8 +592,8 @@ static const struct command commands[] = {
      .effect = EFFECT_NONE,
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for consumer groups commands"},
+     .complexity = "That of the subcommand",
+     .summary = "Manage a stream's consumer groups and their consumers"},
     {.id = 911,
      .name = "xgroup|create",
      .run = run_create,
@@ -607,8 +607,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(1)",
-     .summary = "Create a consumer group.",
+     .complexity = "O(G) for the stream's G groups",
+     .summary = "Add a group that reads a stream from after an ID",
      .arguments = "k:key#0 s:groupname o:id(s:id t:new_id=$) t:mkstream=MKSTREAM? "
                   "i:entries_read=ENTRIESREAD?"},
     {.id = 912,
@@ -624,8 +624,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(1)",
-     .summary = "Set a consumer group to an arbitrary last delivered ID value.",
+     .complexity = "O(log G) for the stream's G groups",
+     .summary = "Choose after which ID a group continues to read",
      .arguments = "k:key#0 s:groupname o:id(s:id t:new_id=$) i:entries_read=ENTRIESREAD?"},
     {.id = 913,
      .name = "xgroup|destroy",
@@ -640,9 +640,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity =
-         "O(N) where N is the number of entries in the group's pending entries list (PEL).",
-     .summary = "Destroy a consumer group.",
+     .complexity = "O(G) for the stream's G groups. Many pending entries are freed in steps",
+     .summary = "Delete a group with its consumers and pending entries",
      .arguments = "k:key#0 s:groupname"},
     {.id = 914,
      .name = "xgroup|createconsumer",
@@ -657,8 +656,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "6.2.0",
-     .complexity = "O(1)",
-     .summary = "Create a consumer in a consumer group.",
+     .complexity = "O(C) for the group's C consumers",
+     .summary = "Register a consumer's name before it first reads",
      .arguments = "k:key#0 s:groupname s:consumername"},
     {.id = 915,
      .name = "xgroup|delconsumer",
@@ -673,8 +672,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(1)",
-     .summary = "Delete a consumer from a consumer group.",
+     .complexity = "O(C + M log P) for C consumers, and M of the group's P pending entries",
+     .summary = "Drop a consumer, and count the pending entries that go with it",
      .arguments = "k:key#0 s:groupname s:consumername"},
     {.id = 916,
      .name = "xgroup|help",
@@ -687,7 +686,7 @@ static const struct command commands[] = {
      .group = "stream",
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "Show helpful text about the different subcommands"},
+     .summary = "List the subcommands of XGROUP"},
     {.id = 917,
      .name = "xack",
      .run = run_xack,
@@ -701,11 +700,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(1) for each message ID processed.",
-     .summary = "Marks a pending message as correctly processed, effectively removing it from the "
-                "pending entries list of the consumer group. Return value of the command is the "
-                "number of messages successfully acknowledged, that is, the IDs we were actually "
-                "able to resolve in the PEL.",
+     .complexity = "O(log P) per ID, in a B+tree of P pending entries",
+     .summary = "Confirm delivered entries, so that they are no longer pending in a group",
      .arguments = "k:key#0 s:group s:id*"},
     {.id = 918,
      .name = "xpending",
@@ -720,13 +716,8 @@ static const struct command commands[] = {
      .tips = "nondeterministic_output",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(N) with N being the number of elements returned, so asking for a small fixed "
-                   "number of entries per call is O(1). O(M), where M is the total number of "
-                   "entries scanned when used with the IDLE filter. When the command returns just "
-                   "the summary and the list of consumers is small, it runs in O(1) time; "
-                   "otherwise, an additional O(N) time for iterating every consumer.",
-     .summary = "Return information and entries from a stream consumer group pending entries list, "
-                "that are messages fetched but never acknowledged.",
+     .complexity = "O(log P + M) to visit M of P pending entries, or O(C) to sum up C consumers",
+     .summary = "Summarize or list what a group has delivered and still awaits XACK for",
      .arguments = "k:key#0 s:group b:filters?(i:min-idle-time=IDLE@6.2.0? s:start s:end i:count "
                   "s:consumer?)"},
     {.id = 919,
@@ -743,9 +734,8 @@ static const struct command commands[] = {
      .tips = "nondeterministic_output",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(log N) with N being the number of messages in the PEL of the consumer group.",
-     .summary = "Changes (or acquires) ownership of a message in a consumer group, as if the "
-                "message was delivered to the specified consumer.",
+     .complexity = "O(log P + log B) per ID, for P pending entries and a stream of B blocks",
+     .summary = "Hand pending entries, chosen by ID, to a consumer if they are idle enough",
      .arguments = "k:key#0 s:group s:consumer s:min-idle-time s:id* i:ms=IDLE? "
                   "u:unix-time-milliseconds=TIME? i:count=RETRYCOUNT? t:force=FORCE? "
                   "t:justid=JUSTID? s:id=LASTID?"},
@@ -763,9 +753,8 @@ static const struct command commands[] = {
      .tips = "nondeterministic_output",
      .group = "stream",
      .since = "6.2.0",
-     .complexity = "O(1) if COUNT is small.",
-     .summary = "Changes (or acquires) ownership of messages in a consumer group, as if the "
-                "messages were delivered to the specified consumer.",
+     .complexity = "That of XCLAIM for each visited entry, of at most 10 times COUNT",
+     .summary = "Scan a group's pending entries, and hand the idle ones to a consumer",
      .arguments =
          "k:key#0 s:group s:consumer s:min-idle-time s:start i:count=COUNT? t:justid=JUSTID?"},
 };

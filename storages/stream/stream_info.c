@@ -308,11 +308,11 @@ static void run_consumers(struct command_call *call) {
 static void run_help(struct command_call *call) {
     static const char *const lines[] = {
         "CONSUMERS <key> <groupname>",
-        "    Show consumers of <groupname>.",
+        "    Show each consumer's idle time and number of pending entries.",
         "GROUPS <key>",
-        "    Show the stream consumer groups.",
+        "    Show each group's position, lag and number of pending entries.",
         "STREAM <key> [FULL [COUNT <count>]",
-        "    Show information about the stream.",
+        "    Show the length, the IDs and both ends. FULL lists the entries and the groups.",
         NULL,
     };
     command_reply_help(call, lines);
@@ -329,8 +329,8 @@ static const struct command commands[] = {
      .place = COMMAND_READ,
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for stream introspection commands"},
+     .complexity = "That of the subcommand",
+     .summary = "Inspect a stream, its groups and their consumers"},
     {.id = 922,
      .name = "xinfo|stream",
      .run = run_stream,
@@ -343,8 +343,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(1)",
-     .summary = "Get information about a stream",
+     .complexity = "O(1), or with FULL O(N) for the N items in the reply",
+     .summary = "Show a stream's length, IDs and both ends, or with FULL its contents",
      .arguments = "k:key#0 b:full=FULL?(i:count=COUNT?)"},
     {.id = 923,
      .name = "xinfo|groups",
@@ -358,8 +358,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(1)",
-     .summary = "List the consumer groups of a stream",
+     .complexity = "O(G) for the stream's G groups",
+     .summary = "Show each group's position, lag and number of pending entries",
      .arguments = "k:key#0"},
     {.id = 924,
      .name = "xinfo|consumers",
@@ -374,8 +374,8 @@ static const struct command commands[] = {
      .tips = "nondeterministic_output",
      .group = "stream",
      .since = "5.0.0",
-     .complexity = "O(1)",
-     .summary = "List the consumers in a consumer group",
+     .complexity = "O(C) for the group's C consumers",
+     .summary = "Show each consumer's idle time and number of pending entries",
      .arguments = "k:key#0 s:groupname"},
     {.id = 925,
      .name = "xinfo|help",
@@ -388,7 +388,7 @@ static const struct command commands[] = {
      .group = "stream",
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "Show helpful text about the different subcommands"},
+     .summary = "List the subcommands of XINFO"},
 };
 
 const struct command_family stream_info_family = {commands, COUNT_OF(commands)};

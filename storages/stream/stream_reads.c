@@ -555,14 +555,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity =
-         "For each stream mentioned: O(N) with N being the number of elements being returned, it "
-         "means that XREAD-ing with a fixed COUNT is O(1). Note that when the BLOCK option is "
-         "used, "
-         "XADD will pay O(M) time in order to serve the M clients blocked on the stream getting "
-         "new data.",
-     .summary = "Return never seen elements in multiple streams, with IDs greater than the ones "
-                "reported by the caller for each stream. Can block.",
+     .complexity = "O(log B + M) per stream of B blocks, for M returned entries",
+     .summary = "Read what follows an ID in each of several streams, or wait for it",
      .arguments = "i:count=COUNT? i:milliseconds=BLOCK? b:streams=STREAMS(k:key#0* s:id*)"},
     {.id = 908,
      .name = "xreadgroup",
@@ -580,13 +574,8 @@ static const struct command commands[] = {
      .categories = "stream",
      .group = "stream",
      .since = "5.0.0",
-     .complexity =
-         "For each stream mentioned: O(M) with M being the number of elements returned. If M is "
-         "constant (e.g. always asking for the first 10 elements with COUNT), you can consider it "
-         "O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time in order to "
-         "serve the N clients blocked on the stream getting new data.",
-     .summary = "Return new entries from a stream using a consumer group, or access the history of "
-                "the pending entries for a given consumer. Can block.",
+     .complexity = "That of XREAD, plus O(log P) per entry for P pending entries",
+     .summary = "Deliver a group's next entries to a consumer, or reread its pending ones",
      .arguments = "b:group_consumer=GROUP(s:group s:consumer) i:count=COUNT? i:milliseconds=BLOCK? "
                   "i:min-idle-time=CLAIM@8.4.0? t:noack=NOACK? b:streams=STREAMS(k:key#0* s:id*)"},
 };

@@ -417,7 +417,7 @@ static const struct command commands[] = {
      .arguments = "k:key#0 d:subtrahend s:timestamp=TIMESTAMP? " ENCODING OPTIONS LABELS},
     {SERIES_ROW(1186, "ts.del", run_del, 4, "1.6.0"), SERIES_KEY,
      WRITES(COMMAND_NEVER_GROWS, EFFECT_AS_GIVEN), .key_flags = "RW DELETE",
-     .complexity = "O(N) where N is the number of samples that are deleted",
+     .complexity = "O(N) for N deleted samples",
      .summary = "Delete the samples of a time range",
      .arguments = "k:key#0 s:from-timestamp s:to-timestamp"},
     {SERIES_ROW(1187, "ts.createrule", run_create_rule, -6, "1.0.0"),

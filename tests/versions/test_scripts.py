@@ -10,12 +10,14 @@ import pytest
 
 from harness import build, corpus, nodes, references
 from harness.checks import check, expect
-from harness.waits import PATIENCE_SECONDS
+from harness.connection import Connection
+from harness.waits import PATIENCE_SECONDS, await_fact
 from versions import interface, old_releases, released
 
 pytestmark = [pytest.mark.full, pytest.mark.heavy, old_releases.MAY_COMPILE]
 
 LEVEL_OF_IFEQ = 9
+BEFORE_OWN_HELP = "d04f3b0"
 STORING = (b"redis.setresp(tonumber(KEYS[1])) local r = redis.pcall(unpack(ARGV)) "
            b"redis.call('select', 15) redis.call('set', 'reply', cmsgpack.pack(r)) return 1")
 
@@ -101,3 +103,35 @@ def test_upgrade(release, older_corpora):
         nodes.await_ok(members[1], "CONFIG SET redis-compatibility 8")
         check_newer_option(members[1], b"$-1\r\n")
         run_families(members, newer_families, "with redis-compatibility 8")
+
+
+def store_help(node):
+    """Stores each HELP that scripts can call, alone and in a transaction. Returns what was stored."""
+    client = Connection(node)
+    for container in ("OBJECT", "PUBSUB", "JSON.DEBUG"):
+        script = ["EVAL", "return redis.call('rpush', 'help', cjson.encode(redis.call(ARGV[1], 'help')))", 0, container]
+        for words in (script, ["MULTI"], [container, "HELP"], script):
+            client.do(*words)
+        length = client.do("EXEC")[1]
+    return client.do("LRANGE", "help", length - 6, -1)
+
+
+@pytest.mark.parametrize("compatibility", ["7.0", "8"])
+def test_help_keeps_its_text_below_its_level(compatibility):
+    """0.24 has rewritten the texts. The upgraded node replays the log that 0.23 has written."""
+    cluster = nodes.Cluster(build.SERVER, 2, ["--redis-compatibility", compatibility])
+    cluster.nodes[0].command[0] = old_releases.server(BEFORE_OWN_HELP)
+    with cluster as (old, new):
+        before = store_help(old)
+        expect((len(before), store_help(new)), (6, before), "what scripts store through both versions")
+        check(nodes.equal_states([old, new]), "the states of both versions")
+        expect(Connection(new).do("PUBSUB", "HELP"), Connection(old).do("PUBSUB", "HELP"), "a read")
+        old.kill()
+        old.command[0] = build.SERVER
+        old.start()
+        cluster.wait_until_served()
+        expect(Connection(old).do("LRANGE", "help", 0, -1), before * 2, "the replayed log")
+        await_fact(lambda: store_help(old)[0] != before[0], "the level rises")
+        expect([text == old_text for text, old_text in zip(store_help(new), before)], [False] * 4 + [True] * 2,
+               "which texts are unchanged")
+        check(nodes.equal_states([old, new]), "the states after the upgrade")

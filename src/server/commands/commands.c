@@ -22,5 +22,5 @@ void commands_reply_help(struct command_call *call, const char *const *lines, ui
     for (uint32_t i = 0; i < count; i++)
         reply_simple(call->reply, lines[i]);
     reply_simple(call->reply, "HELP");
-    reply_simple(call->reply, "    Prints this help.");
+    reply_simple(call->reply, "    List these subcommands.");
 }

@@ -257,11 +257,11 @@ static void run_help(struct command_call *call) {
         "DIGEST-VALUE <key> [<key> ...]",
         "    Return a digest of each key's value, the same as Redis's.",
         "ERROR <string>",
-        "    Return an error reply with <string> as its text.",
+        "    Fail with exactly this text, for testing a client.",
         "LOADAOF",
         "    The same as RELOAD.",
         "LOG <message>",
-        "    Write <message> to the server's log.",
+        "    Add a line with this text to the node's log file.",
         "OBJECT <key>",
         "    Show where the value stands, its encoding, its size in a file, and its last use.",
         "PAUSE-CRON <0|1>",
@@ -270,9 +270,8 @@ static void run_help(struct command_call *call) {
         "    Create the string keys <prefix>:0 and so on, unless they exist, on all nodes. The",
         "    default prefix is 'key'. Values are cut or padded to <size> bytes.",
         "PROTOCOL <type>",
-        "    Reply with a test value of the specified type. <type> can be: string,",
-        "    integer, double, null, array, set, map, attrib, push, verbatim, true,",
-        "    false, bignum.",
+        "    Send a sample of one RESP3 type, for testing a client's parser: array, attrib,",
+        "    bignum, double, false, integer, map, null, push, set, string, true or verbatim.",
         "QUICKLIST-PACKED-THRESHOLD <size>",
         "    Changes nothing: lists keep elements of all sizes alike.",
         "RELOAD",
@@ -288,7 +287,7 @@ static void run_help(struct command_call *call) {
         "    Changes nothing: scripts may call DEBUG PROTOCOL, and no other command that",
         "    belongs to a node.",
         "SLEEP <seconds>",
-        "    Stop this node for <seconds>. Decimals allowed.",
+        "    Block this node's event loop. <seconds> may have a fraction.",
     };
     commands_reply_help(call, lines, COUNT_OF(lines));
 }
@@ -347,8 +346,8 @@ static const struct command debug_commands[] = {
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE,
      .group = "server",
      .since = "1.0.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for debugging commands"},
+     .complexity = "That of the subcommand",
+     .summary = "Inspect or disturb a node in tests"},
 };
 
 const struct command_family *debug_family(void) {

@@ -125,7 +125,7 @@ static void run_module_list(struct command_call *call) {
 }
 
 static void run_module_help(struct command_call *call) {
-    static const char *const lines[] = {"LIST", "    Return a list of loaded modules."};
+    static const char *const lines[] = {"LIST", "    Name the built-in modules that are enabled."};
     commands_reply_help(call, lines, COUNT_OF(lines));
 }
 
@@ -143,23 +143,23 @@ static const struct command memory_commands[] = {
      MEMORY_ROW,
      .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
      .complexity = "O(1)",
-     .summary = "Outputs memory problems report"},
+     .summary = "Explain anything unusual about this node's use of memory"},
     {.id = 861,
      .name = "memory|malloc-stats",
      .scope = SCOPE_NODE,
      .run = run_malloc_stats,
      MEMORY_ROW,
      .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
-     .complexity = "Depends on how much memory is allocated, could be slow",
-     .summary = "Show allocator internal stats"},
+     .complexity = "That of the allocator's report",
+     .summary = "Print the report of this node's allocator"},
     {.id = 862,
      .name = "memory|purge",
      .scope = SCOPE_NODE,
      .run = run_purge,
      MEMORY_ROW,
      .tips = "request_policy:all_shards response_policy:all_succeeded",
-     .complexity = "Depends on how much memory is allocated, could be slow",
-     .summary = "Ask the allocator to release memory"},
+     .complexity = "O(N) for N free pages",
+     .summary = "Give this node's free pages back to the operating system"},
     {.id = 863,
      .name = "memory|stats",
      .scope = SCOPE_NODE,
@@ -167,7 +167,7 @@ static const struct command memory_commands[] = {
      MEMORY_ROW,
      .tips = "nondeterministic_output request_policy:all_shards response_policy:special",
      .complexity = "O(1)",
-     .summary = "Show memory usage details"},
+     .summary = "Break down this node's memory into data, overhead and fragmentation"},
     {.id = 864,
      .name = "module",
      .run = command_run_container,
@@ -176,8 +176,8 @@ static const struct command memory_commands[] = {
      .script_level = 5,
      .group = "server",
      .since = "4.0.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for module commands"},
+     .complexity = "That of the subcommand",
+     .summary = "Inspect the built-in modules"},
     {.id = 865,
      .name = "module|list",
      .scope = SCOPE_NODE,
@@ -189,8 +189,8 @@ static const struct command memory_commands[] = {
      .tips = "nondeterministic_output_order",
      .group = "server",
      .since = "4.0.0",
-     .complexity = "O(N) where N is the number of loaded modules.",
-     .summary = "List all modules loaded by the server"},
+     .complexity = "O(1)",
+     .summary = "Name the built-in modules that are enabled"},
     {.id = 866,
      .name = "module|help",
      .scope = SCOPE_NODE,
@@ -202,7 +202,7 @@ static const struct command memory_commands[] = {
      .group = "server",
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "Show helpful text about the different subcommands"},
+     .summary = "List the subcommands of MODULE"},
 };
 
 const struct command_family *memory_family(void) {

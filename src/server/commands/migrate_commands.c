@@ -113,11 +113,8 @@ static const struct command commands[] = {
      .tips = "nondeterministic_output",
      .group = "generic",
      .since = "2.6.0",
-     .complexity =
-         "This command actually executes a DUMP+DEL in the source instance, and a RESTORE in the "
-         "target instance. See the pages of these commands for time complexity. Also an O(N) data "
-         "transfer between the two instances is performed.",
-     .summary = "Atomically transfer a key from a Redis instance to another one.",
+     .complexity = "That of DUMP for each key, plus the wait for the target",
+     .summary = "Send keys to another server, and delete them here unless COPY is given",
      .arguments = "s:host i:port o:key_or_empty_string(k:key#0 t:empty_string=\"\") "
                   "i:destination-db i:timeout t:copy=COPY@3.0.0? t:replace=REPLACE@3.0.0? "
                   "o:authentication?(s:password=AUTH@4.0.7? "

@@ -217,7 +217,7 @@ static const struct command server_commands[] = {
      .group = "server",
      .since = "1.0.0",
      .complexity = "O(1)",
-     .summary = "Get information and statistics about the server",
+     .summary = "Report this node's state and counters, by section",
      .arguments = "s:section?*"},
     {.id = 771,
      .name = "role",
@@ -230,7 +230,7 @@ static const struct command server_commands[] = {
      .group = "server",
      .since = "2.8.12",
      .complexity = "O(1)",
-     .summary = "Return the role of the instance in the context of replication"},
+     .summary = "Report the leader as master and a follower as slave, with offsets"},
     {.id = 772,
      .name = "time",
      .scope = SCOPE_NODE,
@@ -243,7 +243,7 @@ static const struct command server_commands[] = {
      .group = "server",
      .since = "2.6.0",
      .complexity = "O(1)",
-     .summary = "Return the current server time"},
+     .summary = "Show the clock as Unix seconds and microseconds"},
     {.id = 773,
      .name = "shutdown",
      .scope = SCOPE_NODE,
@@ -255,9 +255,8 @@ static const struct command server_commands[] = {
               COMMAND_NO_MULTI | COMMAND_ALLOW_BUSY,
      .group = "server",
      .since = "1.0.0",
-     .complexity = "O(N) when saving, where N is the total number of keys in all databases when "
-                   "saving data, otherwise O(1)",
-     .summary = "Synchronously save the dataset to disk and then shut down the server",
+     .complexity = "O(N) for the N bytes of all data if it writes a dump",
+     .summary = "Stop this node, with or without writing a dump",
      .arguments = "o:nosave_save?(t:nosave=NOSAVE t:save=SAVE) t:now=NOW@7.0.0? "
                   "t:force=FORCE@7.0.0? t:abort=ABORT@7.0.0? t:safe=SAFE@9.0.0? "
                   "t:failover=FAILOVER@9.0.0?"},
@@ -270,7 +269,7 @@ static const struct command server_commands[] = {
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .group = "server",
      .since = "5.0.0",
-     .summary = "Display some computer art and the Redis version",
+     .summary = "Draw a hammock, and show the reported version",
      .arguments = "i:version=VERSION?"},
 };
 

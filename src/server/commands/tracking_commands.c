@@ -83,8 +83,7 @@ static const struct command tracking_commands[] = {
      TRACKING_ROW,
      .since = "6.2.0",
      .complexity = "O(1)",
-     .summary = "Return information about server assisted client side caching for the current "
-                "connection"},
+     .summary = "Show this connection's options and prefixes of CLIENT TRACKING"},
     {.id = 732,
      .name = "client|getredir",
      .scope = SCOPE_NODE,
@@ -93,7 +92,7 @@ static const struct command tracking_commands[] = {
      TRACKING_ROW,
      .since = "6.0.0",
      .complexity = "O(1)",
-     .summary = "Get tracking notifications redirection client ID if any"},
+     .summary = "Show which connection receives this one's invalidations"},
     {.id = 738,
      .name = "client|tracking",
      .scope = SCOPE_ALL_SHARDS,
@@ -101,8 +100,8 @@ static const struct command tracking_commands[] = {
      .arity = -3,
      TRACKING_ROW,
      .since = "6.0.0",
-     .complexity = "O(1). Some options may introduce additional complexity.",
-     .summary = "Enable or disable server assisted client side caching support",
+     .complexity = "O(1) without prefixes, which are compared with each other",
+     .summary = "Turn invalidation messages for this connection's cache on or off",
      .arguments = "o:status(t:on=ON t:off=OFF) i:client-id=REDIRECT? s:prefix=PREFIX?*+ "
                   "t:bcast=BCAST? t:optin=OPTIN? t:optout=OPTOUT? t:noloop=NOLOOP?"},
     {.id = 739,
@@ -114,7 +113,7 @@ static const struct command tracking_commands[] = {
      TRACKING_ROW,
      .since = "6.0.0",
      .complexity = "O(1)",
-     .summary = "Instruct the server about tracking or not keys in the next request",
+     .summary = "Choose whether the next command's keys are tracked, under OPTIN or OPTOUT",
      .arguments = "o:mode(t:yes=YES t:no=NO)"},
 };
 

@@ -166,9 +166,7 @@ static const struct command commands[] = {
      .group = "generic",
      .since = "3.0.0",
      .complexity = "O(1)",
-     .summary =
-         "Wait for the synchronous replication of all the write commands sent in the context "
-         "of the current connection",
+     .summary = "Wait until enough other nodes and replicas have this connection's last write",
      .arguments = "i:numreplicas i:timeout"},
     {.id = 777,
      .name = "waitaof",

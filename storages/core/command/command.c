@@ -485,7 +485,8 @@ void command_reply_help(struct command_call *call, const char *const *lines) {
     for (uint32_t i = 0; i < count; i++)
         reply_simple(call->reply, lines[i]);
     reply_simple(call->reply, "HELP");
-    reply_simple(call->reply, "    Prints this help.");
+    /* Scripts can store two of these replies, so a change needs a feature level. */
+    reply_simple(call->reply, "    List these subcommands.");
 }
 
 void command_refuse_arguments(struct command_call *call) {

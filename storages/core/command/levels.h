@@ -104,6 +104,7 @@ enum storages_level {
     LEVEL_OF_RESTRICTIONS = 23,    /* a script's record has its node's restrictions */
     LEVEL_OF_SCAN_MEMORY = 23,     /* a cursor may name the node that remembers its scan */
     LEVEL_OF_EMPTY_PASSWORD = 23,  /* clearing an empty requirepass keeps the passwords of ACL */
+    LEVEL_OF_OWN_HELP = 24,        /* new texts of OBJECT HELP and PUBSUB HELP (old_help.h) */
     LEVEL_OF_SCRIPT_USES = 24,     /* the log records only the SHA of a script that reads */
     LEVEL_NEWEST = LEVEL_OF_SCRIPT_USES,
 };

@@ -1,5 +1,5 @@
 /* The registry: names, ids, arities, keys, and what COMMAND says of them. The answers were compared
- * with redis-server 7.0.15's; those of COMMAND DOCS lack its "history". */
+ * with redis-server 7.0.15's; the descriptions are our own, and COMMAND DOCS lacks "history". */
 #include <criterion/criterion.h>
 
 #include "tests/unit/fixtures/storages_fixture.h"
@@ -110,8 +110,8 @@ Test(command, info_and_docs) {
          "[[\"flags\", [+RO, +access], \"begin_search\", [\"type\", \"index\", \"spec\", "
          "[\"index\", :1]], \"find_keys\", [\"type\", \"range\", \"spec\", [\"lastkey\", :0, "
          "\"keystep\", :1, \"limit\", :0]]]], []], nil, [\"set\", :-3, [+write, +denyoom], :1, :1, "
-         ":1, [+@write, +@string, +@slow], [], [[\"notes\", \"RW and ACCESS due to the optional "
-         "`GET` argument\", \"flags\", [+RW, +access, +update, +variable_flags], \"begin_search\", "
+         ":1, [+@write, +@string, +@slow], [], [[\"notes\", \"With GET, the reply reveals the "
+         "previous value\", \"flags\", [+RW, +access, +update, +variable_flags], \"begin_search\", "
          "[\"type\", \"index\", \"spec\", [\"index\", :1]], \"find_keys\", [\"type\", \"range\", "
          "\"spec\", [\"lastkey\", :0, \"keystep\", :1, \"limit\", :0]]]], []]]"},
         {"COMMAND INFO rename",
@@ -154,14 +154,13 @@ Test(command, info_and_docs) {
          "[\"lastkey\", :0, \"keystep\", :1, \"limit\", :0]]]], []]]"},
         {"COMMAND INFO \"object encoding\"", "[nil]"},
         {"COMMAND DOCS foo", "[]"},
-        {"COMMAND DOCS get",
-         "[\"get\", [\"summary\", \"Get the value of a key\", \"since\", \"1.0.0\", \"group\", "
-         "\"string\", \"complexity\", \"O(1)\", \"arguments\", [[\"name\", \"key\", \"type\", "
-         "\"key\", \"key_spec_index\", :0]]]]"},
+        {"COMMAND DOCS get", "[\"get\", [\"summary\", \"Read a string\", \"since\", \"1.0.0\", "
+                             "\"group\", \"string\", \"complexity\", \"O(1)\", \"arguments\", "
+                             "[[\"name\", \"key\", \"type\", \"key\", \"key_spec_index\", :0]]]]"},
         {"COMMAND DOCS object|encoding",
-         "[\"object|encoding\", [\"summary\", \"Inspect the internal encoding of a Redis object\", "
-         "\"since\", \"2.2.3\", \"group\", \"generic\", \"complexity\", \"O(1)\", \"arguments\", "
-         "[[\"name\", \"key\", \"type\", \"key\", \"key_spec_index\", :0]]]]"},
+         "[\"object|encoding\", [\"summary\", \"Name the encoding that Redis would report for a "
+         "key\", \"since\", \"2.2.3\", \"group\", \"generic\", \"complexity\", \"O(1)\", "
+         "\"arguments\", [[\"name\", \"key\", \"type\", \"key\", \"key_spec_index\", :0]]]]"},
         {"COMMAND LIST FILTERBY PATTERN mget*", "[\"mget\"]"},
         {"COMMAND LIST FILTERBY PATTERN OBJECT|ENC*", "[\"object|encoding\"]"},
         {"COMMAND LIST FILTERBY MODULE x", "[]"},
@@ -173,15 +172,13 @@ Test(command, info_and_docs) {
         {"COMMAND LIST x", "-ERR syntax error"},
         {"COMMAND HELP",
          "[+COMMAND <subcommand> [<arg> [value] [opt] ...]. Subcommands are:, +(no subcommand), +  "
-         "  Return details about all Redis commands., +COUNT, +    Return the total number of "
-         "commands in this Redis server., +LIST, +    Return a list of all commands in this Redis "
-         "server., +INFO [<command-name> ...], +    Return details about multiple Redis commands., "
-         "+    If no command names are given, documentation details for all, +    commands are "
-         "returned., +DOCS [<command-name> ...], +    Return documentation details about multiple "
-         "Redis commands., +    If no command names are given, documentation details for all, +    "
-         "commands are returned., +GETKEYS <full-command>, +    Return the keys from a full Redis "
-         "command., +GETKEYSANDFLAGS <full-command>, +    Return the keys and the access flags "
-         "from a full Redis command., +HELP, +    Prints this help.]"},
+         "  The same as INFO without a name., +COUNT, +    Count the commands, without their "
+         "subcommands., +LIST, +    Name the commands and subcommands., +INFO [<command-name> "
+         "...], +    Show the arity, flags and key positions of these commands, or of all., +DOCS "
+         "[<command-name> ...], +    Show the purpose and the arguments of these commands, or of "
+         "all., +GETKEYS <full-command>, +    Pick out the arguments of a command line that are "
+         "keys., +GETKEYSANDFLAGS <full-command>, +    The same, and say how the command uses each "
+         "key., +HELP, +    List these subcommands.]"},
         {"%protocol 3", NULL},
         {"COMMAND INFO get",
          "[[\"get\", :2, ~[+readonly, +fast], :1, :1, :1, ~[+@read, +@string, +@fast], ~[], "
@@ -199,45 +196,43 @@ Test(command, info_and_docs) {
          "\"find_keys\": {\"type\": \"range\", \"spec\": {\"lastkey\": :0, \"keystep\": :1, "
          "\"limit\": :0}}}], ~[]]]"},
         {"COMMAND DOCS substr",
-         "{\"substr\": {\"summary\": \"Get a substring of the string stored at a key\", \"since\": "
-         "\"1.0.0\", \"group\": \"string\", \"complexity\": \"O(N) where N is the length of the "
-         "returned string. The complexity is ultimately determined by the returned length, but "
-         "because creating a substring from an existing string is very cheap, it can be considered "
-         "O(1) for small strings.\", \"doc_flags\": ~[+deprecated], \"deprecated_since\": "
-         "\"2.0.0\", \"replaced_by\": \"`GETRANGE`\", \"arguments\": [{\"name\": \"key\", "
-         "\"type\": \"key\", \"key_spec_index\": :0}, {\"name\": \"start\", \"type\": "
-         "\"integer\"}, {\"name\": \"end\", \"type\": \"integer\"}]}}"},
-        {"COMMAND DOCS setnx",
-         "{\"setnx\": {\"summary\": \"Set the value of a key, only if the key does not exist\", "
-         "\"since\": \"1.0.0\", \"group\": \"string\", \"complexity\": \"O(1)\", \"arguments\": "
-         "[{\"name\": \"key\", \"type\": \"key\", \"key_spec_index\": :0}, {\"name\": \"value\", "
-         "\"type\": \"string\"}]}}"},
-        {"COMMAND DOCS strlen foo",
-         "{\"strlen\": {\"summary\": \"Get the length of the value stored in a key\", \"since\": "
-         "\"2.2.0\", \"group\": \"string\", \"complexity\": \"O(1)\", \"arguments\": [{\"name\": "
-         "\"key\", \"type\": \"key\", \"key_spec_index\": :0}]}}"},
-        {"COMMAND DOCS flushall",
-         "{\"flushall\": {\"summary\": \"Remove all keys from all databases\", \"since\": "
-         "\"1.0.0\", \"group\": \"server\", \"complexity\": \"O(N) where N is the total number of "
-         "keys in all databases\", \"arguments\": [{\"name\": \"async\", \"type\": \"oneof\", "
-         "\"flags\": ~[+optional], \"arguments\": [{\"name\": \"async\", \"type\": \"pure-token\", "
-         "\"token\": \"ASYNC\", \"since\": \"4.0.0\"}, {\"name\": \"sync\", \"type\": "
-         "\"pure-token\", \"token\": \"SYNC\", \"since\": \"6.2.0\"}]}]}}"},
-        {"COMMAND DOCS zrange",
-         "{\"zrange\": {\"summary\": \"Return a range of members in a sorted set\", \"since\": "
-         "\"1.2.0\", \"group\": \"sorted-set\", \"complexity\": \"O(log(N)+M) with N being the "
-         "number of elements in the sorted set and M the number of elements returned.\", "
+         "{\"substr\": {\"summary\": \"The old name of GETRANGE\", \"since\": \"1.0.0\", "
+         "\"group\": \"string\", \"complexity\": \"O(N) for a reply of N bytes\", \"doc_flags\": "
+         "~[+deprecated], \"deprecated_since\": \"2.0.0\", \"replaced_by\": \"`GETRANGE`\", "
          "\"arguments\": [{\"name\": \"key\", \"type\": \"key\", \"key_spec_index\": :0}, "
-         "{\"name\": \"start\", \"type\": \"string\"}, {\"name\": \"stop\", \"type\": \"string\"}, "
-         "{\"name\": \"sortby\", \"type\": \"oneof\", \"since\": \"6.2.0\", \"flags\": "
-         "~[+optional], \"arguments\": [{\"name\": \"byscore\", \"type\": \"pure-token\", "
-         "\"token\": \"BYSCORE\"}, {\"name\": \"bylex\", \"type\": \"pure-token\", \"token\": "
-         "\"BYLEX\"}]}, {\"name\": \"rev\", \"type\": \"pure-token\", \"token\": \"REV\", "
-         "\"since\": \"6.2.0\", \"flags\": ~[+optional]}, {\"name\": \"offset_count\", \"type\": "
-         "\"block\", \"token\": \"LIMIT\", \"since\": \"6.2.0\", \"flags\": ~[+optional], "
-         "\"arguments\": [{\"name\": \"offset\", \"type\": \"integer\"}, {\"name\": \"count\", "
-         "\"type\": \"integer\"}]}, {\"name\": \"withscores\", \"type\": \"pure-token\", "
-         "\"token\": \"WITHSCORES\", \"flags\": ~[+optional]}]}}"},
+         "{\"name\": \"start\", \"type\": \"integer\"}, {\"name\": \"end\", \"type\": "
+         "\"integer\"}]}}"},
+        {"COMMAND DOCS setnx",
+         "{\"setnx\": {\"summary\": \"Store a string unless the name is taken\", \"since\": "
+         "\"1.0.0\", \"group\": \"string\", \"complexity\": \"O(1)\", \"arguments\": [{\"name\": "
+         "\"key\", \"type\": \"key\", \"key_spec_index\": :0}, {\"name\": \"value\", \"type\": "
+         "\"string\"}]}}"},
+        {"COMMAND DOCS strlen foo",
+         "{\"strlen\": {\"summary\": \"Measure a string in bytes\", \"since\": \"2.2.0\", "
+         "\"group\": \"string\", \"complexity\": \"O(1)\", \"arguments\": [{\"name\": \"key\", "
+         "\"type\": \"key\", \"key_spec_index\": :0}]}}"},
+        {"COMMAND DOCS flushall",
+         "{\"flushall\": {\"summary\": \"Empty every database\", \"since\": \"1.0.0\", \"group\": "
+         "\"server\", \"complexity\": \"O(1) per database. The keys are freed in steps "
+         "afterwards\", \"arguments\": [{\"name\": \"async\", \"type\": \"oneof\", \"flags\": "
+         "~[+optional], \"arguments\": [{\"name\": \"async\", \"type\": \"pure-token\", \"token\": "
+         "\"ASYNC\", \"since\": \"4.0.0\"}, {\"name\": \"sync\", \"type\": \"pure-token\", "
+         "\"token\": \"SYNC\", \"since\": \"6.2.0\"}]}]}}"},
+        {"COMMAND DOCS zrange",
+         "{\"zrange\": {\"summary\": \"Read members in order, between two ranks, scores or "
+         "strings\", \"since\": \"1.2.0\", \"group\": \"sorted-set\", \"complexity\": \"O(log N) "
+         "to seek in a B+tree of N members, then O(1) per member\", \"arguments\": [{\"name\": "
+         "\"key\", \"type\": \"key\", \"key_spec_index\": :0}, {\"name\": \"start\", \"type\": "
+         "\"string\"}, {\"name\": \"stop\", \"type\": \"string\"}, {\"name\": \"sortby\", "
+         "\"type\": \"oneof\", \"since\": \"6.2.0\", \"flags\": ~[+optional], \"arguments\": "
+         "[{\"name\": \"byscore\", \"type\": \"pure-token\", \"token\": \"BYSCORE\"}, {\"name\": "
+         "\"bylex\", \"type\": \"pure-token\", \"token\": \"BYLEX\"}]}, {\"name\": \"rev\", "
+         "\"type\": \"pure-token\", \"token\": \"REV\", \"since\": \"6.2.0\", \"flags\": "
+         "~[+optional]}, {\"name\": \"offset_count\", \"type\": \"block\", \"token\": \"LIMIT\", "
+         "\"since\": \"6.2.0\", \"flags\": ~[+optional], \"arguments\": [{\"name\": \"offset\", "
+         "\"type\": \"integer\"}, {\"name\": \"count\", \"type\": \"integer\"}]}, {\"name\": "
+         "\"withscores\", \"type\": \"pure-token\", \"token\": \"WITHSCORES\", \"flags\": "
+         "~[+optional]}]}}"},
         {"COMMAND LIST FILTERBY PATTERN getde*", "[\"getdel\"]"},
     };
     RUN_CASES(cases);

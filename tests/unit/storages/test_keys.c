@@ -352,25 +352,21 @@ Test(keys, object_and_memory) {
         {"OBJECT ENCODING a b", "-ERR wrong number of arguments for 'object|encoding' command"},
         {"OBJECT HELP",
          "[+OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:, +ENCODING <key>, +    "
-         "Return the kind of internal representation used in order to store the value, +    "
-         "associated with a <key>., +FREQ <key>, +    Return the access frequency index of the "
-         "<key>. The returned integer is, +    proportional to the logarithm of the recent access "
-         "frequency of the key., +IDLETIME <key>, +    Return the idle time of the <key>, that is "
-         "the approximated number of, +    seconds elapsed since the last access to the key., "
-         "+REFCOUNT <key>, +    Return the number of references of the value associated with the "
-         "specified, +    <key>., +HELP, +    Prints this help.]"},
+         "Name the encoding that Redis would report for the key., +FREQ <key>, +    Show this "
+         "node's logarithmic counter of the key's uses. Needs an LFU policy., +IDLETIME <key>, +   "
+         " Show for how many seconds this node has seen no use of the key. Fails under an LFU, +   "
+         " policy., +REFCOUNT <key>, +    Reply with the number that Redis would report. No value "
+         "is shared here., +HELP, +    List these subcommands.]"},
         {"OBJECT HELP a", "-ERR wrong number of arguments for 'object|help' command"},
         {"%protocol 3", NULL},
         {"OBJECT ENCODING nokey", "nil"},
         {"OBJECT HELP",
          "[+OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:, +ENCODING <key>, +    "
-         "Return the kind of internal representation used in order to store the value, +    "
-         "associated with a <key>., +FREQ <key>, +    Return the access frequency index of the "
-         "<key>. The returned integer is, +    proportional to the logarithm of the recent access "
-         "frequency of the key., +IDLETIME <key>, +    Return the idle time of the <key>, that is "
-         "the approximated number of, +    seconds elapsed since the last access to the key., "
-         "+REFCOUNT <key>, +    Return the number of references of the value associated with the "
-         "specified, +    <key>., +HELP, +    Prints this help.]"},
+         "Name the encoding that Redis would report for the key., +FREQ <key>, +    Show this "
+         "node's logarithmic counter of the key's uses. Needs an LFU policy., +IDLETIME <key>, +   "
+         " Show for how many seconds this node has seen no use of the key. Fails under an LFU, +   "
+         " policy., +REFCOUNT <key>, +    Reply with the number that Redis would report. No value "
+         "is shared here., +HELP, +    List these subcommands.]"},
         {"%protocol 2", NULL},
         {"MEMORY USAGE nokey", "nil"},
         {"MEMORY USAGE a SAMPLES", "-ERR syntax error"},

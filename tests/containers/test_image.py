@@ -97,6 +97,8 @@ def test_metadata(engine):
                           ("valkey-cli", "valkey-cli"), ("redis-benchmark", "valkey-benchmark"), ("bash", "GNU bash")):
         container = engine.run(program, "--version")
         check(container.wait() == 0 and container.log().startswith(text), f"{program}: {container.log()}")
+    container = engine.run("cat", "/usr/share/doc/hamok-server/NOTICE")
+    check(container.wait() == 0 and "Lua.org" in container.log(), f"the notices: {container.log()}")
 
 
 def test_tools(engine):

@@ -49,6 +49,7 @@ def test_install():
     place = install(build.ROOT, work)
     for page in ("man1/hamok-server.1", "man1/hamok-backup.1", "man5/hamok.conf.5"):
         check(os.path.getsize(os.path.join(place, "share", "man", page)) > 0, page)
+    check(os.path.getsize(os.path.join(place, "share", "doc", "hamok-server", "NOTICE")) > 0, "the notices")
     run(os.path.join(place, "bin", "hamok-certificates"), "tls", cwd=work)
     check(os.path.exists(os.path.join(work, "tls", "server.crt")), "the certificate helper works")
     for name in ("hamok-backup", "hamok-init", "hamok-move-in", "hamok-rebalance"):

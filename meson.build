@@ -80,6 +80,6 @@ subdir('storages')
 subdir('src')
 subdir('tests')
 
-install_data('NOTICE', install_dir: get_option('datadir') / 'doc/hamok-server')
+install_data('docs/NOTICE', install_dir: get_option('datadir') / 'doc/hamok-server')
 install_data('scripts/monitoring/alerts.yml', 'scripts/monitoring/dashboard.json',
   install_dir: get_option('datadir') / 'hamok/monitoring')

@@ -43,7 +43,7 @@ def test_installation(prepared):
     check(re.search(r" [tT] on_fault(\.lto_priv\.\d+)?\n", symbols),
           "the program has the symbols that its crash report needs")
     check(os.path.exists(system.path("usr/share/doc/hamok-server/docs/start/cluster.md")), "the manual")
-    notice = (build.ROOT / "NOTICE").read_text(encoding="utf-8")
+    notice = (build.ROOT / "docs/NOTICE").read_text(encoding="utf-8")
     check(system.read("usr/share/doc/hamok-server/NOTICE") == notice, "the notices")
     lines = system.read("usr/share/doc/hamok-server/copyright").splitlines()
     check(all(f" {line or '.'}" in lines for line in notice.splitlines()), "the copyright file repeats them")

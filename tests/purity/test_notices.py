@@ -12,7 +12,7 @@ pytestmark = pytest.mark.no_sanitizers
 # The C library's parts. Its start-up code and libgcc may be linked without a notice.
 OF_THE_SYSTEM = {"dl", "m", "pthread", "rt"}
 LIBRARY = re.compile(r"-l([\w+-]+)[\d.]*|/.*/lib([\w+-]+)[\d.]*\.(?:a|so)")
-NOTICE = (build.ROOT / "NOTICE").read_text(encoding="utf-8")
+NOTICE = (build.ROOT / "docs/NOTICE").read_text(encoding="utf-8")
 
 
 def without_version(name):
@@ -47,4 +47,4 @@ def test_each_library_in_the_server_has_a_notice():
 
 def test_the_image_copies_the_notices():
     recipe = (build.ROOT / "scripts/container/Containerfile").read_text(encoding="utf-8")
-    check("\nCOPY NOTICE " in recipe.rpartition("\nFROM ")[2], "the last stage copies NOTICE")
+    check("\nCOPY docs/NOTICE " in recipe.rpartition("\nFROM ")[2], "the last stage copies NOTICE")

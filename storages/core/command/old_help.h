@@ -2,7 +2,7 @@
  *
  * These are the only HELP commands with a changed text that run in the apply. A script can store
  * their reply, and its size counts as work, so old logs and mixed clusters need these exact bytes.
- * The sentences are those of Redis 7.0: see NOTICE. */
+ * The sentences are those of Redis 7.0: see docs/NOTICE. */
 #pragma once
 
 #include "resp/reply.h"

@@ -270,6 +270,29 @@ static bool take_command(struct aof_reader *reader, struct bytes *args, uint32_t
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
+/* Whether a length line of the command at the start of `rest` ends with a bare LF. The parser looks
+ * only for CR, so it takes such a command, and all that follow, for an incomplete one. */
+static bool has_bare_line_feed(struct bytes rest) {
+    while (rest.size > 0 && (rest.data[0] == '*' || rest.data[0] == '$')) {
+        const char *end = memchr(rest.data, '\n', rest.size);
+        if (end == NULL) return false;
+        if (end[-1] != '\r') return true;
+        size_t line_size = (size_t)(end + 1 - rest.data);
+        uint64_t size;
+        bool is_bulk =
+            rest.data[0] == '$' && number_parse_u64(bytes_slice(rest, 1, line_size - 3), &size);
+        rest = bytes_slice(rest, line_size, SIZE_MAX);
+        if (is_bulk && (size > rest.size || rest.size - size < 2)) return false;
+        if (is_bulk) rest = bytes_slice(rest, size + 2, SIZE_MAX);
+    }
+    return false;
+}
+
+static bool fail_for_line_ends(struct aof_reader *reader) {
+    return fail(reader, "a line does not end with CRLF, as after a conversion of line ends",
+                (struct bytes){0});
+}
+
 /* Runs all whole commands. */
 static bool run_input(struct aof_reader *reader) {
     static const struct request_limits limits = {.bulk_max = INT64_MAX,
@@ -288,6 +311,8 @@ static bool run_input(struct aof_reader *reader) {
             return fail(reader, "expected the start of a command", (struct bytes){0});
         enum request_status status = request_parse(&reader->parser, &limits, data, size);
         if (status == REQUEST_NEED_MORE) break;
+        if (status == REQUEST_ERROR && has_bare_line_feed(bytes_of(data, size)))
+            return fail_for_line_ends(reader);
         if (status == REQUEST_ERROR) return fail(reader, "incomplete command", (struct bytes){0});
         if (!take_command(reader, reader->parser.args, reader->parser.count)) return false;
         reader->at += reader->parser.consumed;
@@ -350,6 +375,7 @@ static void drop_unused_databases(struct storages *storages) {
 bool aof_reader_end_file(struct aof_reader *reader, uint64_t *torn) {
     *torn = reader->input.size;
     if (reader->rdb != NULL && rdb_reader_end(reader->rdb) != ERROR_NONE) return fail_rdb(reader);
+    if (has_bare_line_feed(buffer_bytes(&reader->input))) return fail_for_line_ends(reader);
     if (reader->in_group) *torn = reader->offset + reader->input.size - reader->group_begin;
     reader->input.size = reader->group.size = 0;
     reader->in_group = reader->has_begun = false;
@@ -369,10 +395,12 @@ static struct bytes value_of(const struct request_parser *line, const char *word
     return (struct bytes){0};
 }
 
-static const char *read_manifest_line(const struct request_parser *line, struct buffer *parts) {
+static const char *read_manifest_line(const struct request_parser *line, struct buffer *parts,
+                                      int64_t *last_increment) {
     struct bytes name = value_of(line, "file"), type = value_of(line, "type");
     struct aof_part part = {0};
-    if (name.size == 0 || type.size != 1 || value_of(line, "seq").size == 0)
+    int64_t sequence;
+    if (name.size == 0 || type.size != 1 || !number_parse_i64(value_of(line, "seq"), &sequence))
         return "a line of the manifest lacks the file name, sequence number or type";
     if (type.data[0] == 'h') return NULL; /* history: about to be deleted */
     if (type.data[0] != 'b' && type.data[0] != 'i')
@@ -381,6 +409,9 @@ static const char *read_manifest_line(const struct request_parser *line, struct 
         return "a file name in the manifest is a path";
     if (type.data[0] == 'b' && parts->size > 0)
         return "the base file is not the first in the manifest";
+    if (type.data[0] == 'i' && sequence <= *last_increment)
+        return "the manifest repeats a file, or is out of order";
+    if (type.data[0] == 'i') *last_increment = sequence;
     memcpy(part.name, name.data, name.size);
     buffer_append(parts, &part, sizeof(part));
     return NULL;
@@ -389,7 +420,7 @@ static const char *read_manifest_line(const struct request_parser *line, struct 
 const char *aof_read_manifest(struct bytes manifest, struct buffer *parts) {
     static const struct request_limits limits = {.bulk_max = 0, .args_max = 64};
     const char *complaint = NULL;
-    struct request_parser line = {0};
+    int64_t last_increment = INT64_MIN;
     while (manifest.size > 0 && complaint == NULL) {
         const char *end = memchr(manifest.data, '\n', manifest.size);
         if (end == NULL) {
@@ -397,14 +428,16 @@ const char *aof_read_manifest(struct bytes manifest, struct buffer *parts) {
             break;
         }
         size_t size = (size_t)(end + 1 - manifest.data);
-        if (manifest.data[0] == '*')
-            complaint = "a line of the manifest lacks the file name, sequence number or type";
-        else if (manifest.data[0] != '#' && size > 1 &&
-                 request_parse(&line, &limits, manifest.data, size) == REQUEST_DONE)
-            complaint = read_manifest_line(&line, parts);
+        struct request_parser line = {0};
+        enum request_status status = REQUEST_NEED_MORE; /* a comment or a blank line */
+        if (manifest.data[0] != '#') status = request_parse(&line, &limits, manifest.data, size);
+        if (manifest.data[0] == '*' || status == REQUEST_ERROR)
+            complaint = "a line of the manifest is malformed";
+        else if (status == REQUEST_DONE)
+            complaint = read_manifest_line(&line, parts, &last_increment);
+        request_clear(&line);
         manifest = bytes_slice(manifest, size, SIZE_MAX);
     }
-    request_clear(&line);
     if (complaint == NULL && parts->size == 0) complaint = "the manifest names no file";
     return complaint;
 }

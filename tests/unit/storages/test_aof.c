@@ -15,6 +15,7 @@
 #define SET(key, value) "*3\r\n$3\r\nSET\r\n$1\r\n" key "\r\n$1\r\n" value "\r\n"
 #define LPUSH "*3\r\n$5\r\nLPUSH\r\n$1\r\na\r\n$1\r\n1\r\n"
 #define WRONGTYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
+#define NO_CRLF "a line does not end with CRLF, as after a conversion of line ends"
 #define MULTI "*1\r\n$5\r\nMULTI\r\n"
 #define EXEC "*1\r\n$4\r\nEXEC\r\n"
 
@@ -86,6 +87,15 @@ Test(aof, commands_are_run_however_the_file_is_cut, .init = begin, .fini = end) 
         {SELECT "garbage", "!byte 23: expected the start of a command"},
         {SELECT EXEC, "!byte 23: unexpected command: EXEC"},
         {SELECT "*x\r\n", "!byte 23: incomplete command"},
+        /* Converted line ends are no torn end, but a torn value may contain any byte. */
+        {"*2\n$6\nSELECT\n$1\n0\n*3\n$3\nSET\n$1\na\n$1\n1\n", "!byte 0: " NO_CRLF},
+        {SELECT "*3\n$3\nSET\n$1\na\n$1\n1\n", "!byte 23: " NO_CRLF},
+        {SELECT "*3\n$3\nSET\n$1\na\n$1\n1\n" SELECT, "!byte 23: " NO_CRLF},
+        {SELECT "*3\r\n$3\r\nSET\r\n$1\na\n$1\n1\n", "!byte 23: " NO_CRLF},
+        {SELECT MULTI SET("a", "1") "*1\n$4\nEXEC\n", "!byte 65: " NO_CRLF},
+        {SELECT "*3\r\n$3\r\nSET\r\n$3\r\n$1\n\r\n$9\r\n*1\n$1\n", "?32"},
+        {SELECT "*3\r\n$3\r\nSET\r\n$1\r\n\n\r", "?19"},
+        {SELECT "*3\r", "?3"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++)
         for (size_t piece = 1; piece < 120; piece = piece * 3 + 1)
@@ -145,6 +155,13 @@ Test(aof, a_manifest_names_files_in_order) {
         {"file a seq 1 type x\n", "a file in the manifest has an unknown type"},
         {"file a type b\n", "a line of the manifest lacks the file name, sequence number or type"},
         {"file a seq 1 type b", "the manifest ends in the middle of a line"},
+        {"file a seq 1 type b\r\n\r\n \nfile b seq 1 type i\r\n", "a b "},
+        {"file a seq 1 type b\nfile \"b seq 1 type i\n", "a line of the manifest is malformed"},
+        {"*1\r\n", "a line of the manifest is malformed"},
+        {"file a seq 1 type i\nfile a seq 1 type i\n",
+         "the manifest repeats a file, or is out of order"},
+        {"file b seq 2 type i\nfile a seq 1 type i\n",
+         "the manifest repeats a file, or is out of order"},
         {"", "the manifest names no file"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

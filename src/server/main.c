@@ -25,6 +25,7 @@
 #include "src/server/export/merge_dumps.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/init_process.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/system_memory.h"
@@ -109,12 +110,11 @@ static bool enter_directory(struct server *server, bool *is_created, struct buff
     const char *dir = CONFIG_STRING(&server->config, DIR);
     *is_created = mkdir(dir, 0755) == 0;
     bool done = (*is_created || errno == EEXIST) && chdir(dir) == 0;
-    if (done) done = access(".", W_OK | X_OK) == 0;
-    if (!done) {
-        buffer_append_format(error,
-                             "can't use the data directory '%s': %s: make sure that it exists and "
-                             "is writable by this user, or choose another --dir",
-                             dir, strerror(errno));
+    if (!done || access(".", W_OK | X_OK) != 0) {
+        buffer_append_format(
+            error, "can't use the data directory '%s': %s, or choose another --dir", dir,
+            file_error(done ? "." : dir, "make sure that it exists and is writable by this user")
+                .text);
         return false;
     }
     if (getcwd(server->directory, sizeof(server->directory)) == NULL)
@@ -145,8 +145,8 @@ static bool open_log(struct server *server, struct buffer *error) {
                            (int)CONFIG_NUMBER(config, SYSLOG_FACILITY));
     }
     if (path[0] == '\0' || can_append(path, !server->only_checks)) return true;
-    buffer_append_format(error, "can't open the log file '%s': %s: correct the logfile directive",
-                         path, strerror(errno));
+    buffer_append_format(error, "can't open the log file '%s': %s", path,
+                         file_error(path, "correct the logfile directive").text);
     return false;
 }
 

@@ -18,8 +18,8 @@ config = declare_dependency(link_with: config_lib, include_directories: root, de
 bootstrap_plan_lib = static_library('bootstrap_plan', files('config/bootstrap_plan.c'), include_directories: root)
 bootstrap_plan = declare_dependency(link_with: bootstrap_plan_lib, dependencies: [config, storages])
 
-durable_file_lib = static_library('durable_file', files('os/durable_file.c', 'os/open_file.c'),
-  include_directories: root)
+durable_file_lib = static_library('durable_file', files('os/durable_file.c', 'os/file_access.c',
+    'os/open_file.c'), include_directories: root)
 
 # The disk's threads; on its own so that its test links it alone.
 threads = dependency('threads')
@@ -74,7 +74,8 @@ startup = declare_dependency(link_with: startup_lib, dependencies: [bootstrap_pl
 openssl = dependency('openssl')
 tls_lib = static_library('tls', files('net/certificate_chain.c', 'net/tls.c'), include_directories: root,
   dependencies: [openssl])
-tls = declare_dependency(link_with: tls_lib, include_directories: root, dependencies: [base, openssl])
+tls = declare_dependency(link_with: [tls_lib, durable_file_lib], include_directories: root,
+  dependencies: [base, openssl])
 
 libev = meson.get_compiler('c').find_library('ev')
 server_arguments = ['-DHAMOK_VERSION="' + meson.project_version() + '"']
@@ -230,7 +231,6 @@ server_sources = files(
   'net/tls_worker.c',
   'os/crash.c',
   'os/exit_record.c',
-  'os/file_access.c',
   'os/file_job.c',
   'os/fragmentation.c',
   'os/init_process.c',

@@ -39,6 +39,7 @@
 #include "src/server/monitor/witness_log.h"
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/init_process.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/stopwatch.h"
@@ -292,9 +293,8 @@ static void note_vote_and_log(struct server *server) {
     identity->phase = IDENTITY_VOTING;
     enum error error = identity_store(identity);
     if (error == ERROR_NONE) return;
-    log_line(&server->log, LOG_LEVEL_WARNING,
-             "Can't write %s/node: %s: free disk space or repair the disk, then restart",
-             server->directory, error_text(error));
+    log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/node: %s", server->directory,
+             node_file_error("node", "free disk space or repair the disk, then restart").text);
     log_flush();
     _exit(1);
 }

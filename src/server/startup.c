@@ -24,6 +24,7 @@
 #include "src/server/control/control.h"
 #include "src/server/control/startup_driver.h"
 #include "src/server/control/stop.h"
+#include "src/server/disk/own_files.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
 #include "src/server/http/http.h"
@@ -245,6 +246,7 @@ static bool open_process(struct server *server, struct buffer *error) {
         buffer_append_format(error, "can't use epoll: %s", strerror(errno));
         return false;
     }
+    if (!own_files_check(server->directory, error)) return false;
     if (server->only_checks) return true;
     if (disk_open(server->directory, &server->log, &server->disk, error) != ERROR_NONE)
         return false;

@@ -1,11 +1,10 @@
 /* startup_identity.c: see startup_identity.h. */
 #include "src/server/startup_identity.h"
 
-#include <errno.h>
-#include <unistd.h>
-
 #include "src/server/cluster/cluster.h"
 #include "src/server/control/witness.h"
+#include "src/server/disk/own_files.h"
+#include "src/server/os/file_access.h"
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/former_role.h"
@@ -54,23 +53,8 @@ static bool refuse_directory(const struct server *server, enum error error, stru
         buffer_append_format(text, "%s/node %s", server->directory, reasons[i].what);
         return false;
     }
-    buffer_append_format(
-        text, "%s/node can't be used: %s: make it accessible to this user, or choose another --dir",
-        server->directory, strerror(errno));
-    return false;
-}
-
-/* A log without the file that says whose it is: an empty node must not take it over. */
-static bool has_orphaned_log(const struct server *server, struct buffer *error) {
-    static const char *const names[] = {"vote", "log-0000000001"};
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        if (access(names[i], F_OK) != 0) continue;
-        buffer_append_format(error,
-                             "%s contains a node's %s, but the file 'node' is missing: restore "
-                             "that file, or choose another --dir",
-                             server->directory, names[i]);
-        return true;
-    }
+    buffer_append_format(text, "%s/node can't be used: %s", server->directory,
+                         node_file_error("node", "repair the disk, or choose another --dir").text);
     return false;
 }
 
@@ -105,10 +89,9 @@ static bool finish_recovery(const struct server *server, struct buffer *error) {
     (void)recovery_files_discard();
     if (!recovery_files_are_pending()) return true;
     if (!recovery_files_finish(kept)) {
-        buffer_append_format(error,
-                             "can't complete an interrupted --recover in %s: %s: make it writable "
-                             "by this user, or repair the disk",
-                             server->directory, strerror(errno));
+        buffer_append_format(error, "can't complete an interrupted --recover in %s: %s",
+                             server->directory,
+                             node_file_error(RECOVERY_COMMITTED, "repair the disk").text);
         return false;
     }
     log_line(&server->log, LOG_LEVEL_WARNING,
@@ -120,7 +103,10 @@ static bool finish_recovery(const struct server *server, struct buffer *error) {
 bool startup_open_identity(struct server *server, struct buffer *error) {
     if (!finish_recovery(server, error) || !restore_mend(server, error)) return false;
     enum error wrong = identity_load(&server->identity);
+    if (wrong != ERROR_NONE && wrong != ERROR_NOT_FOUND)
+        return refuse_directory(server, wrong, error);
     if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
+    if (wrong == ERROR_NONE && !own_files_check_records(server->directory, error)) return false;
     last_run_open(server);
     if (wrong == ERROR_NONE && !last_run_check_instance(server, error)) return false;
     bool begins_anew = false;
@@ -128,14 +114,12 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
     bool is_read = !restore_is_wanted(server) && import_is_missing(server);
     if (wrong == ERROR_NONE && !is_read && !restore_judge(server, &begins_anew, error))
         return false;
-    bool is_usable = wrong == ERROR_NONE || wrong == ERROR_NOT_FOUND;
-    bool is_new = is_usable && !identity_is_founded(&server->identity);
+    bool is_new = !identity_is_founded(&server->identity);
     bool has_nothing = is_new || begins_anew || import_is_missing(server);
     if (has_nothing && !restore_is_pending(server) && !aof_import_choose(server, error))
         return false;
-    if (is_usable && !witness_check_directory(server, error)) return false;
+    if (!witness_check_directory(server, error)) return false;
     if (wrong == ERROR_NOT_FOUND || begins_anew) {
-        if (!begins_anew && has_orphaned_log(server, error)) return false;
         draw_identity(server);
         if (!cluster_check(server, error)) return false;
         if (!begins_anew && !check_former_role(server, error)) return false;
@@ -159,7 +143,6 @@ bool startup_read_identity(struct server *server, struct buffer *error) {
     if (!witness_check_directory(server, error)) return false;
     if (wrong == ERROR_NONE && !(begins_anew && identity_known(&server->identity).count == 1))
         return true;
-    if (!begins_anew && has_orphaned_log(server, error)) return false;
     draw_identity(server);
     if (!cluster_is_wanted(server)) found_alone(server);
     return true;

@@ -141,7 +141,7 @@ def test_as_other_users(engine):
     stop(container)
 
     container = engine.run(user=OTHER_USER)
-    check(container.wait() == 1 and "writable by this user" in container.log(), f"another's volume: {container.log()}")
+    check(container.wait() == 1 and "give that user access" in container.log(), f"another's volume: {container.log()}")
 
     volume = engine.path()
     volume.mkdir()

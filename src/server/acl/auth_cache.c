@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "src/server/config/log_arguments.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "src/server/state/after_sync.h"
 #include "storages/core/keyspace/storages.h"
@@ -162,7 +163,7 @@ void auth_cache_mark_witness(const struct server *server) {
     buffer_append_bytes(&text, witness_lines);
     if (!text_file_replace("access", buffer_bytes(&text), 0600))
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/access: %s", server->directory,
-                 strerror(errno));
+                 node_file_error("access", NULL).text);
     buffer_clear(&text);
 }
 
@@ -205,7 +206,7 @@ void auth_cache_begin(struct server *server) {
     print_file(server);
     if (!text_file_replace("access", buffer_bytes(&cache->text), 0600))
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/access: %s", server->directory,
-                 strerror(errno));
+                 node_file_error("access", NULL).text);
 }
 
 void auth_cache_destroy(struct auth_cache *cache) {

@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "src/server/config/config_text.h"
 #include "src/server/config/log_arguments.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/acl/users.h"
 
@@ -185,7 +186,7 @@ bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *err
     bool is_read = text_file_read(name, &text);
     if (!is_read)
         buffer_append_format(errors, "Error loading ACLs, opening file '%s': %s", name,
-                             strerror(errno));
+                             file_error(name, NULL).text);
     struct bytes rest = {0};
     if (is_read && !config_begin_text(&text, &rest)) {
         buffer_append_format(errors,

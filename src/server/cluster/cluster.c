@@ -12,6 +12,7 @@
 #include "src/server/cluster/shard_contact.h"
 #include "src/server/config/bootstrap_plan.h"
 #include "src/server/net/sockets.h"
+#include "src/server/os/file_access.h"
 #include "src/server/peer/peers.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/state/startup_report.h"
@@ -126,8 +127,8 @@ static void on_founded(void *context, const struct identity *identity) {
     struct founding_wait *wait = server->founding_wait;
     enum error error = identity_store(identity);
     if (error != ERROR_NONE) {
-        buffer_append_format(wait->error, "can't write %s/node: %s: %s", server->directory,
-                             error_text(error), strerror(errno));
+        buffer_append_format(wait->error, "can't write %s/node: %s", server->directory,
+                             node_file_error("node", "free disk space, or repair the disk").text);
         wait->failed = true;
     } else {
         server->identity = *identity;

@@ -13,6 +13,7 @@
 #include "src/server/config/log_arguments.h"
 #include "src/server/control/startup_driver.h"
 #include "src/server/monitor/acl_log.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/structures/settings.h"
@@ -329,7 +330,9 @@ static void prepare_save(struct file_work *work, const struct command_call *call
 }
 
 static bool write_file(struct file_work *work) {
-    return text_file_replace(work->path.data, buffer_bytes(&work->text), 0644);
+    if (text_file_replace(work->path.data, buffer_bytes(&work->text), 0644)) return true;
+    buffer_append_format(&work->error, "%s", file_replace_error(work->path.data, NULL).text);
+    return false;
 }
 
 static void finish_save(struct file_work *work, struct command_call *call) {
@@ -338,8 +341,8 @@ static void finish_save(struct file_work *work, struct command_call *call) {
         startup_driver_note_acl_save(server, buffer_bytes(&work->text));
         startup_driver_reply_ok(call);
     } else {
-        log_line(&server->log, LOG_LEVEL_WARNING, "ACL SAVE can't write %s: %s", work->path.data,
-                 strerror(work->error_number));
+        log_line(&server->log, LOG_LEVEL_WARNING, "ACL SAVE can't write %s: %.*s", work->path.data,
+                 (int)work->error.size, work->error.data);
         reply_error_format(call->reply,
                            "ERR There was an error trying to save the ACLs. Please check the "
                            "server logs for more information (can't write the aclfile: %s)",

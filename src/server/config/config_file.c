@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "src/server/config/config_lines.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 
 enum { INCLUDE_DEPTH_MAX = 16 };
@@ -64,7 +65,7 @@ static bool read_file(struct config *config, const struct config_validator *vali
     bool done = text_file_read(name, &text);
     if (!done)
         buffer_append_format(error, "Fatal error, can't open config file '%s': %s", name,
-                             strerror(errno));
+                             file_error(name, NULL).text);
     done = done && read_whole(config, validator, &text, name, depth, error);
     buffer_clear(&text);
     return done;
@@ -373,7 +374,8 @@ bool config_store(const struct config *config, const struct config_validator *va
                              "fail at start-up: %.*s",
                              (int)wrong.size, wrong.data);
     else if (!done)
-        buffer_append_format(error, "Rewriting config file: %s", strerror(errno));
+        buffer_append_format(error, "Rewriting config file: %s",
+                             file_replace_error(path, NULL).text);
     buffer_clear(&wrong);
     buffer_clear(&old);
     buffer_clear(&text);

@@ -14,6 +14,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "src/server/os/file_access.h"
+
 enum { SUPERVISED_UPSTART, SUPERVISED_SYSTEMD, SUPERVISED_AUTO, SUPERVISED_NO };
 
 /* Listeners, log segments, peers, libraries: what is open besides clients. */
@@ -80,7 +82,7 @@ void daemon_write_pid(const struct config *config, const struct log *log) {
     FILE *file = fopen(path, "we");
     if (file == NULL) {
         log_line(log, LOG_LEVEL_WARNING, "Failed to write PID file '%s': %s", path,
-                 strerror(errno));
+                 file_error(path, NULL).text);
         return;
     }
     fprintf(file, "%d\n", (int)getpid());

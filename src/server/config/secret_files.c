@@ -1,8 +1,7 @@
 /* secret_files.c: see secret_files.h. */
 #include "src/server/config/secret_files.h"
 
-#include <errno.h>
-
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 
 static struct bytes without_line_end(struct bytes text) {
@@ -24,7 +23,7 @@ static bool read_secret(struct config *config, enum config_id id, enum config_id
     const char *path = config->values[file_id].text;
     struct buffer text = {0}, problem = {0};
     if (!text_file_read(path, &text)) {
-        buffer_append_format(&problem, "%s", strerror(errno));
+        buffer_append_format(&problem, "%s", file_error(path, NULL).text);
     } else {
         struct bytes secret = without_line_end(without_byte_order_mark(buffer_bytes(&text)));
         /* An empty secret would turn authentication off. */

@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "src/server/disk/own_files.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 
 /* After that of startup_driver.c. */
@@ -35,7 +36,7 @@ void record_file_write_now(struct record_file *file, const struct server *server
                            const struct startup *startup) {
     encode(file, startup);
     if (!text_file_replace(CONFIGURED_FILE_NAME, file->span, 0600))
-        note_failure(file, server, strerror(errno));
+        note_failure(file, server, node_file_error(CONFIGURED_FILE_NAME, NULL).text);
 }
 
 void record_file_clear(struct record_file *file) {

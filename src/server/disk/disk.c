@@ -32,6 +32,7 @@
 #include "src/server/disk/append_file.h"
 #include "src/server/disk/zero_pacer.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/priority.h"
 #include "src/server/os/shrink.h"
@@ -45,6 +46,7 @@ enum {
     FILES_NICE = 10,
     ROOM_PAUSE_MS = 100,
     WATCH_PERIOD_MS = 200,
+    FAILURE_LOG_INTERVAL_US = 10 * 1000 * 1000,
 };
 
 _Static_assert(sizeof(struct bytes) == sizeof(struct iovec), "spans are handed to pwritev as is");
@@ -95,6 +97,10 @@ struct disk {
     _Atomic bool watches_files, files_are_deleted;
     _Atomic uint64_t watched_segment; /* the one in use; 0: none, or this node is removing it */
 
+    pthread_mutex_t failure_lock; /* for the next two */
+    struct disk_failure failure;
+    uint64_t failure_logged_us;
+
     _Atomic uint64_t appends, append_bytes, reads, read_bytes;
     uint64_t syncs, sync_us_last, sync_us_max; /* counted by the loop, like the next two */
     struct histogram sync_times;
@@ -105,15 +111,19 @@ struct disk {
 
 __attribute__((noreturn)) static void end_process(const struct disk *disk, const char *call,
                                                   const char *name) {
-    log_line(disk->log, LOG_LEVEL_WARNING,
-             "%s of %s failed: %s. The state of the disk is unknown, so this node exits. Repair "
-             "the disk and restart the node.",
-             call, name, strerror(errno));
+    log_line(disk->log, LOG_LEVEL_WARNING, "%s of %s failed: %s. %s", call, name,
+             node_file_error(name, NULL).text,
+             file_is_denial(errno) ? "This node exits."
+                                   : "The state of the disk is unknown, so this node exits. Repair "
+                                     "the disk and restart the node.");
     log_flush();
     _exit(1);
 }
 
+static _Thread_local int last_error_number; /* The clean-up after a failure may change errno. */
+
 static enum error error_of_errno(void) {
+    last_error_number = errno;
     switch (errno) {
     case ENOSPC:
     case EDQUOT:
@@ -230,6 +240,31 @@ static uint64_t now_us(void) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+/* A completion has no room for the system's reason, so it is logged here. */
+static void note_outcome(struct disk *disk, const struct disk_request *request, enum error error) {
+    if (error != ERROR_IO) return;
+    struct disk_failure failure = {.error_number = last_error_number, .name = "."};
+    if (request->call != DISK_LIST) memcpy(failure.name, request->name, sizeof(failure.name));
+    pthread_mutex_lock(&disk->failure_lock);
+    bool is_logged = failure.error_number != disk->failure.error_number ||
+                     now_us() - disk->failure_logged_us >= FAILURE_LOG_INTERVAL_US;
+    if (is_logged) disk->failure_logged_us = now_us();
+    disk->failure = failure;
+    pthread_mutex_unlock(&disk->failure_lock);
+    errno = failure.error_number;
+    if (is_logged)
+        log_line(disk->log, LOG_LEVEL_WARNING, "Can't %s '%s' in the data directory: %s",
+                 request->call == DISK_READ || request->call == DISK_LIST ? "read" : "change",
+                 failure.name, node_file_error(failure.name, NULL).text);
+}
+
+struct disk_failure disk_last_failure(struct disk *disk) {
+    pthread_mutex_lock(&disk->failure_lock);
+    struct disk_failure failure = disk->failure;
+    pthread_mutex_unlock(&disk->failure_lock);
+    return failure;
 }
 
 /* --- the log lanes --------------------------------------------------------------------------- */
@@ -388,6 +423,7 @@ static uint32_t run_log(struct lane *lane, uint32_t waiting) {
         count = run_appends(lane, waiting, &last);
     } else {
         last.error = replace(lane->disk, request);
+        note_outcome(lane->disk, request, last.error);
     }
     for (uint32_t i = 0; i < count; i++)
         lane_done(lane,
@@ -621,6 +657,7 @@ static uint32_t run_files(struct lane *lane, uint32_t waiting) {
     if (completion.error == ERROR_DISK_FULL && keeper->give_up != NULL &&
         keeper->give_up(keeper->context) && may_repeat)
         completion = run_file_request(lane, request);
+    note_outcome(lane->disk, request, completion.error);
     lane_done(lane, &completion);
     return 1;
 }
@@ -653,6 +690,7 @@ static uint32_t run_reads(struct lane *lane, uint32_t waiting) {
     const struct disk_request *request = request_at(lane, lane->taken);
     struct disk_completion completion = {.number = request->number};
     read_file(lane->disk, request, &completion);
+    note_outcome(lane->disk, request, completion.error);
     lane_done(lane, &completion);
     return 1;
 }
@@ -775,10 +813,9 @@ static uint32_t lane_for(struct disk *disk, const struct disk_request *request) 
 static enum error lock_directory(struct disk *disk, const char *directory, struct buffer *problem) {
     disk->lock = openat(disk->directory, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (disk->lock < 0) {
-        buffer_append_format(problem,
-                             "the data directory %s can't be written: %s: make it writable by this "
-                             "user, or choose another --dir",
-                             directory, strerror(errno));
+        buffer_append_format(
+            problem, "the data directory %s can't be written: %s", directory,
+            node_file_error("lock", "make it writable by this user, or choose another --dir").text);
         return ERROR_IO;
     }
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -828,6 +865,7 @@ static void disk_free(struct disk *disk) {
     int descriptors[] = {disk->directory, disk->lock, disk->event};
     for (size_t i = 0; i < COUNT_OF(descriptors); i++)
         if (descriptors[i] >= 0) close(descriptors[i]);
+    pthread_mutex_destroy(&disk->failure_lock);
     memory_release(disk->list);
     for (int i = 0; i < LANES; i++)
         lane_destroy(disk->lanes[i]);
@@ -840,11 +878,12 @@ enum error disk_open(const char *directory, const struct log *log, struct disk *
     struct disk *disk = memory_allocate_zeroed(sizeof(*disk));
     disk->log = log;
     disk->lock = disk->event = -1;
+    pthread_mutex_init(&disk->failure_lock, NULL);
     disk->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     enum error error = ERROR_NONE;
     if (disk->directory < 0) {
         buffer_append_format(problem, "the data directory %s can't be opened: %s", directory,
-                             strerror(errno));
+                             file_error(directory, NULL).text);
         error = errno == ENOENT ? ERROR_NOT_FOUND : ERROR_IO;
     }
     if (error == ERROR_NONE) error = lock_directory(disk, directory, problem);

@@ -79,6 +79,13 @@ bool disk_find_deleted_files(struct disk *disk);
  * change also affects a CREATE that is running. */
 void disk_pace_zeros(struct disk *disk, bool is_paced);
 
+/* The last request that completed with ERROR_IO. Such failures are also logged. */
+struct disk_failure {
+    int error_number; /* 0: there was none */
+    char name[DISK_NAME_SIZE];
+};
+struct disk_failure disk_last_failure(struct disk *disk);
+
 /* Requests submitted and not yet polled. */
 uint32_t disk_open_requests(const struct disk *disk);
 

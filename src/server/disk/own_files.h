@@ -1,7 +1,7 @@
-/* own_files.h: which names in the data directory are this server's own. */
+/* own_files.h: the names that a node uses in its data directory, which is the current one. */
 #pragma once
 
-#include <stdbool.h>
+#include "base/buffer.h"
 
 #define LAST_RUN_NAME "last-run"
 #define BOOTSTRAP_FILE_NAME "bootstrap"     /* bootstrap_file.h */
@@ -14,9 +14,24 @@
 #define BACKUPS_DIRECTORY "cluster-backups" /* backup_files.h */
 #define ADMIN_SOCKET_NAME "admin.sock"
 #define UNSYNCED_STREAM_NAME "unsynced-stream" /* fork_guard.h */
+#define RECOVERY_STAGED "recovery.tmp"         /* recovery_files.h */
+#define RECOVERY_COMMITTED "recovery.part"
+#define RESTORE_NAME "restore.rdb" /* restore.h */
+#define RESTORE_FOLDER "before-restore"
+#define RESTORE_FOLDER_UNDER_WAY RESTORE_FOLDER ".part"
 
-/* What makes a node of the directory: all but the lock, the mark of unsynced.h and a socket,
- * which are a process's. */
+/* Whether the file is a part of the node's state, which a restore or a recovery moves aside. */
 bool own_files_are_state(const char *name);
-/* Either of these: no other file may be written under such a name. */
+/* Whether the name is reserved: no other file may be written under it. */
 bool own_files_have(const char *name);
+
+/* Whether the directory is a node's, including one whose restore or recovery was interrupted. Also
+ * true if that cannot be determined: loading the identity then reports the reason. */
+bool own_files_have_node(void);
+/* False if a new node must not use the directory, because a reserved name belongs to the user or to
+ * a node that has lost its identity. Changes nothing. Call it before the directory is locked,
+ * because it may open and close `lock`. */
+bool own_files_check(const char *directory, struct buffer *error) MUST_USE;
+/* False if a record of the last run exists but cannot be read. A start without it would drop an
+ * edit of the configuration, or overlook another instance. */
+bool own_files_check_records(const char *directory, struct buffer *error) MUST_USE;

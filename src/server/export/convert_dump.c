@@ -11,6 +11,7 @@
 #include "src/server/config/config_text.h"
 #include "src/server/export/export_file.h"
 #include "src/server/os/clock.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
 #include "src/server/peer/identity.h"
 #include "src/server/persistence/import.h"
@@ -93,7 +94,8 @@ static bool parse(struct conversion *conversion, int count, char **arguments,
 }
 
 static bool fail_to_read(const struct conversion *conversion, struct buffer *error) {
-    buffer_append_format(error, "can't read %s: %s", conversion->input, strerror(errno));
+    buffer_append_format(error, "can't read %s: %s", conversion->input,
+                         file_error(conversion->input, NULL).text);
     return false;
 }
 

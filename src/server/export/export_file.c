@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
@@ -49,14 +50,15 @@ bool export_file_prepare(struct export_file *file, const char *name, const char 
     if (file->is_standard_output)
         return !isatty(STDOUT_FILENO) ||
                refuse("standard output", "it is a terminal: redirect it to a file", error);
-    if (!resolve(file, name)) return refuse(name, strerror(errno), error);
+    if (!resolve(file, name)) return refuse(name, file_error(name, NULL).text, error);
     if (data_directory != NULL && is_same_file(file->directory, data_directory))
         return refuse(name, "an export never changes the data directory: choose a path outside it",
                       error);
     struct stat status;
     if (lstat(file->path, &status) == 0 && !S_ISREG(status.st_mode))
         return refuse(name, "it exists and is not a regular file", error);
-    return access(file->directory, W_OK | X_OK) == 0 || refuse(name, strerror(errno), error);
+    return access(file->directory, W_OK | X_OK) == 0 ||
+           refuse(name, file_error(file->directory, NULL).text, error);
 }
 
 struct exported_state {
@@ -96,9 +98,10 @@ bool export_file_replace(const struct export_file *file, export_producer *produc
     char temporary[PATH_MAX + sizeof(TEMPORARY_SUFFIX)];
     snprintf(temporary, sizeof(temporary), "%s" TEMPORARY_SUFFIX, file->path);
     struct durable_file output = {.fd = mkostemp(temporary, O_CLOEXEC), .temporary = temporary};
-    if (output.fd < 0) return refuse(file->path, strerror(errno), error);
+    if (output.fd < 0) return refuse(file->path, file_replace_error(file->path, NULL).text, error);
     bool is_done = produce(output.fd, context, error) && durable_file_commit(&output, file->path);
-    if (!is_done && error->size == 0) (void)refuse(file->path, strerror(errno), error);
+    if (!is_done && error->size == 0)
+        (void)refuse(file->path, file_replace_error(file->path, NULL).text, error);
     durable_file_discard(&output);
     return is_done;
 }

@@ -13,6 +13,7 @@
 #include "src/server/export/export_units.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/crash.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/structures/source_state.h"
@@ -147,7 +148,8 @@ static bool inspect_log(struct export_replay *replay) {
 
 bool export_replay_prepare(struct export_replay *replay) {
     if (!load_base(replay) || !inspect_log(replay)) return false;
-    export_skips_read_file(&replay->skips, &replay->source->identity);
+    if (!export_skips_read_file(&replay->skips, &replay->source->identity))
+        return fail(replay, SKIPS_NAME ": %s", file_error(SKIPS_NAME, NULL).text);
     replay->builds_error = probe_file_read(&replay->source->identity, &replay->builds);
     replay->replay = replay_create(replay->config, &replay->load);
     return true;

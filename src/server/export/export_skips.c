@@ -1,6 +1,7 @@
 /* export_skips.c: see export_skips.h. */
 #include "src/server/export/export_skips.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -53,15 +54,20 @@ void export_skips_inspect(struct export_skips *skips, const struct export_option
 }
 
 /* Like a node, it continues without a file that is corrupt. */
-void export_skips_read_file(struct export_skips *skips, const struct identity *identity) {
+bool export_skips_read_file(struct export_skips *skips, const struct identity *identity) {
     struct buffer text = {0};
     struct skips stored = {0};
     uint64_t key = skips_key(bytes_of(identity->cluster, sizeof(identity->cluster)));
-    if (text_file_read(SKIPS_NAME, &text)) (void)!skips_read(buffer_bytes(&text), key, &stored);
+    if (!text_file_read(SKIPS_NAME, &text)) {
+        buffer_clear(&text);
+        return errno == ENOENT;
+    }
+    (void)!skips_read(buffer_bytes(&text), key, &stored);
     for (uint32_t i = 0; i < stored.count; i++)
         if (skip_omits_command(&stored.at[i])) (void)skips_add(&skips->skips, &stored.at[i]);
     skips_clear(&stored);
     buffer_clear(&text);
+    return true;
 }
 
 const char *export_skips_install(struct export_skips *skips, const struct export_options *options,

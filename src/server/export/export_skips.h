@@ -16,7 +16,8 @@ struct export_skips {
 void export_skips_inspect(struct export_skips *skips, const struct export_options *options,
                           const char *image);
 /* Adds the decisions in the file `skips`, which a leader sends ahead of their entries. */
-void export_skips_read_file(struct export_skips *skips, const struct identity *identity);
+/* False, with errno, if the file exists but cannot be read. */
+bool export_skips_read_file(struct export_skips *skips, const struct identity *identity) MUST_USE;
 /* Before the replay applies its first entry. Returns NULL, or why it cannot omit them (lent). */
 const char *export_skips_install(struct export_skips *skips, const struct export_options *options,
                                  struct replay *replay) MUST_USE;

@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include "src/replica/state/snapshot.h"
+#include "src/server/disk/own_files.h"
 #include "src/server/history/catalog_scan.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
 #include "src/server/persistence/marker_file.h"
 #include "src/server/persistence/recovery_files.h"
@@ -25,20 +27,25 @@ static bool fail(struct buffer *problem, const char *what, const char *reason) {
     return false;
 }
 
+static bool fail_at_file(struct buffer *problem, const char *path) {
+    buffer_append_format(problem, "%s: %s", path, file_error(path, NULL).text);
+    return false;
+}
+
 /* A shared lock keeps a stopped node from starting. A copy of a directory may lack the file. */
 static bool lock_directory(struct export_source *source, struct buffer *problem) {
     source->lock = open("lock", O_RDONLY | O_CLOEXEC);
-    if (source->lock < 0) return errno == ENOENT || fail(problem, "lock: ", strerror(errno));
+    if (source->lock < 0) return errno == ENOENT || fail_at_file(problem, "lock");
     struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
     if (fcntl(source->lock, F_SETLK, &lock) == 0) return true;
     source->is_running = errno == EACCES || errno == EAGAIN;
-    return source->is_running || fail(problem, "lock: ", strerror(errno));
+    return source->is_running || fail_at_file(problem, "lock");
 }
 
 static bool load_identity(struct identity *identity, struct buffer *problem) {
     enum error error = identity_load(identity);
     if (error == ERROR_NOT_FOUND) return fail(problem, no_identity, "");
-    if (error == ERROR_IO) return fail(problem, "node: ", strerror(errno));
+    if (error == ERROR_IO) return fail_at_file(problem, "node");
     if (error == ERROR_VERSION || (error == ERROR_NONE && identity->level > LEVEL_NEWEST))
         return fail(problem, "a newer version of Hamok wrote it: use that version", "");
     if (error != ERROR_NONE)
@@ -51,8 +58,8 @@ static bool open_files(struct export_source *source, struct buffer *problem) {
     catalog_close_files(&source->catalog);
     catalog_clear(&source->catalog);
     struct catalog_scan_options options = {.identity = &source->identity, .keeps_files_open = true};
-    return catalog_scan(&source->catalog, &options) ||
-           fail(problem, "its snapshots and log files can't be opened: ", strerror(errno));
+    char failed[HISTORY_PATH_SIZE];
+    return catalog_scan(&source->catalog, &options, failed) || fail_at_file(problem, failed);
 }
 
 static void allow_many_files(void) {
@@ -192,7 +199,7 @@ bool export_source_open_locked(struct export_source *source, struct buffer *prob
 bool export_source_open(struct export_source *source, const char *directory,
                         struct buffer *problem) {
     *source = (struct export_source){.lock = -1, .last_index = UINT64_MAX};
-    if (chdir(directory) != 0) return fail(problem, "", strerror(errno));
+    if (chdir(directory) != 0) return fail(problem, "", file_error(directory, NULL).text);
     return lock_directory(source, problem) && export_source_open_locked(source, problem);
 }
 
@@ -211,14 +218,15 @@ static bool become_owner(struct buffer *problem) {
 bool export_source_lock(struct export_source *source, const char *directory,
                         struct buffer *problem) {
     *source = (struct export_source){.lock = -1, .last_index = UINT64_MAX};
-    if (chdir(directory) != 0) return fail(problem, "", strerror(errno));
+    if (chdir(directory) != 0) return fail(problem, "", file_error(directory, NULL).text);
+    if (!own_files_have_node()) return fail(problem, no_identity, " or corrupt");
     if (!become_owner(problem)) return false;
     source->lock = open("lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     if (source->lock >= 0 && fcntl(source->lock, F_SETLK, &lock) == 0) return true;
     if (source->lock >= 0 && (errno == EACCES || errno == EAGAIN))
         return fail(problem, "it is in use: stop the server first", "");
-    return fail(problem, "lock: ", strerror(errno));
+    return fail_at_file(problem, "lock");
 }
 
 void export_source_close(struct export_source *source) {

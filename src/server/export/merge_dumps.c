@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "src/server/export/export_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
 #include "src/server/peer/identity.h"
 #include "storages/core/keyspace/storages.h"
@@ -24,7 +25,7 @@ struct merge {
 };
 
 static bool fail_to_read(const char *path, struct buffer *error) {
-    buffer_append_format(error, "can't read %s: %s", path, strerror(errno));
+    buffer_append_format(error, "can't read %s: %s", path, file_error(path, NULL).text);
     return false;
 }
 

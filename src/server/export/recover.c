@@ -13,6 +13,7 @@
 #include "src/server/config/time_text.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/export/export_replay.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
 #include "src/server/persistence/recovery_files.h"
@@ -201,8 +202,10 @@ static bool write_new_files(struct recovery *recovery) {
     buffer_clear(&text);
     if (is_done) return true;
     (void)recovery_files_discard();
-    if (reason != ENOSPC && reason != EDQUOT)
-        return fail(recovery, "can't write the new files: %s", strerror(reason));
+    errno = reason;
+    if (reason != ENOSPC && reason != EDQUOT) /* Of the old files, only `access` is read here. */
+        return fail(recovery, "can't write the new files: %s",
+                    node_file_error("access", NULL).text);
     return fail(recovery,
                 "there is no space for a new snapshot: move dump.rdb and " HISTORY_DIRECTORY
                 " elsewhere, or enlarge the volume");
@@ -217,7 +220,7 @@ static bool switch_files(const struct recovery *recovery, struct buffer *error) 
         buffer_append_format(error,
                              "the recovery of %s is incomplete: %s: fix the cause, and repeat the "
                              "command",
-                             directory, strerror(errno));
+                             directory, node_file_error(RECOVERY_COMMITTED, NULL).text);
         return false;
     }
     printf("Recovered %s as a new cluster of one node. The old files are in %s/%s\n", directory,

@@ -15,6 +15,7 @@
 #include "src/server/disk/own_files.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/shrink.h"
 
 static const uint64_t WARNING_INTERVAL_US = 600ull * 1000 * 1000;
@@ -39,12 +40,11 @@ static bool link_durably(const char *name, const char *path) {
 void archive_add(struct archive *archive, const char *name) {
     char path[HISTORY_PATH_SIZE];
     if (!catalog_retained_path(&archive->identity, name, path) || link_durably(name, path)) return;
-    const char *reason = strerror(errno);
     if (may_warn(&archive->link_warned_us))
         log_line(archive->log, LOG_LEVEL_WARNING,
                  "Can't keep %s in " HISTORY_DIRECTORY ": %s. The history will be incomplete. It "
                  "needs a file system with hard links",
-                 name, reason);
+                 name, node_file_error(errno == EPERM ? name : HISTORY_DIRECTORY, NULL).text);
 }
 
 /* --- deleting --------------------------------------------------------------------------------- */
@@ -72,7 +72,11 @@ static bool rescan(struct archive *archive) {
     struct catalog catalog = {0};
     struct catalog_scan_options options = {.identity = &archive->identity,
                                            .previous = &archive->catalog};
-    if (!catalog_scan(&catalog, &options)) {
+    char failed[HISTORY_PATH_SIZE];
+    if (!catalog_scan(&catalog, &options, failed)) {
+        if (may_warn(&archive->scan_warned_us))
+            log_line(archive->log, LOG_LEVEL_WARNING, "Can't trim the history: can't open %s: %s",
+                     failed, node_file_error(failed, NULL).text);
         catalog_clear(&catalog);
         return false;
     }

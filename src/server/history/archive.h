@@ -16,7 +16,7 @@ struct archive {
     const struct log *log;
     struct catalog catalog;         /* as of the last archive_trim() */
     struct history_summary summary; /* likewise */
-    uint64_t link_warned_us, trim_warned_us;
+    uint64_t link_warned_us, scan_warned_us, trim_warned_us;
 };
 
 /* Retains the live file `name`, if it is a snapshot or a segment with records. */

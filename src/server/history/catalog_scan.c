@@ -219,7 +219,9 @@ static bool scan_file(struct scan *scan, int directory, struct history_file *fil
     return true;
 }
 
-static bool scan_directory(struct scan *scan, const char *path, bool is_live) {
+static bool scan_directory(struct scan *scan, const char *path, bool is_live,
+                           char failed[HISTORY_PATH_SIZE]) {
+    snprintf(failed, HISTORY_PATH_SIZE, "%s", path);
     DIR *directory = opendir(path);
     if (directory == NULL) return !is_live && (errno == ENOENT || errno == ENOTDIR);
     bool is_complete = true;
@@ -229,6 +231,9 @@ static bool scan_directory(struct scan *scan, const char *path, bool is_live) {
         if (file_of_name(entry->d_name, is_live, &file))
             is_complete = scan_file(scan, dirfd(directory), &file);
     int reason = errno;
+    if (!is_complete)
+        snprintf(failed, HISTORY_PATH_SIZE, "%s%s", is_live ? "" : HISTORY_DIRECTORY "/",
+                 file.name);
     closedir(directory);
     errno = reason;
     return is_complete;
@@ -240,16 +245,17 @@ static void remember(struct scan *scan, const struct history_files *files) {
 }
 
 /* A file gets its retained name before it loses its live one, so this order misses none. */
-bool catalog_scan(struct catalog *catalog, const struct catalog_scan_options *options) {
+bool catalog_scan(struct catalog *catalog, const struct catalog_scan_options *options,
+                  char failed[HISTORY_PATH_SIZE]) {
     struct scan scan = {.catalog = catalog, .options = options};
     if (options->previous != NULL) {
         remember(&scan, &options->previous->segments);
         remember(&scan, &options->previous->bases);
         sort_by_inode(&scan.known);
     }
-    bool is_complete = scan_directory(&scan, ".", true);
+    bool is_complete = scan_directory(&scan, ".", true, failed);
     sort_by_inode(&scan.live);
-    is_complete = is_complete && scan_directory(&scan, HISTORY_DIRECTORY, false);
+    is_complete = is_complete && scan_directory(&scan, HISTORY_DIRECTORY, false, failed);
     int reason = errno;
     catalog_finish(catalog, options->identity->initial == 0);
     memory_release(scan.known.at);

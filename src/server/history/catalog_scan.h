@@ -16,9 +16,10 @@ struct catalog_scan_options {
 };
 
 /* Fills an empty catalog. A file that is both live and retained is listed once, as live. Returns
- * false, with errno, if a directory or a file could not be opened; the catalog is incomplete then.
- * A corrupt file is not an error. */
-bool catalog_scan(struct catalog *catalog, const struct catalog_scan_options *options) MUST_USE;
+ * false, with errno and its path in `failed`, if a directory or a file could not be opened; the
+ * catalog is incomplete then. A corrupt file is not an error. */
+bool catalog_scan(struct catalog *catalog, const struct catalog_scan_options *options,
+                  char failed[HISTORY_PATH_SIZE]) MUST_USE;
 /* Closes the files that the scan kept open. */
 void catalog_close_files(struct catalog *catalog);
 

@@ -1,12 +1,14 @@
 /* status_log.c: see status_log.h. */
 #include "src/server/monitor/status_log.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 #include "base/hash.h"
 #include "src/replica/state/free_memory.h"
 #include "src/server/config/daemon.h"
 #include "src/server/monitor/catch_up_log.h"
+#include "src/server/os/file_access.h"
 #include "src/server/persistence/restore.h"
 
 static const uint64_t progress_every_us = 1000 * 1000;
@@ -81,9 +83,29 @@ static bool describe_trouble(const struct server *server, const char *trouble,
     return may_be_intact;
 }
 
+/* The replica knows only ERROR_IO. A denial also makes every remedy for a faulty disk wrong. */
+static void add_system_reason(const struct server *server, struct buffer *text) {
+    struct bytes vague = bytes_of_text(error_text(ERROR_IO));
+    const char *at = memmem(text->data, text->size, vague.data, vague.size);
+    struct disk_failure failure = disk_last_failure(server->disk);
+    if (at == NULL || failure.error_number == 0) return;
+    size_t head = (size_t)(at - text->data);
+    struct buffer exact = {0};
+    errno = failure.error_number;
+    buffer_append_format(&exact, "%.*s%s", (int)head, text->data,
+                         node_file_error(failure.name, NULL).text);
+    if (file_is_denial(failure.error_number))
+        buffer_append_format(&exact, ", and restart the node");
+    else
+        buffer_append_bytes(&exact, bytes_slice(buffer_bytes(text), head + vague.size, SIZE_MAX));
+    buffer_clear(text);
+    *text = exact;
+}
+
 bool status_log_trouble(const struct server *server, const char *trouble) {
     struct buffer text = {0};
     bool exits = describe_trouble(server, trouble, &text);
+    add_system_reason(server, &text);
     if (exits && server->log.role == 'X')
         log_exit(server, buffer_bytes(&text));
     else

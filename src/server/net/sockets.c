@@ -15,6 +15,7 @@
 #include "src/server/config/config_text.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 
 /* --- TCP ------------------------------------------------------------------------------------- */
 
@@ -250,7 +251,8 @@ int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) {
         unlink(wanted->path);
         int fd = listen_at_path(&address, wanted, group);
         if (fd >= 0) return fd;
-        reason = strerror(errno);
+        (void)refuse_path(wanted->path, file_replace_error(wanted->path, NULL).text, error);
+        return -1;
     }
     (void)refuse_path(wanted->path, reason, error);
     return -1;
@@ -264,7 +266,8 @@ bool sockets_check_unix(const struct unix_socket *wanted, struct buffer *error) 
     /* systemd creates a service's directory in /run only when it starts the service. */
     bool is_in_run = strncmp(wanted->path, "/run/", strlen("/run/")) == 0 ||
                      strncmp(wanted->path, "/var/run/", strlen("/var/run/")) == 0;
-    return (errno == ENOENT && is_in_run) || refuse_path(wanted->path, strerror(errno), error);
+    return (errno == ENOENT && is_in_run) ||
+           refuse_path(wanted->path, file_error(wanted->path, NULL).text, error);
 }
 
 /* Unless it has become another server's. */

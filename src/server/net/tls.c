@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 
 #include "base/memory.h"
+#include "src/server/os/file_access.h"
 
 /* At most so much is encrypted for one client in a turn, or decrypted: others wait meanwhile. */
 enum { TURN_BYTES_MAX = 256 * 1024, RECORD_BYTES_MAX = 16 * 1024, SEND_BYTES_MAX = 64 * 1024 };
@@ -113,6 +114,15 @@ static const char *reason_of_failure(void) {
     return reason != NULL ? reason : "no reason given";
 }
 
+static struct file_error reason_of_file(const char *path) {
+    unsigned long code = ERR_peek_error();
+    errno = ERR_GET_REASON(code);
+    if (ERR_SYSTEM_ERROR(code)) return file_error(path, NULL);
+    struct file_error error;
+    snprintf(error.text, sizeof(error.text), "%s", reason_of_failure());
+    return error;
+}
+
 PRINTF_LIKE(2, 3) static bool refuse(struct buffer *error, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
@@ -187,9 +197,10 @@ static bool load_certificate(SSL_CTX *ssl, const struct tls_settings *settings,
     SSL_CTX_set_default_passwd_cb(ssl, give_password);
     SSL_CTX_set_default_passwd_cb_userdata(ssl, (void *)(uintptr_t)settings->key_password);
     if (SSL_CTX_use_certificate_chain_file(ssl, certificate) != 1)
-        return refuse(error, "%s-cert-file %s: %s", prefix, certificate, reason_of_failure());
+        return refuse(error, "%s-cert-file %s: %s", prefix, certificate,
+                      reason_of_file(certificate).text);
     if (SSL_CTX_use_PrivateKey_file(ssl, key, SSL_FILETYPE_PEM) != 1)
-        return refuse(error, "%s-key-file %s: %s", prefix, key, reason_of_failure());
+        return refuse(error, "%s-key-file %s: %s", prefix, key, reason_of_file(key).text);
     /* An EC key beside an RSA certificate would be taken, and then nobody could connect. */
     if (SSL_CTX_check_private_key(ssl) != 1)
         return refuse(error, "%s-key-file %s does not match the certificate %s", prefix, key,
@@ -225,8 +236,9 @@ static bool load_authorities(SSL_CTX *ssl, const struct tls_settings *settings,
                       settings->directive);
     }
     if (SSL_CTX_load_verify_locations(ssl, file, directory) == 1) return true;
-    return refuse(error, "%s %s: %s", file != NULL ? "tls-ca-cert-file" : "tls-ca-cert-dir",
-                  file != NULL ? file : directory, reason_of_failure());
+    const char *path = file != NULL ? file : directory;
+    return refuse(error, "%s %s: %s", file != NULL ? "tls-ca-cert-file" : "tls-ca-cert-dir", path,
+                  reason_of_file(path).text);
 }
 
 static bool load_groups(SSL_CTX *ssl, const char *path, struct buffer *error) {
@@ -236,7 +248,7 @@ static bool load_groups(SSL_CTX *ssl, const char *path, struct buffer *error) {
     BIO_free(file);
     if (parameters == NULL || SSL_CTX_set0_tmp_dh_pkey(ssl, parameters) != 1) {
         EVP_PKEY_free(parameters);
-        return refuse(error, "tls-dh-params-file %s: %s", path, reason_of_failure());
+        return refuse(error, "tls-dh-params-file %s: %s", path, reason_of_file(path).text);
     }
     return true;
 }

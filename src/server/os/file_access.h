@@ -1,11 +1,24 @@
-/* file_access.h: explains why this process may not read a file. */
+/* file_access.h: explains why a system call on a file has failed. Every message about a file uses
+ * it, so that a lack of permission is never reported as a faulty disk. */
 #pragma once
 
-#include "base/buffer.h"
+#include <stdbool.h>
 
 /* True if the file exists, or if a lack of permission hides whether it does. */
 bool file_may_exist(const char *path);
 
-/* For a path that failed with EACCES, appends "permission denied", the owner and mode of the file
- * (or of the directory that hides it), the user of this process, and the remedy. */
-void file_explain_denial(const char *path, struct buffer *text);
+bool file_is_denial(int error_number);
+
+struct file_error {
+    char text[1024];
+};
+
+/* The system's reason for errno, followed by the remedy unless that is NULL. For a denial it names
+ * the owner and mode of the file, or of the directory that is in the way, and the user of this
+ * process; it also replaces the remedy. Preserves errno. Any thread may call it. */
+struct file_error file_error(const char *path, const char *remedy);
+/* The same for a file that is replaced by a rename, which needs write access to its directory. */
+struct file_error file_replace_error(const char *path, const char *remedy);
+/* The same for a node's own file in the current directory. One file of another user is rarely the
+ * only one, so the remedy for a denial covers the whole directory, if that is this user's. */
+struct file_error node_file_error(const char *name, const char *remedy);

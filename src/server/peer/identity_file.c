@@ -17,6 +17,8 @@ enum error identity_load(struct identity *identity) {
     ssize_t size = read(fd, text, sizeof(text));
     close(fd);
     if (size < 0) return ERROR_IO;
+    /* A power failure has emptied it. own_files_check() refuses that if the node had data. */
+    if (size == 0 || text[0] == '\0') return ERROR_NOT_FOUND;
     return identity_decode(bytes_of(text, (size_t)size), identity);
 }
 
@@ -27,6 +29,7 @@ enum error identity_store(const struct identity *identity) {
     bool done = durable_file_replace(file_name, buffer_bytes(&text), new_file_name, 0644);
     int reason = errno;
     buffer_clear(&text);
+    errno = reason;
     if (done) return ERROR_NONE;
     return reason == ENOSPC || reason == EDQUOT ? ERROR_DISK_FULL : ERROR_IO;
 }

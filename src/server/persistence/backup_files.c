@@ -16,13 +16,14 @@
 #include "src/replica/state/snapshot.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/file_job.h"
 #include "src/server/os/shrink.h"
 #include "storages/core/rdb/rdb_format.h"
 
 #define NAME_HEAD "backup-"
 #define NAME_TAIL ".rdb"
-#define UNCHECKED_PATH BACKUPS_DIRECTORY "/backup.tmp"
+#define UNCHECKED_PATH BACKUPS_DIRECTORY "/hamok-backup.tmp"
 
 enum {
     SHARD_DIGITS = 8,
@@ -140,6 +141,9 @@ static bool link_snapshot(const struct backup_files *files) {
 static void do_chore(void *context) {
     struct backup_files *files = context;
     if (files->chore == CHORE_LINK && !link_snapshot(files)) files->error_number = errno;
+    if (file_is_denial(files->error_number))
+        log_line(&files->server->log, LOG_LEVEL_WARNING, "Can't write to " BACKUPS_DIRECTORY ": %s",
+                 node_file_error(errno == EPERM ? SNAPSHOT_NAME : BACKUPS_DIRECTORY, NULL).text);
     if (files->error_number == 0) delete_unwanted(files);
 }
 

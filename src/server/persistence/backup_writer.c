@@ -17,6 +17,7 @@
 #include "src/server/disk/own_files.h"
 #include "src/server/disk/paced_writer.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/file_job.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
@@ -190,7 +191,8 @@ static bool write_dump(struct backup_writer *backup) {
 
 static void tell_failure(void *context) {
     struct backup_writer *backup = context;
-    const char *why = strerror(errno);
+    struct file_error reason = file_replace_error(backup->name, NULL);
+    const char *why = reason.text;
     backup->error = errno == ENOSPC || errno == EDQUOT ? ERROR_DISK_FULL : ERROR_IO;
     if (errno == ECANCELED) {
         backup->error = ERROR_CANCELLED;

@@ -9,6 +9,7 @@
 #include "src/server/config/config_text.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/effects/feeds.h"
@@ -17,6 +18,8 @@
 #include "storages/generic/feed_commands.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/snapshot/rdb_read.h"
+
+#define REMEDY "copy it from another node, or remove it"
 
 struct bootstrap {
     struct bootstrap_plan own, merged;
@@ -155,10 +158,9 @@ bool bootstrap_store(struct server *server, const struct identity *identity,
         is_done = remove_file();
     }
     if (!is_done)
-        buffer_append_format(error,
-                             "can't write %s/" BOOTSTRAP_FILE_NAME
-                             ": %s: make the directory writable, or free disk space",
-                             server->directory, strerror(errno));
+        buffer_append_format(
+            error, "can't write %s/" BOOTSTRAP_FILE_NAME ": %s", server->directory,
+            node_file_error(BOOTSTRAP_FILE_NAME, "free disk space, or repair the disk").text);
     return is_done;
 }
 
@@ -177,16 +179,15 @@ bool bootstrap_load(struct server *server, const struct bootstrap_plan **plan,
     struct buffer text = {0};
     bool is_read = text_file_read(BOOTSTRAP_FILE_NAME, &text);
     bool is_absent = !is_read && errno == ENOENT;
-    const char *problem = is_read ? "it is corrupt or belongs to another cluster" : strerror(errno);
+    struct file_error problem = {"it is corrupt or belongs to another cluster: " REMEDY};
+    if (!is_read) problem = node_file_error(BOOTSTRAP_FILE_NAME, REMEDY);
     bool is_usable =
         is_read && decode_file(server, buffer_bytes(&text), &server->bootstrap->merged);
     buffer_clear(&text);
     if (is_absent) return true;
     if (!is_usable) {
-        buffer_append_format(error,
-                             "can't use %s/" BOOTSTRAP_FILE_NAME
-                             ": %s: copy it from another node, or remove it",
-                             server->directory, problem);
+        buffer_append_format(error, "can't use %s/" BOOTSTRAP_FILE_NAME ": %s", server->directory,
+                             problem.text);
         return false;
     }
     *plan = &server->bootstrap->merged;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "src/server/config/config_text.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/snapshot/rdb_read.h"
@@ -59,9 +60,9 @@ bool former_role_check_cluster(const struct server *server, const char *data,
     bool is_allowed = is_read ? !names_other_master(buffer_bytes(&text)) : errno == ENOENT;
     if (!is_allowed && !is_read)
         buffer_append_format(error,
-                             "can't read %s, the cluster-config-file in %s: %s: make it readable, "
-                             "because it may belong to a Redis Cluster (see " CLUSTER_PAGE ")",
-                             name, server->directory, strerror(errno));
+                             "can't read %s, the cluster-config-file in %s, which may belong to a "
+                             "Redis Cluster (see " CLUSTER_PAGE "): %s",
+                             name, server->directory, file_error(name, "make it readable").text);
     else if (!is_allowed)
         buffer_append_format(
             error,

@@ -143,13 +143,9 @@ static bool fail_with_remedy(struct import *import, const char *name, const char
 
 /* After a system call failed. The file's contents may be sound, so it should stay in place. */
 static bool fail_to_read(struct import *import, const char *path) {
-    int cause = errno;
     import->failed = true;
-    buffer_append_format(import->error, "can't read %s/%s: ", import->server->directory, path);
-    if (cause == EACCES)
-        file_explain_denial(path, import->error);
-    else
-        buffer_append_format(import->error, "%s: fix the cause and restart", strerror(cause));
+    buffer_append_format(import->error, "can't read %s/%s: %s", import->server->directory, path,
+                         file_error(path, "fix the cause and restart").text);
     return true;
 }
 
@@ -517,8 +513,8 @@ struct import_progress import_progress(const struct import *import) {
 static bool fail_writing(struct import *import) {
     import->failed = true;
     buffer_append_format(
-        import->error, "can't write %s/" SNAPSHOT_NAME ": %s: make it writable, or free disk space",
-        import->server->directory, strerror(errno));
+        import->error, "can't write %s/" SNAPSHOT_NAME ": %s", import->server->directory,
+        node_file_error(TEMPORARY_NAME, "free disk space, or repair the disk").text);
     return true;
 }
 

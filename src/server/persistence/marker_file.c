@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/exit_record.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/thread.h"
 #include "src/server/persistence/unsynced.h"
 
@@ -231,12 +232,12 @@ static void release(struct server *server) {
 }
 
 static bool run_without(struct server *server, struct buffer *error) {
-    const char *reason = strerror(errno);
+    struct file_error reason = node_file_error(MARKER_FILE_NAME, NULL);
     release(server);
     /* A file that is not kept current must not be there for a later start to trust. */
     if (access(MARKER_FILE_NAME, F_OK) == 0 && unlink(MARKER_FILE_NAME) != 0) {
         buffer_append_format(error, "%s/" MARKER_FILE_NAME " can't be used: %s: remove it",
-                             server->directory, reason);
+                             server->directory, reason.text);
         return false;
     }
     if (!exit_record_is_supported()) {
@@ -248,7 +249,7 @@ static bool run_without(struct server *server, struct buffer *error) {
     log_line(&server->log, LOG_LEVEL_WARNING,
              "Can't map %s/" MARKER_FILE_NAME ": %s. A command that crashes this node is not "
              "detected until a later start can map it",
-             server->directory, reason);
+             server->directory, reason.text);
     return true;
 }
 

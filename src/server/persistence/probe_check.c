@@ -2,7 +2,6 @@
  * differs, or if the record is lost. */
 #include "src/server/persistence/probe_check.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,6 +11,7 @@
 #include "src/replica/state/batch.h"
 #include "src/replica/state/snapshot.h"
 #include "src/server/history/history.h"
+#include "src/server/os/file_access.h"
 #include "src/server/persistence/offline_log.h"
 #include "src/server/persistence/probe_file.h"
 
@@ -200,9 +200,8 @@ bool probe_check(struct server *server, uint64_t *foreign_script_index, struct b
     struct probe_record stored;
     enum error problem = probe_file_read(&server->identity, &stored);
     if (problem == ERROR_IO) {
-        buffer_append_format(error,
-                             "can't read %s/" PROBE_FILE_NAME ": %s: make it readable by this user",
-                             server->directory, strerror(errno));
+        buffer_append_format(error, "can't read %s/" PROBE_FILE_NAME ": %s", server->directory,
+                             node_file_error(PROBE_FILE_NAME, "repair the disk").text);
         return false;
     }
     struct probe_record own = with_own_probes(stored, server);
@@ -221,12 +220,12 @@ bool probe_check(struct server *server, uint64_t *foreign_script_index, struct b
         return true;
     if (probe_file_write(&server->identity, &own)) return true;
     if (!is_alike) { /* The file would attribute this build's scripts to the previous one. */
-        buffer_append_format(error, "can't write %s/" PROBE_FILE_NAME ": %s: free disk space",
-                             server->directory, strerror(errno));
+        buffer_append_format(error, "can't write %s/" PROBE_FILE_NAME ": %s", server->directory,
+                             node_file_error(PROBE_FILE_NAME, "free disk space").text);
         return false;
     }
     log_line(&server->log, LOG_LEVEL_WARNING,
              "Can't write %s/" PROBE_FILE_NAME ": %s. The next start tries again",
-             server->directory, strerror(errno));
+             server->directory, node_file_error(PROBE_FILE_NAME, NULL).text);
     return true;
 }

@@ -10,8 +10,8 @@
 
 #include "src/server/disk/own_files.h"
 
-#define STAGED "recovery.tmp"
-#define COMMITTED "recovery.part"
+#define STAGED RECOVERY_STAGED
+#define COMMITTED RECOVERY_COMMITTED
 #define NEW_FILES "/new"
 
 bool recovery_files_begin(void) {

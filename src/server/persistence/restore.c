@@ -2,7 +2,6 @@
  * only. */
 #include "src/server/persistence/restore.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -11,11 +10,12 @@
 #include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/last_run.h"
 
-#define FOLDER "before-restore"
-#define FOLDER_UNDER_WAY FOLDER ".part"
+#define FOLDER RESTORE_FOLDER
+#define FOLDER_UNDER_WAY RESTORE_FOLDER_UNDER_WAY
 
 static const char *dump_name(const struct server *server) {
     return CONFIG_STRING(&server->config, DBFILENAME);
@@ -34,9 +34,8 @@ bool restore_is_pending(const struct server *server) {
  */
 
 static bool fail(const struct server *server, const char *what, struct buffer *error) {
-    buffer_append_format(error,
-                         "can't %s in %s: %s: make it writable by this user, or repair the disk",
-                         what, server->directory, strerror(errno));
+    buffer_append_format(error, "can't %s in %s: %s", what, server->directory,
+                         node_file_error(FOLDER_UNDER_WAY, "repair the disk").text);
     return false;
 }
 

@@ -13,9 +13,9 @@
  * another name until everything is in it, and the dump until it is a snapshot. */
 #pragma once
 
+#include "src/server/disk/own_files.h"
 #include "src/server/state/server_state.h"
 
-#define RESTORE_NAME "restore.rdb"
 #define RESTORE_UNDER_WAY "restore.rdb.part"
 
 /* Somebody has put such a file there. */

@@ -13,6 +13,7 @@
 #include "src/replica/state/availability.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/history/history.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/thread.h"
 #include "src/server/os/version.h"
@@ -89,11 +90,12 @@ static void end_writing(struct saver *saver) {
         return;
     }
     saver->was_put_off = false;
+    errno = report->error_number;
     if (report->error != ERROR_NONE)
         log_line(&server->log, LOG_LEVEL_WARNING, "Background saving error: writing %s: %s",
                  saver->name,
                  report->error == ERROR_CANCELLED ? error_text(report->error)
-                                                  : strerror(report->error_number));
+                                                  : node_file_error(saver->name, NULL).text);
     saver->figures.last_early_bytes = report->early_bytes;
     replica_snapshot_note_cost(server->replica, report->cost_us);
     replica_snapshot_written(server->replica, report->error, report->size, server_moment(server));

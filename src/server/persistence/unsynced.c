@@ -1,12 +1,12 @@
 /* unsynced.c: see unsynced.h. */
 #include "src/server/persistence/unsynced.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "src/replica/state/mend.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 
 static const char file_name[] = "unsynced";
 static const char boot_file[] = "/proc/sys/kernel/random/boot_id";
@@ -48,8 +48,8 @@ bool unsynced_begin(const struct server *server, struct buffer *error) {
     }
     if (CONFIG_IS_ON(&server->config, RAFT_FSYNC)) return true;
     if (durable_file_overwrite(file_name, bytes_of(boot, size), 0600)) return true;
-    buffer_append_format(error, "can't write %s/%s: %s: repair the disk", server->directory,
-                         file_name, strerror(errno));
+    buffer_append_format(error, "can't write %s/%s: %s", server->directory, file_name,
+                         node_file_error(file_name, "repair the disk").text);
     return false;
 }
 

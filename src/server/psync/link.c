@@ -7,6 +7,8 @@
 #include "base/memory.h"
 #include "src/lua/runner.h"
 #include "src/replica/state/availability.h"
+#include "src/server/disk/own_files.h"
+#include "src/server/os/file_access.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/rdb_transfer.h"
 #include "src/server/replication/source.h"
@@ -573,7 +575,8 @@ bool link_tend(struct psync_link *link, uint64_t now_us) {
         link->cursor == NULL ? FORK_GUARD_STREAM : fork_guard_check(guard, client->server);
     if (verdict == FORK_GUARD_WAIT) return false;
     if (verdict == FORK_GUARD_FAILED) {
-        link_fail(link, "can't create a file in the data directory: %s", strerror(errno));
+        link_fail(link, "can't create a file in the data directory: %s",
+                  node_file_error(UNSYNCED_STREAM_NAME, NULL).text);
         return true;
     }
     bool has_more = link->state == before && write_pieces(link, now_us);

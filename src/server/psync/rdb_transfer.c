@@ -12,6 +12,7 @@
 #include "base/crc64.h"
 #include "base/memory.h"
 #include "src/replica/state/snapshot.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/priority.h"
 #include "src/server/os/thread.h"
@@ -32,9 +33,9 @@ struct rdb_transfer {
     _Atomic int owners; /* the loop and the thread */
     _Atomic int stage;
 
-    struct rdb_outline outline; /* from STAGE_SENDING on */
-    bool has_eof_mark;          /* likewise */
-    char error[256];            /* from STAGE_ENDED on */
+    struct rdb_outline outline;                 /* from STAGE_SENDING on */
+    bool has_eof_mark;                          /* likewise */
+    char error[sizeof(struct file_error) + 32]; /* from STAGE_ENDED on */
 
     /* The thread's. */
     int file;
@@ -95,7 +96,7 @@ static bool open_snapshot(struct rdb_transfer *transfer) {
     struct stat status;
     transfer->file = open(transfer->path, O_RDONLY | O_CLOEXEC);
     if (transfer->file < 0 || fstat(transfer->file, &status) != 0)
-        return fail(transfer, strerror(errno));
+        return fail(transfer, node_file_error(transfer->path, NULL).text);
     transfer->file_size = (uint64_t)status.st_size;
     if (transfer->file_size <= RDB_HEADER_SIZE + RDB_CRC_SIZE)
         return fail(transfer, "the file is truncated");

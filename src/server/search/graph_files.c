@@ -10,7 +10,9 @@
 #include "base/memory.h"
 #include "base/printable.h"
 #include "src/replica/search/search.h"
+#include "src/server/disk/own_files.h"
 #include "src/server/os/clock.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/file_job.h"
 #include "src/server/search/graph_io.h"
 #include "storages/search/index/graphs.h"
@@ -81,7 +83,8 @@ static void log_end(const struct graph_files *files, enum graph_file_status stat
     printable_append(&text, bytes_slice(transfer->schema->name, 0, NAME_SHOWN_BYTES));
     buffer_append_byte(&text, '\0');
     const char *name = text.data;
-    int error = files->io.error;
+    int error = errno = files->io.error;
+    struct file_error reason = node_file_error(GRAPHS_DIRECTORY, NULL);
     unsigned long long vectors = transfer->linked_vectors;
     unsigned long long took_ms = (clock_us() - files->began_us) / 1000;
     if (status == GRAPH_FILE_DONE && transfer->is_saving)
@@ -96,13 +99,13 @@ static void log_end(const struct graph_files *files, enum graph_file_status stat
         log_line(log, LOG_LEVEL_WARNING,
                  "Can't save a vector graph of the search index '%s': %s; a restart would have to "
                  "link its vectors again",
-                 name, strerror(error));
+                 name, reason.text);
     else if (!transfer->is_saving && error != ENOENT)
         log_line(log, LOG_LEVEL_NOTICE,
                  "Not using the saved vector graph of the search index '%s': %s; its vectors are "
                  "linked again",
                  name,
-                 error != 0                      ? strerror(error)
+                 error != 0                      ? reason.text
                  : status == GRAPH_FILE_OUTDATED ? "it is outdated"
                                                  : "it is corrupt");
     buffer_clear(&text);

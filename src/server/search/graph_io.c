@@ -17,7 +17,8 @@
 
 enum { READ_PIECE = 1 << 20, PATH_SIZE = 64, NAME_DIGITS = 16, LEFT_FOR_LOG = 64 << 20 };
 
-static const char temporary_path[] = GRAPHS_DIRECTORY "/new";
+#define TEMPORARY_NAME "hamok-graph.tmp"
+static const char temporary_path[] = GRAPHS_DIRECTORY "/" TEMPORARY_NAME;
 
 static const char *path_of(uint64_t file, char path[static PATH_SIZE]) {
     snprintf(path, PATH_SIZE, GRAPHS_DIRECTORY "/%0*llx", NAME_DIGITS, (unsigned long long)file);
@@ -90,20 +91,21 @@ void graph_io_close(struct graph_io *io) {
     io->is_open = io->is_temporary = false;
 }
 
-static bool is_listed(const struct buffer *files, const char *name) {
-    char *end;
-    uint64_t file = strtoull(name, &end, 16);
-    for (size_t at = 0; end == name + NAME_DIGITS && at < files->size; at += sizeof(file))
-        if (load_u64(files->data + at) == file) return true;
-    return false;
+/* A file with any other name is the user's. */
+static bool is_obsolete(const struct buffer *files, const char *name) {
+    if (strspn(name, "0123456789abcdef") != NAME_DIGITS || name[NAME_DIGITS] != '\0')
+        return strcmp(name, TEMPORARY_NAME) == 0;
+    uint64_t file = strtoull(name, NULL, 16);
+    for (size_t at = 0; at < files->size; at += sizeof(file))
+        if (load_u64(files->data + at) == file) return false;
+    return true;
 }
 
 void graph_io_clean(struct graph_io *io) {
     DIR *directory = opendir(GRAPHS_DIRECTORY);
     if (directory == NULL) return;
     for (const struct dirent *entry; (entry = readdir(directory)) != NULL;)
-        if (entry->d_name[0] != '.' && !is_listed(&io->data, entry->d_name))
-            remove_file(dirfd(directory), entry->d_name);
+        if (is_obsolete(&io->data, entry->d_name)) remove_file(dirfd(directory), entry->d_name);
     closedir(directory);
     if (io->data.size == 0) (void)rmdir(GRAPHS_DIRECTORY);
 }

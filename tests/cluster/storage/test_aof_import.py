@@ -300,7 +300,7 @@ def test_unreadable_files():
                 os.symlink(name, f"{node.directory}/dump.rdb")
             os.chmod(f"{node.directory}/{locked}", 0)
             output = refusal(node)
-            check(f"permission denied: {locked} is owned by {owner} with mode 0000" in output and "move" not in output,
+            check(f"Permission denied: {locked} is owned by {owner} with mode 0000" in output and "move" not in output,
                   output)
             os.chmod(f"{node.directory}/{locked}", 0o700)
             expect(serve(node).ask("DBSIZE"), 0, f"the start after chmod of {locked}")

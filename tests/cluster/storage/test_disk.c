@@ -348,7 +348,7 @@ Test(disk, a_vote_that_cannot_be_written_ends_the_process) {
     (void)node_signal(cluster, leader, SIGKILL);
     int status = node_await_exit(cluster, broken);
     cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 1, "%x", status);
-    node_await_log(cluster, broken, "vote: writing it failed: input or output failed");
+    node_await_log(cluster, broken, "vote: writing it failed: Input/output error");
     switch_off(cluster, broken, "closed");
     node_start(cluster, broken);
     node_start(cluster, leader);
@@ -446,13 +446,13 @@ Test(disk, a_file_that_can_not_be_read_ends_the_start_and_is_named) {
         int nodes;
     } cases[] = {
         {"log-0000000001\n",
-         "/log-0000000001 can't be read: input or output failed: no file was "
+         "/log-0000000001 can't be read: Input/output error: no file was "
          "modified. Restart the node. If the error persists, check "
          "the disk and restore the data directory from a backup",
          1},
-        {"vote\nvote.copy\n", "/vote can't be read: input or output failed: ", 3},
+        {"vote\nvote.copy\n", "/vote can't be read: Input/output error: ", 3},
         {"snapshot.rdb\n",
-         "/snapshot.rdb can't be read: input or output failed: no file was "
+         "/snapshot.rdb can't be read: Input/output error: no file was "
          "modified. Restart the node. If the error persists, check "
          "the disk and move that file away: the node then recovers",
          3},

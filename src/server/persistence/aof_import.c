@@ -9,7 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "src/server/disk/known_dumps.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "src/server/state/server_state.h"
 #include "storages/snapshot/aof_read.h"
@@ -127,8 +129,19 @@ static bool is_link(const char *path) {
     return lstat(path, &status) == 0 && S_ISLNK(status.st_mode);
 }
 
+/* An earlier import may have retired another AOF under that name. */
+static bool holds_other_data(const char *retired, const char *name) {
+    struct known_dump old, new;
+    return file_exists(retired) &&
+           !(known_dumps_look(retired, &old) && known_dumps_look(name, &new) &&
+             old.size == new.size &&old.check == new.check);
+}
+
 /* With a hard link, the name is never missing. */
 static bool put_stub(const char *name, const char *retired) {
+    char kept[FILE_PATH_SIZE];
+    if (holds_other_data(retired, name) && !file_give_free_name(retired, retired, "", kept))
+        return false;
     bool is_linked = link(name, retired) == 0;
     if (!is_linked && !file_move(name, retired)) return false;
     if (text_file_replace(name, stub_of(name), 0644)) return true;
@@ -138,26 +151,48 @@ static bool put_stub(const char *name, const char *retired) {
     return false;
 }
 
-/* The kernel refuses a read lease on a file that is open for writing, also in another container.
- * It reports a broken lease with a signal, and SIGURG is ignored by default. */
-static bool has_writer(const char *path) {
+/* The kernel refuses a read lease on a file that is open for writing, also in another container
+ * (EAGAIN). It also refuses one on another user's file (EACCES) and on some file systems, so only a
+ * granted lease proves anything. A broken lease sends a signal; SIGURG is ignored by default. */
+static bool has_no_writer(const char *path) {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return false;
-    bool is_refused =
-        fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
+    bool is_granted = fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) == 0;
+    int reason = errno;
     close(fd);
-    return is_refused;
+    errno = reason;
+    return is_granted;
 }
 
-static bool is_in_use(const char *name) {
+static void warn_of_writer(const struct server *server, const char *path, int reason) {
+    errno = reason;
+    if (reason == EAGAIN)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "A Redis may still be writing to %s/%s, and this node lacks its later writes: "
+                 "give each server its own dir",
+                 server->directory, path);
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Can't tell whether a Redis is still writing to %s/%s, so that AOF is not marked "
+                 "as outdated. If that Redis has stopped, move the AOF away, or fix this and "
+                 "restart: %s",
+                 server->directory, path, file_error(path, NULL).text);
+}
+
+/* Logs the reason if it is not certain. */
+static bool is_unused(const struct server *server, const char *name) {
     struct buffer parts = {0}, wrong = {0};
     uint64_t size;
-    bool is_used = !aof_import_parts(name, &parts, &size, &wrong); /* A rewrite has removed one. */
-    for (size_t at = 0; at < parts.size && !is_used; at += sizeof(struct aof_part))
-        is_used = has_writer(((const struct aof_part *)(void *)(parts.data + at))->name);
+    bool is_free = aof_import_parts(name, &parts, &size, &wrong);
+    if (!is_free) warn_of_writer(server, name, EAGAIN); /* A rewrite has removed a part. */
+    for (size_t at = 0; at < parts.size && is_free; at += sizeof(struct aof_part)) {
+        const char *path = ((const struct aof_part *)(void *)(parts.data + at))->name;
+        is_free = has_no_writer(path);
+        if (!is_free) warn_of_writer(server, path, errno);
+    }
     buffer_clear(&parts);
     buffer_clear(&wrong);
-    return is_used;
+    return is_free;
 }
 
 void aof_import_retire(const struct server *server) {
@@ -167,13 +202,7 @@ void aof_import_retire(const struct server *server) {
         snprintf(name, sizeof(name), "%s", CONFIG_STRING(&server->config, APPENDFILENAME));
     /* The files behind a symbolic link are not this directory's. */
     if (is_link(name) || is_link(CONFIG_STRING(&server->config, APPENDDIRNAME))) return;
-    if (is_in_use(name)) {
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "A Redis may still be writing to %s/%s, and this node lacks its later writes: "
-                 "give each server its own dir",
-                 server->directory, name);
-        return;
-    }
+    if (!is_unused(server, name)) return;
     char retired[sizeof(server->redis_log_name) + sizeof(AOF_RETIRED_SUFFIX)];
     snprintf(retired, sizeof(retired), "%s" AOF_RETIRED_SUFFIX, name);
     if (put_stub(name, retired))
@@ -182,7 +211,7 @@ void aof_import_retire(const struct server *server) {
                  retired);
     else
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't mark %s/%s as outdated: %s",
-                 server->directory, name, strerror(errno));
+                 server->directory, name, file_replace_error(name, NULL).text);
 }
 
 /* --- its parts -------------------------------------------------------------------------------- */

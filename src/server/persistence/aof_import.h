@@ -23,8 +23,8 @@ bool aof_import_choose(struct server *server, struct buffer *error) MUST_USE;
 bool aof_import_parts(const char *name, struct buffer *parts, uint64_t *size,
                       struct buffer *wrong) MUST_USE;
 
-/* For last_run_retire_aof(). The AOF of a running Redis is left alone, because that server has the
- * later writes. A failure is only logged. */
+/* For last_run_retire_aof(). An AOF that a running Redis may have open is left alone, because that
+ * server has the later writes. A failure is only logged. */
 void aof_import_retire(const struct server *server);
 /* Whether a Redis would meet a stub in the data directory. */
 bool aof_import_is_retired(const struct server *server);

@@ -1,6 +1,6 @@
 /* last_run.c: see last_run.h. The file has a line for each field and one for `replicaof`. Then come
  * the two lines of struct instance, `imported_aof` and `refuses_flushes`, which releases before
- * 0.23 ignore and drop. */
+ * 0.23 ignore and drop, and the instance's AOF, which 0.23 ignores and drops. */
 #include "src/server/persistence/last_run.h"
 
 #include <dirent.h>
@@ -18,6 +18,7 @@
 #include "src/server/disk/own_files.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "src/server/persistence/aof_import.h"
 #include "storages/core/command/restrictions.h"
@@ -34,7 +35,7 @@ enum field {
 
 /* What tells the instances apart that share a directory under Redis. Empty: not known. */
 struct instance {
-    char dump[FILE_PATH_SIZE], address[2 * FILE_PATH_SIZE];
+    char dump[FILE_PATH_SIZE], aof[2 * FILE_PATH_SIZE], address[2 * FILE_PATH_SIZE];
 };
 
 struct last_run {
@@ -167,32 +168,42 @@ static void mask_controls(char *text) {
         if ((unsigned char)*text < ' ') *text = '?';
 }
 
-/* CONFIG SET may have changed both. With the old name and the new address, the record suits the
- * next start whether or not the changes were written to the configuration. */
+/* CONFIG SET may have changed dbfilename and the address. With the old name and the new address,
+ * the record suits the next start whether or not the changes were written to the configuration. The
+ * AOF's names count even without appendonly, so that switching it changes nothing. */
 static struct instance own_instance(const struct server *server) {
     struct instance instance;
     const char *socket = CONFIG_STRING(&server->config, UNIXSOCKET);
     snprintf(instance.dump, sizeof(instance.dump), "dbfilename \"%.400s\"",
              server->last_run->dump_name);
+    snprintf(instance.aof, sizeof(instance.aof),
+             "appenddirname \"%.400s\", appendfilename \"%.400s\"",
+             CONFIG_STRING(&server->config, APPENDDIRNAME),
+             CONFIG_STRING(&server->config, APPENDFILENAME));
     snprintf(instance.address, sizeof(instance.address),
              "bind %.400s, port %lld, unixsocket \"%.400s\"", CONFIG_STRING(&server->config, BIND),
              (long long)config_own_port(&server->config), socket);
     mask_controls(instance.dump);
+    mask_controls(instance.aof);
     mask_controls(instance.address);
     return instance;
 }
 
 bool last_run_check_instance(const struct server *server, struct buffer *error) {
     const struct instance *last = &server->last_run->instance, own = own_instance(server);
+    bool has_own_dump = strcmp(last->dump, own.dump) != 0;
+    bool has_own_aof = last->aof[0] != '\0' && strcmp(last->aof, own.aof) != 0;
     if (server->identity.phase != IDENTITY_VOTING || last->address[0] == '\0' ||
-        strcmp(last->dump, own.dump) == 0 || strcmp(last->address, own.address) == 0)
+        !(has_own_dump || has_own_aof) || strcmp(last->address, own.address) == 0)
         return true;
     buffer_append_format(error,
                          "%s holds the data of another instance (%s, %s), and instances can't "
                          "share a directory: set dir to a new directory for this one, and move its "
-                         "%s and any AOF there. If it is the same instance, change dbfilename and "
+                         "%s%s there. If it is the same instance, change the file names and "
                          "the address in two separate starts",
-                         server->directory, last->dump, last->address, server->last_run->dump_name);
+                         server->directory, has_own_dump ? last->dump : last->aof, last->address,
+                         has_own_dump ? server->last_run->dump_name : "AOF",
+                         has_own_dump ? " and any AOF" : "");
     return false;
 }
 
@@ -219,6 +230,8 @@ static bool load(struct last_run *run) {
     if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->imported_aof))
         run->imported_aof = 0;
     run->refuses_flushes = config_next_line(&rest, &line) && bytes_equal(line, BYTES("1"));
+    if (config_next_line(&rest, &line))
+        snprintf(last->aof, sizeof(last->aof), "%.*s", (int)line.size, line.data);
     return true;
 }
 
@@ -231,6 +244,7 @@ static void store(struct server *server) {
         buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
     buffer_append_format(&text, "%s\n%s\n%s\n%" PRIu64 "\n%d\n", run->source.data, own.dump,
                          own.address, run->imported_aof, run->refuses_flushes);
+    buffer_append_format(&text, "%s\n", own.aof);
     bool is_stored =
         bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
         durable_file_replace(LAST_RUN_NAME, buffer_bytes(&text), LAST_RUN_NAME ".new", 0600);
@@ -240,7 +254,7 @@ static void store(struct server *server) {
         return;
     }
     log_line(&server->log, LOG_LEVEL_WARNING, "Can't update %s/" LAST_RUN_NAME ": %s",
-             server->directory, strerror(errno));
+             server->directory, node_file_error(LAST_RUN_NAME, NULL).text);
     buffer_clear(&text);
 }
 

@@ -5,15 +5,15 @@
  * shows which of them an operator has changed since the last run. A new directory, or one below
  * LEVEL_OF_CONFIG_EDITS, has no changes.
  *
- * It also records `dbfilename` and the address. Redis instances with different dumps can share a
- * directory, but here the second would serve the first one's data. */
+ * It also records the names of the dump and the AOF, and the address. Redis instances with
+ * different files can share a directory, but here the second would serve the first one's data. */
 #pragma once
 
 #include "src/server/state/server_state.h"
 
 /* Sets server->last_run. Call it when the identity has been loaded or found missing. */
 void last_run_open(struct server *server);
-/* False, with the remedy, if both `dbfilename` and the address differ from the last run's. */
+/* False, with the remedy, if both a file name and the address differ from the last run's. */
 bool last_run_check_instance(const struct server *server, struct buffer *error) MUST_USE;
 /* When start-up has succeeded. */
 void last_run_begin(struct server *server);

@@ -94,6 +94,46 @@ def test_two_instances_in_one_directory(end):
     expect([node.do("MGET", "key", "later") for node in instances], [["first", "1"], ["second", None]], "their data")
 
 
+@pytest.mark.parametrize("option", ["--appendfilename", "--appenddirname"])
+def test_two_instances_with_their_own_aof(option):
+    first, second = instances = [new_node("--appendonly", "yes", option, name) for name in ("first", "second")]
+    own_directory = second.directory
+    set_option(second, "--dir", first.directory)
+    start(first)
+    first.do("SET", "key", "first")
+    stop(first)
+    for _ in range(2):
+        find(f'{option[2:]} "first".* set dir to a new directory for this one, and move its AOF there', refusal(second))
+    set_option(second, "--dir", own_directory)
+    for node in instances:
+        start(node)
+    expect([node.do("GET", "key") for node in instances], ["first", None], "their data")
+
+
+def test_one_instance_with_a_changed_aof():
+    node = new_node("--appendonly", "no", "--appendfilename", "a.aof")
+
+    def restart(what, **options):
+        stop(node)
+        for name, value in options.items():
+            set_option(node, f"--{name}", value)
+        start(node)
+        expect(node.do("GET", "key"), "own", what)
+
+    start(node)
+    node.do("SET", "key", "own")
+    restart("appendonly is turned on", appendonly="yes", port=nodes.free_port([]))
+    restart("another name", appendfilename="b.aof")
+    restart("appendonly is turned off", appendonly="no", port=nodes.free_port([]))
+    node.kill()
+    record = path(node, "last-run")
+    record.write_text("".join(record.read_text().splitlines(keepends=True)[:10]))  # as 0.23 writes it
+    set_option(node, "--port", nodes.free_port([]))
+    set_option(node, "--appendfilename", "c.aof")
+    start(node)
+    expect(node.do("GET", "key"), "own", "a directory of 0.23")
+
+
 @pytest.mark.parametrize("option", ["--port", "--unixsocket", "--bind"])
 def test_one_instance_with_new_names(option, tmp_path):
     node = new_node("--dbfilename", "a.rdb", "--unixsocket", str(tmp_path / "a"), "--bind", "127.0.0.1")
@@ -349,6 +389,36 @@ def test_trial_beside_a_running_redis():
         client.do("SET", "key", "new")
     stop(redis)
     expect(read_from_redis(redis), "new", "the AOF is still current")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@pytest.mark.parametrize("is_running", [False, True])
+def test_aof_of_another_user(is_running):
+    """Without CAP_LEASE, as in a container, the kernel does not tell whether such a file has a writer."""
+    redis, node = redis_files("old"), new_node("--appendonly", "yes")
+    if is_running:
+        expect(read_from_redis(redis), "old", "Redis runs")
+    set_option(node, "--dir", redis.directory)
+    node.command[:0] = ["setpriv", "--bounding-set=-lease"]
+    subprocess.run(["chown", "-R", "12345", path(redis, "appendonlydir")], check=True)
+    manifest = path(redis, MANIFEST).read_text()
+    for _ in range(2):
+        start(node)
+        expect(node.do("GET", "key"), "old", "the import")
+        stop(node)
+        expect(path(redis, MANIFEST).read_text(), manifest, "the manifest")
+    find(r"Can't tell whether a Redis is still writing .* is owned by uid 12345 .* chown", node.log())
+    subprocess.run(["chown", "-R", "0", redis.directory], check=True)
+    start(node)
+    expect("OUTDATED" in path(redis, MANIFEST).read_text(), not is_running, "the stub after chown")
+
+
+def test_aof_of_an_earlier_import():
+    node = new_node()
+    path(node, "appendonly.aof").write_bytes(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n")
+    path(node, "appendonly.aof.imported").write_text("earlier")
+    start(node)
+    expect(path(node, "appendonly.aof.imported-1").read_text(), "earlier", "the file that was retired before")
 
 
 @pytest.mark.parametrize("form", ["manifest", "single_file"])

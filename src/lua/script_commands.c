@@ -31,8 +31,10 @@ static bool read_key_count(struct command_call *call, uint32_t *count) {
     return runner_read_key_count(call, REPLY_NOT_INTEGER, count);
 }
 
-static bool is_aging(const struct storages *storages, const struct script *script) {
-    return script != NULL && scripts_is_aging(storages_scripts(storages), script);
+/* Older members know no other way to keep a script in the cache. */
+static bool needs_logged_run(const struct storages *storages, const struct script *script) {
+    return storages_level(storages) < LEVEL_OF_SCRIPT_USES && script != NULL &&
+           scripts_is_aging(storages_scripts(storages), script);
 }
 
 /* `script`: as it is remembered; or NULL. */
@@ -40,8 +42,9 @@ static void run_source(struct command_call *call, const struct source *source, u
                        const struct script *script) {
     struct engine_program program = program_of(source);
     if (script != NULL && !call->only_reads) storages_touch_script(call->storages, script);
+    if (script != NULL && call->only_reads) storages_note_script_read(call->storages, script);
     /* A trial must not run twice, because the second run might write: see odds_of(). */
-    if (call->only_reads && !call->is_trial && is_aging(call->storages, script))
+    if (call->only_reads && !call->is_trial && needs_logged_run(call->storages, script))
         call->to_be_logged = true;
     struct habit habit = runner_run(call, &program, (struct bytes){0}, key_count, &source->shebang,
                                     script == NULL ? (struct habit){0} : script->habit);
@@ -155,7 +158,7 @@ static bool evalsha_may_write(const struct storages *storages, const struct byte
 
 static enum read_odds odds_of(const struct storages *storages, const struct script *script) {
     enum read_odds odds = runner_read_odds(script->habit, script_text(script));
-    if (LIKELY(!is_aging(storages, script)) || habit_is_new(script->habit)) return odds;
+    if (LIKELY(!needs_logged_run(storages, script)) || habit_is_new(script->habit)) return odds;
     return odds == READS_ALWAYS ? READS_UNSEEN : READS_UNLIKELY;
 }
 

@@ -125,6 +125,9 @@ static void apply_data(struct replica *replica, const struct entry_header *heade
     case REPLICA_ENTRY_REMOTE:
         remote_apply_entry(replica, header, body);
         break;
+    case REPLICA_ENTRY_SCRIPT_USES:
+        script_uses_apply(replica, body);
+        break;
     case REPLICA_ENTRY_SKIP:
         replica_apply_decision(replica, image);
         break;

@@ -67,6 +67,9 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
     case PACKET_TICK:
         replica_propose_tick(replica);
         return ERROR_NONE;
+    case PACKET_SCRIPT_USES:
+        script_uses_receive(replica, body);
+        return ERROR_NONE;
     case PACKET_DIGEST:
         return replica_receive_digest(replica, from, body);
     case PACKET_FULL:

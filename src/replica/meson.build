@@ -30,6 +30,7 @@ replica_sources = files(
   'consensus/presence.c',
   'consensus/read_index.c',
   'consensus/roles.c',
+  'consensus/script_uses.c',
   'consensus/smallest_member.c',
   'consensus/step.c',
   'consensus/throttle.c',

@@ -162,6 +162,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         if (replica->paused.count > 0) replica_resume_paused(replica);
         if (UNLIKELY(replica->remote != NULL)) gateway_tend(replica);
         if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
+        script_uses_tend(replica); /* before a batch that may evict those scripts */
         if (replica_wants_to_seal(replica)) replica_seal(replica);
         replica->turn_had_input = false;
         replica->more_to_free = storages_free_some(replica->storages, FREED_BY_TURN);

@@ -571,9 +571,12 @@ static void write_command(struct world *world, struct buffer *out, uint32_t obje
                           const struct history_command *command, bool needs_key) {
     if (cluster_mode_is_used(world)) object |= DIALOGUE_HASH_TAG;
     /* A script without keys fails in the wrong shard, but the rest of its transaction would run. */
-    if (!world_chance(world, world->clients->script_per_mille))
+    if (!world_chance(world, world->clients->script_per_mille)) {
         dialogue_write_command(out, object, command);
-    else if (world->coordinator != NULL && (needs_key || world->healed || world_chance(world, 500)))
+        return;
+    }
+    evicting_age_scripts(world);
+    if (world->coordinator != NULL && (needs_key || world->healed || world_chance(world, 500)))
         dialogue_write_routed_script(out, object, command, only_reads(world, command));
     else
         dialogue_write_script(out, object, command, only_reads(world, command));

@@ -32,3 +32,16 @@ void evicting_ask(struct world *world, struct bytes key, struct buffer *out) {
     world->result->figures.evictions_asked++;
     buffer_clear(&names);
 }
+
+/* Stands in for many new scripts, which would take too long. The counter is node-local. Only reads
+ * of aging scripts are logged as uses, and the digests then depend on the order of the cache. */
+void evicting_age_scripts(struct world *world) {
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        struct replica *replica = world->nodes[id].replica;
+        uint64_t draw =
+            random_mix(world->options->seed ^ world->result->figures.operations << 8 ^ id);
+        if (replica != NULL && draw % 2 == 0 &&
+            storages_level(replica_storages(replica)) >= LEVEL_OF_SCRIPT_USES)
+            replica_storages(replica)->scripts.additions += SCRIPTS_AGING_ADDITIONS;
+    }
+}

@@ -107,6 +107,7 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->reads_lease += statistics->reads_lease;
     figures->reads_index += statistics->reads_index;
     figures->reads_in_batch += statistics->reads_in_batch;
+    figures->script_uses_proposed += statistics->script_uses_proposed;
     figures->ticks_proposed += statistics->ticks_proposed;
     figures->verifications += statistics->verifications;
     figures->commits_announced += statistics->commits_announced;

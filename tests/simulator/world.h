@@ -101,6 +101,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(reads_lease)                                                                                 \
     X(reads_index)                                                                                 \
     X(reads_in_batch)                                                                              \
+    X(script_uses_proposed)                                                                        \
     X(ticks_proposed)                                                                              \
     X(operators_asked)                                                                             \
     X(verifications)                                                                               \
@@ -853,6 +854,7 @@ bool pausing_take_probe(struct connection *connection, uint64_t value,
 /* evicting.c */
 bool evicting_is_wanted(struct world *world); /* now, by chance */
 void evicting_ask(struct world *world, struct bytes key, struct buffer *out);
+void evicting_age_scripts(struct world *world);
 
 /* publishing.c: two channels; whoever listens does nothing else on its connection */
 void caching_create(struct world *world);

@@ -128,6 +128,13 @@ static inline void replica_begin_event(struct replica *replica, struct replica_m
     replica_notice_pause(replica);
 }
 
+/* --- script_uses.c ---------------------------------------------------------------------------- */
+/* Proposes the noted uses, or sends them to the leader, if the log takes writes. */
+void script_uses_tend(struct replica *replica);
+/* Both accept any bytes. */
+void script_uses_receive(struct replica *replica, struct bytes names);
+void script_uses_apply(struct replica *replica, struct bytes names);
+
 /* --- level.c ---------------------------------------------------------------------------------- */
 /* Leader: raises it when all members speak more. */
 void replica_tend_level(struct replica *replica);

@@ -98,6 +98,8 @@ uint32_t replica_packet_protocol(const struct replica_packet *packet) {
         return LEVEL_OF_WITNESSES;
     case PACKET_REMOTE:
         return LEVEL_OF_REMOTE_ORIGINS;
+    case PACKET_SCRIPT_USES:
+        return LEVEL_OF_SCRIPT_USES;
     }
     CHECK(false);
 }

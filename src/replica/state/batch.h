@@ -62,6 +62,7 @@ enum replica_entry_kind {
     REPLICA_ENTRY_SHARD = 24,  /* of the protocol between shards (shard_entries.h) */
     REPLICA_ENTRY_MEMORY = 28, /* the limit of the smallest member (memory_limit.h) */
     REPLICA_ENTRY_REMOTE = 32, /* about remote origins (remote/entries.c) */
+    REPLICA_ENTRY_SCRIPT_USES = 36, /* the SHAs of scripts that have run as reads (script_uses.c) */
 };
 
 static inline bool entry_is_of_kind(const char *image, enum replica_entry_kind kind) {

@@ -778,6 +778,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(reads_lease)                                                                                 \
     X(reads_index)                                                                                 \
     X(reads_in_batch)                                                                              \
+    X(script_uses_proposed)                                                                        \
     X(ticks_proposed)                                                                              \
     X(elections)                                                                                   \
     X(leader_changes)                                                                              \

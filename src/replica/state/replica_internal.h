@@ -612,6 +612,7 @@ enum packet_kind {
     PACKET_WITNESS = 120,  /* the sender is a witness, and has this wall time (roles.c) */
     PACKET_DATA_REPORT,    /* to a witness: the sender's indexes and settings (roles.c) */
     PACKET_REMOTE = 130,   /* between a gateway and its own shard's leader (remote/protocol.h) */
+    PACKET_SCRIPT_USES = 140, /* the SHAs of scripts that have run as reads (script_uses.c) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

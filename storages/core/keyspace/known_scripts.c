@@ -54,6 +54,23 @@ void storages_note_run(struct storages *storages, const struct script *script, s
     ((struct script *)script)->habit = habit; /* lent as one that is const */
 }
 
+void storages_note_script_read(struct storages *storages, const struct script *script) {
+    if (storages_level(storages) >= LEVEL_OF_SCRIPT_USES &&
+        scripts_is_aging(&storages->scripts, script))
+        ((struct script *)script)->has_unlogged_use = storages->scripts.has_unlogged_uses = true;
+}
+
+void storages_take_script_uses(struct storages *storages, struct buffer *names) {
+    struct scripts *scripts = &storages->scripts;
+    for (struct script *script = scripts->oldest; script != NULL; script = script->newer) {
+        if (!script->has_unlogged_use) continue;
+        buffer_append(names, script->name, sizeof(script->name));
+        script->has_unlogged_use = false;
+        script->used_at = scripts->additions;
+    }
+    scripts->has_unlogged_uses = false;
+}
+
 struct script_watch *storages_script_watch(struct storages *storages) {
     return &storages->script_watch;
 }

@@ -58,6 +58,7 @@ const struct script *scripts_find(const struct scripts *scripts, struct bytes na
 
 static void link_newest(struct scripts *scripts, struct script *script) {
     script->used_at = scripts->additions;
+    script->has_unlogged_use = false;
     script->newer = NULL;
     script->older = scripts->newest;
     *(scripts->newest == NULL ? &scripts->oldest : &scripts->newest->newer) = script;

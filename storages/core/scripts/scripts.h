@@ -3,8 +3,9 @@
  * (src/lua); the storages only keep its engine, which is this node's own.
  *
  * From LEVEL_OF_PARITY on, a script that came only by EVAL is evictable: as in Redis 7.4, the 500
- * most recently used ones are kept. Only runs in the log count as uses, so all nodes evict alike.
- * A script that runs as a read therefore goes through the log once whenever it is *aging*.
+ * most recently used ones are kept. Only the log changes their order, so all nodes evict alike. If
+ * a script runs as a read while it is *aging*, its node therefore logs its name. Below
+ * LEVEL_OF_SCRIPT_USES, the script itself goes through the log once.
  *
  * Pure; owned by struct storages. */
 #pragma once
@@ -54,8 +55,9 @@ struct script {
     char name[SHA1_TEXT_SIZE];
     struct habit habit;
     bool is_evictable;
-    uint32_t used_at; /* scripts.additions at its last run in the log */
-    uint64_t size;    /* of the text */
+    bool has_unlogged_use; /* node-local */
+    uint32_t used_at;      /* scripts.additions when a use was last logged, or taken for the log */
+    uint64_t size;         /* of the text */
     char text[];
 };
 
@@ -64,6 +66,7 @@ struct scripts {                         /* zeroed: none */
     struct script *newest, *oldest;      /* of the evictable ones */
     uint64_t size;                       /* bytes of all texts */
     uint32_t additions;                  /* of evictable scripts; node-local, and it wraps */
+    bool has_unlogged_uses;              /* some script may have one */
     const struct script *recent; /* which ran last, or NULL: most likely the next one; not kept */
 };
 
@@ -104,6 +107,10 @@ const struct scripts *storages_scripts(const struct storages *storages);
 const struct script *storages_find_script(const struct storages *storages, struct bytes name);
 /* Stores what the runs of this script have done. */
 void storages_note_run(struct storages *storages, const struct script *script, struct habit habit);
+/* It has run outside the log. That is noted only if it is aging. */
+void storages_note_script_read(struct storages *storages, const struct script *script);
+/* Appends the names of the scripts so noted, oldest first. They begin to age anew on this node. */
+void storages_take_script_uses(struct storages *storages, struct buffer *names);
 /* By a log entry only. `name`: the text's SHA-1. NULL: it is there already. */
 const struct script *storages_add_script(struct storages *storages,
                                          const char name[static SHA1_TEXT_SIZE], struct bytes text,

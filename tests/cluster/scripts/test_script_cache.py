@@ -6,6 +6,7 @@ import pytest
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection, request
+from harness.replicas import Replica
 from harness.waits import await_fact
 
 KEYS = 2000  # of 10 KB
@@ -83,9 +84,50 @@ def test_script_that_only_reads_stays(cluster, command, text):
             expect([reader.do(command, name, 0) for _ in range(5)], [0] * 5, f"after {step * 10} other scripts")
             expect(known(other, text), [1], "it is cached")
         logged = int(other.info("raft_commands_applied")) - applied - 600
-        check(logged < 100, f"most of its 300 runs were reads, but {logged} commands were logged")
+        expect(logged, 0, "its runs in the log")
+        expect(other.info("raft_script_uses_proposed"), "12", "one entry for every 50 new scripts")
         expect(known(other, "return 0 + 0"), [0], "an unused script is evicted")
     nodes.equal_states(cluster)
+
+
+def age(client, first):
+    pipeline(client, [("EVAL", f"return {number}", 0) for number in range(first, first + 50)])
+
+
+@pytest.mark.cluster(nodes=1, arguments=["--busy-reply-threshold", "50", "--lua-budget", str(1 << 50)])
+@pytest.mark.parametrize("command", ["EVAL", "EVAL_RO"])
+def test_aging_script_is_an_ordinary_read(cluster, command):
+    (node,) = cluster
+    text = "for i = 1, ARGV[1] do end return redis.call('INFO', 'server')"
+    with Connection(node) as client:
+        fields = [[line.partition(":")[0] for line in client.do(command, text, 0, 1).splitlines()] for _ in range(10)]
+        age(client, 0)
+        expect([line.partition(":")[0] for line in client.do(command, text, 0, 1).splitlines()], fields[-1], "INFO")
+        age(client, 50)
+        client.send(command, text, 0, 1 << 50)
+        await_fact(lambda: "has exceeded busy-reply-threshold" in node.log(), "the node is busy")
+        expect(node.do("SCRIPT", "KILL"), "+OK", "SCRIPT KILL")
+        check(client.read().startswith("-ERR Script killed"), "its reply")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_use_is_no_command(cluster):
+    """It needs no permission or memory, and neither a monitor nor a Redis replica sees it."""
+    (node,) = cluster
+    with Connection(node) as admin, Connection(node) as reader, Connection(node) as monitor, Replica(node) as replica:
+        await_fact(replica.is_linked, "the replica")
+        name = hashlib.sha1(b"return 'read'").hexdigest()
+        admin.do("EVAL", "return 'read'", 0)
+        age(admin, 0)
+        for line in ("ACL SETUSER reader on >pw +evalsha_ro", "CONFIG SET maxmemory 1", "CLIENT PAUSE 60000 WRITE"):
+            expect(admin.ask(line), "+OK", line)
+        before = admin.info_fields("master_repl_offset", "rdb_changes_since_last_save")
+        expect([reader.ask("AUTH reader pw"), monitor.ask("MONITOR")], ["+OK"] * 2, "the clients")
+        expect(reader.do("EVALSHA_RO", name, 0), "read", "the read")
+        admin.ask("ECHO end")
+        check('"EVALSHA_RO"' in monitor.read() and '"ECHO"' in monitor.read(), "the monitor sees one command")
+        await_fact(lambda: admin.info("raft_script_uses_proposed") == "1", "the entry")
+        expect(admin.info_fields("master_repl_offset", "rdb_changes_since_last_save"), before, "no change of data")
 
 
 @pytest.mark.parametrize("flush", [["SCRIPT FLUSH"], ["MULTI", "SCRIPT FLUSH", "EXEC"]], ids=["alone", "in_multi"])

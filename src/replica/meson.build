@@ -101,6 +101,7 @@ replica_sources = files(
   'session/memory_admission.c',
   'session/module_checks.c',
   'session/multi.c',
+  'session/multi_logins.c',
   'session/node_checks.c',
   'session/observe.c',
   'session/outcome.c',

@@ -173,6 +173,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.driver = server;
     wanted.admit = commands_admit;
     wanted.admit_login = commands_admit_login;
+    wanted.try_login = commands_try_login;
     wanted.look_at_memory = commands_look_at_memory;
     wanted.measure_process = server_measure_process;
     wanted.turn_is_long = commands_turn_is_long;

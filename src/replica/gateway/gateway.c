@@ -7,6 +7,7 @@
 const struct gateway_callbacks gateway_callbacks = {
     .admit = ordering_admit,
     .is_foreign = gateway_is_foreign,
+    .takes = gateway_takes,
     .take = client_take,
     .may_follow_read = client_may_follow_read,
     .end_parsing = ordering_end_parsing,

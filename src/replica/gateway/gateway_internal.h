@@ -194,6 +194,7 @@ extern const struct gateway_callbacks gateway_callbacks;
 struct verdict gateway_admit(struct replica *replica, struct session *session,
                              const struct request *request);
 /* gateway_callbacks */
+bool gateway_takes(const struct session *session);
 bool gateway_is_foreign(struct replica *replica, const struct session *session,
                         const struct request *request, bool or_any_part);
 

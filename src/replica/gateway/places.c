@@ -177,6 +177,10 @@ struct verdict gateway_admit(struct replica *replica, struct session *session,
     return check_order(session, command);
 }
 
+bool gateway_takes(const struct session *session) {
+    return session->place != PLACE_LOCAL;
+}
+
 bool gateway_is_foreign(struct replica *replica, const struct session *session,
                         const struct request *request, bool or_any_part) {
     const struct command *command = request->command;

@@ -71,17 +71,18 @@ bool queued_next(const struct replica *replica, const struct session *session,
 
 static void put_queued(struct replica *replica, struct session *session, struct buffer *out) {
     struct queued_walk walk = {.rest = buffer_bytes(&session->multi), .db = session->db};
+    struct login_walk logins = login_walk_begin(session);
     while (queued_next(replica, session, &walk)) {
         const struct request *request = &walk.request;
         struct command_record fields = fields_of(session, RECORD_OWN, RECORD_IN_GROUP);
         fields.db = walk.db;
         if (command_is_node_local(request->command)) {
-            session_keep_own(replica, session, request, RECORD_OF_NOBODY);
+            session_keep_own(session, request, RECORD_OF_NOBODY,
+                             login_walk_step(&logins, request->command));
         } else {
             fields.id = request->command->id;
             fields.count = request->count - 1;
             fields.restrictions = record_restrictions(replica, session, request->command);
-            session_note_data_after_own(replica, session, request, walk.db);
             if (session->no_touch) fields.flags |= RECORD_NO_TOUCH;
         }
         put_record(out, &fields, request->args + 1);
@@ -99,6 +100,8 @@ bool transactions_take_exec(struct replica *replica, struct session *session,
     struct command_record group =
         fields_of(session, RECORD_EXEC, RECORD_GROUP | (is_guarded ? RECORD_GUARDED : 0));
     group.count = session->multi_count + is_guarded;
+    /* The shard gives all records the user of this one. */
+    if (session->multi_logins.is_queued) group.user = session->multi_logins.forwarded_user;
     put_record(&records, &group, NULL);
     if (is_guarded)
         put_guard(&records, session, (struct guard_conditions){exec->args + 1, exec->count - 1});
@@ -106,6 +109,7 @@ bool transactions_take_exec(struct replica *replica, struct session *session,
     put_queued(replica, session, &records);
 
     struct unit *unit = unit_of_records(replica, session, &records);
+    unit->user = group.user;
     unit->is_logged = true;
     unit->has_watch_guard = is_watched;
     client_take_unit(replica, session, unit, exec);

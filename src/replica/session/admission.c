@@ -111,6 +111,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_request_size(replica, session, request);
     if (passes(verdict)) verdict = check_earlier_reads(session, request);
     if (passes(verdict)) verdict = check_queries(replica, session, request);
+    if (passes(verdict)) verdict = check_multi_logins(replica, session, request);
     if (passes(verdict)) verdict = check_timing(replica, session, request);
     if (passes(verdict) || verdict.kind == VERDICT_WAIT || command->module == 0) return verdict;
     return prefer_unknown_command(replica, session, command, verdict);

@@ -12,7 +12,6 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
-#include "src/replica/session/rejections.h"
 #include "src/replica/session/reply_mode.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"

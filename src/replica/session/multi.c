@@ -26,6 +26,8 @@ void multi_forget(struct session *session) {
     session->multi_restrictions = 0;
     session->multi_count = 0;
     buffer_clear(&session->multi);
+    buffer_clear(&session->multi_logins.decisions);
+    session->multi_logins = (struct multi_logins){0};
 }
 
 /* Whatever EXEC or DISCARD comes to, nothing is watched any more. */
@@ -55,6 +57,7 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
         session->multi.size += size;
         session->multi_count++;
         session->multi_runs_alone |= command_runs_alone(request->command);
+        session->multi_logins.is_queued |= (request->command->flags & COMMAND_NO_AUTH) != 0;
         session->multi_restrictions |= request_restrictions(replica, request);
         session->multi_selects |=
             multi_plan_database(replica, session, request, &session->multi_db);
@@ -107,14 +110,14 @@ bool multi_next(const struct replica *replica, const struct session *session, st
 }
 
 void multi_append_record(struct replica *replica, struct session *session,
-                         const struct request *request) {
+                         const struct request *request, uint32_t user) {
     struct command_record fields = {
         .id = request->command->id,
         .db = request->db,
         .flags = (uint8_t)(request->protocol | RECORD_IN_GROUP),
         .restrictions = record_restrictions(replica, session, request->command),
         .client = session->id,
-        .user = session->user,
+        .user = user,
         .count = request->count - 1,
     };
     fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
@@ -172,11 +175,11 @@ static bool changes_users(const struct command *logged) {
 
 /* The session keeps a node-local command, and runs it when the apply reaches this record. */
 static void append_own(struct replica *replica, struct session *session,
-                       const struct request *request, uint32_t user) {
+                       const struct request *request, uint32_t user, struct login login) {
     struct command_record fields = {.id = RECORD_OWN,
                                     .flags = (uint8_t)(request->protocol | RECORD_IN_GROUP),
                                     .client = session->id};
-    session_keep_own(replica, session, request, user);
+    session_keep_own(session, request, user, login);
     batch_append(replica->proposer.open, &fields, NULL, NULL);
 }
 
@@ -261,14 +264,15 @@ static void append_guarded(struct replica *replica, struct session *session,
     reply_queue_keep_group_db(&session->queue, session->db);
     session_drop_own(session); /* left by a group that was refused before it was applied */
     append_guard(replica, session, exec);
+    struct login_walk logins = login_walk_begin(session);
     while (multi_next(replica, session, &rest, &queued)) {
         const struct request *request = &queued.request;
         if (queued.is_local) {
-            append_own(replica, session, request, RECORD_OF_NOBODY);
+            append_own(replica, session, request, RECORD_OF_NOBODY,
+                       login_walk_step(&logins, request->command));
             (void)multi_plan_database(replica, session, request, &session->db);
         } else {
-            multi_append_record(replica, session, request);
-            session_note_data_after_own(replica, session, request, session->db);
+            multi_append_record(replica, session, request, logins.user);
         }
         /* It is planned only in the apply, but the client may disconnect before that. */
         session->subscribed_ever |= command_begins_subscription(request->command);
@@ -288,9 +292,13 @@ static void track_group(struct session *session, bool was_on) {
     session->tracking &= (uint8_t)~TRACKING_CHOSEN;
 }
 
+bool multi_is_guarded(const struct session *session, const struct request *exec) {
+    return session_watches(session) || exec->count > 1;
+}
+
 static void append_group(struct replica *replica, struct session *session,
                          const struct request *exec) {
-    bool is_guarded = session_watches(session) || exec->count > 1, was_on = session->tracking != 0;
+    bool is_guarded = multi_is_guarded(session, exec), was_on = session->tracking != 0;
     struct command_record group = {
         .id = RECORD_EXEC,
         .flags = (uint8_t)(session->protocol | RECORD_GROUP | (exec->silent ? RECORD_SILENT : 0) |
@@ -317,12 +325,12 @@ static void append_group(struct replica *replica, struct session *session,
     while (multi_next(replica, session, &rest, &queued)) {
         if (!queued.is_local) {
             session_plan(replica, session, &queued.request);
-            multi_append_record(replica, session, &queued.request);
+            multi_append_record(replica, session, &queued.request, session->user);
             has_write |= queued.request.command->place == COMMAND_LOG;
             has_changed_users |= session->multi_runs_alone && changes_users(queued.request.command);
         } else if (reads_slot(replica, &queued.request) ||
                    is_deferred(&outline, queued.request.command, has_write, rest.size)) {
-            append_own(replica, session, &queued.request, session->user);
+            append_own(replica, session, &queued.request, session->user, (struct login){0});
         } else {
             const struct command *logged = append_literal(replica, session, &queued.request,
                                                           has_changed_users, &literal_bytes);
@@ -334,6 +342,10 @@ static void append_group(struct replica *replica, struct session *session,
     reply_queue_keep_group_db(&session->queue, session->db);
     if (UNLIKELY(session->tracking != 0)) track_group(session, was_on);
     if (session->multi_runs_alone) session_wait_for_last(session);
+}
+
+bool multi_runs_early(const struct replica *replica) {
+    return subscriptions_are_early(replica) || replica->config.is_witness;
 }
 
 /* While the log is read, what may be queued can be done at once, as in Redis: all of it touches
@@ -383,7 +395,7 @@ static bool take_exec(struct replica *replica, struct session *session,
     bool is_watched = session_watches(session);
     bool is_empty = session->multi_count == 0 && exec->count == 1;
     if (is_watched ? session_watch_is_lost(replica, session) : is_empty) return false;
-    if (UNLIKELY(subscriptions_are_early(replica) || replica->config.is_witness))
+    if (UNLIKELY(multi_runs_early(replica)))
         run_early(replica, session, exec->silent);
     else if (!session_try_transaction(replica, session, exec))
         append_group(replica, session, exec);

@@ -1,6 +1,4 @@
-/* rejections.c: see rejections.h. */
-#include "src/replica/session/rejections.h"
-
+/* rejections.c: error replies to requests that are not executed. */
 #include "src/replica/session/reply_mode.h"
 #include "src/replica/session/session_internal.h"
 #include "storages/core/acl/foreign_commands.h"

@@ -17,6 +17,8 @@ struct gateway_callbacks {
     /* Whether only other shards would run the command or, with `or_any_part`, may run a part. */
     bool (*is_foreign)(struct replica *replica, const struct session *session,
                        const struct request *request, bool or_any_part);
+    /* Whether the gateway will take the command that it has just admitted. */
+    bool (*takes)(const struct session *session);
     /* For a command that it has admitted. False if that takes the ordinary path. */
     bool (*take)(struct replica *replica, struct session *session, const struct request *request);
     /* For the command being admitted: whether a queued read may concern its keys. */
@@ -161,13 +163,10 @@ bool session_watch_is_lost(struct replica *replica, const struct session *sessio
 /* The EXEC that the client sent, rebuilt from its guard. Its arguments are in replica_args(). */
 struct request exec_of_guard(struct replica *replica, const struct command_record *guard);
 /* A guarded group's commands that are this node's affair: kept, run in their turn, dropped.
- * Each is checked against `user`, or with RECORD_OF_NOBODY against the session's user then. */
-void session_keep_own(const struct replica *replica, struct session *session,
-                      const struct request *request, uint32_t user);
-/* A command on data follows those kept so far, so a login among them cannot restrict it. That login
- * fails if its user may be denied the command. */
-void session_note_data_after_own(const struct replica *replica, struct session *session,
-                                 const struct request *request, uint8_t db);
+ * Each is checked against `user`, or with RECORD_OF_NOBODY against the session's user then.
+ * `login` is what was decided for it (multi_logins.c). */
+void session_keep_own(struct session *session, const struct request *request, uint32_t user,
+                      struct login login);
 /* They cannot change cluster settings. `reason` ends that error: "... in a transaction that". */
 void session_run_own(struct replica *replica, struct session *session, const char *reason,
                      struct reply *reply);
@@ -391,7 +390,11 @@ bool multi_plan_database(const struct replica *replica, const struct session *se
 void multi_forget(struct session *session);
 /* Appends a command to the transaction that EXEC is writing into the open batch. */
 void multi_append_record(struct replica *replica, struct session *session,
-                         const struct request *request);
+                         const struct request *request, uint32_t user);
+/* Whether the transaction runs only if the guard of this EXEC holds. */
+bool multi_is_guarded(const struct session *session, const struct request *exec);
+/* Whether transactions run without the log: while the node loads, or on a witness. */
+bool multi_runs_early(const struct replica *replica);
 /* Replies to a refused command, and makes its transaction fail. */
 void multi_refuse(struct replica *replica, struct session *session, const struct command *command,
                   struct verdict refusal, struct reply *reply);
@@ -416,6 +419,44 @@ static inline bool session_executes_transaction(const struct session *session,
                                                 const struct command *command) {
     return command->id == ID_EXEC && session->in_multi && !session->multi_failed;
 }
+
+/* --- multi_logins.c --------------------------------------------------------------------------- */
+struct verdict multi_logins_admit(struct replica *replica, struct session *session,
+                                  const struct request *exec);
+
+/* The admission check. It has to follow check_slots(), which decides about forwarding. */
+static inline struct verdict check_multi_logins(struct replica *replica, struct session *session,
+                                                const struct request *request) {
+    if (LIKELY(!session->multi_logins.is_queued) ||
+        !session_executes_transaction(session, request->command))
+        return verdict_run();
+    return multi_logins_admit(replica, session, request);
+}
+
+/* Follows the logins through the queued commands of an admitted EXEC. */
+struct login_walk {
+    struct bytes rest;
+    uint32_t user; /* of the next command */
+};
+
+static inline struct login_walk login_walk_begin(const struct session *session) {
+    return (struct login_walk){buffer_bytes(&session->multi_logins.decisions), session->user};
+}
+
+/* Returns what was decided for the next command. */
+struct login login_walk_step(struct login_walk *walk, const struct command *command);
+
+/* --- rejections.c ----------------------------------------------------------------------------- */
+/* For the error in session->parser. The connection ends after its earlier replies. */
+void reject_protocol_error(struct replica *replica, struct session *session);
+
+/* For an unknown command, or a wrong number of arguments. */
+void reject_unresolved(struct replica *replica, struct session *session,
+                       const struct request *request);
+
+/* For a command that the admission has refused. */
+void reject_refused(struct replica *replica, struct session *session, const struct request *request,
+                    struct verdict refusal);
 
 /* --- substitute.c ----------------------------------------------------------------------------- */
 /* Logs call->instead in place of `request`, if the client's login allows it. A refusal is written

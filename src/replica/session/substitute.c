@@ -30,7 +30,7 @@ struct verdict session_log_substitute(struct replica *replica, struct session *s
     if (verdict.kind == VERDICT_REFUSE) reply_error(call->reply, verdict.text);
     if (verdict.kind != VERDICT_RUN) return verdict;
     if (request->in_group)
-        multi_append_record(replica, session, &substitute);
+        multi_append_record(replica, session, &substitute, session->user);
     else
         session_write(replica, session, &substitute);
     return verdict;

@@ -7,12 +7,10 @@
  * the guard is known to hold, so the session keeps them; the log has an empty record in the place
  * of each, and their passwords never get there. Unwatched groups have them run when EXEC is parsed.
  */
-#include "base/hash.h"
 #include "base/number.h"
 #include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/state/request_record.h"
-#include "storages/core/acl/users.h"
 
 void session_begin_watching(struct replica *replica, struct session *session,
                             const struct request *request) {
@@ -60,93 +58,17 @@ struct request exec_of_guard(struct replica *replica, const struct command_recor
 /* --- this node's own commands -------------------------------------------------------------------
  */
 
-/* Finds the user that AUTH or HELLO names. False for a HELLO without a login. */
-static bool find_login(const struct request *request, struct bytes *name) {
-    bool has_login = strcmp(request->command->name, "auth") == 0;
-    *name = request->count == 3 ? request->args[1] : BYTES("default");
-    for (uint32_t i = 2; i + 2 < request->count; i += 2) {
-        if (!bytes_equal_ignoring_case(request->args[i], BYTES("auth"))) continue;
-        *name = request->args[++i];
-        has_login = true;
-    }
-    return has_login;
-}
-
-/* 0 if there is no such user. */
-static uint64_t hash_rules(const struct replica *replica, uint32_t number) {
-    const struct account *account = users_find_number(storages_users(replica->storages), number);
-    return account == NULL ? 0 : hash_bytes(buffer_bytes(&account->text), 0);
-}
-
-/* After several logins, the user depends on which of them succeed. */
-static void note_login(const struct replica *replica, struct session *session,
-                       const struct request *request) {
-    struct bytes name;
-    if (!find_login(request, &name)) return;
-    const struct account *account = storages_find_user(replica->storages, name);
-    bool is_known = account != NULL && !session->has_own_login;
-    session->own_login = is_known ? account->number : RECORD_OF_NOBODY;
-    session->own_rules_hash = hash_rules(replica, session->own_login);
-    session->has_own_login = true;
-}
-
-void session_keep_own(const struct replica *replica, struct session *session,
-                      const struct request *request, uint32_t user) {
-    if ((request->command->flags & COMMAND_NO_AUTH) != 0) note_login(replica, session, request);
+/* A login is never checked against a user, so its record has the decision in `db` and `user`. */
+void session_keep_own(struct session *session, const struct request *request, uint32_t user,
+                      struct login login) {
     struct command_record fields = {.id = request->command->id,
-                                    .user = user,
+                                    .db = (uint8_t)login.outcome,
+                                    .user = login.outcome == LOGIN_ACCEPTED ? login.user : user,
                                     .client = request_name_case(request),
                                     .count = request->count - 1};
     size_t size = command_record_size(request->args + 1, fields.count);
     command_record_write(buffer_reserve(&session->own, size), &fields, request->args + 1);
     session->own.size += size;
-}
-
-/* Through the patterns of SORT, the labels and rules of time series, or a search index. */
-static bool may_reach_unnamed_keys(const struct request *request) {
-    const struct command *command = request->command;
-    bool is_sort = strncmp(command->name, "sort", strlen("sort")) == 0;
-    for (uint32_t i = 2; is_sort && i < request->count; i++)
-        if (bytes_equal_ignoring_case(request->args[i], BYTES("by")) ||
-            bytes_equal_ignoring_case(request->args[i], BYTES("get")))
-            return true;
-    return command->module == MODULE_TIME_SERIES || command->key_prefixes != NULL;
-}
-
-/* What a script or an administrative command needs is known only while it runs. */
-static bool is_surely_allowed(const struct replica *replica, uint32_t number,
-                              const struct request *request, uint8_t db) {
-    struct acl_request judged = {.command = request->command,
-                                 .args = request->args,
-                                 .count = request->count,
-                                 .db = db,
-                                 .storages = replica->storages};
-    uint32_t at;
-    if ((request->command->flags & (COMMAND_SCRIPTED | COMMAND_ADMIN)) != 0 ||
-        storages_judge(replica->storages, replica->config.registry, number, &judged, &at) !=
-            VERDICT_ALLOWED)
-        return false;
-    struct acl_indirect keys = {.reads_all = true,
-                                .writes_all = request->command->place == COMMAND_LOG};
-    return !may_reach_unnamed_keys(request) ||
-           storages_allows_indirect(replica->storages, replica->config.registry, number, &judged,
-                                    keys);
-}
-
-void session_note_data_after_own(const struct replica *replica, struct session *session,
-                                 const struct request *request, uint8_t db) {
-    if (!session->has_own_login) return;
-    session->own_before_data = session->own.size;
-    if (session->own_login == RECORD_OF_NOBODY ||
-        !is_surely_allowed(replica, session->own_login, request, db))
-        session->own_before_denial = session->own.size;
-}
-
-bool replica_session_login_is_late(const struct replica *replica, const struct session *session) {
-    bool is_check_current = session->own_rules_hash == hash_rules(replica, session->own_login);
-    return session->own_consumed > 0 &&
-           session->own_consumed <=
-               (is_check_current ? session->own_before_denial : session->own_before_data);
 }
 
 void session_run_own(struct replica *replica, struct session *session, const char *reason,
@@ -168,7 +90,8 @@ void session_run_own(struct replica *replica, struct session *session, const cha
     session->multi_count = (uint32_t)(session->group_cases.size / sizeof(uint64_t));
     struct command_call call = {0};
     struct run_caller caller = run_caller_of(session);
-    if (record.user != RECORD_OF_NOBODY) caller.user = record.user;
+    session->multi_logins.running = (struct login){record.db, record.user};
+    if (record.user != RECORD_OF_NOBODY && record.db == LOGIN_NONE) caller.user = record.user;
     if (run_begin(replica, RUN_IN_EXEC, caller, &request, reply, &call) == RUN_ALLOWED) {
         call.is_alone = true;
         session_run_call(replica, &call, record.client, NULL);
@@ -183,7 +106,6 @@ void session_run_own(struct replica *replica, struct session *session, const cha
 }
 
 void session_drop_own(struct session *session) {
-    session->own_consumed = session->own_before_data = session->own_before_denial = 0;
-    session->has_own_login = false;
+    session->own_consumed = 0;
     buffer_clear(&session->own);
 }

@@ -243,6 +243,10 @@ struct replica_config {
     /* The same for AUTH and HELLO, with their arguments. May be NULL. */
     struct verdict (*admit_login)(struct session *session, const struct command *command,
                                   const struct bytes *args, uint32_t count);
+    /* Checks the credentials of AUTH or HELLO without any effect, and sets the user's name. Needed
+     * if a transaction can queue such a command before others. */
+    struct login (*try_login)(struct session *session, const struct command *command,
+                              const struct bytes *args, uint32_t count, struct bytes *name);
     /* Measures memory again before REASON_OUT_OF_MEMORY reaches a client. May be NULL. */
     void (*look_at_memory)(const struct session *session);
     /* Measures the process before a large request is admitted. NULL: all are admitted. */
@@ -828,9 +832,6 @@ int64_t replica_cluster_wall_ms(const struct replica *replica);
 
 /* The session is this user's from now on (storages/core/acl/users.h). */
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user);
-/* Whether a login that runs now, in a watched or forwarded transaction, precedes a command that its
- * user may be denied. */
-bool replica_session_login_is_late(const struct replica *replica, const struct session *session);
 /* The client was admitted without credentials: see session/provisional_login.h. */
 void replica_session_confirm_login(struct replica *replica, struct session *session);
 

@@ -107,6 +107,26 @@ struct session_login {
     uint64_t channels_hash;    /* if so: user_channels_hash() at the login */
 };
 
+enum login_outcome {
+    LOGIN_NONE,    /* the command has no credentials, or they were not checked */
+    LOGIN_UNKNOWN, /* the node does not know that user yet */
+    LOGIN_REJECTED,
+    LOGIN_ACCEPTED,
+};
+
+struct login {
+    enum login_outcome outcome;
+    uint32_t user; /* if it is accepted */
+};
+
+/* The logins of a client's transaction: session/multi_logins.c. */
+struct multi_logins {
+    bool is_queued;          /* there is an AUTH or a HELLO */
+    struct buffer decisions; /* a struct login for each, once EXEC is admitted */
+    uint32_t forwarded_user; /* likewise, if the gateway takes it */
+    struct login running;    /* what was decided for the command that runs now */
+};
+
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
 struct session {
     /* Written by: clients.c, ../server/ */
@@ -203,11 +223,7 @@ struct session {
     struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */
     struct buffer own;         /* a watched group's commands that are this node's affair, encoded */
     size_t own_consumed;
-    size_t own_before_data;   /* the bytes of `own` before the last command on data */
-    size_t own_before_denial; /* likewise, before one that a login may forbid */
-    uint64_t own_rules_hash;  /* of that user, when this was checked */
-    uint32_t own_login;       /* the user of the login in `own`; RECORD_OF_NOBODY: not known */
-    bool has_own_login;
+    struct multi_logins multi_logins;
 
     /* Written by: session/, gateway/, state/watches.c */
     struct watch *watches; /* watches.h; NULL: none */

@@ -45,6 +45,9 @@ extern const char commands_cluster_loading[];
  * neither accept nor reject before it has applied more of the log. */
 bool commands_login_is_undecided(struct session *session, const struct command *command,
                                  const struct bytes *args, uint32_t count);
+/* replica_config.try_login */
+struct login commands_try_login(struct session *session, const struct command *command,
+                                const struct bytes *args, uint32_t count, struct bytes *name);
 extern const char commands_master_down[];
 /* Replica's admission (replica_config.admit): NOAUTH, OOM, DEBUG's lock. */
 struct verdict commands_admit(struct session *session, const struct command *command);

@@ -133,44 +133,48 @@ static const char wrong_password[] =
 
 const char commands_still_loading[] = "LOADING Redis is loading the dataset in memory";
 
-/* A transaction that watches keys or is forwarded runs its logins in the apply. By then, the log
- * names the earlier user for all its commands, so the restrictions of this one would not apply. */
-static bool comes_too_late(const struct command_call *call, uint32_t number) {
-    const struct session *session = call_session(call);
-    if (!call->in_group || number == session->user ||
-        !replica_session_login_is_late(call_server(call)->replica, session))
-        return false;
-    const struct user *user = storages_user(call->storages, call->registry, number);
-    return user != NULL && !user_is_free(user);
+static struct login check_password(const struct server *server, struct bytes name,
+                                   struct bytes password) {
+    struct login login = {.outcome = LOGIN_UNKNOWN};
+    if (startup_awaits_user(server->startup, name)) return login;
+    if (server_accepts(server, name, password, &login.user))
+        login.outcome = LOGIN_ACCEPTED;
+    else if (!auth_cache_judges(server) && !(logins_lack_users(server) && server_lets_in(server)))
+        login.outcome = LOGIN_REJECTED;
+    return login;
+}
+
+/* The later commands of a transaction rely on what its EXEC has decided (multi_logins.c). If the
+ * password was revoked since, the login lasts only until the end of the transaction. */
+static struct login follow_decision(struct session *session, struct login now) {
+    struct login decided = session->multi_logins.running;
+    if (decided.outcome == LOGIN_NONE) return now;
+    if (decided.outcome == LOGIN_ACCEPTED &&
+        (now.outcome != LOGIN_ACCEPTED || now.user != decided.user))
+        session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+    return decided;
 }
 
 static bool authenticate(struct command_call *call, struct bytes user, struct bytes password) {
     struct server *server = call_server(call);
-    uint32_t number;
-    if (startup_awaits_user(server->startup, user)) {
-        reply_error(call->reply, commands_still_loading);
-        return false;
-    }
-    if (!server_accepts(server, user, password, &number)) {
-        if (logins_lack_users(server) && server_lets_in(server)) {
-            reply_error(call->reply, logins_unknown_error(server));
-            return false;
-        }
-        bool is_certain = !auth_cache_judges(server); /* else the log may say otherwise */
-        if (is_certain) acl_log_wrong_login(call_session(call), call->args[0], user);
-        reply_error(call->reply, is_certain ? wrong_password : commands_still_loading);
-        return false;
-    }
-    if (comes_too_late(call, number)) {
-        reply_error(call->reply, "ERR a transaction that watches keys or is forwarded cannot go on "
-                                 "as a restricted user: log in before MULTI");
-        return false;
-    }
     struct session *session = call_session(call);
+    struct login login = follow_decision(session, check_password(server, user, password));
+    if (login.outcome == LOGIN_UNKNOWN) {
+        bool lacks_users = !startup_awaits_user(server->startup, user) &&
+                           logins_lack_users(server) && server_lets_in(server);
+        reply_error(call->reply,
+                    lacks_users ? logins_unknown_error(server) : commands_still_loading);
+        return false;
+    }
+    if (login.outcome == LOGIN_REJECTED) {
+        acl_log_wrong_login(session, call->args[0], user);
+        reply_error(call->reply, wrong_password);
+        return false;
+    }
     /* AUTH for a default user without a password must not make a provisional login final. */
     bool stays_provisional =
-        number == USER_DEFAULT && logins_is_unconfirmed(session) && server_lets_in(server);
-    replica_session_log_in(server->replica, session, number);
+        login.user == USER_DEFAULT && logins_is_unconfirmed(session) && server_lets_in(server);
+    replica_session_log_in(server->replica, session, login.user);
     if (stays_provisional) replica_session_confirm_login(server->replica, session);
     client_note_authentication(call_client(call));
     return true;
@@ -196,7 +200,8 @@ static void run_auth(struct command_call *call) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
         return;
     }
-    if (call->count == 2 && !server_has_password(call_server(call))) {
+    if (call->count == 2 && !server_has_password(call_server(call)) &&
+        call_session(call)->multi_logins.running.outcome != LOGIN_ACCEPTED) {
         reply_error(call->reply,
                     "ERR AUTH <password> called without any password configured for the default "
                     "user. Are you sure your configuration is correct?");
@@ -252,20 +257,40 @@ static bool read_hello(struct command_call *call, struct hello_words *hello) {
     return true;
 }
 
-bool commands_login_is_undecided(struct session *session, const struct command *command,
-                                 const struct bytes *args, uint32_t count) {
-    const struct server *server = session->server;
-    if (session->in_multi || (command->flags & COMMAND_NO_AUTH) == 0) return false;
+/* False if the command has no credentials, or a syntax error. */
+static bool read_credentials(struct session *session, const struct command *command,
+                             const struct bytes *args, uint32_t count, struct hello_words *words) {
     struct reply nowhere = {.protocol = session->protocol};
     struct command_call call = {
         .args = args, .count = count, .reply = &nowhere, .session = session};
-    struct hello_words login = {.user = call.count == 3 ? call.args[1] : BYTES("default"),
-                                .password = call.args[call.count - 1]};
-    if (command->run != run_auth && (!read_hello(&call, &login) || !login.has_auth)) return false;
+    if (command->run != run_auth) return read_hello(&call, words) && words->has_auth;
+    *words = (struct hello_words){.user = count == 3 ? args[1] : BYTES("default"),
+                                  .password = args[count - 1]};
+    return count <= 3;
+}
+
+bool commands_login_is_undecided(struct session *session, const struct command *command,
+                                 const struct bytes *args, uint32_t count) {
+    const struct server *server = session->server;
+    struct hello_words login;
+    if (session->in_multi || (command->flags & COMMAND_NO_AUTH) == 0 ||
+        !read_credentials(session, command, args, count, &login))
+        return false;
     uint32_t number;
     return startup_awaits_user(server->startup, login.user) ||
            (auth_cache_judges(server) &&
             !server_accepts(server, login.user, login.password, &number));
+}
+
+struct login commands_try_login(struct session *session, const struct command *command,
+                                const struct bytes *args, uint32_t count, struct bytes *name) {
+    struct hello_words words;
+    if (!read_credentials(session, command, args, count, &words))
+        return (struct login){.outcome = LOGIN_NONE};
+    *name = words.user;
+    if (count == 2 && !server_has_password(session->server)) /* as in run_auth() */
+        return (struct login){.outcome = LOGIN_REJECTED};
+    return check_password(session->server, words.user, words.password);
 }
 
 static void reply_hello(struct command_call *call) {

@@ -1,14 +1,12 @@
 """A command runs with the state that its connection had when it was sent, whatever follows it in
 the pipeline. Each case runs on a leader and on a follower."""
 import pathlib
-import signal
 
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.process import suspend
 from harness.waits import wait_until
 
 NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
@@ -16,7 +14,7 @@ NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as
 
 @pytest.fixture(scope="module")
 def roles():
-    with nodes.Cluster(build.SERVER, 3, ["--enabled-modules", "all"]) as cluster:
+    with nodes.Cluster(build.SERVER, 3) as cluster:
         nodes.avoid_elections(cluster)
         leader, follower = nodes.leader(cluster), nodes.follower(cluster)
         nodes.await_ok(leader, "ACL SETUSER app on >pw ~app:* +@all")
@@ -158,43 +156,6 @@ def test_transaction_is_in_its_snapshot(node):
         pipeline(client, "MULTI", *[line.replace("SET a 1", f"SET a saved-{number}") for line in lines], "EXEC")
         wait_until(lambda saved=saved: client.info_fields("rdb_saves", "rdb_bgsave_in_progress") == saved, "the dump")
         check(b"saved-%d" % number in pathlib.Path(node.directory, "dump.rdb").read_bytes(), f"the dump of {lines}")
-
-
-def test_login_in_watched_transaction(node):
-    def transaction(*lines):
-        return pipeline(connect(node), "WATCH a", "MULTI", *lines, "ACL WHOAMI", "EXEC")[-1]
-    replies = transaction("AUTH app pw", "GET secret")
-    check(replies[0].endswith("log in before MULTI") and replies[2] == "default", f"before a read: {replies}")
-    expect(transaction("GET secret", "AUTH app pw"), ["value", "+OK", "app"], "after it")
-    expect(transaction("AUTH default pw", "GET secret"), ["+OK", "value", "default"], "as the same user")
-    expect(transaction("AUTH app pw", "SET app:1 1", "GET app:1"), ["+OK", "+OK", "1", "app"], "permitted commands")
-    expect(transaction("HELLO 2 SETNAME auth AUTH app pw", "HELLO 2", "GET app:1")[2:], ["1", "app"], "HELLO")
-    for later in (["GET app:1", "GET secret"], ["AUTH default wrong", "GET secret"], ["EVAL return(1) 0"],
-                  ["SORT app:list BY nosort GET secret*"], ["SORT_RO app:list BY secret*"], ["TS.MGET FILTER a=b"],
-                  ["RAFT FEED DROP secret"], ["FT.SEARCH later *"], ["FT.DROPINDEX later DD"]):
-        check(transaction("AUTH app pw", *later)[0].endswith("log in before MULTI"), f"before {later}")
-    expect(transaction("AUTH app pw", "SORT app:none ALPHA"), ["+OK", [], "app"], "SORT without a pattern")
-
-    expect(connect(node).ask("ACL SETUSER wide reset on >pw ~* +@all -flushall"), "+OK", "a user with all keys")
-    expect(transaction("AUTH wide pw", "SORT app:none GET *", "TS.MGET FILTER a=b"), ["+OK", [], [], "wide"], "its login")
-    expect(connect(node).ask("ACL SETUSER reader reset on >pw %R~* +@all"), "+OK", "a user who may only read")
-    expect(transaction("AUTH reader pw", "FT.SEARCH later *")[0], "+OK", "before a search")
-    for later in ("FT.DROPINDEX later DD", "FT.DROP later"):
-        check(transaction("AUTH reader pw", later)[0].endswith("log in before MULTI"), f"before {later}")
-
-
-def test_watched_login_on_a_lagging_follower(roles):
-    admin, client = connect(roles["leader"]), connect(roles["follower"])
-    expect(admin.ask("ACL SETUSER narrowed reset on >pw ~* +@all -flushall"), "+OK", "the user")
-    pipeline(client, "WATCH a", "MULTI", "AUTH narrowed pw", "GET secret")
-    suspend(roles["follower"])
-    try:
-        send(client, "EXEC")
-        expect(admin.ask("ACL SETUSER narrowed resetkeys"), "+OK", "the revocation")
-    finally:
-        roles["follower"].process.send_signal(signal.SIGCONT)
-    login = client.read()[0]
-    check(login.endswith("log in before MULTI"), f"the login is checked against the new rules: {login}")
 
 
 def test_password_returns(node):

@@ -114,7 +114,7 @@ def is_known_difference(before, line):
         return transaction[2] != ""  # It applies to the whole transaction.
     if "SUBSCRIBE" in line:  # If it is denied only at EXEC, the connection ends.
         return "AUTH" in transaction[2]
-    return ("AUTH" in line or line.startswith("ACL SETUSER")) and "\nWATCH" in text
+    return line.startswith("ACL SETUSER") and "\nWATCH" in text
 
 
 class OneGroup:

@@ -11,25 +11,13 @@
 static struct replica_box box;
 static struct box_client *operating, *working; /* on the leader; on a follower, as "worker" */
 
-/* Replies whether AUTH or HELLO could change the user at this point of a watched transaction. */
-static void run_login(struct command_call *call) {
-    const struct replica *replica = box.replicas[operating->node];
-    reply_integer(call->reply, !replica_session_login_is_late(replica, call->session));
-}
-
-#define LOGIN                                                                                      \
-    .run = run_login, .arity = -2, .place = COMMAND_SESSION,                                       \
-    .flags = COMMAND_NO_AUTH | COMMAND_LOGS_IN
-
-/* ACL DELUSER, AUTH and HELLO, without the server. */
+/* ACL DELUSER, without the server. */
 static const struct command commands[] = {{.id = 829,
                                            .name = "deluser",
                                            .run = users_run_delete,
                                            .arity = -3,
                                            .place = COMMAND_LOG,
-                                           .effect = EFFECT_NONE},
-                                          {.id = 828, .name = "auth", LOGIN},
-                                          {.id = 827, .name = "hello", LOGIN}};
+                                           .effect = EFFECT_NONE}};
 static const struct command_family family = {commands, COUNT_OF(commands)};
 
 static void exchange(struct box_client *client, const char *request, const char *expected) {
@@ -111,61 +99,6 @@ Test(rights, conditions_of_exec_are_checked_again_in_the_apply) {
     cr_expect(
         box_client_expect(&box, working, NO_MORE "no permission to touch the specified keys\r\n"));
     exchange(operating, "GET a\r\n", "$1\r\n1\r\n");
-}
-
-Test(rights, a_watched_login_precedes_only_commands_that_its_user_may_run) {
-    static const struct {
-        const char *commands[3], *replies;
-    } cases[] = {
-        {{"AUTH worker pw", "STRLEN a"}, ":1\r\n:1\r\n"},
-        {{"AUTH worker pw", "STRLEN b"}, ":0\r\n:0\r\n"},
-        {{"AUTH worker pw", "STRLEN b", "STRLEN a"}, ":0\r\n:0\r\n:1\r\n"},
-        {{"STRLEN b", "AUTH worker pw"}, ":0\r\n:1\r\n"},
-        {{"AUTH pw", "STRLEN b"}, ":1\r\n:0\r\n"},
-        {{"AUTH unknown pw", "STRLEN a"}, ":0\r\n:1\r\n"},
-        {{"AUTH worker pw", "AUTH pw", "STRLEN b"}, ":0\r\n:0\r\n:0\r\n"},
-        {{"HELLO 2", "STRLEN b"}, ":1\r\n:0\r\n"},
-        {{"HELLO 2 AUTH worker pw", "STRLEN a"}, ":1\r\n:1\r\n"},
-        {{"HELLO 2 SETNAME auth AUTH worker pw", "STRLEN b"}, ":0\r\n:0\r\n"},
-        /* These may reach keys that they do not name. */
-        {{"AUTH pw", "EVAL return(7) 0"}, ":0\r\n:7\r\n"},
-        {{"AUTH worker pw", "SORT none"}, ":0\r\n*0\r\n"},
-        {{"AUTH sorter pw", "SORT none ALPHA"}, ":1\r\n*0\r\n"},
-        {{"AUTH sorter pw", "SORT none BY *"}, ":0\r\n*0\r\n"},
-        {{"AUTH sorter pw", "SORT none GET *"}, ":0\r\n*0\r\n"},
-        {{"AUTH selecting pw", "SORT none GET *"}, ":0\r\n*0\r\n"},
-        {{"AUTH reader pw", "SORT_RO none GET *"}, ":1\r\n*0\r\n"},
-        {{"AUTH reader pw", "SORT none GET *"}, ":0\r\n*0\r\n"},
-        {{"AUTH pw", "SORT none GET *"}, ":1\r\n*0\r\n"},
-        /* The rules were checked before these changes. */
-        {{"RAFT USER other resetchannels on", "AUTH sorter pw", "SORT none"},
-         "+OK\r\n:1\r\n*0\r\n"},
-        {{"RAFT USER sorter resetchannels -del", "AUTH sorter pw", "SORT none"},
-         "+OK\r\n:0\r\n*0\r\n"},
-        {{"RAFT USER sorter resetchannels +del", "AUTH sorter pw"}, "+OK\r\n:1\r\n"},
-    };
-    exchange(operating, "MULTI\r\nAUTH worker pw\r\nSTRLEN b\r\nEXEC\r\n",
-             "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:0\r\n"); /* without WATCH */
-    /* The default user has no account until its rules change. */
-    exchange(operating, "RAFT USER default allchannels -del\r\n", "+OK\r\n");
-    exchange(operating, "RAFT USER reader resetchannels on %R~* ~none +@all\r\n", "+OK\r\n");
-    exchange(operating, "RAFT USER sorter resetchannels on ~none +@all\r\n", "+OK\r\n");
-    exchange(operating, "RAFT USER selecting resetchannels on ~* \"(+sort ~none)\"\r\n", "+OK\r\n");
-    for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        struct buffer request = {0}, expected = {0};
-        buffer_append_format(&request, "WATCH w\r\nMULTI\r\n");
-        buffer_append_format(&expected, "+OK\r\n+OK\r\n");
-        uint32_t count = 0;
-        for (; count < COUNT_OF(cases[i].commands) && cases[i].commands[count] != NULL; count++) {
-            buffer_append_format(&request, "%s\r\n", cases[i].commands[count]);
-            buffer_append_format(&expected, "+QUEUED\r\n");
-        }
-        buffer_append_format(&request, "EXEC\r\n%c", '\0');
-        buffer_append_format(&expected, "*%u\r\n%s%c", count, cases[i].replies, '\0');
-        exchange(operating, request.data, expected.data);
-        buffer_clear(&request);
-        buffer_clear(&expected);
-    }
 }
 
 #define NO_DATABASE "-NOPERM No permissions to access database\r\n"

@@ -69,6 +69,13 @@ struct deciding {
     bool has_switched;  /* an earlier login is accepted */
 };
 
+static bool is_own_user(const struct replica *replica, const struct session *session,
+                        struct bytes name) {
+    const struct account *account = storages_find_user(replica->storages, name);
+    if (account != NULL) return account->number == session->user;
+    return session->user == USER_DEFAULT && bytes_equal(name, BYTES("default"));
+}
+
 static struct verdict decide_login(struct replica *replica, struct session *session,
                                    const struct deciding *deciding, const struct request *request,
                                    struct login *login) {
@@ -81,17 +88,21 @@ static struct verdict decide_login(struct replica *replica, struct session *sess
                    ? verdict_refuse(REASON_STARTUP,
                                     "LOADING this node cannot check the transaction's login yet")
                    : verdict_wait(REASON_STARTUP);
-    if (!deciding->is_deferred) return verdict_run();
     enum user_change change = find_change(replica, session, deciding->admin, name);
     if (change == USER_UNCHANGED) return verdict_run();
+    /* Such a login sees the users from before the transaction. If it fails only for that reason,
+     * the later commands must not run as the connection's user instead. */
+    if (!deciding->is_deferred && (login->outcome == LOGIN_ACCEPTED || change == USER_DELETED ||
+                                   is_own_user(replica, session, name)))
+        return verdict_run();
     login->outcome = LOGIN_REJECTED;
     /* The deletion could fail as another user than the one that queued it, or in a shard. */
     if (change == USER_DELETED && !deciding->has_switched &&
         storages_shards(replica->storages) == NULL)
         return verdict_run();
     return verdict_refuse(REASON_NOT_ALLOWED,
-                          "ERR a transaction that watches keys or is forwarded cannot change a "
-                          "user and then log in as that user: change it before MULTI");
+                          "ERR a transaction cannot change a user and then log in as that user: "
+                          "change it before MULTI");
 }
 
 /* A login at the end affects no other command, and is left to the apply. */

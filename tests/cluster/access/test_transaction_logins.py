@@ -108,6 +108,17 @@ def test_refused_transaction_does_nothing(group, gateway):
         expect(state, ["admin", ["0", "value"]], "the user and the keys")
 
 
+def test_unwatched_login_that_needs_a_change_of_the_transaction(group):
+    lines = ["ACL SETUSER new on >pw", "AUTH new pw", f"SET {SECRET} stolen"]
+    reply, *state = outcome(group.leader(), "admin", lines, [])
+    check(reply.startswith("-EXECABORT"), reply)
+    expect(state, ["admin", ["0", "value"]], "the user and the keys")
+    for lines, user in ((["ACL SETUSER app +get", "AUTH app pw"], "app"),
+                        (["ACL SETUSER admin >other", "AUTH admin other"], "admin")):
+        reply, *state = outcome(group.leader(), "admin", [*lines, f"INCR {OWN}"], [])
+        expect([reply[-1], state[0]], [1, user], f"{lines} runs")
+
+
 @pytest.mark.parametrize("change, wanted", [("resetkeys", ["+OK", "-NOPERM"]), ("resetpass", ["-WRONGP", None])])
 def test_lagging_follower(group, change, wanted):
     with Connection(group.leader()) as admin, Connection(group.follower()) as client:

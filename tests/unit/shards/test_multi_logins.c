@@ -76,8 +76,8 @@ static const struct command commands[] = {
     "the specified keys"
 #define REFUSED "-EXECABORT Transaction discarded because of: "
 #define CHANGED                                                                                    \
-    REFUSED "a transaction that watches keys or is forwarded cannot change a user and then log "   \
-            "in as that user: change it before MULTI"
+    REFUSED                                                                                        \
+        "a transaction cannot change a user and then log in as that user: change it before MULTI"
 #define MIXED                                                                                      \
     REFUSED "a transaction that the standalone port forwards cannot run these commands as "        \
             "different users: log in before MULTI"
@@ -158,6 +158,18 @@ static const struct transaction everywhere[] = {
     {"EXISTS b;ACL SETUSER app off;AUTH app pw", "*3 :0 +OK +IN", NULL},
     {"ACL SETUSER other;CONFIG SET requirepass pw;AUTH app pw;EXISTS b", "*4 +OK +OK +IN :0", NULL},
 };
+
+Test(multi_logins, a_plain_transaction_is_refused_only_if_its_login_needs_its_change) {
+    static const struct transaction cases[] = {
+        {"ACL SETUSER app >new;AUTH app new;EXISTS b", CHANGED, NULL},
+        {"ACL SETUSER new on;AUTH new other;EXISTS b", CHANGED, NULL},
+        {"ACL SETUSER app +get;AUTH app pw;EXISTS b", "*3 +OK +IN :0", NULL},
+        {"CONFIG SET requirepass new;AUTH default new;EXISTS b", "*3 +OK +OUT :0", NULL},
+        {"ACL DELUSER app;AUTH app wrong;EXISTS b", "*3 :1 +OUT :0", NULL},
+    };
+    begin_with(1, 1);
+    run_transactions(cases, COUNT_OF(cases), false);
+}
 
 Test(multi_logins, a_guarded_transaction_runs_each_command_as_its_user) {
     static const struct transaction cases[] = {

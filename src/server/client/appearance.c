@@ -22,12 +22,25 @@ bool appearance_is_cluster(const struct server *server, const struct client *cli
 
 /* Some libraries write only to a master. Those that came through Sentinel compare the role with
  * the Sentinel's answer instead, and cluster clients with the slot map. */
-bool appearance_is_master(const struct server *server, const struct client *client) {
+static bool shows_followers_as_masters(const struct server *server, const struct client *client) {
     enum port_purpose purpose = tcp_purpose(client);
-    if (purpose == PORT_CLUSTER) return status_is_leader(server);
-    if (purpose == PORT_STANDALONE && server->sentinel == NULL)
-        return !replica_is_witness(server->replica);
-    return status_is_master(server);
+    if (purpose == PORT_CLUSTER) return false;
+    return (purpose == PORT_STANDALONE && server->sentinel == NULL) ||
+           CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
+}
+
+bool appearance_is_master(const struct server *server, const struct client *client) {
+    return status_is_leader(server) ||
+           (shows_followers_as_masters(server, client) && !replica_is_witness(server->replica));
+}
+
+uint32_t appearance_list_replicas(const struct server *server, const struct client *client,
+                                  struct node_figures figures[RAFT_NODES_MAX]) {
+    if (client != NULL && shows_followers_as_masters(server, client)) return 0;
+    uint32_t count = node_figures_list_data(server, figures), kept = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (figures[i].is_online) figures[kept++] = figures[i];
+    return kept;
 }
 
 bool appearance_hides_shards(const struct server *server, const struct client *client) {

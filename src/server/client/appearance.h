@@ -3,6 +3,7 @@
 #pragma once
 
 #include "src/server/client/client.h"
+#include "src/server/cluster/node_figures.h"
 
 static inline bool appearance_is_standalone(const struct client *client) {
     return client != NULL && client->session->is_standalone;
@@ -12,6 +13,10 @@ static inline bool appearance_is_standalone(const struct client *client) {
 bool appearance_is_cluster(const struct server *server, const struct client *client);
 /* Whether ROLE, INFO and HELLO show the role "master". */
 bool appearance_is_master(const struct server *server, const struct client *client);
+/* The members that ROLE and INFO list as replicas; returns how many. A client gets none if they
+ * would report the role "master" to it, because Nchan does not publish in such a topology. */
+uint32_t appearance_list_replicas(const struct server *server, const struct client *client,
+                                  struct node_figures figures[RAFT_NODES_MAX]);
 /* Whether the client expects all keys here, although other shards may have some. */
 bool appearance_hides_shards(const struct server *server, const struct client *client);
 

@@ -26,11 +26,6 @@ bool status_is_leader(const struct server *server) {
     return raft != NULL && raft_role(raft) == RAFT_LEADER && !replica_is_witness(server->replica);
 }
 
-bool status_is_master(const struct server *server) {
-    if (replica_is_witness(server->replica)) return false;
-    return status_is_leader(server) || CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
-}
-
 bool status_takes_writes(const struct server *server) {
     return server_serves(server) && replica_outage(server->replica) == OUTAGE_NONE;
 }

@@ -10,8 +10,6 @@ uint32_t status_leader(const struct server *server);
 uint32_t status_interim_leader(const struct server *server);
 /* Whether this node considers itself the leader. Never true on a witness. */
 bool status_is_leader(const struct server *server);
-/* Whether clients see the role "master": on the leader, or with announce-as-master. */
-bool status_is_master(const struct server *server);
 /* Whether this node knows a leader and has no outage. A write may still have to wait for a link. */
 bool status_takes_writes(const struct server *server);
 /* For reports: the same, and its connections to the leader are up. */

@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/client/appearance.h"
-#include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/control/stop.h"
@@ -32,23 +31,19 @@ static int64_t own_offset(const struct server *server) {
 
 static void reply_master_role(struct command_call *call, const struct server *server) {
     struct node_figures nodes[RAFT_NODES_MAX];
-    uint32_t count = node_figures_list_data(server, nodes);
+    uint32_t count = appearance_list_replicas(server, call_client(call), nodes);
     reply_array(call->reply, 3);
     reply_bulk_text(call->reply, "master");
     reply_integer(call->reply, own_offset(server));
     size_t mark = reply_deferred_open(call->reply);
-    uint64_t shown = 0;
     for (uint32_t i = 0; i < count; i++) {
-        if (!nodes[i].is_online) continue;
         reply_array(call->reply, 3);
         reply_bulk_text(call->reply, nodes[i].member.host);
         reply_bulk_integer(call->reply,
                            appearance_member_port(server, call_client(call), &nodes[i].member));
         reply_bulk_integer(call->reply, (int64_t)psync_offset_at(server, nodes[i].match_index));
-        shown++;
     }
-    shown += psync_reply_replicas(server, call->reply);
-    reply_deferred_array(call->reply, mark, shown);
+    reply_deferred_array(call->reply, mark, count + psync_reply_replicas(server, call->reply));
 }
 
 static void run_role(struct command_call *call) {

@@ -882,23 +882,19 @@ static const struct info_field witness_role_fields[] = {
 
 static void print_master(const struct info_facts *facts, struct buffer *out) {
     struct node_figures nodes[RAFT_NODES_MAX];
-    uint32_t count = node_figures_list_data(facts->server, nodes), shown = 0;
-    struct buffer lines = {0};
+    uint32_t count = appearance_list_replicas(facts->server, facts->client, nodes);
+    buffer_append_format(out, "role:master\r\nconnected_slaves:%u\r\n",
+                         count + psync_replica_count(facts->server));
+    print_good_replicas(facts->server, out);
     for (uint32_t i = 0; i < count; i++) {
         const struct node_figures *node = &nodes[i];
-        if (!node->is_online) continue;
-        buffer_append_format(&lines, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n",
-                             shown++, node->member.host,
+        buffer_append_format(out, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n", i,
+                             node->member.host,
                              appearance_member_port(facts->server, facts->client, &node->member),
                              (unsigned long long)psync_offset_at(facts->server, node->match_index),
                              (unsigned long long)(node->silent_us / 1000000));
     }
-    buffer_append_format(out, "role:master\r\nconnected_slaves:%u\r\n",
-                         shown + psync_replica_count(facts->server));
-    print_good_replicas(facts->server, out);
-    buffer_append_bytes(out, buffer_bytes(&lines));
-    psync_print_replicas(facts->server, shown, out);
-    buffer_clear(&lines);
+    psync_print_replicas(facts->server, count, out);
 }
 
 static const struct info_field master_fields[] = {LINES(print_master)};

@@ -96,7 +96,7 @@ void caches_take_change(struct replica *replica, const struct route *route,
     struct slot_range range;
     if (change->kind == LETTER_CHANGED) {
         note_key(replica, change->channel);
-        replica_take_foreign_change(replica, change->channel,
+        replica_take_foreign_change(replica, change,
                                     change->origin == route->origin ? change->client : 0);
     } else if (read_range(change, &range)) {
         note_slots(replica, range);

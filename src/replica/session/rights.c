@@ -202,6 +202,7 @@ static const struct user *user_of(struct replica *replica, const struct session 
 static void bind(struct replica *replica, struct session *session) {
     const struct user *user = user_of(replica, session);
     session->is_bound = session->awaits_user || (user != NULL && !user_is_free(user));
+    session_review_tracking(replica, session);
 }
 
 /* As in Redis, a subscriber that switches users keeps its subscriptions. They are checked only when

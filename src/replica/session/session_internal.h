@@ -180,12 +180,15 @@ bool session_choose_tracking(struct session *session, const struct command *comm
 /* CHANGED, FLUSHED or READ. */
 void replica_take_news(struct replica *replica, const struct letter *letter);
 /* For the gateway. A key of another shard was changed, by this client of this node unless 0. */
-void replica_take_foreign_change(struct replica *replica, struct bytes key, uint64_t client);
+void replica_take_foreign_change(struct replica *replica, const struct letter *change,
+                                 uint64_t client);
 void replica_invalidate_slots(struct replica *replica, struct slot_range range);
 void replica_invalidate_standalone(struct replica *replica, bool only_broadcasts);
 /* The reply that shows the key has been written. */
 void session_note_shown(struct replica *replica, struct session *session, struct bytes key,
                         bool may_be_stale);
+/* The client has logged in, or users have changed. */
+void session_review_tracking(struct replica *replica, struct session *session);
 /* The state is another one: nobody can tell what has changed. */
 void replica_lose_tracked(struct replica *replica);
 /* Before reads are asked for. */

@@ -6,6 +6,7 @@
 #include "base/table.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/core/acl/users.h"
 #include "storages/core/cluster/shard_state.h"
 
 enum {
@@ -15,6 +16,38 @@ enum {
     INDEXED_BY_TURN = 16384,  /* keys */
     MOVED_KEYS_MAX = 1 << 16, /* that one step invalidates by name */
 };
+
+/* --- permissions ------------------------------------------------------------------------------
+ *
+ * The tracking client's user decides which names it gets, also under REDIRECT: the target often
+ * belongs to a user that may only subscribe. */
+
+/* The rules that limit the client's keys, or NULL if it may read all. A user that is deleted or not
+ * known yet may read none. */
+static const struct user *key_rules(struct replica *replica, const struct session *session) {
+    static const struct user without_selectors;
+    if (session->awaits_user) return &without_selectors;
+    if (!users_may_bind(storages_users(replica->storages), session->user) ||
+        session->user == USER_OPERATOR)
+        return NULL;
+    const struct user *user =
+        storages_user(replica->storages, replica->config.registry, session->user);
+    if (user == NULL) return &without_selectors;
+    const struct selector *own = &user->selectors[0];
+    return own->all_keys && !own->databases.is_restricted ? NULL : user;
+}
+
+static uint64_t key_rules_hash(struct replica *replica, const struct session *session) {
+    const struct user *rules = key_rules(replica, session);
+    return rules == NULL ? UINT64_MAX : user_keys_hash(rules);
+}
+
+void session_review_tracking(struct replica *replica, struct session *session) {
+    if ((session->tracking & TRACKING_BROADCAST) == 0) return;
+    uint64_t hash = key_rules_hash(replica, session);
+    session->may_cache_denied |= hash != session->keys_hash;
+    session->keys_hash = hash;
+}
 
 /* --- messages -----------------------------------------------------------------------------------
  */
@@ -203,16 +236,22 @@ void session_note_shown(struct replica *replica, struct session *session, struct
 #define BY_TIME UINT64_MAX
 
 /* `changer`: the client of this node that did it, or one of the above. A read that found the key
- * expired, and so had to wait until the log says so, is answered first, as it is in Redis. */
+ * expired, and so had to wait until the log says so, is answered first, as it is in Redis.
+ *
+ * A client that has lost access to the key must drop it without learning its name. Any access is
+ * enough here, because EXISTS and STRLEN need no more. */
 static void tell_clients(struct replica *replica, const struct tracked_key *key, uint64_t changer) {
-    struct bytes text = one_key(replica, tracked_key_name(key));
+    struct bytes name = tracked_key_name(key), text = one_key(replica, name);
     for (uint32_t i = 0; i < key->count; i++) {
         struct session *session = replica_find_session(replica, key->clients[i]);
         /* It may have turned tracking off since, or to broadcasts. */
         if (session == NULL || session->tracking == 0 || session->tracking & TRACKING_BROADCAST)
             continue;
         if (session->tracking & TRACKING_NOLOOP && session->id == changer) continue;
-        invalidate_in_turn(replica, session, text, changer == BY_TIME);
+        const struct user *rules = key_rules(replica, session);
+        bool is_named = rules == NULL || user_may_use_key(rules, 0, name, NULL);
+        invalidate_in_turn(replica, session, is_named ? text : (struct bytes){0},
+                           changer == BY_TIME);
     }
 }
 
@@ -223,16 +262,16 @@ static void invalidate_key(struct replica *replica, struct bytes name, uint64_t 
     memory_release(key);
 }
 
-static void take_change(struct replica *replica, struct bytes name, uint64_t changer) {
-    struct tracking *tracking = &replica->tracking;
-    if (tracking->broadcasts.count > 0) broadcasts_note(&tracking->broadcasts, name, changer);
-    invalidate_key(replica, name, changer);
+static void take_change(struct replica *replica, const struct letter *change, uint64_t changer,
+                        bool is_foreign) {
+    struct broadcasts *broadcasts = &replica->tracking.broadcasts;
+    if (broadcasts->count > 0) broadcasts_note(broadcasts, change, changer, is_foreign);
+    invalidate_key(replica, change->channel, changer);
 }
 
-void replica_take_foreign_change(struct replica *replica, struct bytes key, uint64_t client) {
-    struct tracking *tracking = &replica->tracking;
-    if (tracking->broadcasts.count > 0) broadcasts_note_foreign(&tracking->broadcasts, key, client);
-    invalidate_key(replica, key, client);
+void replica_take_foreign_change(struct replica *replica, const struct letter *change,
+                                 uint64_t client) {
+    take_change(replica, change, client, true);
 }
 
 /* Keys that existed have come as changes. The keys that are left were absent when they were read,
@@ -273,8 +312,7 @@ void replica_take_news(struct replica *replica, const struct letter *letter) {
     if (letter->kind == LETTER_FLUSHED) {
         invalidate_all(replica);
     } else if (letter->kind == LETTER_CHANGED) {
-        take_change(replica, letter->channel,
-                    is_own ? letter->client : changer_of(replica, letter));
+        take_change(replica, letter, is_own ? letter->client : changer_of(replica, letter), false);
     } else if (letter->kind == LETTER_SLOTS) {
         take_moved_slots(replica, letter->channel);
     } else {
@@ -287,23 +325,43 @@ void replica_take_news(struct replica *replica, const struct letter *letter) {
 /* --- at the turn's end --------------------------------------------------------------------------
  */
 
+static bool is_denied(const struct changed_key *key, const struct user *rules) {
+    return rules != NULL &&
+           !user_may_use_key(rules, KEY_READ, changed_key_name(key), &key->databases);
+}
+
+/* The client may have cached a key under its earlier permissions, and would never hear of it again.
+ * It drops its cache when such a key first changes. */
+static void invalidate_denied(struct replica *replica, struct session *session,
+                              const struct user *rules, struct changed_key *const *keys,
+                              uint32_t count) {
+    for (uint32_t i = 0; i < count && session->may_cache_denied; i++) {
+        if (!is_denied(keys[i], rules)) continue;
+        invalidate(replica, session, (struct bytes){0});
+        session->may_cache_denied = session->awaits_user; /* Any key may turn out to be allowed. */
+        return;
+    }
+}
+
 /* A cluster client gets the changes of another shard on its connection to that shard. */
-static bool concerns(const struct changed_key *key, const struct session *session) {
-    if (key->is_foreign && !session->is_standalone) return false;
+static bool concerns(const struct changed_key *key, const struct session *session,
+                     const struct user *rules) {
+    if ((key->is_foreign && !session->is_standalone) || is_denied(key, rules)) return false;
     return (session->tracking & TRACKING_NOLOOP) == 0 || key->client != session->id;
 }
 
 /* Returns false if no key concerns the session. */
 static bool write_keys(struct changed_key *const *keys, uint32_t count,
-                       const struct session *session, struct buffer *text) {
+                       const struct session *session, const struct user *rules,
+                       struct buffer *text) {
     uint32_t left = 0;
     for (uint32_t i = 0; i < count; i++)
-        left += concerns(keys[i], session);
+        left += concerns(keys[i], session, rules);
     struct reply reply = {.out = text, .protocol = 2};
     text->size = 0;
     reply_array(&reply, left);
     for (uint32_t i = 0; i < count; i++)
-        if (concerns(keys[i], session)) reply_bulk(&reply, changed_key_name(keys[i]));
+        if (concerns(keys[i], session, rules)) reply_bulk(&reply, changed_key_name(keys[i]));
     return left > 0;
 }
 
@@ -314,14 +372,16 @@ static void tell_audience(struct replica *replica, const struct audience *audien
     for (uint32_t i = 0; i < audience->count; i++) {
         struct session *session = replica_find_session(replica, audience->clients[i]);
         CHECK(session != NULL);
-        if (session->tracking & TRACKING_NOLOOP) {
-            if (write_keys(keys, count, session, &own))
+        const struct user *rules = key_rules(replica, session);
+        if (rules != NULL) invalidate_denied(replica, session, rules, keys, count);
+        if (rules != NULL || session->tracking & TRACKING_NOLOOP) {
+            if (write_keys(keys, count, session, rules, &own))
                 invalidate(replica, session, buffer_bytes(&own));
             continue;
         }
         bool kind = session->is_standalone;
         if (shared[kind].size == 0)
-            has_keys[kind] = write_keys(keys, count, session, &shared[kind]);
+            has_keys[kind] = write_keys(keys, count, session, NULL, &shared[kind]);
         if (has_keys[kind]) invalidate(replica, session, buffer_bytes(&shared[kind]));
     }
     buffer_clear(&shared[0]);
@@ -424,6 +484,7 @@ void session_untrack(struct replica *replica, struct session *session) {
         broadcasts_leave(&tracking->broadcasts, session->id);
     session->tracking = 0;
     session->tracking_target = 0;
+    session->may_cache_denied = false;
     session->memory.prefix_bytes = 0;
     if (--tracking->clients > 0) return;
     storages_tell_changes(replica->storages, replica->taps.has_changes);
@@ -450,6 +511,8 @@ void session_track(struct replica *replica, struct session *session,
         (uint8_t)((session->tracking & TRACKING_CHOSEN) | TRACKING_ON | wish->flags);
     session->tracking_target = wish->target;
     if (!(wish->flags & TRACKING_BROADCAST)) return;
+    session->keys_hash = key_rules_hash(replica, session);
+    session->may_cache_denied |= session->awaits_user;
     if (wish->prefix_count == 0)
         broadcasts_join(&tracking->broadcasts, (struct bytes){0}, session->id);
     for (uint32_t i = 0; i < wish->prefix_count; i++) {

@@ -88,29 +88,26 @@ static bool is_heard(const struct broadcasts *broadcasts, struct bytes key) {
     return false;
 }
 
-static void note(struct broadcasts *broadcasts, struct bytes key, uint64_t client,
-                 bool is_foreign) {
+void broadcasts_note(struct broadcasts *broadcasts, const struct letter *change, uint64_t client,
+                     bool is_foreign) {
+    struct bytes key = change->channel;
     if (!is_heard(broadcasts, key)) return;
     if (broadcasts->changed == NULL)
         broadcasts->changed = table_create(changed_key_name, broadcasts->hash_seed);
     struct changed_key *changed = table_get(broadcasts->changed, key);
-    if (changed != NULL) {
-        if (changed->client != client) changed->client = 0;
-        changed->is_foreign &= is_foreign;
-        return;
+    if (changed == NULL) {
+        changed = memory_allocate(sizeof(*changed) + key.size);
+        *changed =
+            (struct changed_key){.client = client, .is_foreign = is_foreign, .size = key.size};
+        if (key.size > 0) memcpy(changed->name, key.data, key.size);
+        (void)table_add(broadcasts->changed, changed);
     }
-    changed = memory_allocate(sizeof(*changed) + key.size);
-    *changed = (struct changed_key){.client = client, .is_foreign = is_foreign, .size = key.size};
-    if (key.size > 0) memcpy(changed->name, key.data, key.size);
-    (void)table_add(broadcasts->changed, changed);
-}
-
-void broadcasts_note(struct broadcasts *broadcasts, struct bytes key, uint64_t client) {
-    note(broadcasts, key, client, false);
-}
-
-void broadcasts_note_foreign(struct broadcasts *broadcasts, struct bytes key, uint64_t client) {
-    note(broadcasts, key, client, true);
+    if (changed->client != client) changed->client = 0;
+    changed->is_foreign &= is_foreign;
+    if (change->text.size > 0)
+        database_set_add(&changed->databases, (uint8_t)change->text.data[0]);
+    else /* A missed invalidation would leave a stale value in a cache. */
+        memset(&changed->databases, 0xff, sizeof(changed->databases));
 }
 
 static int by_name(const void *a, const void *b) {

@@ -5,6 +5,8 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "storages/core/structures/database_set.h"
+#include "storages/core/subscribers/outbox.h"
 
 struct table;
 
@@ -15,8 +17,9 @@ struct audience { /* who listens to one prefix */
 };
 
 struct changed_key {
-    uint64_t client; /* who alone has changed it; 0: others have */
-    bool is_foreign; /* it was changed only in other shards */
+    uint64_t client;               /* who alone has changed it; 0: others have */
+    bool is_foreign;               /* it was changed only in other shards */
+    struct database_set databases; /* in which it was changed */
     size_t size;
     char name[];
 };
@@ -35,8 +38,8 @@ void broadcasts_leave(struct broadcasts *broadcasts, uint64_t client); /* all of
 bool audience_has(const struct audience *audience, uint64_t client);
 bool bytes_begin_with(struct bytes bytes, struct bytes prefix);
 
-/* Keeps the key until it is told, if anybody listens. */
-void broadcasts_note(struct broadcasts *broadcasts, struct bytes key, uint64_t client);
-void broadcasts_note_foreign(struct broadcasts *broadcasts, struct bytes key, uint64_t client);
+/* Keeps the key of a LETTER_CHANGED until it is told, if anybody listens. */
+void broadcasts_note(struct broadcasts *broadcasts, const struct letter *change, uint64_t client,
+                     bool is_foreign);
 /* What changed, by name, rising, for the caller to release; NULL: nothing did. */
 struct changed_key **broadcasts_take(struct broadcasts *broadcasts, uint32_t *count);

@@ -236,8 +236,10 @@ struct session {
 
     /* Written by: session/, gateway/caches.c, apply/transaction.c,
      * ../server/commands/tracking_commands.c */
-    uint8_t tracking;         /* bits of enum tracking_flag; 0: off */
+    uint8_t tracking;      /* bits of enum tracking_flag; 0: off */
+    bool may_cache_denied; /* BCAST: its key permissions have changed since its cache was empty */
     uint64_t tracking_target; /* the client that hears in its place; 0: it does itself */
+    uint64_t keys_hash;       /* BCAST: of those permissions */
 
     /* Written by: session/, consensus/forward.c */
     bool subscribed_sealed; /* the cluster may know that it subscribes: its end has to be told */

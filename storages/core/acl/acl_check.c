@@ -9,6 +9,7 @@
 #include "storages/core/command/command_docs.h"
 #include "storages/core/command/exec_condition.h"
 #include "storages/core/command/levels.h"
+#include "storages/core/structures/database_set.h"
 
 /* --- databases ------------------------------------------------------------------------------- */
 
@@ -336,6 +337,34 @@ uint64_t user_channels_hash(const struct user *user) {
         const struct selector *selector = &user->selectors[i];
         hash =
             hash_bytes(buffer_bytes(&selector->channels), hash_chain(hash, selector->all_channels));
+    }
+    return hash;
+}
+
+static bool allows_any_database(const struct database_rules *rules, struct database_set databases) {
+    for (uint8_t db; database_set_pop(&databases, &db);)
+        if (database_rules_allow(rules, db)) return true;
+    return false;
+}
+
+bool user_may_use_key(const struct user *user, uint8_t access, struct bytes key,
+                      const struct database_set *databases) {
+    for (uint32_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+        if (databases != NULL && !allows_any_database(&selector->databases, *databases)) continue;
+        if (selector->all_keys || patterns_match(&selector->keys, access, key)) return true;
+    }
+    return false;
+}
+
+uint64_t user_keys_hash(const struct user *user) {
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+        const struct database_rules *rules = &selector->databases;
+        hash = hash_bytes(buffer_bytes(&selector->keys), hash_chain(hash, selector->all_keys));
+        if (rules->is_restricted)
+            hash = hash_bytes(bytes_of(rules->allowed, sizeof(rules->allowed)), hash);
     }
     return hash;
 }

@@ -4,6 +4,8 @@
 
 #include "storages/core/acl/user.h"
 
+struct database_set;
+
 /* The later, the more is told of why: as in Redis. */
 enum acl_verdict {
     VERDICT_ALLOWED,
@@ -47,3 +49,10 @@ bool acl_check_indirect(const struct user *user, const struct rights *rights,
 bool user_may_hear(const struct user *user, struct bytes channel, bool is_pattern);
 /* A hash of its channel permissions, to find out later whether they have changed. */
 uint64_t user_channels_hash(const struct user *user);
+
+/* Whether one selector gives this access (enum key_access; 0: any) to the key, in at least one of
+ * the databases. NULL stands for all databases. */
+bool user_may_use_key(const struct user *user, uint8_t access, struct bytes key,
+                      const struct database_set *databases);
+/* A hash of the permissions that this depends on. */
+uint64_t user_keys_hash(const struct user *user);

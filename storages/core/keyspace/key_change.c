@@ -162,7 +162,7 @@ SPECIALIZED void notify_caches(struct storages *storages, const struct key_chang
     uint64_t origin = change->call == NULL ? 0 : change->call->origin;
     uint64_t client = change->call == NULL ? 0 : change->call->client;
     if (is_of_one_key(change)) {
-        (void)outbox_note(outbox, LETTER_CHANGED, key_of(change), origin, client);
+        outbox_note_change(outbox, change->db, key_of(change), origin, client);
     } else if (change->cause == CHANGE_SLOTS_MOVED) {
         struct slot_range slots = change->slots;
         (void)outbox_note(outbox, LETTER_SLOTS, bytes_of(&slots, sizeof(slots)), origin, client);

@@ -108,18 +108,28 @@ void outbox_share_receivers(struct outbox *outbox, uint32_t count) {
     outbox->count -= count - 1;
 }
 
-bool outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
-                 uint64_t client) {
+static bool note(struct outbox *outbox, enum letter_kind kind, struct bytes key, struct bytes text,
+                 uint64_t origin, uint64_t client) {
     if (UNLIKELY(outbox->note_bytes > NOTE_BYTES_MAX) && kind != LETTER_USERS) {
         outbox->has_lost_notes = true;
         return false;
     }
     uint64_t message_bytes = outbox->message_bytes;
-    outbox_write(outbox, kind, key, (struct bytes){0});
+    outbox_write(outbox, kind, key, text);
     outbox_address(outbox, origin, client);
     outbox->note_bytes += outbox->message_bytes - message_bytes;
     outbox->message_bytes = message_bytes;
     return true;
+}
+
+bool outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
+                 uint64_t client) {
+    return note(outbox, kind, key, (struct bytes){0}, origin, client);
+}
+
+void outbox_note_change(struct outbox *outbox, uint8_t db, struct bytes key, uint64_t origin,
+                        uint64_t client) {
+    (void)note(outbox, LETTER_CHANGED, key, bytes_of(&db, sizeof(db)), origin, client);
 }
 
 /* Room that an ordinary unit needs stays. */

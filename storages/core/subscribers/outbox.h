@@ -36,7 +36,8 @@ enum letter_kind {
      * arguments as undo_take() reads them. */
     LETTER_MOVED,
     /* For this node itself, if it asked (storages_tell_changes): */
-    LETTER_CHANGED, /* the key `channel` was changed by `client` of `origin`; by 0: it expired */
+    LETTER_CHANGED, /* the key `channel` was changed by `client` of `origin`; by 0: it expired.
+                       `text` is the database, or empty if a shard of version 0.23 sent it */
     LETTER_FLUSHED, /* all keys of a database, or of all, are gone; by whom likewise */
     LETTER_READ,    /* its own client was shown the key `channel` */
     LETTER_SLOTS,   /* the slots of the struct slot_range in `channel` have moved */
@@ -84,6 +85,9 @@ void outbox_share_receivers(struct outbox *outbox, uint32_t count);
  * (the result is false), and one FLUSHED follows all other letters. */
 bool outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
                  uint64_t client);
+/* The same for a CHANGED. */
+void outbox_note_change(struct outbox *outbox, uint8_t db, struct bytes key, uint64_t origin,
+                        uint64_t client);
 /* The last letter comes before all that were put in since there were `before`. */
 void outbox_advance(struct outbox *outbox, uint64_t before);
 

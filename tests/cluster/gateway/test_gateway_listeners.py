@@ -173,6 +173,34 @@ def test_tracking():
             expect(target.read(), ["message", "__redis__:invalidate", None], "a flush of another shard")
 
 
+def test_tracking_of_a_restricted_user():
+    a, b = tags(2)
+    with sharded([1, 1], PATIENT) as ((first,), (second,)), Connection(second.standalone) as writer:
+        def write():
+            for command in ("SELECT 1", f"SET {a}cache:other x", "SELECT 0", f"SET {a}secret x", f"SET {b}secret x",
+                            f"SET {a}cache:1 x", f"SET {b}cache:1 x"):
+                expect(writer.ask(command), "+OK", command)
+
+        expect(writer.ask("ACL SETUSER app on >word +@all &* ~*cache:* %W~* db=0"), "+OK", "the user")
+        await_fact(lambda: first.do("AUTH", "app", "word") == "+OK", "the other shard has the user")
+        # `second` is not the home of database 1, so it gets that change from the other shard.
+        with Resp3(second.standalone) as plain, Resp3(first) as cluster, Resp3(first) as later, \
+                Connection(first) as old, Connection(first) as target:
+            identity = target.ask("CLIENT ID")
+            target.ask("SUBSCRIBE __redis__:invalidate")
+            for client, options in (plain, ""), (cluster, f"PREFIX {a}"), (old, f"REDIRECT {identity}"):
+                expect([client.ask("AUTH app word"), client.ask(f"CLIENT TRACKING ON BCAST {options}")], ["+OK"] * 2,
+                       options)
+            expect([later.ask("CLIENT TRACKING ON BCAST"), later.ask("AUTH app word")], ["+OK"] * 2, "a later AUTH")
+            write()
+            own, both = {f"{a}cache:1"}, {f"{a}cache:1", f"{b}cache:1"}
+            await_fact(lambda: plain.ask("PING") and both <= set(plain.invalid), "the keys of both shards")
+            expect(set(plain.invalid) - {None}, both, "the standalone port")
+            expect(set(cluster.take_invalid(*own)), own, "a prefix")
+            expect(set(later.take_invalid(*own)), {None, *own}, "after AUTH")
+            expect(target.read(), ["message", "__redis__:invalidate", [*own]], "REDIRECT in RESP2")
+
+
 @pytest.mark.full
 @pytest.mark.libraries
 @pytest.mark.parametrize("program", ["ioredis", "redis"])

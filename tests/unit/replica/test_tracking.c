@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/core/acl/users.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 static struct replica_box box;
@@ -574,4 +575,99 @@ Test(tracking, a_broadcast_may_lose_its_last_listener, .init = begin, .fini = en
     replica_take_news(replica, &(struct letter){.kind = LETTER_CHANGED, .channel = BYTES("k")});
     session_track(replica, reader->session, NULL);
     expect_silence(reader, 100 * 1000);
+}
+
+/* --- permissions ------------------------------------------------------------------------------ */
+
+#define NAME(key) PUSH "*1\r\n$1\r\n" key "\r\n"
+
+static void set_rules(const char *rules) {
+    char request[200];
+    snprintf(request, sizeof(request), "RAFT USER app resetchannels reset on +@all %s\r\n", rules);
+    exchange(writer, request, "+OK\r\n");
+    replica_box_run(&box, 200 * 1000);
+}
+
+static void log_in(uint32_t user) {
+    replica_session_log_in(box.replicas[reader->node], reader->session, user);
+}
+
+static uint32_t app(void) {
+    return storages_find_user(replica_storages(box.replicas[reader->node]), BYTES("app"))->number;
+}
+
+static void restart_tracking(uint8_t flags) {
+    session_track(box.replicas[reader->node], reader->session, NULL);
+    turn_on(reader, flags);
+}
+
+static void expect_after_writes(const char *expected) {
+    exchange(writer, "MSET a 1 b 1\r\n", "+OK\r\n");
+    exchange(reader, "", expected);
+    expect_silence(reader, 200 * 1000);
+}
+
+Test(tracking, a_broadcast_names_only_readable_keys, .init = begin, .fini = end) {
+#define BOTH PUSH "*2\r\n$1\r\na\r\n$1\r\nb\r\n"
+    static const struct {
+        const char *rules, *expected;
+    } cases[] = {
+        {"~a", NAME("a")}, {"%W~a %R~b", NAME("b")},
+        {"~c", ""},        {"~c \"(~b)\"", NAME("b")},
+        {"~*", BOTH},      {"~* db=0", BOTH},
+        {"~* db=1", ""},   {"~a db=1 \"(~b db=0,1)\"", NAME("b")},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        set_rules(cases[i].rules);
+        log_in(app());
+        restart_tracking(TRACKING_BROADCAST | (i % 2 == 0 ? 0 : TRACKING_NOLOOP));
+        expect_after_writes(cases[i].expected);
+    }
+    log_in(USER_OPERATOR);
+    expect_after_writes(BOTH);
+}
+
+Test(tracking, a_change_of_an_unknown_database_is_named, .init = begin, .fini = end) {
+    set_rules("~* db=1");
+    log_in(app());
+    restart_tracking(TRACKING_BROADCAST);
+    reader->session->is_standalone = true;
+    replica_take_foreign_change(box.replicas[reader->node], &(struct letter){.channel = BYTES("a")},
+                                0);
+    exchange(reader, "", NAME("a"));
+    reader->session->is_standalone = false;
+}
+
+Test(tracking, a_broadcast_follows_changed_permissions, .init = begin, .fini = end) {
+    set_rules("~a");
+    restart_tracking(TRACKING_BROADCAST);
+    log_in(app());
+    exchange(writer, "SET a 1\r\n", "+OK\r\n");
+    exchange(reader, "", NAME("a"));
+    expect_after_writes(ALL_IS_INVALID NAME("a"));
+    set_rules("~a &news");
+    log_in(app());
+    expect_after_writes(NAME("a"));
+    set_rules("~*");
+    set_rules("~a");
+    expect_after_writes(ALL_IS_INVALID NAME("a"));
+    set_rules("~b");
+    expect_after_writes(ALL_IS_INVALID NAME("b"));
+}
+
+Test(tracking, an_unknown_user_gets_no_name, .init = begin, .fini = end) {
+    session_await_user(reader->session);
+    restart_tracking(TRACKING_BROADCAST);
+    expect_after_writes(ALL_IS_INVALID);
+    expect_after_writes(ALL_IS_INVALID);
+    log_in(1000);
+    expect_after_writes(ALL_IS_INVALID);
+    expect_after_writes("");
+}
+
+Test(tracking, a_key_that_was_read_is_not_named_after_its_denial, .init = begin, .fini = end) {
+    exchange(reader, "EXISTS a b\r\n", ":0\r\n");
+    set_rules("%W~a");
+    log_in(app());
+    expect_after_writes(NAME("a") ALL_IS_INVALID);
 }

@@ -277,6 +277,7 @@ server_sources = files(
   'psync/min_replicas.c',
   'psync/psync.c',
   'psync/rdb_transfer.c',
+  'replication/flush_guard.c',
   'replication/migrate_link.c',
   'replication/member_address.c',
   'replication/migration.c',

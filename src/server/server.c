@@ -51,6 +51,7 @@
 #include "src/server/persistence/verifier.h"
 #include "src/server/psync/min_replicas.h"
 #include "src/server/psync/psync.h"
+#include "src/server/replication/flush_guard.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
 #include "src/server/search/graph_files.h"
@@ -280,6 +281,7 @@ static void note_state(struct server *server) {
     membership_note(server);
     if (runs) note_transfers(server);
     if (runs) witness_log_update(&state->witness_log, server);
+    flush_guard_tend(server);
     promotions_tend(server);
     auth_cache_tend(server);
 }

@@ -52,6 +52,7 @@
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
 #include "src/server/psync/psync.h"
+#include "src/server/replication/flush_guard.h"
 #include "src/server/replication/migration.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
@@ -284,6 +285,7 @@ static void create_parts_before_replica(struct server *server) {
     server->admission = admission_create();
     server->readiness = readiness_create();
     server->profiles = profiles_create();
+    server->flush_guard = flush_guard_create();
     uint64_t wanted = (uint64_t)CONFIG_NUMBER(&server->config, MAXCLIENTS);
     server->maxclients = daemon_raise_files(&server->log, wanted,
                                             http_descriptors(&server->config) +
@@ -405,6 +407,7 @@ void server_close(struct server *server) {
     evictor_destroy(server->evictor);
     migrations_clear(server);
     promotions_clear(server);
+    flush_guard_destroy(server->flush_guard);
     source_driver_destroy(server->source);
     verifier_destroy(server->verifier);
     graph_files_destroy(server->graph_files);

@@ -15,6 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     size_t breakage_size = strlen(profile.breakage);
     size_t behind = (has_standalone ? 4 : 0) + (breakage_size > 0 ? 1 + breakage_size : 0);
     behind += profile.has_priority ? 4 : 0;
+    behind += profile_failover_equal(profile.failover, (struct profile_failover){0}) ? 0 : 11;
     CHECK(memcmp(wire.data + 1, data + 1, wire.size - 1 - behind) == 0);
     CHECK(profile_decode(buffer_bytes(&wire), &again) == ERROR_NONE);
     CHECK(again.serves == profile.serves && again.is_stopping == profile.is_stopping);
@@ -22,6 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     CHECK(again.standalone_tls_port == profile.standalone_tls_port);
     CHECK(strcmp(again.breakage, profile.breakage) == 0);
     CHECK(again.has_priority == profile.has_priority && again.priority == profile.priority);
+    CHECK(profile_failover_equal(again.failover, profile.failover));
     buffer_clear(&wire);
     return 0;
 }

@@ -103,12 +103,24 @@ uint8_t script_restrictions(const struct replica *replica, const struct session 
     return restrictions != 0 && can_log_restrictions(replica, session) ? restrictions : 0;
 }
 
+/* Names this node's own address, because another member's could lift that member's refusal too. */
+static const char *flush_refusal(struct replica *replica, const char *general) {
+    const struct members *members = replica_members(replica);
+    const struct member *self =
+        members == NULL ? NULL : members_find(members, replica->config.raft.id);
+    if (self == NULL) return general;
+    (void)snprintf(replica->refusal_text, sizeof(replica->refusal_text),
+                   REPLY_NOT_DETACHED " %s %u", self->host, self->port);
+    return replica->refusal_text;
+}
+
 /* As in Redis, a script without flags may start. But if its record cannot carry the restriction,
  * nothing would stop its writes. */
 struct verdict check_restricted_command(struct replica *replica, const struct session *session,
                                         const struct command *command, struct bytes first) {
     uint8_t restrictions = restrictions_of(replica, session);
     const char *text = restriction_refusal(restrictions, command);
+    if (text != NULL && (restrictions & RESTRICT_WRITES) == 0) text = flush_refusal(replica, text);
     if ((restrictions & RESTRICT_WRITES) != 0 && command->declares_writes != NULL) {
         bool writes = can_log_restrictions(replica, session)
                           ? command->declares_writes(replica->storages, first)

@@ -10,7 +10,7 @@
 #include "src/server/peer/peers.h"
 #include "storages/core/structures/settings.h"
 
-static const uint64_t repeat_us = 1000 * 1000;
+static const uint64_t repeat_us = 1000 * 1000, silence_us = 5000 * 1000;
 
 struct known_profile {
     bool is_known;
@@ -24,6 +24,7 @@ struct profiles {
     struct known_profile of[RAFT_NODES_MAX + 1]; /* by id */
     uint64_t next_round_us;
     bool sent_serves, sent_stopping;
+    struct profile_failover failover; /* this node's */
 };
 
 struct profiles *profiles_create(void) {
@@ -154,6 +155,7 @@ static void describe_self(const struct server *server, const struct member *self
         .applied_index = replica_applied_index(server->replica),
         .has_priority = true,
         .priority = profiles_own_priority(config),
+        .failover = server->profiles->failover,
     };
     snprintf(profile->run_id, sizeof(profile->run_id), "%s", server->run_id);
     snprintf(profile->version, sizeof(profile->version), "%s", HAMOK_VERSION);
@@ -201,14 +203,22 @@ bool profiles_find(const struct server *server, const struct member *member,
     return is_known;
 }
 
+/* A dead node could never take back what it has reported. */
+static bool is_heard(const struct server *server, const struct known_profile *known) {
+    return server->turn_began_us - known->packet_us < silence_us;
+}
+
+struct profile_failover profiles_failover(const struct server *server, uint32_t id) {
+    CHECK(id <= RAFT_NODES_MAX);
+    const struct known_profile *known = &server->profiles->of[id];
+    return is_heard(server, known) ? known->profile.failover : (struct profile_failover){0};
+}
+
 uint32_t profiles_breaking_nodes(const struct server *server) {
-    const uint64_t silence_us = 5 * repeat_us; /* Nobody could clear a dead node's findings. */
     uint32_t nodes = (uint32_t)(server->breakage[0] != '\0') << server->identity.id;
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
         const struct known_profile *known = &server->profiles->of[id];
-        if (known->profile.breakage[0] != '\0' &&
-            server->turn_began_us - known->packet_us < silence_us)
-            nodes |= 1u << id;
+        if (known->profile.breakage[0] != '\0' && is_heard(server, known)) nodes |= 1u << id;
     }
     return nodes;
 }
@@ -272,6 +282,16 @@ void profiles_send(struct server *server, uint32_t peer) {
     peers_send(server->peers, replica_create_profile_packet(peer, buffer_bytes(&body)));
     buffer_clear(&body);
     server->profiles->of[peer].sent_us = server->turn_began_us;
+}
+
+void profiles_set_failover(struct server *server, struct profile_failover failover) {
+    if (LIKELY(profile_failover_equal(server->profiles->failover, failover))) return;
+    server->profiles->failover = failover;
+    if (server->peers == NULL) return;
+    struct peer_status status;
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
+        if (peers_status(server->peers, id, &status)) profiles_send(server, id);
+    peers_flush(server->peers);
 }
 
 void profiles_tend(struct server *server) {

@@ -16,6 +16,8 @@ void profiles_destroy(struct profiles *profiles); /* NULL is allowed. */
  * none since this node started: *profile is then zero except for `host`, the member's own. */
 bool profiles_find(const struct server *server, const struct member *member,
                    struct profile *profile);
+/* That part of another member's profile. Zeroed if the member has been silent for seconds. */
+struct profile_failover profiles_failover(const struct server *server, uint32_t id);
 /* The members that are heard and report a `breakage`, as bits 1 << id. */
 uint32_t profiles_breaking_nodes(const struct server *server);
 /* shard_config.objects_to_shards, from those. */
@@ -39,5 +41,7 @@ uint64_t profiles_applied_at_arrival(const struct server *server, uint32_t id);
 bool profiles_receive(struct server *server, uint32_t from, struct bytes packet, enum error *error);
 /* Call when the link to this peer has come up. */
 void profiles_send(struct server *server, uint32_t peer);
+/* Sets that part of this node's profile, and sends a change at once. */
+void profiles_set_failover(struct server *server, struct profile_failover failover);
 /* At the end of each event-loop iteration: sends the profiles that are due. */
 void profiles_tend(struct server *server);

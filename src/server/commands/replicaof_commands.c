@@ -3,13 +3,15 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/commands/commands.h"
-#include "src/server/persistence/last_run.h"
+#include "src/server/replication/flush_guard.h"
 #include "src/server/replication/member_address.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/command/restrictions.h"
 #include "storages/snapshot/source_commands.h"
+
+static const uint64_t primary_wait_us = 1000 * 1000;
 
 /* Sets the call's substitute, which its caller proposes unless it is removed again. */
 static void substitute(struct command_call *call) {
@@ -34,21 +36,35 @@ static void follow(struct command_call *call) {
 struct follow_task {
     struct task task;
     struct address_check *check;
+    uint64_t until_us; /* for which the reply waits for the named member; 0: none was named yet */
 };
+
+/* The client may flush through that member next. */
+static bool await_primary(const struct follow_task *task, struct command_call *call) {
+    if (!call->in_group && clock_us() < task->until_us &&
+        flush_guard_awaits_primary(call_server(call)))
+        return false;
+    reply_ok(call->reply);
+    return true;
+}
 
 /* A transaction cannot wait for the check. */
 static bool poll_follow(struct task *task, struct command_call *call) {
+    struct follow_task *following = (struct follow_task *)task;
+    if (following->until_us != 0) return await_primary(following, call);
     struct source_request request;
     const char *problem = source_parse_request(call->args + 1, call->count - 1, &request);
     CHECK(problem == NULL); /* run_replicaof() has parsed the same arguments. */
     const struct server *server = call_server(call);
     enum address_owner owner =
-        call->in_group
-            ? member_address_owner(server, request.address)
-            : member_address_check(server, request.address, &((struct follow_task *)task)->check);
+        call->in_group ? member_address_owner(server, request.address)
+                       : member_address_check(server, request.address, &following->check);
     if (owner == ADDRESS_IN_DOUBT && !call->in_group) return false;
-    if (owner == ADDRESS_OF_MEMBER && !call->is_alone)
-        last_run_restrict_flushes(call_server(call), false);
+    if (owner == ADDRESS_OF_MEMBER && !call->is_alone) {
+        flush_guard_note_primary(call_server(call), member_address_nodes(server, request.address));
+        following->until_us = clock_us() + primary_wait_us;
+        return await_primary(following, call);
+    }
     if (owner == ADDRESS_OF_MEMBER)
         reply_ok(call->reply);
     else if (owner == ADDRESS_OF_OTHER)
@@ -89,17 +105,15 @@ static void promote(struct command_call *call) {
     promotion_begin(server, call, call->instead_args, call->instead_count);
 }
 
-/* To reuse a Redis replica, people send it REPLICAOF NO ONE and then FLUSHALL. A repeated NO ONE
- * does not lift the restriction, because a script that has failed at the flush is run again. In
- * cluster mode the command is refused, but a standalone client's flush may be on its way. */
+/* In cluster mode NO ONE is refused, but a standalone client's flush may be on its way. */
 static void run_replicaof(struct command_call *call) {
     struct replica *replica = call_server(call)->replica;
     struct source_request request;
     const char *problem = source_parse_request(call->args + 1, call->count - 1, &request);
     bool is_cluster_mode = storages_settings(call->storages)->cluster_enabled != 0;
     if (problem == NULL && request.is_no_one && !call->is_alone &&
-        replica_follows_member(replica) && (!is_cluster_mode || call_session(call)->is_standalone))
-        last_run_restrict_flushes(call_server(call), true);
+        (!is_cluster_mode || call_session(call)->is_standalone))
+        flush_guard_note_no_one(call_server(call));
     bool may_lift = problem == NULL && !request.is_no_one &&
                     (replica_restrictions(replica) & RESTRICT_FLUSHES) != 0;
     if (is_cluster_mode && !may_lift) problem = REPLY_REPLICAOF_IN_CLUSTER;

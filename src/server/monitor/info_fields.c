@@ -42,6 +42,7 @@
 #include "src/server/state/process_memory.h"
 #include "storages/core/cluster/cut_state.h"
 #include "storages/core/command/module_table.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/scripts/scripts.h"
@@ -939,11 +940,14 @@ static void print_failover_state(const struct info_facts *facts, struct buffer *
                                                      : "waiting-for-sync");
 }
 
+DEFINE_NUMBER(flush_refused, (replica_restrictions(facts->server->replica) & RESTRICT_FLUSHES) != 0)
+
 static const struct info_field replication_fields[] = {
     CHOICE(role_fields),
     TEXT("source_state", print_source_state),
     TEXT("source_error", print_source_error),
     TEXT("source_lag_bytes", print_source_lag),
+    NUMBER("flush_refused", flush_refused),
     TEXT("master_failover_state", print_failover_state),
     TEXT("master_replid", print_replication_id),
     TEXT("master_replid2", print_previous_id),

@@ -336,6 +336,10 @@ void peers_set_patience(struct peers *peers, uint32_t patience_ms) {
     peers->config.patience_ms = patience_ms;
 }
 
+const char *peers_ip_address(const struct peers *peers, uint32_t peer) {
+    return peers->peer[peer - 1].used ? peers->peer[peer - 1].control.address : "";
+}
+
 bool peers_status(const struct peers *peers, uint32_t peer, struct peer_status *status) {
     if (peer == 0 || peer > RAFT_NODES_MAX || !peers->peer[peer - 1].used) return false;
     const struct peer *known = &peers->peer[peer - 1];

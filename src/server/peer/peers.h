@@ -144,6 +144,8 @@ struct peer_status {
     uint16_t port;
 };
 bool peers_status(const struct peers *peers, uint32_t peer, struct peer_status *status);
+/* The IP address at which this node has last reached the member, or "". */
+const char *peers_ip_address(const struct peers *peers, uint32_t peer);
 
 /* --- other shards ----------------------------------------------------------------------------- */
 

@@ -8,9 +8,10 @@ enum {
     FLAG_WORKING_WITNESS = 8,
     FLAG_STANDALONE = 16,
     FLAG_BREAKAGE = 32,
-    FLAG_PRIORITY = 64
+    FLAG_PRIORITY = 64,
+    FLAG_FAILOVER = 128
 };
-enum { PORTS_OFFSET = 1, INDEX_OFFSET = 11, TEXTS_OFFSET = 19 };
+enum { PORTS_OFFSET = 1, INDEX_OFFSET = 11, TEXTS_OFFSET = 19, FAILOVER_SIZE = 11 };
 
 static bool is_plain(struct bytes text) {
     for (size_t i = 0; i < text.size; i++) {
@@ -37,6 +38,12 @@ static void append_ports(struct buffer *out, uint16_t port, uint16_t tls_port) {
     buffer_append(out, ports, sizeof(ports));
 }
 
+static void append_failover(struct buffer *out, struct profile_failover failover) {
+    const uint8_t bytes[] = {failover.refuses_flushes, failover.has_cut_over, failover.primary};
+    buffer_append(out, bytes, sizeof(bytes));
+    buffer_append_u64(out, failover.term);
+}
+
 void profile_encode(const struct profile *profile, struct buffer *out) {
     const uint16_t ports[] = {profile->port, profile->tls_port, profile->sentinel_port,
                               profile->sentinel_tls_port, profile->http_port};
@@ -50,6 +57,8 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
         flags |= FLAG_STANDALONE;
     if (profile->breakage[0] != '\0') flags |= FLAG_BREAKAGE;
     if (profile->has_priority) flags |= FLAG_PRIORITY;
+    if (!profile_failover_equal(profile->failover, (struct profile_failover){0}))
+        flags |= FLAG_FAILOVER;
     buffer_append_byte(out, (char)flags);
     buffer_append(out, ports, sizeof(ports));
     buffer_append_u64(out, profile->applied_index);
@@ -65,6 +74,7 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
         append_ports(out, profile->standalone_port, profile->standalone_tls_port);
     if ((flags & FLAG_BREAKAGE) != 0) append_text(out, profile->breakage);
     if (profile->has_priority) buffer_append_u32(out, profile->priority);
+    if ((flags & FLAG_FAILOVER) != 0) append_failover(out, profile->failover);
 }
 
 static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
@@ -90,6 +100,16 @@ static enum error take_priority(struct bytes *rest, uint32_t *priority) {
     if (rest->size < 4) return ERROR_TRUNCATED;
     *priority = load_u32(rest->data);
     *rest = bytes_slice(*rest, 4, SIZE_MAX);
+    return ERROR_NONE;
+}
+
+static enum error take_failover(struct bytes *rest, struct profile_failover *failover) {
+    if (rest->size < FAILOVER_SIZE) return ERROR_TRUNCATED;
+    *failover = (struct profile_failover){.refuses_flushes = rest->data[0] != 0,
+                                          .has_cut_over = rest->data[1] != 0,
+                                          .primary = (uint8_t)rest->data[2],
+                                          .term = load_u64(rest->data + 3)};
+    *rest = bytes_slice(*rest, FAILOVER_SIZE, SIZE_MAX);
     return ERROR_NONE;
 }
 
@@ -127,6 +147,8 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
         error = take_text(&rest, decoded.breakage, sizeof(decoded.breakage));
     if (error == ERROR_NONE && decoded.has_priority)
         error = take_priority(&rest, &decoded.priority);
+    if (error == ERROR_NONE && (body.data[0] & FLAG_FAILOVER) != 0)
+        error = take_failover(&rest, &decoded.failover);
     if (error == ERROR_NONE) *profile = decoded;
     return error;
 }

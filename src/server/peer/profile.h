@@ -6,16 +6,15 @@
  *
  *   offset  size  field
  *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement, 8 is a working witness,
- *                 16 has a standalone port, 32 has a breakage, 64 has a priority
- *        1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port
- *       11     8  applied index; of a witness, the index up to which it has scanned the log
- *       19        run id, version and host, each as one byte of size and the text
- *                 with flag 4: its port and tls_port (2 bytes each), its host and hostname
- *                 with flag 16: standalone_port and standalone_tls_port (2 bytes each)
- *                 with flag 32: that text
- *                 with flag 64: the priority (4 bytes)
+ *                 16 has a standalone port, 32 has a breakage, 64 has a priority, 128 has a
+ * failover 1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port 11     8  applied
+ * index; of a witness, the index up to which it has scanned the log 19        run id, version and
+ * host, each as one byte of size and the text with flag 4: its port and tls_port (2 bytes each),
+ * its host and hostname with flag 16: standalone_port and standalone_tls_port (2 bytes each) with
+ * flag 32: that text with flag 64: the priority (4 bytes) with flag 128: refuses_flushes,
+ * has_cut_over, primary (1 byte each), term (8)
  *
- * Later versions may add flags and append fields; the reader ignores both. Pure. */
+ * Later versions may append fields, which the reader ignores. Pure. */
 #pragma once
 
 #include "base/buffer.h"
@@ -30,6 +29,19 @@ struct profile_announcement {
     uint16_t port, tls_port;
     char host[PROFILE_HOST_SIZE], hostname[PROFILE_HOST_SIZE];
 };
+
+/* The effect of the REPLICAOF commands that the node has received: replication/flush_guard.h. */
+struct profile_failover {
+    bool refuses_flushes;
+    bool has_cut_over; /* it has received NO ONE for the cluster's recent cut-over from a Redis */
+    uint8_t primary;   /* the member that a recent REPLICAOF has named; 0: none */
+    uint64_t term;     /* in which it did */
+};
+
+static inline bool profile_failover_equal(struct profile_failover a, struct profile_failover b) {
+    return a.refuses_flushes == b.refuses_flushes && a.has_cut_over == b.has_cut_over &&
+           a.primary == b.primary && a.term == b.term;
+}
 
 struct profile {
     bool serves;      /* it has its data and a working disk; an election does not change this */
@@ -46,6 +58,7 @@ struct profile {
     char host[PROFILE_HOST_SIZE]; /* for clients; a name is not resolved */
     struct profile_announcement cluster;
     char breakage[PROFILE_BREAKAGE_SIZE]; /* its clients' commands that shards would break, or "" */
+    struct profile_failover failover;
 };
 
 /* Whether it is one of the ports for data clients. */

@@ -7,6 +7,7 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/net/connector.h"
+#include "src/server/peer/peers.h"
 #include "src/server/replication/source.h"
 
 /* A member that has just started accepts connections before its profile arrives. */
@@ -40,23 +41,41 @@ static bool is_announced(const struct profile *profile, struct source_address ad
             port == (cluster->tls_port != 0 ? cluster->tls_port : profile->tls_port));
 }
 
-enum address_owner member_address_owner(const struct server *server,
-                                        struct source_address address) {
+/* A Sentinel resolves a member's host name, and sends the IP address. */
+static bool has_host(const struct server *server, const struct member *member, struct bytes host) {
+    return is_same_host(host, member->host) ||
+           (server->peers != NULL &&
+            is_same_host(host, peers_ip_address(server->peers, member->id)));
+}
+
+uint32_t member_address_nodes(const struct server *server, struct source_address address) {
     const struct members *members = replica_members(server->replica);
-    bool is_in_doubt = false;
+    uint32_t nodes = 0;
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         const struct member *member = &members->at[i];
         struct profile profile;
-        bool is_known = profiles_find(server, member, &profile);
-        bool has_host = is_same_host(address.host, member->host);
-        if ((has_host && profiles_has_port(server, member, address.port)) ||
+        (void)profiles_find(server, member, &profile);
+        if ((has_host(server, member, address.host) &&
+             profiles_has_port(server, member, address.port)) ||
             is_announced(&profile, address))
-            return ADDRESS_OF_MEMBER;
-        is_in_doubt |= has_host && !is_known;
+            nodes |= 1u << member->id;
     }
     if (is_loopback(address.host) &&
         client_ports_to_own(&server->config, address.port) == config_own_port(&server->config))
-        return ADDRESS_OF_MEMBER;
+        nodes |= 1u << server->identity.id;
+    return nodes;
+}
+
+enum address_owner member_address_owner(const struct server *server,
+                                        struct source_address address) {
+    if (member_address_nodes(server, address) != 0) return ADDRESS_OF_MEMBER;
+    const struct members *members = replica_members(server->replica);
+    bool is_in_doubt = false;
+    for (uint32_t i = 0; members != NULL && i < members->count; i++) {
+        struct profile profile;
+        is_in_doubt |= is_same_host(address.host, members->at[i].host) &&
+                       !profiles_find(server, &members->at[i], &profile);
+    }
     return is_in_doubt && !source_is_followed(server_source(server)) ? ADDRESS_IN_DOUBT
                                                                      : ADDRESS_OF_OTHER;
 }

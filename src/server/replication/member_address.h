@@ -17,6 +17,9 @@ enum address_owner {
     ADDRESS_IS_SILENT, /* likewise, and it accepts no connection */
 };
 
+/* The members that are known by this address, as bits 1 << id. Several may announce the same. */
+uint32_t member_address_nodes(const struct server *server, struct source_address address);
+
 /* Never ADDRESS_IS_SILENT. A cluster that follows a source is in no doubt: it is read-only anyway.
  */
 enum address_owner member_address_owner(const struct server *server, struct source_address address);

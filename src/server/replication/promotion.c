@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/cluster/status.h"
-#include "src/server/persistence/last_run.h"
+#include "src/server/replication/flush_guard.h"
 #include "src/server/replication/source.h"
 #include "src/server/state/submission.h"
 
@@ -88,6 +88,7 @@ void promotion_expect(struct server *server) {
 static void await_end(struct server *server, struct promotion *promotion) {
     const struct source_state *source = server_source(server);
     if (!source_is_followed(source)) {
+        flush_guard_note_promoted(server);
         promotion->step = STEP_TRANSFER;
         promotion->deadline_us =
             clock_us() + TRANSFER_ELECTIONS * replica_timing(server->replica).election_us;
@@ -131,9 +132,6 @@ static void await_leadership(struct server *server, struct promotion *promotion)
 }
 
 void promotions_tend(struct server *server) {
-    /* A node that does not serve yet may be replaying an earlier migration. */
-    if (UNLIKELY(source_is_followed(server_source(server))) && replica_serves(server->replica))
-        last_run_restrict_flushes(server, false);
     struct promotion *next;
     for (struct promotion *promotion = server->promotions; promotion != NULL; promotion = next) {
         next = promotion->next;

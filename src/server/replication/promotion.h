@@ -17,8 +17,7 @@ void promotion_expect(struct server *server);
  * until this node stops leading. */
 bool promotion_is_active(const struct server *server);
 
-/* In each event-loop iteration. Once the cluster follows a Redis, REPLICAOF NO ONE means a
- * cut-over, so this also lifts the restriction that an earlier one has imposed. */
+/* In each event-loop iteration. */
 void promotions_tend(struct server *server);
 /* When the server closes, after all clients are gone. */
 void promotions_clear(struct server *server);

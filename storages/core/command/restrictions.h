@@ -15,6 +15,11 @@ enum restriction {
 enum { COMMAND_ID_REPLICAOF = 785, COMMAND_ID_SLAVEOF };
 
 #define REPLY_NO_REPLICAS "NOREPLICAS Not enough good replicas to write."
+/* The address follows. A script's call gets none, because its reply is the same on every node. */
+#define REPLY_NOT_DETACHED                                                                         \
+    "ERR REPLICAOF NO ONE does not detach this node, so the flush would empty the whole cluster: " \
+    "use RAFT LEAVE to remove the node. To flush the cluster, use another node, or first send "    \
+    "this one REPLICAOF"
 
 /* The error for a command that these restrictions forbid, or NULL. */
 static inline const char *restriction_refusal(uint8_t restrictions, const struct command *command) {
@@ -22,8 +27,6 @@ static inline const char *restriction_refusal(uint8_t restrictions, const struct
         return REPLY_NO_REPLICAS;
     if ((restrictions & RESTRICT_FLUSHES) != 0 &&
         (strcmp(command->name, "flushall") == 0 || strcmp(command->name, "flushdb") == 0))
-        return "ERR REPLICAOF NO ONE does not detach this node, so the flush would empty the whole "
-               "cluster: use RAFT LEAVE to remove the node. To flush the cluster, use another "
-               "node, or first send this one REPLICAOF with the address of any member";
+        return REPLY_NOT_DETACHED " with the address of any member";
     return NULL;
 }

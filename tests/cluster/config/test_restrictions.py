@@ -115,6 +115,113 @@ def test_flush_after_cut_over():
         check(NOT_DETACHED in ask(node, "FLUSHALL"), "the replay of the migration lifts nothing")
 
 
+def refusing(members):
+    """The nodes that refuse a flush, on which INFO must agree."""
+    found = [node for node in members.running() if NOT_DETACHED in ask(node, "FLUSHDB")]
+    expect([node for node in members.running() if Connection(node).info("flush_refused") == "1"], found, "INFO")
+    return found
+
+
+def others(members, node):
+    return [other for other in members if other is not node]
+
+
+def promote(members):
+    node = members.follower()
+    expect(ask(node, "REPLICAOF NO ONE"), "+OK", "REPLICAOF NO ONE")
+    await_fact(lambda: all(ask(other, "ROLE")[2] == node.address[1] for other in others(members, node)), "it leads")
+    return node
+
+
+def test_failover_is_completed():
+    with three_nodes() as members:
+        node = promote(members)
+        first, second = others(members, node)
+        expect(first.do("REPLICAOF", *second.address), "+OK", "the address of a third member")
+        expect(refusing(members), [node], "the failover is not complete")
+        expect([first.do("REPLICAOF", *node.address), ask(node, "FLUSHDB")], ["+OK"] * 2, "NO ONE came first")
+        expect(second.do("REPLICAOF", *node.address), "+OK", "the remaining member")
+
+        expect(second.do("REPLICAOF", *first.address), "+OK", "REPLICAOF before NO ONE")
+        expect(pipeline(first, "REPLICAOF NO ONE", "FLUSHDB"), ["+OK"] * 2, "NO ONE came last")
+
+        await_fact(lambda: ask(node, "ROLE")[2] == first.address[1], "the leader has changed")
+        expect(ask(node, "REPLICAOF NO ONE"), "+OK", "a later NO ONE")
+        await_fact(lambda: ask(first, "ROLE")[0] == "slave", "the leader has changed again")
+        expect(ask(first, "REPLICAOF NO ONE"), "+OK", "a node that another member has named in an earlier term")
+        expect(set(refusing(members)), {node, first}, "earlier failovers excuse nothing")
+
+        remedy = ask(node, "FLUSHDB").split()[-3:]
+        expect([remedy[0], node.do(*remedy), refusing(members)], ["REPLICAOF", "+OK", [first]], "the error's remedy")
+        replies = pipeline(second, "MULTI", ["SLAVEOF", *first.address], "CLIENT KILL TYPE pubsub", "EXEC")
+        expect(replies[-1][0], "+OK", "the transaction of a Sentinel")
+        await_fact(lambda: not refusing(members), "it completes the failover too")
+
+
+def test_failover_by_any_address():
+    cluster = nodes.Cluster(build.SERVER, 3, standalone=True)
+    for number, node in enumerate(cluster.nodes):
+        node.command += ["--replica-announce-ip", f"node-{number}.invalid", "--cluster-announce-ip", "shared.invalid",
+                         "--cluster-announce-port", "7000"]
+    with cluster as members:
+        nodes.avoid_elections(members)
+        for address in (lambda node: node.standalone, lambda node: ("localhost", node.address[1]),
+                        lambda node: (f"NODE-{members.index(node)}.invalid", node.address[1])):
+            node = promote(members)
+            other = others(members, node)[0]
+            expect([other.do("REPLICAOF", "shared.invalid", 7000), refusing(members)], ["+OK", [node]], "no one's own")
+            expect([other.do("REPLICAOF", *address(node)), refusing(members)], ["+OK", []], f"{address(node)}")
+
+
+def test_failover_by_resolved_address():
+    """127.1 stands for a host name: it resolves to another spelling."""
+    cluster = nodes.Cluster(build.SERVER, 2, ["--raft-secret", shards.SECRET])
+    for node in cluster.nodes:
+        node.command = [word.replace("127.0.0.1:", "127.1:") for word in node.command]
+    with cluster as members:
+        nodes.avoid_elections(members)
+        node = promote(members)
+        expect(ask(node, "FLUSHDB").split()[-2], "127.1", "the member's host")
+        expect([others(members, node)[0].do("REPLICAOF", *node.address), refusing(members)], ["+OK", []], "its IP")
+
+
+def test_failover_and_restarts():
+    with three_nodes() as members:
+        node = promote(members)
+        nodes.set_election_timeout(members, 500)
+        restart(node, members)
+        expect(refusing(members), [node], "after a restart")
+        expect(others(members, node)[0].do("REPLICAOF", *node.address), "+OK", "REPLICAOF")
+        await_fact(lambda: not refusing(members), "the failover is complete")
+        restart(node, members)
+        expect(refusing(members), [], "after another restart")
+
+
+def test_failover_during_an_upgrade():
+    with three_nodes("--raft-peer-protocol", "23") as members:
+        node = promote(members)
+        for other in others(members, node):
+            expect(pipeline(other, ["REPLICAOF", *node.address], "SET key 1"), ["+OK"] * 2, "REPLICAOF")
+        expect(refusing(members), [node], "as in 0.23")
+
+
+@pytest.mark.parametrize("witnesses", [0, 1])
+def test_cut_over_on_every_node(witnesses):
+    with nodes.Cluster(build.SERVER, 3, witnesses=witnesses) as members, \
+            RedisServer("repl-diskless-sync-delay 0") as redis:
+        data = nodes.Members(members[:3 - witnesses])
+        nodes.avoid_elections(data)
+        for _ in range(2):
+            expect(data[0].do("REPLICAOF", *redis.address, "DISCARD"), "+OK", "REPLICAOF")
+            await_fact(lambda: all(Connection(node).info("source_state") == "streaming" for node in data), "the sync")
+            for node in data:
+                expect(refusing(data), data[1:data.index(node)], "the cut-over has not reached every node")
+                expect(ask(node, "REPLICAOF NO ONE"), "+OK", "the cut-over")
+            await_fact(lambda: not refusing(data), "the cut-over has reached every node")
+            node = promote(data)
+            expect(refusing(data), [node], "a later NO ONE")
+
+
 # --- min-replicas-to-write ----------------------------------------------------------------------------------------
 
 FENCED = (

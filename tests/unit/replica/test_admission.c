@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "src/replica/session/driver_checks.h"
 #include "src/replica/state/replica_internal.h"
 #include "storages/core/command/restrictions.h"
 #include "storages/core/keyspace/storages.h"
@@ -256,6 +257,22 @@ Test(admission, restricted_writes_are_refused_in_scripts_too, .init = begin, .fi
     replica_restrict(replica, RESTRICT_WRITES, false);
     exchange(client, catches, ":0\r\n");
     exchange(client, "EXISTS k\r\n", ":1\r\n");
+}
+
+Test(admission, a_refused_flush_names_the_remedy, .init = begin, .fini = end) {
+    const struct member *self = &replica_members(replica)->at[0];
+    char expected[600];
+    snprintf(expected, sizeof(expected), "-" REPLY_NOT_DETACHED " %s %u\r\n", self->host,
+             self->port);
+    replica_restrict(replica, RESTRICT_FLUSHES, true);
+    exchange(client, "FLUSHDB\r\n", expected);
+    exchange(client, "SET k 1\r\n", "+OK\r\n");
+    struct raft *raft = replica->raft;
+    replica->raft = NULL; /* as while it reads its log again */
+    struct verdict verdict = check_restricted_command(
+        replica, client->session, &(struct command){.name = "flushall"}, (struct bytes){0});
+    replica->raft = raft;
+    cr_expect_str_eq(verdict.text, REPLY_NOT_DETACHED " with the address of any member");
 }
 
 Test(admission, the_earlier_of_two_reasons_decides_a_command) {

@@ -83,6 +83,20 @@ Test(profile, appends_the_priority) {
     buffer_clear(&out);
 }
 
+Test(profile, appends_the_failover) {
+    struct profile profile = {.has_priority = true, .failover = {true, false, 3, 258}}, again;
+    struct buffer out = {0};
+    profile_encode(&profile, &out);
+    struct bytes body = buffer_bytes(&out);
+    cr_expect_eq((uint8_t)body.data[0], 64 + 128);
+    cr_expect(bytes_equal(bytes_slice(body, body.size - 11, 11), BYTES("\1\0\3\2\1\0\0\0\0\0\0")));
+    for (size_t size = 0; size < body.size; size++)
+        cr_expect_eq(profile_decode(bytes_slice(body, 0, size), &again), ERROR_TRUNCATED);
+    cr_assert_eq(profile_decode(body, &again), ERROR_NONE);
+    cr_expect(profile_failover_equal(again.failover, profile.failover));
+    buffer_clear(&out);
+}
+
 Test(profile, tells_a_working_witness_from_a_node_that_serves) {
     struct profile profile = {.is_working_witness = true}, again;
     struct buffer out = {0};

@@ -12,6 +12,7 @@
 #include "src/server/client/client.h"
 #include "src/server/client/leader_notice.h"
 #include "src/server/client/listener.h"
+#include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
@@ -279,6 +280,7 @@ static void note_state(struct server *server) {
     clock_warnings_log(&state->clock_warnings, server);
     status_log_fetches(&state->status_log, server);
     membership_note(server);
+    if (runs) admission_tend(server);
     if (runs) note_transfers(server);
     if (runs) witness_log_update(&state->witness_log, server);
     flush_guard_tend(server);

@@ -727,6 +727,7 @@ struct replica_change_status replica_change_status(struct replica *replica, uint
 
 void replica_change_forget(struct replica *replica, uint64_t ticket) {
     struct open_change *open = find_change(replica, ticket);
-    bool ends = open != NULL && open->change.kind == REPLICA_REPLACE;
+    bool ends =
+        open != NULL && (open->change.kind == REPLICA_REPLACE || open->change.kind == REPLICA_ADD);
     if (ends) open->ticket = 0;
 }

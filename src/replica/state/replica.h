@@ -512,7 +512,7 @@ uint64_t replica_change_members(struct replica *replica, const struct replica_ch
  * goes by itself, some time after its end. */
 struct replica_change_status replica_change_status(struct replica *replica, uint64_t ticket);
 /* Nobody waits for it any more. What was begun goes on; a node that has not come yet is not awaited
- * in another one's place any more. */
+ * in another one's place any more, and the leader is not asked again to add one. */
 void replica_change_forget(struct replica *replica, uint64_t ticket);
 
 /* --- snapshots ------------------------------------------------------------------------------ */

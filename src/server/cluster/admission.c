@@ -7,10 +7,15 @@
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
+#include "storages/core/command/levels.h"
 
 enum { JOINS_MAX = 8 };
 /* A name server may be as silent as a machine that is gone. */
 static const uint64_t look_us = 10 * 1000 * 1000;
+/* A joining node asks ten times a second. */
+static const uint64_t silence_us = 500 * 1000;
+/* For the link to a learner that another member has admitted without this one's knowledge. */
+static const uint64_t link_wait_us = 5000 * 1000;
 
 /* A node that asks to join, and what was begun for it. */
 struct join {
@@ -20,6 +25,11 @@ struct join {
     uint64_t began_us;             /* to look whose place it is at; 0: not begun */
     bool was_rejected;             /* a node with --cluster keeps asking, which is logged once */
     struct founding_address place; /* where it is, as members call it */
+    bool is_unadmitted;            /* it may be in a configuration, but has no identity */
+    bool is_listed;      /* in the committed configuration, when the node had stopped asking */
+    uint64_t settled_us; /* since when that has been unchanged under a leader; 0: it has not */
+    uint64_t removal;    /* the ticket for removing it */
+    uint32_t removed_id; /* the leader has removed it, but this node's log still lists it */
 };
 
 struct admission {
@@ -222,6 +232,19 @@ static void hold_witness(const struct server *server, struct joining_answer *ans
                     LEVEL_OF_WITNESSES, __builtin_ctz(older));
 }
 
+/* The node must not get an identity that is about to be removed. */
+static bool is_being_removed(struct server *server, struct join *join) {
+    if (join->removal != 0) {
+        struct replica_change_status status = replica_change_status(server->replica, join->removal);
+        if (status.state == REPLICA_CHANGE_OPEN) return true;
+        join->removal = join->settled_us = 0;
+        join->removed_id = status.state == REPLICA_CHANGE_DONE ? status.id : 0;
+    }
+    const struct member *member = find_uuid(replica_members(server->replica), join->uuid);
+    if (member == NULL || member->id != join->removed_id) join->removed_id = 0;
+    return join->removed_id != 0;
+}
+
 void admission_answer(struct server *server, const struct joining_question *question,
                       struct joining_answer *answer) {
     bool runs = server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING;
@@ -250,7 +273,17 @@ void admission_answer(struct server *server, const struct joining_question *ques
         hold_witness(server, answer);
         return;
     }
-    if (give_place(server, question, answer)) return;
+    struct join *join = join_of(server, question->self.uuid);
+    join->asked_us = clock_us();
+    join->settled_us = 0;
+    if (is_being_removed(server, join)) {
+        answer_with(answer, JOINING_WAITS, "it is removing the learner of an earlier request");
+        return;
+    }
+    if (give_place(server, question, answer)) {
+        join->is_unadmitted = false;
+        return;
+    }
     if (raft_leader(replica_raft(server->replica)) == 0) {
         answer_with(
             answer, JOINING_WAITS,
@@ -259,8 +292,6 @@ void admission_answer(struct server *server, const struct joining_question *ques
         return;
     }
     if (!has_address(server, question, answer)) return;
-    struct join *join = join_of(server, question->self.uuid);
-    join->asked_us = clock_us();
     if (join->ticket == 0 && !find_place(server, question, join)) {
         answer_with(answer, JOINING_WAITS, "it is probing the addresses of unreachable members");
         return;
@@ -271,4 +302,52 @@ void admission_answer(struct server *server, const struct joining_question *ques
         return;
     }
     look_at_ticket(server, join, answer);
+    /* An older node would not report that another member has admitted it. */
+    join->is_unadmitted =
+        answer->state == JOINING_WAITS && question->protocol >= LEVEL_OF_JOIN_RECEIPTS;
+}
+
+void admission_note_admitted(struct server *server, const char *uuid) {
+    join_of(server, uuid)->is_unadmitted = false;
+}
+
+/* A replacement stays, because the operator's RAFT ADD has succeeded and would not be repeated. */
+static void remove_if_missing(struct server *server, struct join *join) {
+    const struct raft *raft = replica_raft(server->replica);
+    const struct member *member = find_uuid(raft_members(raft), join->uuid);
+    if (!raft_members_are_committed(raft) || raft_leader(raft) == 0) {
+        join->settled_us = 0;
+        return;
+    }
+    if (member != NULL && (member->flags != MEMBER_PROMOTE || member->replaces != 0 ||
+                           is_linked(server, member->id))) {
+        join->is_unadmitted = false;
+        return;
+    }
+    if (join->settled_us == 0 || join->is_listed != (member != NULL))
+        join->settled_us = server->turn_began_us;
+    join->is_listed = member != NULL;
+    if (server->turn_began_us - join->settled_us < link_wait_us) return;
+    if (member == NULL) {
+        join->is_unadmitted = false; /* A later learner would be due to another member's request. */
+        return;
+    }
+    struct replica_change change = {.kind = REPLICA_REMOVE, .id = member->id};
+    join->removal = replica_change_members(server->replica, &change, server_moment(server));
+    if (join->removal == 0) return;
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "Members: removing node %u at %s:%u, which stopped before its admission", member->id,
+             member->host, member->port);
+}
+
+void admission_tend(struct server *server) {
+    for (uint32_t i = 0; i < JOINS_MAX; i++) {
+        struct join *join = &server->admission->joins[i];
+        if (LIKELY(join->ticket == 0 && !join->is_unadmitted) ||
+            server->turn_began_us < join->asked_us + silence_us)
+            continue;
+        replica_change_forget(server->replica, join->ticket);
+        join->ticket = 0;
+        if (join->is_unadmitted && !is_being_removed(server, join)) remove_if_missing(server, join);
+    }
 }

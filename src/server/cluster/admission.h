@@ -6,7 +6,11 @@
  *
  * A node says of itself where it is by a number mostly, while members have names. If one is down it
  * may be this very machine with an empty disk: who answers at its address is found out first, and
- * the node goes by the member's name then. */
+ * the node goes by the member's name then.
+ *
+ * A node may stop before it is admitted. Its request is then withdrawn. If the leader has already
+ * logged it, the member removes the learner, which is safe because the node has no identity yet: it
+ * can simply ask again. */
 #pragma once
 
 #include "src/server/cluster/address_probe.h"
@@ -20,3 +24,7 @@ const struct address_probe *admission_look(struct server *server,
                                            const struct founding_address *address);
 void admission_answer(struct server *server, const struct joining_question *question,
                       struct joining_answer *answer);
+/* The node has its identity, so its learner must stay. */
+void admission_note_admitted(struct server *server, const char *uuid);
+/* In each event-loop iteration of a running node. */
+void admission_tend(struct server *server);

@@ -166,6 +166,10 @@ static void on_join_asked(void *context, const struct joining_question *question
     admission_answer(context, question, answer);
 }
 
+static void on_join_ended(void *context, const char *uuid) {
+    admission_note_admitted(context, uuid);
+}
+
 static bool on_is_in_touch(void *context, uint32_t id) {
     const struct server *server = context;
     if (server->replica == NULL || replica_raft(server->replica) == NULL) return false;
@@ -252,6 +256,7 @@ static const struct peers_handlers *handlers_of(struct server *server,
         .planned = on_planned,
         .cluster_found = on_cluster_found,
         .join_asked = on_join_asked,
+        .join_ended = on_join_ended,
         .is_in_touch = on_is_in_touch,
         .outside = on_outside,
         .refused = on_refused,

@@ -27,7 +27,7 @@ enum frame_kind {
     FRAME_ANSWER,
     FRAME_ADDRESS, /* port 2, host */
     FRAME_JOIN,    /* joining.h: the question */
-    FRAME_JOINED,  /* the answer */
+    FRAME_JOINED,  /* the answer; from version 24 on, an empty one from the admitted node */
     FRAME_PLAN,    /* bootstrap_plan.h; from version 8 on. An empty one asks for it */
     /* Between shards, from version 12 on (peer_shards.c). */
     FRAME_INTRODUCTION, /* the format of FRAME_JOIN: the sender's address, and the one it dialled */

@@ -107,6 +107,16 @@ static void note_rejection(struct link *link, const char *text) {
     set_timer(link, rejected_seconds);
 }
 
+/* A member that was asked would otherwise conclude that this node stopped before its admission. */
+static void send_receipts(struct peers *peers) {
+    for (uint32_t i = 0; i < peers->config.list_count; i++) {
+        struct link *link = peers->config.joins ? &peers->peer[i].control : &peers->peer[i].bulk;
+        if (link->purpose == LINK_JOIN && link->state == LINK_READY &&
+            link->protocol >= LEVEL_OF_JOIN_RECEIPTS)
+            send_text_frame(link, FRAME_JOINED, BYTES(""));
+    }
+}
+
 bool take_joined(struct link *link, struct bytes body) {
     struct peers *peers = link->peers;
     struct joining_answer answer;
@@ -123,6 +133,7 @@ bool take_joined(struct link *link, struct bytes body) {
         break;
     case JOINING_DONE:
         peers->guest->decided = true;
+        send_receipts(peers);
         peers->handlers.founded(peers->handlers.context, &answer.identity);
         break;
     case JOINING_REFUSED:

@@ -158,6 +158,10 @@ bool take_frame(struct link *link, const struct frame *frame) {
         return take_join(link, head);
     if (kind == FRAME_JOINED && ready && !link->accepted && link->purpose == LINK_JOIN)
         return take_joined(link, head);
+    if (kind == FRAME_JOINED && ready && link->purpose == LINK_JOIN) {
+        link->peers->handlers.join_ended(link->peers->handlers.context, link->other_uuid);
+        return true;
+    }
     if (kind == FRAME_HELLO && link->state == LINK_HELLO) {
         return link->accepted ? acceptor_takes_hello(link, head) : dialler_takes_hello(link, head);
     }

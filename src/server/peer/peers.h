@@ -70,6 +70,8 @@ struct peers_handlers {
     /* A node with an empty directory asks to join: fills the answer. It will ask again. */
     void (*join_asked)(void *context, const struct joining_question *question,
                        struct joining_answer *answer);
+    /* That node has received its identity, from any member. */
+    void (*join_ended)(void *context, const char *uuid);
     /* Whether this node hears a leader, other than the node with this id. */
     bool (*is_in_touch)(void *context, uint32_t id);
     /* A member that has proved itself says that the configuration committed at this index does not

@@ -536,6 +536,27 @@ Test(replica_members, a_place_that_nobody_asks_for_any_more_is_not_given) {
     replica_box_clear(&box);
 }
 
+Test(replica_members, a_withdrawn_request_adds_no_learner) {
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3), asked = leader % 3 + 1;
+    struct replica_change join = add(&box, 4);
+    struct replica_change move = {
+        .kind = REPLICA_MOVE, .id = asked, .member = {.host = "elsewhere", .port = 1}};
+    struct replica *replica = box.replicas[asked];
+    box.cut[asked] = true;
+    uint64_t joins = replica_change_members(replica, &join, replica_box_moment(&box, asked));
+    uint64_t moves = replica_change_members(replica, &move, replica_box_moment(&box, asked));
+    replica_box_run(&box, 500 * 1000);
+    replica_change_forget(replica, joins);
+    replica_change_forget(replica, moves); /* Other changes go on. */
+    replica_change_forget(replica, 0);
+    box.cut[asked] = false;
+    replica_box_run(&box, 5 * 1000 * 1000);
+    cr_expect_eq(members_of(&box, leader)->count, 3);
+    cr_expect_str_eq(members_find(members_of(&box, leader), asked)->host, "elsewhere");
+    replica_box_clear(&box);
+}
+
 /* A name in the order, a number in the newcomer's own word: only who looks there knows that they
  * are one. */
 Test(replica_members, a_node_that_stands_under_another_address_takes_the_place) {

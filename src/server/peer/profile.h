@@ -6,13 +6,16 @@
  *
  *   offset  size  field
  *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement, 8 is a working witness,
- *                 16 has a standalone port, 32 has a breakage, 64 has a priority, 128 has a
- * failover 1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port 11     8  applied
- * index; of a witness, the index up to which it has scanned the log 19        run id, version and
- * host, each as one byte of size and the text with flag 4: its port and tls_port (2 bytes each),
- * its host and hostname with flag 16: standalone_port and standalone_tls_port (2 bytes each) with
- * flag 32: that text with flag 64: the priority (4 bytes) with flag 128: refuses_flushes,
- * has_cut_over, primary (1 byte each), term (8)
+ *                 16 has a standalone port, 32 has a breakage, 64 has a priority,
+ *                 128 has a failover
+ *        1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port
+ *       11     8  applied index; of a witness, the index up to which it has scanned the log
+ *       19        run id, version and host, each as one byte of size and the text
+ *                 with flag 4: its port and tls_port (2 bytes each), its host and hostname
+ *                 with flag 16: standalone_port and standalone_tls_port (2 bytes each)
+ *                 with flag 32: that text
+ *                 with flag 64: the priority (4 bytes)
+ *                 with flag 128: refuses_flushes, has_cut_over, primary (1 byte each), term (8)
  *
  * Later versions may append fields, which the reader ignores. Pure. */
 #pragma once

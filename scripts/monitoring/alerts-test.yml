@@ -182,6 +182,32 @@ tests:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations: {summary: "a does not replicate from its Redis source. See source_error in INFO."}
 
+  - name: "HamokConfigEditSkipped: the edit on b was applied by a command at once"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_config_edits_skipped{instance="a"}', values: '0 1x5'}
+      - {series: 'hamok_config_edits_skipped{instance="b"}', values: '0 0 0 1 0 0'}
+    alert_rule_test:
+      - {alertname: HamokConfigEditSkipped, eval_time: 1m}
+      - alertname: HamokConfigEditSkipped
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a has skipped an edit of its configuration. See its server log."}
+
+  - name: "HamokConfigEditPending: a rolling restart of twenty minutes does not count"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_config_edits_pending{instance="a"}', values: '1x40'}
+      - {series: 'hamok_config_edits_pending{instance="b"}', values: '0x14 1x19 0x5'}
+    alert_rule_test:
+      - {alertname: HamokConfigEditPending, eval_time: 29m}
+      - alertname: HamokConfigEditPending
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "A configuration edit on a waits for other nodes. See its server log."}
+
   - name: "HamokSlowFsync: a is slow, b is fast"
     interval: 1m
     input_series:

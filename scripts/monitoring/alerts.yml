@@ -81,6 +81,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not replicate from its Redis source. See source_error in INFO."
+      - alert: HamokConfigEditSkipped
+        expr: hamok_config_edits_skipped > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has skipped an edit of its configuration. See its server log."
+      - alert: HamokConfigEditPending
+        expr: hamok_config_edits_pending > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "A configuration edit on {{ $labels.instance }} waits for other nodes. See its server log."
 
   - name: hamok-witnesses
     rules:

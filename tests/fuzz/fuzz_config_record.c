@@ -15,8 +15,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         CHECK(copy->value == item->value);
         CHECK(config_item_base(copy) == config_item_base(item));
         CHECK(copy->drop.value == item->drop.value);
+        CHECK(copy->skipped.parts == item->skipped.parts);
         CHECK(config_record_current(&decoded, buffer_bytes(&item->name)) == 0);
     }
+    CHECK(decoded.default_passwords == record.default_passwords);
+    CHECK(bytes_equal(buffer_bytes(&decoded.states), buffer_bytes(&record.states)));
+    CHECK(config_hashes_have(&decoded.overwritten, 9) ==
+          config_hashes_have(&record.overwritten, 9));
     config_record_clear(&record);
     config_record_clear(&decoded);
     buffer_clear(&text);

@@ -5,13 +5,23 @@
  *   NAME VALUE IS_UNSETTLED     for each item
  *   end 0 0
  *
- * Release 0.22 reads and writes only those. Later ones add:
+ * Release 0.22 reads and writes only those. Release 0.23 adds:
  *
  *   tracked IS_TRACKED 0
  *   NAME OVERRODE FLAGS         for each item that has either, followed by
  *   replaced VALUE 0            with IS_REPLACED
  *   kept VALUE 0, since SINCE IS_TRACKED, and drop VALUE BASIS, with IS_KEPT
- *   end 0 0 */
+ *   end 0 0
+ *
+ * Later ones add:
+ *
+ *   passwords DEFAULT_PASSWORDS 0
+ *   state HASH 0                for each state
+ *   overwritten HASH 0          for each such line
+ *   NAME WANTED PARTS           for each skipped edit
+ *   end 0 0
+ *
+ * Each release ignores what follows its last "end". */
 #include "src/server/config/config_record.h"
 
 #include <inttypes.h>
@@ -36,6 +46,8 @@ void config_record_clear(struct config_record *record) {
         memory_release(config_record_at(record, i));
     }
     table_destroy(record->items);
+    buffer_clear(&record->states);
+    buffer_clear(&record->overwritten);
     *record = (struct config_record){0};
 }
 
@@ -67,6 +79,16 @@ uint64_t config_record_current(const struct config_record *record, struct bytes 
     return item == NULL ? 0 : item->current;
 }
 
+void config_hashes_add(struct buffer *hashes, uint64_t hash) {
+    buffer_append(hashes, &hash, sizeof(hash));
+}
+
+bool config_hashes_have(const struct buffer *hashes, uint64_t hash) {
+    for (size_t at = 0; at < hashes->size; at += sizeof(hash))
+        if (memcmp(hashes->data + at, &hash, sizeof(hash)) == 0) return true;
+    return false;
+}
+
 /* --- encoding --------------------------------------------------------------------------------- */
 
 struct line {
@@ -77,6 +99,25 @@ struct line {
 static void put_line(struct buffer *out, struct line line) {
     config_print_quoted(out, line.word);
     buffer_append_format(out, " %" PRIu64 " %" PRIu64 "\n", line.first, line.second);
+}
+
+static void put_hashes(struct buffer *out, struct bytes word, const struct buffer *hashes) {
+    const uint64_t *at = (const void *)hashes->data;
+    for (size_t i = 0; i < hashes->size / sizeof(*at); i++)
+        put_line(out, (struct line){word, at[i], 0});
+}
+
+static void put_states(const struct config_record *record, struct buffer *out) {
+    put_line(out, (struct line){BYTES("passwords"), record->default_passwords, 0});
+    put_hashes(out, BYTES("state"), &record->states);
+    put_hashes(out, BYTES("overwritten"), &record->overwritten);
+    for (uint32_t i = 0; i < config_record_count(record); i++) {
+        const struct config_item *item = config_record_at(record, i);
+        if (item->skipped.parts != 0)
+            put_line(out, (struct line){buffer_bytes(&item->name), item->skipped.wanted,
+                                        item->skipped.parts});
+    }
+    put_line(out, (struct line){.word = BYTES("end")});
 }
 
 void config_record_encode(const struct config_record *record, struct buffer *out) {
@@ -106,6 +147,7 @@ void config_record_encode(const struct config_record *record, struct buffer *out
         put_line(out, (struct line){BYTES("drop"), item->drop.value, item->drop.basis});
     }
     put_line(out, (struct line){.word = BYTES("end")});
+    put_states(record, out);
 }
 
 static bool take_line(struct bytes *rest, struct config_words *words, struct line *line) {
@@ -117,13 +159,32 @@ static bool take_line(struct bytes *rest, struct config_words *words, struct lin
            number_parse_u64(words->at[2], &line->second);
 }
 
+static bool take_states(struct bytes text, struct config_words *words,
+                        struct config_record *record) {
+    struct line line;
+    if (!take_line(&text, words, &line)) return false;
+    record->default_passwords = line.first;
+    while (take_line(&text, words, &line)) {
+        if (bytes_equal(line.word, BYTES("end"))) return true;
+        if (bytes_equal(line.word, BYTES("state")))
+            config_hashes_add(&record->states, line.first);
+        else if (bytes_equal(line.word, BYTES("overwritten")))
+            config_hashes_add(&record->overwritten, line.first);
+        else
+            config_record_item(record, line.word)->skipped =
+                (struct skipped_edit){.parts = line.second, .wanted = line.first};
+    }
+    return false;
+}
+
 static bool take_kept_lines(struct bytes text, struct config_words *words,
                             struct config_record *record) {
     struct line line, replaced, kept, since, drop;
     if (!take_line(&text, words, &line)) return false;
     record->is_tracked = line.first != 0;
     while (take_line(&text, words, &line)) {
-        if (bytes_equal(line.word, BYTES("end"))) return true;
+        if (bytes_equal(line.word, BYTES("end")))
+            return text.size == 0 || take_states(text, words, record);
         struct config_item *item = config_record_item(record, line.word);
         item->overrode = line.first;
         if ((line.second & IS_REPLACED) != 0) {

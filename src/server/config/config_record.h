@@ -26,6 +26,12 @@ struct replaced_line {
     uint64_t value;
 };
 
+/* An edit that was skipped or cancelled, until the cluster or the line changes accordingly. */
+struct skipped_edit {
+    uint64_t parts;  /* of enum edit_part; 0: none */
+    uint64_t wanted; /* of a user: a hash of these parts in the line, or 0 without one */
+};
+
 struct config_item {
     struct buffer name; /* a directive, or "user:" and a user's name */
     uint64_t hash;      /* of the name */
@@ -39,6 +45,7 @@ struct config_item {
     struct kept_line kept;
     struct dropped_line drop;
     struct replaced_line replaced;
+    struct skipped_edit skipped;
 };
 
 /* What an edit is compared with. */
@@ -56,6 +63,14 @@ struct config_record {
     uint64_t cluster; /* a hash of the cluster's id */
     struct edit_position positions[EDIT_SCOPES];
     bool is_tracked; /* the history has noted every change since the previous start */
+    /* A hash of the passwords in `user default`, which is recorded like config_item.overrode. It is
+     * 0 without that line, or if an older release has written the record. */
+    uint64_t default_passwords;
+    /* Of uint64_t: a hash of the name and value of each setting and user that the cluster had at
+     * the previous start. It is empty if that is unknown. */
+    struct buffer states;
+    /* Likewise, of the user lines that the server has written and replaced again since then. */
+    struct buffer overwritten;
     struct table *items;
 };
 
@@ -68,6 +83,10 @@ struct config_item *config_record_item(struct config_record *record, struct byte
 struct config_item *config_record_find(const struct config_record *record,
                                        uint64_t hash); /* or NULL */
 uint64_t config_record_current(const struct config_record *record, struct bytes name);
+
+/* For `states` and `overwritten`. */
+void config_hashes_add(struct buffer *hashes, uint64_t hash);
+bool config_hashes_have(const struct buffer *hashes, uint64_t hash);
 
 void config_record_encode(const struct config_record *record, struct buffer *out);
 /* Into an empty record, which stays empty if the text is malformed or truncated. */

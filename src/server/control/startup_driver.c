@@ -355,7 +355,8 @@ void startup_driver_note_acl_save(struct server *server, struct bytes text) {
 
 void startup_driver_note_acl_load(struct server *server, struct bytes text) {
     struct log_arguments users = read_acl_text(server, text);
-    startup_note_acl_load(server->startup_driver->machine, &users);
+    startup_note_acl_load(server->startup_driver->machine, replica_storages(server->replica),
+                          &users);
     log_arguments_clear(&users);
 }
 

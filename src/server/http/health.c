@@ -393,7 +393,12 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){"warning", "A line was removed from only some of the nodes' files.",
                                "It stays in force. Restore it, or remove it on all data nodes.",
                                "operate/configuration.md"};
-    return facts->differing_directive != NULL ? describe_difference(facts) : health;
+    if (facts->differing_directive != NULL) return describe_difference(facts);
+    if (facts->has_skipped_edit)
+        return (struct health){"warning", "This node has skipped an edit of its configuration.",
+                               "The cluster's value applies. See the server log for the edit.",
+                               "operate/configuration.md"};
+    return health;
 }
 
 static struct health describe_vacant_slots(const struct health_facts *facts) {

@@ -47,10 +47,10 @@ struct health_facts {
     /* Search indexes on this node. */
     bool awaits_indexes; /* it is not ready before they are built */
     bool has_disabled_index, has_oversized_index;
-    bool awaits_edits, awaits_removal;            /* struct startup_status */
-    const char *edit_error, *differing_directive; /* or NULL */
-    bool lacks_replicas;                          /* for min-replicas-to-write */
-    bool is_fenced;                               /* it refuses writes for that reason */
+    bool awaits_edits, awaits_removal, has_skipped_edit; /* struct startup_status */
+    const char *edit_error, *differing_directive;        /* or NULL */
+    bool lacks_replicas;                                 /* for min-replicas-to-write */
+    bool is_fenced;                                      /* it refuses writes for that reason */
     bool has_crashed_graphs; /* vector graphs are disabled, and not by the configuration */
     /* With several shards. */
     uint32_t unreachable_shards, unavailable_slots;

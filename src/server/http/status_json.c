@@ -247,6 +247,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .edit_error = server->startup->edit_error[0] != '\0' ? server->startup->edit_error : NULL,
         .differing_directive = server->startup->differing_directive,
         .awaits_removal = server->startup->removal[0] != '\0',
+        .has_skipped_edit = server->startup->skipped_edits > 0,
         .lacks_replicas = server->lacks_replicas,
         .is_fenced = min_replicas_refuses_writes(server),
         .has_crashed_graphs = replica_search_graphs_crashed(server->replica),

@@ -1027,6 +1027,8 @@ DEFINE_NUMBER(raft_origin, replica_origin(facts->server->replica))
 DEFINE_NUMBER(raft_origins, replica_origin_count(facts->server->replica))
 DEFINE_NUMBER(busy_said, watchdog_said(facts->server->watchdog))
 DEFINE_NUMBER(partial_scripts, STATISTIC(partial_scripts))
+DEFINE_NUMBER(skipped_edits, facts->server->startup->skipped_edits)
+DEFINE_NUMBER(pending_edits, facts->server->startup->pending_edits)
 
 /* What only the leader knows of a member stands in its own INFO. */
 static void print_progress(const struct node_figures *node, struct buffer *out) {
@@ -1280,6 +1282,8 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_loop_turns", loop_turns),
     NUMBER("raft_busy_said", busy_said),
     NUMBER("raft_partial_scripts", partial_scripts),
+    NUMBER("raft_config_edits_skipped", skipped_edits),
+    NUMBER("raft_config_edits_pending", pending_edits),
     LINES(print_replica_statistics),
 };
 

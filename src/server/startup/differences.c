@@ -30,7 +30,9 @@ static bool users_differ(const struct step *step, bool logs) {
     if (users_match_cluster(step, &files->users)) return false;
     if (logs)
         step_log(
-            step, LOG_LEVEL_WARNING, "Without effect: %s (the cluster's users take precedence; %s)",
+            step, LOG_LEVEL_WARNING,
+            "Without effect: %s (the cluster's users take precedence; %s; removing a line deletes "
+            "its user)",
             files->has_acl_file ? CONFIG_STRING(step->startup->config, ACLFILE) : "user directives",
             files->has_acl_file
                 ? "ACL LOAD replaces them with the file's, ACL SAVE writes them to the file"
@@ -49,16 +51,19 @@ static bool password_differs(const struct step *step, bool logs) {
     bool is_accepted = user_accepts(&user, configured_password(files));
     user_clear(&user);
     if (!is_open && is_accepted && (is_overridden || !files->has_acl_file)) return false;
-    const char *state = is_open       ? "needs no password"
-                        : is_accepted ? "loses it at the next ACL LOAD"
-                                      : "does not accept it";
-    if (logs)
+    if (logs && is_accepted && !is_open)
         step_log(step, LOG_LEVEL_WARNING,
-                 "Without effect: requirepass (the cluster's default user %s; %s)", state,
+                 "Insecure: the default user has the password of requirepass, but loses it at the "
+                 "next ACL LOAD: add user default with that password to the aclfile");
+    else if (logs)
+        step_log(step, LOG_LEVEL_WARNING,
+                 "Without effect: requirepass (the cluster's default user %s; %s)",
+                 is_open ? "needs no password" : "does not accept it",
                  is_overridden || files->has_acl_file
                      ? "as in Redis, aclfile and user default override it: put the password there, "
                        "and remove requirepass"
-                     : "CONFIG SET requirepass changes that");
+                     : "set the file's password with CONFIG SET requirepass, or write the "
+                       "cluster's into the file");
     return true;
 }
 
@@ -84,7 +89,8 @@ static bool setting_differs(const struct step *step, enum config_id id, bool log
     struct buffer value = {0};
     config_print_number(id, files->values[id], &value);
     step_log(step, LOG_LEVEL_WARNING,
-             "Without effect: %s %.*s (the cluster's value takes precedence; %s SET changes it)",
+             "Without effect: %s %.*s (the cluster's value takes precedence; %s SET changes it, "
+             "and removing the line resets it)",
              config_rows[id].name, (int)value.size, value.data,
              id == CONFIG_DATABASES_ROW ? "RAFT" : "CONFIG");
     buffer_clear(&value);

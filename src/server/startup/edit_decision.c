@@ -7,6 +7,8 @@
 #include "storages/core/acl/user_comparison.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/key_usage.h"
+#include "storages/core/structures/source_state.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/user_commands.h"
@@ -33,6 +35,8 @@ struct past {
     bool is_complete;   /* the history has all changes of that time */
     bool has_own_edit;  /* the latest edit is this node's */
     bool is_superseded; /* another node has replaced this edit, or made one while this was down */
+    bool is_repeated;   /* this node has made the same edit, in a start that it did not record */
+    bool is_ignored;    /* a single node applies the edit whatever has happened */
 };
 
 /* Release 0.22 has an item of its own for requirepass. */
@@ -62,12 +66,48 @@ static struct past find_past(const struct step *step, const struct config_item *
          number > past.since && (edit = edit_history_at(past.history, number)) != NULL; number--) {
         if (!is_edit_of(edit, item->hash, is_default)) continue;
         past.has_own_edit = is_latest && edit->author == startup->author;
+        past.is_repeated = edit->author == startup->author && edit->value == value;
         if (edit->author == startup->author || edit->author == EDIT_BY_ALL) break;
         /* With a complete history, the notes show whether the same edit was replaced. */
         past.is_superseded |= edit->value == value ? !past.is_complete : number > position.seen;
         is_latest = false;
     }
+    past.is_ignored = !past.is_repeated && removal_is_immediate(step, EDIT_SCOPE_CATALOG);
     return past;
+}
+
+static uint64_t state_of(const struct step *step, struct bytes name) {
+    return hash_bytes(name, edit_hash_of_cluster(step, name));
+}
+
+/* Whether the cluster has what it had at this node's previous start. A start that lacked the line
+ * does not count, because the edit may be older than that start. */
+static bool is_as_at_start(const struct step *step, const struct config_item *item,
+                           const struct past *past) {
+    return !item->kept.is_set && !past->is_repeated &&
+           config_hashes_have(&step->startup->record.states,
+                              state_of(step, buffer_bytes(&item->name)));
+}
+
+static void record_state(const struct step *step, struct bytes name) {
+    config_hashes_add(&step->startup->record.states, state_of(step, name));
+}
+
+void edits_record_states(const struct step *step) {
+    const struct users *users = storages_users(step->storages);
+    struct buffer name = {0};
+    step->startup->record.states.size = 0;
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+        if ((config_rows[id].flags & CONFIG_CLUSTER) != 0)
+            record_state(step, bytes_of_text(config_rows[id].name));
+    if (users->standard == NULL) record_state(step, ITEM_DEFAULT_USER);
+    for (uint32_t i = 0; i < users_count(users); i++) {
+        name.size = 0;
+        buffer_append_bytes(&name, BYTES(EDIT_ITEM_USER));
+        buffer_append_bytes(&name, account_name(users_at(users, i)));
+        record_state(step, buffer_bytes(&name));
+    }
+    buffer_clear(&name);
 }
 
 /* Whether a command or another node has replaced it. Only a command rules out a later removal. */
@@ -145,6 +185,23 @@ static bool is_setting_as_before(const struct step *step, const struct config_it
            value == settings_find(buffer_bytes(&item->name))->usual;
 }
 
+static bool widens_eviction(int64_t policy, int64_t wanted) {
+    return wanted != EVICT_NOTHING && (policy == EVICT_NOTHING || (eviction_is_volatile(policy) &&
+                                                                   !eviction_is_volatile(wanted)));
+}
+
+/* Whether the changes since the previous start add up to nothing, so that the edit undoes none. In
+ * a record without states, the previous files stand in for the cluster's value at that time. */
+static bool is_setting_restored(const struct step *step, const struct config_item *item,
+                                enum config_id id, const struct past *past) {
+    const struct startup *startup = step->startup;
+    if (id == CONFIG_MAXMEMORY_POLICY_ROW &&
+        widens_eviction(value_in_force(step, id), startup->files.values[id]))
+        return false;
+    if (startup->record.states.size > 0) return is_as_at_start(step, item, past);
+    return !item->kept.is_set && !past->is_repeated && is_setting_as_before(step, item, id);
+}
+
 static struct edit_decision decide_setting(const struct step *step, const struct config_item *item,
                                            enum config_id id) {
     const struct past past = find_past(step, item);
@@ -156,7 +213,8 @@ static struct edit_decision decide_setting(const struct step *step, const struct
     bool is_removed = decision.is_omission = item->current == 0 || config_item_is_uncovered(item);
     /* Such an edit gives no original name back. */
     bool is_renaming = id == CONFIG_RENAME_COMMAND_ROW && !is_removed;
-    if (!is_renaming &&
+    if (!past.is_ignored && !is_renaming &&
+        (is_removed || !is_setting_restored(step, item, id, &past)) &&
         (past.is_superseded || was_replaced(&past, replaced_hash_of_setting(wanted)) ||
          (is_removed && was_replaced(&past, REPLACED_REMOVAL)) ||
          (!past.is_complete && !past.has_own_edit && !is_setting_as_before(step, item, id))))
@@ -178,7 +236,7 @@ static struct edit_decision decide_maxmemory(const struct step *step,
         item->current == config_item_base(item))
         return (struct edit_decision){0};
     struct edit_decision decision = {.is_edit = true, .is_omission = true};
-    if (was_replaced(&past, REPLACED_REMOVAL))
+    if (!past.is_ignored && was_replaced(&past, REPLACED_REMOVAL))
         decision.outdated = PART_VALUE;
     else
         decision.removed = PART_VALUE;
@@ -242,28 +300,45 @@ static bool has_empty_password(const struct user *user) {
     return has_digest(user, bytes_of(digest, sizeof(digest)));
 }
 
+static struct user read_passwords(struct bytes line, const struct rights *rights) {
+    struct user_rules by = {.rights = rights};
+    struct buffer complaint = {0};
+    struct user user;
+    (void)user_line_read(line, &by, &user, &complaint); /* A newer rule may end it early. */
+    buffer_clear(&complaint);
+    return user;
+}
+
+uint64_t edit_hash_default_passwords(const struct startup *startup) {
+    const struct bytes *line = configured_line(&startup->files, BYTES("default"));
+    if (line == NULL) return 0;
+    struct rights *rights = rights_create(startup->registry, LEVEL_NEWEST);
+    struct user user = read_passwords(*line, rights);
+    uint64_t hash = user_hash_passwords(&user);
+    user_clear(&user);
+    rights_destroy(rights);
+    return hash;
+}
+
 bool startup_has_password_of_line(const struct startup *startup, struct storages *storages) {
     const struct bytes *line = configured_line(&startup->files, BYTES("default"));
     const struct user *present = storages_user(storages, startup->registry, USER_DEFAULT);
     if (line == NULL || present == NULL) return false;
-    struct user_rules by = {.rights = storages_rights(storages, startup->registry)};
-    struct buffer complaint = {0};
-    struct user wanted;
-    (void)user_line_read(*line, &by, &wanted, &complaint); /* A newer rule may end it early. */
+    struct user wanted = read_passwords(*line, storages_rights(storages, startup->registry));
     bool has_it = user_hash_passwords(&wanted) == user_hash_passwords(present);
     for (uint32_t i = 0; i < user_password_count(&wanted); i++)
         has_it |= has_digest(present, user_password_at(&wanted, i));
     user_clear(&wanted);
-    buffer_clear(&complaint);
     return has_it;
 }
 
 struct user_edit {
     struct past past;
-    bool is_default, has_line;
+    bool is_default, has_line, is_as_at_start;
     struct user wanted, present;
     const struct rights *rights;
     uint64_t previous_password; /* of requirepass, for the default user */
+    uint64_t line_passwords;    /* config_record.default_passwords */
     unsigned uncovered;         /* the parts that differ only because what overrode them is gone */
     bool had_only_password;     /* that user had no line */
 };
@@ -294,13 +369,18 @@ static unsigned differing_parts(const struct user_edit *edit) {
     return (same_passwords && !has_own ? 0 : PART_PASSWORDS) | (same_rules ? 0 : PART_VALUE);
 }
 
+static bool opens(const struct user_edit *edit) {
+    const struct user *wanted = &edit->wanted;
+    return has_flag(wanted, USER_ON) &&
+           (has_empty_password(wanted) ||
+            (edit->is_default && has_flag(wanted, USER_NEEDS_NO_PASSWORD)));
+}
+
 /* The parts that may be due to an omission: a missing or empty password, a default user that needs
  * none, and wider rules of a default user without a line. */
 static unsigned omitted_parts(const struct user_edit *edit) {
     const struct user *wanted = &edit->wanted;
-    bool is_open = has_flag(wanted, USER_ON) &&
-                   (has_empty_password(wanted) ||
-                    (edit->is_default && has_flag(wanted, USER_NEEDS_NO_PASSWORD)));
+    bool is_open = opens(edit);
     bool is_locked = has_flag(wanted, USER_ON) && !has_flag(wanted, USER_NEEDS_NO_PASSWORD) &&
                      user_password_count(wanted) == 0;
     bool widens = !user_rules_are_within(wanted, &edit->present, edit->rights);
@@ -308,51 +388,88 @@ static unsigned omitted_parts(const struct user_edit *edit) {
            (widens && (is_open || !edit->has_line) ? PART_VALUE : 0);
 }
 
+static bool has_only_requirepass(const struct user_edit *edit) {
+    return user_password_count(&edit->present) == 1 &&
+           configured_hash_of_password(user_password_at(&edit->present, 0)) ==
+               edit->previous_password;
+}
+
 static bool has_previous_password(const struct user_edit *edit) {
     const struct user *present = &edit->present;
     if (has_flag(present, USER_KEEPS_OWN)) return true;
     if (has_flag(present, USER_NEEDS_NO_PASSWORD)) return edit->previous_password % 2 == 0;
-    return user_password_count(present) == 1 &&
-           configured_hash_of_password(user_password_at(present, 0)) == edit->previous_password;
+    return has_only_requirepass(edit);
 }
 
-static bool are_passwords_outdated(const struct user_edit *edit, bool is_omitted) {
+/* A removed line takes only its own passwords from the default user. Those that a command has set
+ * give way only to a new password or a new `nopass`. */
+static bool drops_other_passwords(const struct user_edit *edit) {
+    if (!edit->is_default || has_flag(&edit->present, USER_NEEDS_NO_PASSWORD) ||
+        has_only_requirepass(edit) || user_hash_passwords(&edit->present) == edit->line_passwords)
+        return false;
+    if ((edit->uncovered & PART_PASSWORDS) != 0) return true;
+    bool may_have_had_nopass = edit->line_passwords == 0
+                                   ? !edit->had_only_password
+                                   : edit->line_passwords == user_hash_passwords(&edit->wanted);
+    return opens(edit) &&
+           (!edit->has_line || has_empty_password(&edit->wanted) || may_have_had_nopass);
+}
+
+static bool adds_password(const struct user_edit *edit) {
+    for (uint32_t i = 0; i < user_password_count(&edit->wanted); i++)
+        if (!has_digest(&edit->present, user_password_at(&edit->wanted, i))) return true;
+    return has_flag(&edit->wanted, USER_NEEDS_NO_PASSWORD);
+}
+
+/* The parts that the history lists as replaced. */
+static unsigned replaced_parts(const struct user_edit *edit) {
     const struct past *past = &edit->past;
-    bool adds = has_flag(&edit->wanted, USER_NEEDS_NO_PASSWORD);
+    bool has_old_password = was_replaced(past, user_hash_passwords(&edit->wanted)) ||
+                            (adds_password(edit) && was_replaced(past, REPLACED_ANY_PASSWORD));
     for (uint32_t i = 0; i < user_password_count(&edit->wanted); i++) {
         struct bytes digest = user_password_at(&edit->wanted, i);
-        if (has_digest(&edit->present, digest)) continue;
-        if (was_replaced(past, replaced_hash_of_password(digest))) return true;
-        adds = true;
+        has_old_password |= !has_digest(&edit->present, digest) &&
+                            was_replaced(past, replaced_hash_of_password(digest));
     }
-    if (was_replaced(past, user_hash_passwords(&edit->wanted)) ||
-        (adds && was_replaced(past, REPLACED_ANY_PASSWORD)))
-        return true;
-    bool is_open = edit->is_default && has_flag(&edit->present, USER_ON) &&
-                   has_flag(&edit->present, USER_NEEDS_NO_PASSWORD);
-    if (past->is_complete || past->has_own_edit || is_open) return false;
-    return edit->had_only_password ? !has_previous_password(edit) : adds && !is_omitted;
+    return (has_old_password ? PART_PASSWORDS : 0) |
+           (was_replaced(past, user_hash_rules(&edit->wanted)) ? PART_VALUE : 0);
 }
 
-static bool are_rules_outdated(const struct user_edit *edit, bool is_omitted) {
+static bool may_undo_passwords(const struct user_edit *edit, bool is_omitted) {
+    bool is_open = edit->is_default && has_flag(&edit->present, USER_ON) &&
+                   has_flag(&edit->present, USER_NEEDS_NO_PASSWORD);
+    if (edit->past.is_complete || edit->past.has_own_edit || is_open) return false;
+    return edit->had_only_password ? !has_previous_password(edit)
+                                   : adds_password(edit) && !is_omitted;
+}
+
+static bool may_undo_rules(const struct user_edit *edit, bool is_omitted) {
     const struct past *past = &edit->past;
     bool is_unknown = !past->is_complete && !past->has_own_edit && !is_omitted;
-    return was_replaced(past, user_hash_rules(&edit->wanted)) ||
-           ((is_unknown || was_replaced(past, REPLACED_RIGHTS)) &&
-            !user_rules_are_within(&edit->wanted, &edit->present, edit->rights));
+    return (is_unknown || was_replaced(past, REPLACED_RIGHTS)) &&
+           !user_rules_are_within(&edit->wanted, &edit->present, edit->rights);
+}
+
+/* The other parts that may undo a change since the previous start. */
+static unsigned doubtful_parts(const struct user_edit *edit, unsigned omitted) {
+    unsigned parts = edit->past.is_superseded ? PART_ALL : 0;
+    if (may_undo_passwords(edit, (omitted & PART_PASSWORDS) != 0)) parts |= PART_PASSWORDS;
+    if (may_undo_rules(edit, (omitted & PART_VALUE) != 0)) parts |= PART_VALUE;
+    if (was_replaced(&edit->past, REPLACED_REMOVAL)) parts |= omitted;
+    return edit->is_as_at_start ? parts & omitted : parts;
 }
 
 static struct edit_decision decide_change(const struct user_edit *edit, unsigned parts) {
     unsigned differing = parts & differing_parts(edit), omitted = differing & omitted_parts(edit);
-    unsigned outdated = edit->past.is_superseded ? PART_ALL : 0;
-    if (are_passwords_outdated(edit, (omitted & PART_PASSWORDS) != 0)) outdated |= PART_PASSWORDS;
-    if (are_rules_outdated(edit, (omitted & PART_VALUE) != 0)) outdated |= PART_VALUE;
-    if (was_replaced(&edit->past, REPLACED_REMOVAL)) outdated |= omitted;
-    outdated &= differing;
-    /* New rules must not enable a login that the line's passwords were meant to replace. */
-    if (!has_flag(&edit->present, USER_ON) || has_flag(&edit->present, USER_NEEDS_NO_PASSWORD)) {
-        if ((outdated & PART_PASSWORDS) != 0) outdated = differing;
-        if ((omitted & PART_PASSWORDS) != 0) omitted = differing;
+    unsigned outdated = drops_other_passwords(edit) ? differing & PART_PASSWORDS : 0;
+    if (!edit->past.is_ignored) {
+        outdated |= differing & (replaced_parts(edit) | doubtful_parts(edit, omitted));
+        /* New rules must not enable a login that the line's passwords were meant to replace. */
+        if (!has_flag(&edit->present, USER_ON) ||
+            has_flag(&edit->present, USER_NEEDS_NO_PASSWORD)) {
+            if ((outdated & PART_PASSWORDS) != 0) outdated = differing;
+            if ((omitted & PART_PASSWORDS) != 0) omitted = differing;
+        }
     }
     return (struct edit_decision){.applied = differing & ~omitted & ~outdated,
                                   .removed = omitted & ~outdated,
@@ -369,9 +486,10 @@ static struct edit_decision decide_existence(const struct step *step,
     bool has_deleted_any = users->last_number != users_count(users) - (users->standard != NULL);
     bool is_omitted = !edit->has_line || has_empty_password(&edit->wanted);
     struct edit_decision decision = {.is_edit = true, .is_omission = is_omitted};
-    if (past->is_superseded || was_replaced(past, REPLACED_USER) ||
-        (is_omitted ? was_replaced(past, REPLACED_REMOVAL)
-                    : !past->is_complete && !past->has_own_edit && has_deleted_any))
+    if (!past->is_ignored &&
+        (past->is_superseded || was_replaced(past, REPLACED_USER) ||
+         (is_omitted ? was_replaced(past, REPLACED_REMOVAL)
+                     : !past->is_complete && !past->has_own_edit && has_deleted_any)))
         decision.outdated = PART_ALL;
     else if (is_omitted)
         decision.removed = PART_ALL;
@@ -389,10 +507,12 @@ static struct edit_decision decide_user(const struct step *step, const struct co
                              .has_line = item->current != 0,
                              .uncovered = config_item_is_uncovered(item) ? PART_ALL : 0};
     bool exists = load_present(step, name, &edit.present);
+    edit.is_as_at_start = is_as_at_start(step, item, &edit.past);
     unsigned parts = is_changed(item, &edit.past) ? PART_ALL : 0;
     if (edit.is_default) {
         parts = changed_parts_of_default(step, &edit);
         edit.previous_password = config_item_base(item_named(startup, ITEM_PASSWORD));
+        edit.line_passwords = startup->record.default_passwords;
         edit.had_only_password = config_item_base(item) == 0;
         const struct config_item *password = item_named(startup, ITEM_PASSWORD);
         bool is_fallback = !edit.has_line && !is_changed(password, &edit.past);
@@ -450,14 +570,44 @@ uint64_t edit_removal_value(const struct step *step, const struct config_item *i
     return hash << 4 | (is_missing ? REMOVAL_OF_WHOLE_LINE : 0) | parts << 1 | 1;
 }
 
+/* 0 if the cluster has no such user. */
+static uint64_t hash_of_present(const struct step *step, struct bytes name, unsigned parts) {
+    struct user user;
+    uint64_t hash = load_present(step, name, &user) ? hash_of_parts(&user, parts) : 0;
+    user_clear(&user);
+    return hash;
+}
+
 uint64_t edit_hash_of_cluster(const struct step *step, struct bytes name) {
     struct bytes user_name;
     if (bytes_equal(name, ITEM_SOURCE)) return first_source_hash(step);
     if (!item_is_user(name, &user_name)) return (uint64_t)value_in_force(step, item_setting(name));
-    struct user user;
-    uint64_t hash = load_present(step, user_name, &user) ? hash_of_parts(&user, PART_ALL) : 0;
+    return hash_of_present(step, user_name, PART_ALL);
+}
+
+/* --- skipped edits ---------------------------------------------------------------------------- */
+
+void edit_note_skipped(const struct step *step, struct config_item *item, unsigned parts) {
+    struct bytes name;
+    struct user user = {0};
+    item->skipped = (struct skipped_edit){.parts = parts};
+    if (parts != 0 && item_is_user(buffer_bytes(&item->name), &name) &&
+        read_wanted(step, name, parts, &user))
+        item->skipped.wanted = hash_of_parts(&user, parts);
     user_clear(&user);
-    return hash;
+    step->startup->state_at_review = 0;
+}
+
+bool edit_is_missing(const struct step *step, const struct config_item *item) {
+    struct bytes name = buffer_bytes(&item->name), user;
+    if (item_is_user(name, &user))
+        return hash_of_present(step, user, item->skipped.parts & PART_ALL) != item->skipped.wanted;
+    if (bytes_equal(name, ITEM_SOURCE)) return source_is_followed(storages_source(step->storages));
+    enum config_id id = item_setting(name);
+    if (id == CONFIG_ROW_COUNT) return false;
+    int64_t value = value_in_force(step, id);
+    return value != configured_value(&step->startup->files, step->storages, id) &&
+           (id != CONFIG_MAXMEMORY_ROW || value != MAXMEMORY_UNSET);
 }
 
 /* --- commands --------------------------------------------------------------------------------- */

@@ -69,6 +69,8 @@ void edit_print_remedy(const struct step *step, struct bytes name, unsigned part
     } else if (is_removed && bytes_equal(name, ITEM_DEFAULT_USER)) {
         print_default_command(has_password ? PART_VALUE : parts, out);
         if (has_password && parts == PART_ALL) buffer_append_format(out, " with the password");
+        if (!has_password && (parts & PART_PASSWORDS) != 0)
+            buffer_append_format(out, ", which lets clients in without a password");
     } else {
         buffer_append_format(out, "ACL %s ", is_removed ? "DELUSER" : "SETUSER");
         config_print_escaped(out, user);

@@ -47,20 +47,28 @@ static void keep_line(struct startup *startup, struct config_item *item, bool is
 
 static void note_replaced_line(struct startup *startup, struct config_item *item) {
     struct config_item *line[LINE_ITEMS_MAX];
-    if (item->replaced.is_set) return;
-    for (size_t i = list_line(startup, item, line); i-- > 0;)
-        line[i]->replaced = (struct replaced_line){true, config_item_base(line[i])};
+    bool is_first = !item->replaced.is_set;
+    uint64_t hash = item->hash;
+    for (size_t i = 0, count = list_line(startup, item, line); i < count; i++) {
+        if (is_first) line[i]->replaced = (struct replaced_line){true, config_item_base(line[i])};
+        hash = hash_chain(hash, line[i]->value);
+    }
+    if (!is_first) config_hashes_add(&startup->record.overwritten, hash);
 }
 
-/* Charts and configuration tools undo CONFIG REWRITE. A user's line that is then as it was at the
- * previous start is skipped, because a command may have revoked it before that start. */
+/* Charts and configuration tools undo CONFIG REWRITE. A user's line that is then as it was before
+ * one is skipped, because a command may have revoked it, even before the previous start. */
 static bool has_line_returned(struct startup *startup, struct config_item *item) {
     struct config_item *line[LINE_ITEMS_MAX];
     size_t count = list_line(startup, item, line);
-    bool has_returned = item->current != 0 || count > 1;
-    for (size_t i = 0; i < count; i++)
-        has_returned &= line[i]->replaced.is_set && line[i]->replaced.value == line[i]->current;
-    return has_returned;
+    bool is_first = true;
+    uint64_t hash = item->hash;
+    for (size_t i = 0; i < count; i++) {
+        is_first &= line[i]->replaced.is_set && line[i]->replaced.value == line[i]->current;
+        hash = hash_chain(hash, line[i]->current);
+    }
+    return (item->current != 0 || count > 1) &&
+           (is_first || config_hashes_have(&startup->record.overwritten, hash));
 }
 
 static void record_files(struct startup *startup, struct startup_actions *actions) {
@@ -70,6 +78,8 @@ static void record_files(struct startup *startup, struct startup_actions *action
         if (!item->kept.is_set) item->overrode = item->overrides;
         item->is_unsettled = false;
     }
+    if (!config_record_item(&startup->record, ITEM_DEFAULT_USER)->kept.is_set)
+        startup->record.default_passwords = edit_hash_default_passwords(startup);
     actions->writes_record = true;
 }
 
@@ -176,6 +186,7 @@ bool edits_begin(const struct step *step, const struct startup_directory *direct
     startup->status.keeps_password = password->current == 0 && config_item_base(password) != 0 &&
                                      (!directory->is_alone || password->kept.is_set);
     startup->status.has_edits = startup->edits.count > 0;
+    startup->status.pending_edits = startup->edits.count;
     if (!startup->status.has_edits) return true;
     hold_edited_users(startup);
     step_log(step, LOG_LEVEL_NOTICE,
@@ -229,8 +240,10 @@ static void rewind_to_kept_lines(struct config_record *record) {
         const struct config_item *item = config_record_at(record, i);
         uint64_t *started = &record->positions[item_scope(buffer_bytes(&item->name))].started;
         if (!item->kept.is_set || !item->is_unsettled || item->current != item->kept.value ||
-            item->kept.since >= *started || bytes_equal(buffer_bytes(&item->name), ITEM_SOURCE))
+            bytes_equal(buffer_bytes(&item->name), ITEM_SOURCE))
             continue;
+        if (item->kept.since < *started || !item->kept.is_tracked) record->states.size = 0;
+        if (item->kept.since >= *started) continue;
         *started = item->kept.since;
         record->is_tracked &= item->kept.is_tracked;
     }
@@ -245,17 +258,46 @@ static bool is_missing_user(const struct config_item *item) {
     return rank_of(item) == RANK_USER && item->current == 0;
 }
 
+static void log_skipped(const struct step *step, struct bytes name, unsigned parts) {
+    struct buffer edit = {0}, remedy = {0};
+    edit_print(step, name, parts, &edit);
+    edit_print_remedy(step, name, parts, &remedy);
+    step_log(step, LOG_LEVEL_WARNING,
+             "Configuration edit skipped, because it may undo a later command or edit: %.*s. "
+             "To apply it, run %.*s",
+             (int)edit.size, edit.data, (int)remedy.size, remedy.data);
+    buffer_clear(&edit);
+    buffer_clear(&remedy);
+}
+
+/* A skipped line is reported at every start. A skipped removal is not, because a value that only a
+ * command has set is normal. */
+static void recall_skipped(const struct step *step, struct config_item *item) {
+    struct bytes name = buffer_bytes(&item->name);
+    if (item->skipped.parts == 0) return;
+    if (is_line_unsettled(step->startup, item) || !edit_is_missing(step, item) ||
+        (item->current == 0 && edit_value(step->startup, name) == 0))
+        item->skipped.parts = 0;
+    else
+        log_skipped(step, name, item->skipped.parts & PART_ALL);
+}
+
 /* The unsettled items are durable first, so that the next start notices if the files are changed
  * back after a crash. */
 void edits_prepare(const struct step *step) {
     struct startup *startup = step->startup;
     scan_history(step);
+    /* A single node compares each line with that of its previous start, even after an omission. */
+    for (uint32_t i = 0; removal_is_immediate(step, EDIT_SCOPE_CATALOG) && i < startup->edits.count;
+         i++)
+        keep_line(startup, startup->edits.items[i], false);
     rewind_to_kept_lines(&startup->record);
     for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
         struct config_item *item = config_record_at(&startup->record, i);
         if (item->kept.is_set && rank_of(item) != RANK_NONE && !is_missing_user(item) &&
             !is_line_unsettled(startup, item) && !differs_from_cluster(edit_decide(step, item)))
             keep_line(startup, item, false);
+        recall_skipped(step, item);
     }
     step->actions->writes_record |= startup->status.has_edits;
 }
@@ -286,7 +328,7 @@ static struct config_item *next_item(const struct step *step) {
 }
 
 static void log_outcome(const struct step *step, struct bytes name, struct edit_decision decision) {
-    struct buffer edit = {0}, remedy = {0};
+    struct buffer edit = {0};
     if (decision.applied != 0) {
         edit_print(step, name, decision.applied, &edit);
         step_log(step, LOG_LEVEL_WARNING, "Configuration edit applied to the cluster: %.*s",
@@ -294,12 +336,7 @@ static void log_outcome(const struct step *step, struct bytes name, struct edit_
         edit.size = 0;
     }
     if (decision.outdated != 0) {
-        edit_print(step, name, decision.outdated, &edit);
-        edit_print_remedy(step, name, decision.outdated, &remedy);
-        step_log(step, LOG_LEVEL_WARNING,
-                 "Configuration edit skipped, because it may undo a later command or edit: %.*s. "
-                 "To apply it, run %.*s",
-                 (int)edit.size, edit.data, (int)remedy.size, remedy.data);
+        log_skipped(step, name, decision.outdated);
     } else if (decision.is_edit && !differs_from_cluster(decision)) {
         bool has_line = config_record_current(&step->startup->record, name) != 0;
         edit_print(step, name, has_line ? PART_ALL : PART_PASSWORDS, &edit);
@@ -307,7 +344,6 @@ static void log_outcome(const struct step *step, struct bytes name, struct edit_
                  (int)edit.size, edit.data);
     }
     buffer_clear(&edit);
-    buffer_clear(&remedy);
 }
 
 static void finish_item(const struct step *step) {
@@ -317,6 +353,7 @@ static void finish_item(const struct step *step) {
     struct edit_decision decision = queue->decision;
     startup->status.edit_error[0] = '\0';
     log_outcome(step, buffer_bytes(&item->name), decision);
+    edit_note_skipped(step, item, decision.outdated);
     keep_line(startup, item,
               (decision.is_omission && (decision.removed | decision.outdated) != 0) ||
                   (decision.applied == 0 && is_missing_user(item)));
@@ -431,6 +468,8 @@ void edits_finish(const struct step *step) {
     }
     startup->record.is_tracked = edits_are_tracked(step->storages, EDIT_SCOPE_CATALOG);
     startup->state_at_start = hash_of_state(step);
+    edits_record_states(step);
+    buffer_clear(&startup->record.overwritten);
     follow_completed_removals(step);
     /* Once a user is gone from both the files and the cluster, a different line may create it. */
     struct config_item *file = config_record_item(&startup->record, ITEM_ACL_FILE);
@@ -448,7 +487,8 @@ void edits_finish(const struct step *step) {
 }
 
 /* An item that a written or loaded file has changed is settled. */
-static void note_files(struct startup *startup, struct startup_actions *actions) {
+static void note_files(struct startup *startup, bool skips_return,
+                       struct startup_actions *actions) {
     if (startup->phase == PHASE_OPENING || config_is_witness(startup->config) ||
         startup->status.has_edits)
         return;
@@ -460,11 +500,52 @@ static void note_files(struct startup *startup, struct startup_actions *actions)
     for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
         struct config_item *item = config_record_at(&startup->record, i);
         if (rank_of(item) == RANK_NONE || !is_line_unsettled(startup, item)) continue;
-        if (rank_of(item) >= RANK_USER) note_replaced_line(startup, item);
+        if (rank_of(item) >= RANK_USER && skips_return) note_replaced_line(startup, item);
         keep_line(startup, item, false);
         item->drop = (struct dropped_line){0};
+        item->skipped.parts = 0;
     }
+    startup->state_at_review = 0;
     record_files(startup, actions);
+}
+
+static void note_users(struct startup *startup, const struct log_arguments *users,
+                       bool skips_return, struct startup_actions *actions) {
+    startup->awaits_load = false;
+    configured_set_users(&startup->files, users);
+    note_files(startup, skips_return, actions);
+}
+
+/* On a single node, any list of users is that of its own ACL LOAD, even if the next command has
+ * changed it already. The operator has written that file, so changing it back is an edit there. */
+static void follow_acl_load(const struct step *step) {
+    struct startup *startup = step->startup;
+    const struct users *users = storages_users(step->storages);
+    if (!startup->awaits_load || startup->load_changes == users->changes) return;
+    startup->load_changes = users->changes;
+    bool is_single = removal_is_immediate(step, EDIT_SCOPE_CATALOG);
+    if ((is_single && users->lists != startup->load_lists) ||
+        users_match_cluster(step, &startup->loaded))
+        note_users(startup, &startup->loaded, !is_single, step->actions);
+}
+
+static void count_skipped(const struct step *step) {
+    struct startup *startup = step->startup;
+    if (startup->state_at_review != 0 && startup->status.skipped_edits == 0) return;
+    uint64_t state = hash_chain(hash_of_state(step), first_source_hash(step)) | 1;
+    if (state == startup->state_at_review) return;
+    startup->state_at_review = state;
+    startup->status.skipped_edits = 0;
+    for (uint32_t i = 0; i < config_record_count(&startup->record); i++) {
+        struct config_item *item = config_record_at(&startup->record, i);
+        if (item->skipped.parts == 0) continue;
+        if (edit_is_missing(step, item)) {
+            startup->status.skipped_edits++;
+        } else {
+            item->skipped.parts = 0;
+            step->actions->writes_record = true;
+        }
+    }
 }
 
 void edits_follow(const struct step *step) {
@@ -491,33 +572,30 @@ void edits_follow(const struct step *step) {
     if (!record->is_tracked && edits_are_tracked(step->storages, EDIT_SCOPE_CATALOG) &&
         hash_of_state(step) == startup->state_at_start)
         record->is_tracked = step->actions->writes_record = true;
-    if (startup->awaits_load && startup->load_changes != storages_users(step->storages)->changes) {
-        startup->load_changes = storages_users(step->storages)->changes;
-        if (users_match_cluster(step, &startup->loaded))
-            startup_note_acl_save(startup, &startup->loaded, step->actions);
-    }
+    follow_acl_load(step);
+    count_skipped(step);
 }
 
 void startup_note_rewrite(struct startup *startup, const struct config *config,
                           struct startup_actions *actions) {
     configured_take_rewrite(&startup->files, startup->config, config);
     startup->status.configured_maxmemory = startup->files.values[CONFIG_MAXMEMORY_ROW];
-    note_files(startup, actions);
+    note_files(startup, true, actions);
 }
 
 void startup_note_acl_save(struct startup *startup, const struct log_arguments *users,
                            struct startup_actions *actions) {
-    startup->awaits_load = false;
-    configured_set_users(&startup->files, users);
-    note_files(startup, actions);
+    note_users(startup, users, true, actions);
 }
 
-void startup_note_acl_load(struct startup *startup, const struct log_arguments *users) {
+void startup_note_acl_load(struct startup *startup, const struct storages *storages,
+                           const struct log_arguments *users) {
     if (startup->phase == PHASE_OPENING || startup->status.has_edits) return;
     log_arguments_clear(&startup->loaded);
     log_arguments_add_all(&startup->loaded, users->args, users->count);
     log_arguments_end(&startup->loaded);
     startup->awaits_load = true;
     startup->load_changes = UINT64_MAX;
+    startup->load_lists = storages_users(storages)->lists;
     startup->review_us = 0;
 }

@@ -56,6 +56,7 @@ struct first_users {
     bool is_open;
     bool are_own; /* this node may propose them */
     bool is_delay_logged;
+    bool has_seen_backup; /* and has compared its users with these */
     uint64_t since_us;
     struct log_arguments command; /* RAFT USERS first */
     uint32_t named;               /* of its arguments: those before an implied line */
@@ -121,10 +122,12 @@ struct startup {
     uint64_t scanned[EDIT_SCOPES];  /* likewise, for config_item.noted */
     uint64_t missed[EDIT_SCOPES];   /* the last entry that was forgotten before that */
     uint64_t state_at_start;        /* a hash of the users and settings */
+    uint64_t state_at_review;       /* likewise, when the skipped edits were counted; or 0 */
     bool compares;                  /* the differences are to be logged */
     struct log_arguments loaded;    /* the users of an ACL LOAD that may not be applied yet */
     bool awaits_load;
     uint64_t load_changes; /* of the cluster's users, when those were last compared */
+    uint64_t load_lists;   /* users.lists at the command */
 };
 
 struct step {
@@ -228,6 +231,14 @@ static inline unsigned edit_removal_parts(uint64_t value) {
 }
 /* A hash of what the cluster has. */
 uint64_t edit_hash_of_cluster(const struct step *step, struct bytes name);
+/* Fills config_record.states. */
+void edits_record_states(const struct step *step);
+/* The value of config_record.default_passwords for the present files. */
+uint64_t edit_hash_default_passwords(const struct startup *startup);
+/* Notes in the record that these parts of the item's edit were skipped, or none. */
+void edit_note_skipped(const struct step *step, struct config_item *item, unsigned parts);
+/* Whether the cluster still lacks them. */
+bool edit_is_missing(const struct step *step, const struct config_item *item);
 /* Adds "RAFT EDIT" and its numbers, on the condition that the history still has this count. */
 void edit_add_head(const struct step *step, struct edit edit, uint64_t count);
 /* Adds the command that gives these parts what the files have. */

@@ -104,9 +104,10 @@ static bool has_dropped(const struct startup *startup, struct removal removal) {
     return row != NULL && (row->flags & REMOVAL_DROPPED) != 0;
 }
 
-static void log_lapse(const struct step *step, const struct config_item *item, unsigned parts,
-                      struct bytes reason) {
+static void note_lapse(const struct step *step, struct config_item *item, unsigned parts,
+                       struct bytes reason) {
     struct buffer edit = {0}, remedy = {0};
+    edit_note_skipped(step, item, parts);
     edit_print(step, buffer_bytes(&item->name), parts, &edit);
     edit_print_remedy(step, buffer_bytes(&item->name), parts, &remedy);
     step_log(step, LOG_LEVEL_WARNING,
@@ -146,8 +147,8 @@ static bool review_drops(const struct step *step, enum edit_scope scope,
             end_drop(step, item);
         } else if (item->drop.basis != basis_of(step, item, members) ||
                    edit_is_cancelled(step, item)) {
-            log_lapse(step, item, edit_removal_parts(item->drop.value),
-                      BYTES("the value or the members have changed since"));
+            note_lapse(step, item, edit_removal_parts(item->drop.value),
+                       BYTES("the value or the members have changed since"));
             end_drop(step, item);
         } else {
             is_left = true;
@@ -340,12 +341,12 @@ void removal_done(const struct step *step, struct bytes reply) {
         if (reply_is_failure(reply) && !reply_is_refusal(reply)) return;
         for (uint32_t at = 0; (item = next_drop(step, state->scope, &at)) != NULL;) {
             if (reply_is_refusal(reply))
-                log_lapse(step, item, edit_removal_parts(item->drop.value), error);
+                note_lapse(step, item, edit_removal_parts(item->drop.value), error);
             end_drop(step, item);
         }
     } else if (reply_is_refusal(reply)) {
         state->keeps_source |= bytes_equal(buffer_bytes(&item->name), ITEM_SOURCE);
-        log_lapse(step, item, edit_removal_parts(state->value), error);
+        note_lapse(step, item, edit_removal_parts(state->value), error);
     } else if (!reply_is_failure(reply)) {
         struct buffer edit = {0};
         edit_print(step, buffer_bytes(&item->name), edit_removal_parts(state->value), &edit);
@@ -444,7 +445,9 @@ static struct report report_all(const struct step *step, bool logs) {
 void removals_report(const struct step *step) {
     struct removal_state *state = &step->startup->removals;
     step->startup->status.removal[0] = '\0';
-    uint64_t pending = report_all(step, false).hash;
+    struct report report = report_all(step, false);
+    uint64_t pending = report.hash;
+    step->startup->status.pending_edits = report.count;
     if (pending != state->pending) state->pending_us = step->facts->now_us;
     state->pending = pending;
     bool is_starting = !step->startup->status.is_ready;

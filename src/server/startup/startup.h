@@ -39,7 +39,9 @@ struct startup_status {
     struct buffer edited_users; /* of struct bytes: they cannot log in until then */
     bool keeps_password;        /* requirepass was removed, and still is this node's own password */
     const char *differing_directive; /* one in which the files differ from the cluster, or NULL */
-    char removal[384]; /* describes a pending removal, without a user's name; or empty */
+    char removal[384];      /* describes a pending removal, without a user's name; or empty */
+    uint32_t skipped_edits; /* that the cluster still lacks */
+    uint32_t pending_edits; /* those of this start, and then the pending removals */
 };
 
 /* Whether this user cannot log in yet, because its configured rules are on their way to the log. */
@@ -153,4 +155,5 @@ void startup_note_rewrite(struct startup *startup, const struct config *config,
 void startup_note_acl_save(struct startup *startup, const struct log_arguments *users,
                            struct startup_actions *actions);
 /* This one counts only once the cluster has these users. */
-void startup_note_acl_load(struct startup *startup, const struct log_arguments *users);
+void startup_note_acl_load(struct startup *startup, const struct storages *storages,
+                           const struct log_arguments *users);

@@ -10,6 +10,7 @@ import pytest
 from harness import build, nodes, shards, web
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.memory_limits import pipeline
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
 APPLIED, REPEATED, OUTDATED, REFUSED, PENDING = (
@@ -98,6 +99,11 @@ def positions(node):
 
 def logins(node, *candidates):
     return [login for login in candidates if shards.do(node, "AUTH", *login.split()) == "+OK"]
+
+
+def run_all(node, *commands):
+    for command in commands:
+        check(not shards.is_error(do(node, command)), command)
 
 
 def is_open(node):
@@ -294,6 +300,15 @@ def test_undone_config_rewrite_restores_no_login(lines):
         expect(logins(node, "q", "r", "a 2"), ["r", "a 2"], "other lines are edits")
 
 
+def test_undoing_only_the_last_config_rewrite_restores_no_login():
+    with cluster(1, "requirepass p", "user a on >1") as (node,):
+        run_all(node, "CONFIG SET requirepass q", "ACL SETUSER a resetpass >2", "CONFIG REWRITE")
+        copy = path(node, "redis.conf").read_text().splitlines()
+        run_all(node, "CONFIG SET requirepass r", "ACL DELUSER a", "CONFIG REWRITE")
+        edit(node, *copy)
+        expect(logins(node, "q", "r", "a 2"), ["r"], "the logins")
+
+
 @pytest.mark.parametrize("is_repeated", [False, True])
 def test_config_rewrite_after_an_omission_restores_no_login(is_repeated):
     with cluster(2, "requirepass p") as (first, second):
@@ -311,6 +326,7 @@ def test_line_returns_after_config_rewrite_and_a_completed_removal():
         expect(do(first, "CONFIG SET requirepass q"), "+OK", "CONFIG SET")
         edit(second)
         expect(do(second, "CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
+        expect(do(first, "CONFIG REWRITE"), "+OK", "both files have the present password")
         edit(second)
         edit(first)
         await_fact(lambda: is_open(second), "the removal is complete")
@@ -353,6 +369,19 @@ def test_acl_save_and_load_are_no_edits():
         await_fact(lambda: '"user:d"' in path(node, "configured").read_text(), "the load is recorded")
         edit(node, "user c on >1", name="users.acl")
         expect(logins(node, "c 2", "d 1"), ["c 2"], "the same after ACL LOAD")
+
+
+@pytest.mark.parametrize("head, tail", [((), ()), (("MULTI",), ("EXEC",))])
+def test_command_right_behind_acl_load_is_not_undone(head, tail):
+    with cluster(1, "aclfile users.acl") as (node,):
+        write(node, "user a on >1", "user b on >1", name="users.acl")
+        lines = (*head, "ACL LOAD", "ACL DELUSER a", *tail)
+        with Connection(str(path(node, "admin.sock"))) as admin:
+            replies = pipeline(admin, [line.split() for line in lines])
+        expect(logins(node, "a 1", "b 1"), ["b 1"], f"the logins after {replies}")
+        await_fact(lambda: '"user:a"' in path(node, "configured").read_text(), "the load is recorded")
+        restart(node)
+        expect(logins(node, "a 1", "b 1"), ["b 1"], "the logins after a restart")
 
 
 # --- the record -------------------------------------------------------------------------------------------------------
@@ -694,7 +723,7 @@ def test_more_edits_than_the_history_holds():
 
 
 def test_passwords_and_rules_are_decided_separately():
-    with cluster(1, f"user a on >1 {ALL}", f"user b on >1 {ALL}", f"user c on >1 {ALL}") as (node,):
+    with cluster(2, f"user a on >1 {ALL}", f"user b on >1 {ALL}", f"user c on >1 {ALL}") as (node, _):
         for command in ("ACL SETUSER a -set", "ACL SETUSER b resetpass >2", "ACL SETUSER c off resetpass nopass"):
             expect(do(node, command), "+OK", command)
         edit(node, f"user a on >2 {ALL}", f"user b on >1 {ALL} -set", f"user c on >1 {ALL} -set")
@@ -711,3 +740,151 @@ def test_edit_of_only_the_rules_replaces_all_of_them(channels):
         edit(node, f"user a {rules}")
         expect(do(node, f"ACL SETUSER model {rules}"), "+OK", "the same rules for a new user")
         expect(do(node, "ACL GETUSER a"), do(node, "ACL GETUSER model"), "the edited user")
+
+
+# --- deliberate edits -------------------------------------------------------------------------------------------------
+
+
+def edit_counts(node):
+    """The skipped and the pending ones."""
+    with Connection(str(path(node, "admin.sock"))) as admin:
+        return tuple(int(admin.info(f"raft_config_edits_{state}")) for state in ("skipped", "pending"))
+
+
+def fill_history(node):
+    """As a secrets manager does with short-lived users."""
+    with Connection(str(path(node, "admin.sock"))) as admin:
+        for number in range(1100):
+            admin.send("ACL", "SETUSER", f"lease{number}", "on", ">secret")
+        check(all(admin.read() == "+OK" for _ in range(1100)), "the users are created")
+        expect(admin.do("ACL", "DELUSER", *(f"lease{number}" for number in range(1100))), 1100, "and deleted")
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_policy_that_was_tried_before(count):
+    with cluster(count, "maxmemory-policy allkeys-lru") as members:
+        node = members[0]
+        run_all(node, "CONFIG SET maxmemory-policy noeviction", "CONFIG SET maxmemory-policy allkeys-lru",
+                *(f"SETRANGE key{number} 400000 x" for number in range(60)))
+        for member in members:
+            edit(member, "maxmemory-policy noeviction", "maxmemory 16mb")
+        expect((setting(node, "maxmemory-policy"), do(node, "DBSIZE")), ("noeviction", 60), "the policy and the keys")
+
+
+@pytest.mark.parametrize("count, policy", [(1, "allkeys-lru"), (2, "volatile-lru")])
+def test_wider_policy_that_was_taken_back(count, policy):
+    with cluster(count, "maxmemory-policy volatile-lru") as (node, *_):
+        run_all(node, "CONFIG SET maxmemory-policy allkeys-lru maxmemory-samples 7",
+                "CONFIG SET maxmemory-policy volatile-lru maxmemory-samples 5")
+        edit(node, "maxmemory-policy allkeys-lru", "maxmemory-samples 7")
+        expect((setting(node, "maxmemory-policy"), setting(node)), (policy, "7"), "only a cluster skips the policy")
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_user_that_was_disabled_for_a_while(count):
+    with cluster(count, "user app on >1 ~* +@read +@write") as (node, *_):
+        run_all(node, "ACL SETUSER app off", "ACL SETUSER app on")
+        edit(node, "user app on >1 ~app:* +@read +@write +info")
+        expect([do(node, f"ACL DRYRUN app {command}") == "+OK" for command in ("SET other 1", "SET app:1 1", "INFO")],
+               [False, True, True], "the rules of the line")
+
+
+@pytest.mark.parametrize("count, wanted", [(1, ["a 2", "b 2", "c 2"]), (2, ["a 2", "b 3", "c 2"])])
+def test_new_password_after_a_full_history(count, wanted):
+    with cluster(count, "user a on >1", "user b on >1") as (node, *_):
+        run_all(node, "ACL SETUSER c on >1")
+        restart(node)
+        run_all(node, "ACL SETUSER b resetpass >2", "ACL SETUSER b resetpass >3")
+        fill_history(node)
+        edit(node, *(f"user {name} on >2" for name in "abc"))
+        expect(logins(node, *(f"{name} {password}" for name in "abc" for password in "123")), wanted, "the logins")
+
+
+def test_cluster_skips_a_password_and_rules_that_were_taken_back():
+    with cluster(2, "user a on >1 ~* +get") as (node, _):
+        run_all(node, "ACL SETUSER a resetpass >2 +set", "ACL SETUSER a reset on >1 ~* +get")
+        check(OUTDATED in edit(node, "user a on >2 ~* +get +set"), log(node))
+        expect((logins(node, "a 1", "a 2"), do(node, "ACL DRYRUN a SET k v") == "+OK"), (["a 1"], False), "the user")
+
+
+@pytest.mark.parametrize("count", [1, 2])
+@pytest.mark.parametrize("before, after", [
+    ("requirepass old", ""),
+    ("requirepass old", 'requirepass ""'),
+    (f"user default on >old {ALL}", ""),
+    (f"user default on >old {ALL}", f"user default on > {ALL}"),
+    (f"user default on nopass {ALL}", f"user default on nopass {ALL} -flushall"),
+    (f"requirepass old\nuser default on >old {ALL}", "requirepass old")])
+def test_outdated_line_takes_no_password_along(count, before, after):
+    with cluster(count, before) as members:
+        node = members[0]
+        run_all(node, "CONFIG SET requirepass new")
+        restart(node)
+        for member in members:
+            check(OUTDATED in edit(member, after), log(member))
+        expect(edit_counts(node), (1, 0), "the skipped and the pending edits")
+        restart(node)
+        expect((is_open(node), logins(node, "old", "new")), (False, ["new"]), "the logins")
+
+
+def test_single_node_removes_lines():
+    with cluster(1, "requirepass old", "user a on >1") as (node,):
+        run_all(node, "ACL SETUSER default >new", "ACL SETUSER a resetpass >2")
+        check('run CONFIG SET requirepass "", which lets clients in without a password' in edit(node), log(node))
+        expect((is_open(node), do(node, "ACL USERS")), (False, ["default"]), "only the other user is removed")
+        with Connection(str(path(node, "admin.sock"))) as admin:
+            expect(admin.do("CONFIG", "SET", "requirepass", ""), "+OK", "CONFIG SET")
+        await_fact(lambda: is_open(node) and edit_counts(node) == (0, 0), "the command that the log names")
+        for lines in (["requirepass p"], [f"user default on >p >q {ALL}"], ["user default off"]):
+            edit(node, *lines)
+            check(not is_open(node) and OUTDATED not in edit(node) and is_open(node), f"the removal of {lines}")
+        run_all(node, "CONFIG SET requirepass new")
+        edit(node, f"user default on nopass {ALL}")
+        check(is_open(node), "a new nopass is deliberate")
+
+
+def test_single_node_applies_a_line_that_returns():
+    with cluster(1, "aclfile users.acl", users=("user a on >1",)) as (node,):
+        run_all(node, "ACL DELUSER a")
+        for lines in ((), ("user a on >1",)):
+            edit(node, *lines, name="users.acl")
+        expect(logins(node, "a 1"), ["a 1"], "after a start without it")
+        for password, command, wanted in (("2", "ACL LOAD", "a 1"), ("3", "ACL SAVE", "a 3")):
+            write(node, f"user a on >{password}", name="users.acl")
+            recorded = path(node, "configured").read_text()
+            run_all(node, f"ACL SETUSER a resetpass >{password}", command)
+            await_fact(lambda recorded=recorded: path(node, "configured").read_text() != recorded, "it is recorded")
+            edit(node, "user a on >1", name="users.acl")
+            expect(logins(node, "a 1", "a 2", "a 3"), [wanted], f"after {command}")
+
+
+@pytest.mark.http
+def test_skipped_and_pending_edits_are_reported():
+    def await_counts(node, *counts):
+        await_fact(lambda: edit_counts(node) == counts, f"INFO shows {counts}")
+        await_fact(lambda: counts == tuple(web.metrics(node)[f"hamok_config_edits_{state}"]
+                                           for state in ("skipped", "pending")), "and so do the metrics")
+
+    with cluster(2, "lfu-log-factor 2", "user a on >1") as (first, second):
+        await_counts(first, 0, 0)
+        run_all(first, "CONFIG SET maxmemory-samples 7", "CONFIG SET maxmemory-samples 8",
+                "ACL SETUSER a resetpass >2", "ACL SETUSER a resetpass >3")
+        edit(first, "maxmemory-samples 7", "user a on >2")
+        await_counts(first, 2, 1)
+        await_counts(second, 0, 1)
+        expect(restart(first).count(OUTDATED), 2, "a restart repeats the warnings")
+        await_counts(first, 2, 1)
+        run_all(second, "CONFIG SET maxmemory-samples 7 lfu-log-factor 10")
+        await_counts(first, 1, 0)
+        run_all(first, "CONFIG REWRITE")
+        await_counts(first, 0, 0)
+        run_all(second, "CONFIG SET maxmemory-samples 8")
+        check(OUTDATED not in restart(first), "a later command is no skipped edit")
+        await_counts(first, 0, 0)
+        for node in (first, second):
+            edit(node, "requirepass p")
+        run_all(first, "CONFIG SET requirepass q")
+        edit(first)
+        await_fact(lambda: "has skipped an edit" in web.summary(first), "the status page warns")
+        restart(first)
+        await_counts(first, 0, 0)

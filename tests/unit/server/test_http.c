@@ -72,6 +72,7 @@ static const struct {
     {{THREE_UP, .has_disabled_index = true}, "warning", "index is disabled"},
     {{THREE_UP, .has_oversized_index = true}, "warning", "does not fit"},
     {{THREE_UP, .differing_directive = "user"}, "warning", "in the directive user."},
+    {{THREE_UP, .has_skipped_edit = true}, "warning", "has skipped an edit"},
     {{THREE_UP, .awaits_edits = true}, "starting", "edited configuration"},
     {{THREE_UP, .awaits_edits = true, .edit_error = "MISCONF"}, "starting", "the error MISCONF"},
     {{THREE_UP, .lacks_replicas = true}, "warning", "fewer replicas"},

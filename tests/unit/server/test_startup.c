@@ -1,6 +1,7 @@
 /* The start-up state machines of a cluster, on one log, with edits, commands, kills, lagging and
- * joining nodes, a witness and an upgrade. A model that knows only the files and the order of
- * events checks every change of the users and settings. */
+ * joining nodes, a witness, an upgrade and a full history; and that of a single node. A model that
+ * knows only the files and the order of events checks every change of the users and settings, and
+ * that every edit takes effect unless a rule of the manual skips it. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 #include "src/server/config/user_lines.h"
 #include "src/server/startup/startup.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/replaced_values.h"
@@ -37,6 +39,14 @@ struct rights_in_force {
     bool may_write;
 };
 
+/* A start that has applied its edits, at this length of the log. */
+struct past_start {
+    uint32_t at;
+    uint32_t
+        since; /* the history counts from here, which is earlier if a missing line has returned */
+    int values[LINES];
+};
+
 struct node {
     bool is_member, is_old, has_started;
     struct files files, running, recorded; /* on disk; at this start; at the last complete one */
@@ -57,6 +67,13 @@ struct node {
     bool lost_write;
     bool has_edited[LINES]; /* since then, in a start that may not have been completed */
     bool may_lack[LINES], has_had_default;
+    struct past_start previous;         /* the last one in the record */
+    struct past_start with_line[LINES]; /* the last one that had each line, or all zero */
+    bool has_finished;
+    uint64_t joined_us, proposed_us; /* a new member does not stop a proposal that is in flight */
+    bool knows_state;                /* the record of the previous start is of this release */
+    uint32_t began, finished_at;     /* the lengths of the log at this start */
+    uint32_t followed, seen; /* the entries that it has seen while running; those in its record */
 };
 
 struct world {
@@ -68,12 +85,16 @@ struct world {
     struct log_arguments entries[ENTRIES_MAX]; /* an empty one raises the feature level */
     struct buffer replies[ENTRIES_MAX];
     uint32_t entry_count;
+    struct rights_in_force states[ENTRIES_MAX + 1]; /* by the length of the log */
+    const struct node *authors[ENTRIES_MAX];
+    uint32_t filled_at; /* the length of the log when the history last overflowed */
+    bool is_single;
     bool is_blocked[LINES]; /* by a command or a member that has left, until the next drop */
     bool has_tracking;      /* all nodes have started at the newest level */
 };
 
 static struct command_registry *registry;
-static struct { uint32_t applied, skipped, completed; } seen;
+static struct { uint32_t applied, skipped, completed, due, excepted; } seen;
 
 static bool is_traced;
 
@@ -95,10 +116,23 @@ static bool is_data_member(const struct world *world, int index) {
 
 /* --- the log ---------------------------------------------------------------------------------- */
 
+/* Stands for thousands of commands about other users, which would take too long. */
+static void fill_history(struct storages *storages) {
+    struct edit_history *history = &storages->edits[EDIT_SCOPE_CATALOG];
+    const struct edit note = {1, replaced_value(REPLACED_USER), EDIT_BY_COMMAND};
+    history->edits.size = 0;
+    for (int i = 0; i <= EDIT_HISTORY_MAX; i++)
+        edit_history_add(history, note);
+}
+
 static void apply(struct storages *storages, const struct log_arguments *entry,
                   struct buffer *out) {
     if (entry->count == 0) {
         storages_raise_level(storages, LEVEL_NEWEST);
+        return;
+    }
+    if (bytes_equal(entry->args[0], BYTES("fill"))) {
+        fill_history(storages);
         return;
     }
     struct reply reply = {.out = out, .protocol = 2};
@@ -156,16 +190,31 @@ static bool is_changed(const struct node *node, enum line line) {
            (line == LINE_USER && now->may_write != before->may_write);
 }
 
-static void check_removal(struct world *world, enum line line) {
-    cr_assert_not(world->is_blocked[line], "seed %lu: a cancelled removal of %d", world->seed,
-                  line);
+static bool is_same(struct rights_in_force one, struct rights_in_force other, enum line line) {
+    return one.values[line] == other.values[line] &&
+           (line != LINE_USER || one.may_write == other.may_write);
+}
+
+static bool has_line_in_force(struct rights_in_force rights, const struct files *files,
+                              enum line line) {
+    return rights.values[line] == 1u << files->values[line] &&
+           (line != LINE_USER || rights.may_write == files->may_write);
+}
+
+static void check_removal(struct world *world, struct node *author, enum line line,
+                          unsigned removed) {
+    cr_assert(world->is_single || !world->is_blocked[line], "seed %lu: a cancelled removal of %d",
+              world->seed, line);
+    cr_assert(line != LINE_DEFAULT || removed == 1u << author->with_line[line].values[line],
+              "seed %lu: the removed password is not that of the line", world->seed);
     for (int i = 0; i < NODES; i++) {
         const struct node *node = &world->nodes[i];
-        if (!is_data_member(world, i)) continue;
+        if (!is_data_member(world, i) || node->joined_us >= author->proposed_us) continue;
         cr_assert(node->may_lack[line] && !node->is_old &&
                       (line != LINE_DEFAULT || node->has_had_default),
                   "seed %lu: line %d was removed without node %d", world->seed, line, i);
     }
+    author->has_edited[line] |= world->is_single;
     seen.completed++;
 }
 
@@ -189,14 +238,27 @@ static void check_withdrawal(struct world *world, const struct node *author) {
     }
 }
 
+/* Whether a node of a cluster may bring back a value that was replaced since its previous start. */
+static bool may_repeat(const struct world *world, const struct node *author, enum line line,
+                       struct rights_in_force before) {
+    bool is_as_before = is_same(before, world->states[author->previous.at], line);
+    bool is_forgotten = world->filled_at > author->previous.at;
+    if (line == LINE_USER) return is_forgotten && (is_as_before || author->has_edited[line]);
+    bool is_as_in_files = before.values[line] == 1u << author->recorded.values[line];
+    if (line == LINE_DEFAULT) return is_forgotten;
+    return is_forgotten || is_as_before || is_as_in_files;
+}
+
 /* Below the newest level, a node cannot see that a command has set a value and put the old one
  * back, so there the model requires only that the value is that of an edit. */
-static void check_edit(struct world *world, struct node *author, enum line line, unsigned added) {
+static void check_edit(struct world *world, struct node *author, enum line line, unsigned added,
+                       struct rights_in_force before) {
     cr_assert_eq(added, 1u << author->running.values[line], "seed %lu: not in the files",
                  world->seed);
     cr_assert(is_changed(author, line) || author->has_edited[line],
               "seed %lu: the unchanged line %d was applied", world->seed, line);
-    cr_assert(!world->has_tracking || (author->replaced[line] & added) == 0,
+    cr_assert(!world->has_tracking || (author->replaced[line] & added) == 0 || world->is_single ||
+                  may_repeat(world, author, line, before),
               "seed %lu: line %d has brought back a replaced value", world->seed, line);
     check_withdrawal(world, author);
     author->has_edited[line] = true;
@@ -210,9 +272,9 @@ static void check_change(struct world *world, struct node *author, struct rights
         unsigned added = after.values[line] & ~before.values[line];
         bool is_removal = author != NULL && (added & 1) != 0;
         if (is_removal)
-            check_removal(world, line);
+            check_removal(world, author, line, before.values[line]);
         else if (author != NULL && added != 0)
-            check_edit(world, author, line, added);
+            check_edit(world, author, line, added, before);
         bool is_deleted = line == LINE_USER && (added & 1) != 0;
         for (struct node *node = world->nodes; !is_removal && node < world->nodes + NODES; node++)
             if (node != author)
@@ -221,11 +283,88 @@ static void check_change(struct world *world, struct node *author, struct rights
     }
     if (author != NULL && after.may_write && !before.may_write)
         cr_assert(author->running.may_write && (!world->has_tracking || !author->lost_write ||
-                                                before.values[LINE_USER] == 1),
+                                                before.values[LINE_USER] == 1 || world->is_single ||
+                                                may_repeat(world, author, LINE_USER, before)),
                   "seed %lu: a revoked right has returned", world->seed);
     for (struct node *node = world->nodes; node < world->nodes + NODES; node++)
         node->lost_write |=
             node != author && before.may_write && !after.may_write && after.values[LINE_USER] != 1;
+}
+
+/* At the previous start. An empty password counts as a removed line. */
+static bool was_dropped(const struct node *node, enum line line) {
+    return node->recorded.values[line] == 0 &&
+           (node->with_line[line].values[line] != 0 ||
+            (line == LINE_DEFAULT && node->recorded.names_default));
+}
+
+/* Whether the entry has taken away a part of what the line gives. */
+static bool has_replaced(const struct world *world, uint32_t entry, const struct files *files,
+                         enum line line) {
+    struct rights_in_force before = world->states[entry], after = world->states[entry + 1];
+    if ((before.values[line] & ~after.values[line] & 1u << files->values[line]) != 0) return true;
+    return line == LINE_USER && before.values[line] != 1 &&
+           (after.values[line] == 1 ||
+            (before.may_write == files->may_write && after.may_write != files->may_write));
+}
+
+/* Whether no rule of a cluster skips the added or changed line, at any length of the log from
+ * the node's start up to `end`. A line that was missing counts from the last start that had it. */
+static bool is_due_in_cluster(const struct world *world, const struct node *node, enum line line,
+                              uint32_t end) {
+    const struct past_start *last = &node->with_line[line];
+    bool was_missing = was_dropped(node, line);
+    if (was_missing && last->values[line] == node->running.values[line]) return false;
+    uint32_t since = was_missing ? last->since : node->previous.since;
+    bool is_as_before = node->knows_state && !was_missing, is_replaced = false,
+         is_superseded = false;
+    for (uint32_t entry = since; entry + 1 < end; entry++) {
+        is_replaced |= has_replaced(world, entry, &node->running, line);
+        is_superseded |= world->authors[entry] != NULL && world->authors[entry] != node &&
+                         entry >= node->seen &&
+                         !is_same(world->states[entry], world->states[entry + 1], line);
+    }
+    for (uint32_t at = node->began; at < end; at++)
+        is_as_before &= is_same(world->states[at], world->states[since], line) &&
+                        (line != LINE_USER || world->states[at].values[line] != 1);
+    if (world->has_tracking && world->filled_at <= since && !is_replaced && !is_superseded)
+        return true;
+    bool is_excepted = is_as_before && (line == LINE_SETTING || !is_replaced);
+    seen.excepted += is_excepted;
+    return is_excepted;
+}
+
+/* A removed line opens the default user only if that has the line's password. */
+static bool is_due_alone(const struct world *world, const struct node *node, enum line line,
+                         uint32_t end) {
+    if (line != LINE_DEFAULT || node->running.values[line] != 0) return true;
+    for (uint32_t at = node->began; at < end; at++)
+        if (world->states[at].values[line] != 1u << node->recorded.values[line]) return false;
+    return node->knows_state;
+}
+
+/* In a start that it did not complete. */
+static bool has_applied_before(const struct world *world, const struct node *node, enum line line) {
+    for (uint32_t at = node->previous.at; at < node->began; at++)
+        if (world->authors[at] == node && !is_same(world->states[at], world->states[at + 1], line))
+            return true;
+    return false;
+}
+
+/* Call when the node has decided all of its edits. */
+static void check_edits_apply(const struct world *world, const struct node *node) {
+    for (enum line line = 0; line < LINES; line++) {
+        if (!is_changed(node, line) || has_applied_before(world, node, line)) continue;
+        uint32_t end = node->began;
+        while (end <= node->applied && !has_line_in_force(world->states[end], &node->running, line))
+            end++;
+        bool is_due = world->is_single ? is_due_alone(world, node, line, end)
+                                       : node->running.values[line] != 0 &&
+                                             is_due_in_cluster(world, node, line, end);
+        cr_assert(!is_due || end <= node->applied, "seed %lu: the edit of line %d is lost",
+                  world->seed, line);
+        seen.due += is_due;
+    }
 }
 
 static void commit(struct world *world, struct node *author, struct log_arguments *entry) {
@@ -235,7 +374,9 @@ static void commit(struct world *world, struct node *author, struct log_argument
     bool is_bootstrap = world->nodes[0].recorded.values[LINE_SETTING] < 0;
     log_arguments_end(entry);
     apply(world->truth, entry, &world->replies[world->entry_count]);
+    world->authors[world->entry_count] = author;
     world->entries[world->entry_count++] = *entry;
+    world->states[world->entry_count] = in_force(world->truth);
     *entry = (struct log_arguments){0};
     if (!is_bootstrap) check_change(world, author, before);
 }
@@ -276,6 +417,7 @@ static void write_record(struct node *node) {
     node->record.size = 0;
     startup_encode_record(node->machine, &node->record);
     node->is_writing = false;
+    node->seen = node->followed;
 }
 
 static struct startup_facts facts_of(struct world *world, struct node *node) {
@@ -285,6 +427,7 @@ static struct startup_facts facts_of(struct world *world, struct node *node) {
     return (struct startup_facts){.now_us = world->now_us,
                                   .storages = node->storages,
                                   .is_running = true,
+                                  .is_alone = world->is_single,
                                   .has_leader = node->serves,
                                   .leads = node == &world->nodes[leader],
                                   .serves = node->serves,
@@ -296,20 +439,49 @@ static struct startup_facts facts_of(struct world *world, struct node *node) {
                                   .is_writing_record = node->is_writing};
 }
 
-/* Release 0.22 stores only the first part of the record. */
-static void upgrade(struct node *node) {
-    const char *end = memmem(node->record.data, node->record.size, "\"tracked\"", 9);
-    if (node->is_old && end != NULL) node->record.size = (size_t)(end - node->record.data);
+/* Release 0.22 stores only the first part of the record, and 0.23 the first two. */
+static void cut_record(struct node *node, const char *next_part) {
+    const char *end = memmem(node->record.data, node->record.size, next_part, strlen(next_part));
+    if (end != NULL) node->record.size = (size_t)(end - node->record.data);
+    node->knows_state = false;
+}
+
+static void upgrade(struct world *world, struct node *node) {
+    if (node->is_old)
+        cut_record(node, "\"tracked\"");
+    else if (chance(world, 16))
+        cut_record(node, "\"passwords\"");
     node->is_old = false;
 }
 
+static void note_lines(struct node *node, const struct files *files, uint32_t at) {
+    node->previous.at = node->previous.since = at;
+    memcpy(node->previous.values, files->values, sizeof(files->values));
+    for (enum line line = 0; line < LINES; line++)
+        if (files->values[line] != 0) node->with_line[line] = node->previous;
+}
+
+/* The files may have been edited before the start that lacked the line. */
+static void note_returned_lines(struct node *node) {
+    uint32_t *since = &node->previous.since;
+    for (enum line line = 0; line < LINES; line++) {
+        const struct past_start *last = &node->with_line[line];
+        if (!was_dropped(node, line) || !is_changed(node, line)) continue;
+        *since = last->since < *since ? last->since : *since;
+        node->knows_state = false;
+    }
+    for (enum line line = 0; line < LINES; line++)
+        if (node->recorded.values[line] != 0) node->with_line[line].since = *since;
+}
+
 static void start(struct world *world, struct node *node, bool is_new) {
-    if (node->has_started) upgrade(node);
+    if (node->has_started) upgrade(world, node);
     struct log_arguments users = {0};
     load_files(world, node, &users);
     node->machine = startup_create(&node->config, registry, false, &users);
     log_arguments_clear(&users);
     struct startup_directory directory = {.id = (uint32_t)(node - world->nodes) + 1,
+                                          .is_alone = world->is_single,
                                           .is_new = is_new,
                                           .own_plan = &node->plan,
                                           .previous_source = "",
@@ -325,10 +497,13 @@ static void start(struct world *world, struct node *node, bool is_new) {
 
     node->has_had_default |= node->running.names_default;
     node->running = node->files;
+    if (!node->has_started) note_lines(node, &node->files, 0);
     if (!node->has_started && !is_new) node->recorded = node->files;
+    if (!world->is_single) note_returned_lines(node);
     node->has_started = true;
-    node->is_recorded = false;
-    node->barrier = world->entry_count;
+    node->is_recorded = node->has_finished = false;
+    node->barrier = node->began = world->entry_count;
+    node->followed = node->seen;
     node->log.size = 0;
     for (enum line line = 0; line < LINES; line++)
         node->may_lack[line] |= node->files.values[line] == 0;
@@ -344,6 +519,11 @@ static void kill_node(struct world *world, struct node *node) {
     if (node->machine == NULL) return;
     if (node->proposal.count > 0 && chance(world, 2)) commit(world, node, &node->proposal);
     trace(world, node, "is killed", BYTES(""));
+    for (enum line line = 0; line < LINES; line++) {
+        if (node->running.values[line] == 0 || node->with_line[line].values[line] != 0) continue;
+        node->with_line[line] = node->previous;
+        node->with_line[line].values[line] = -1; /* It has had one, which it has not recorded. */
+    }
     log_arguments_clear(&node->proposal);
     startup_destroy(node->machine);
     config_clear(&node->config);
@@ -354,13 +534,29 @@ static void kill_node(struct world *world, struct node *node) {
 }
 
 /* A start is complete when its record has no unsettled item. */
-static void complete_start(struct node *node) {
+static bool is_complete_record(struct bytes text) {
     struct config_record record = {0};
-    bool is_complete = config_record_decode(buffer_bytes(&node->record), &record);
+    bool is_complete = config_record_decode(text, &record);
     for (uint32_t i = 0; i < config_record_count(&record); i++)
         is_complete &= !config_record_at(&record, i)->is_unsettled;
     config_record_clear(&record);
-    if (node->is_recorded || !is_complete) return;
+    return is_complete;
+}
+
+static void finish_start(struct world *world, struct node *node) {
+    struct buffer text = {0};
+    startup_encode_record(node->machine, &text);
+    node->has_finished = is_complete_record(buffer_bytes(&text));
+    buffer_clear(&text);
+    if (!node->has_finished) return;
+    node->finished_at = node->followed = node->applied;
+    if (node->recorded.values[LINE_SETTING] >= 0) check_edits_apply(world, node);
+}
+
+static void complete_start(struct node *node) {
+    if (node->is_recorded || !node->has_finished) return;
+    note_lines(node, &node->running, node->finished_at);
+    node->knows_state = true;
     node->is_recorded = true;
     node->recorded = node->running;
     node->lost_write = false;
@@ -412,9 +608,12 @@ static void step_node(struct world *world, struct node *node, bool lags) {
         actions.log.size > 0 && memmem(actions.log.data, actions.log.size, "skipped", 7) != NULL;
     buffer_append_bytes(&node->log, buffer_bytes(&actions.log));
     node->is_writing |= actions.writes_record;
+    if (node->is_recorded && node->serves) node->followed = node->applied;
+    if (actions.writes_record && !node->has_finished) finish_start(world, node);
     if (actions.proposal.count > 0) {
         cr_assert_not(node->is_submitting);
         node->proposal = actions.proposal;
+        node->proposed_us = world->now_us;
         node->is_submitting = true;
         actions.proposal = (struct log_arguments){0};
     }
@@ -476,6 +675,7 @@ static void add_member(struct world *world, int index) {
     member.uuid[0] = (char)member.id;
     cr_assert(members_put(&world->members, &member));
     world->nodes[index].is_member = true;
+    world->nodes[index].joined_us = world->now_us;
 }
 
 static void remove_member(struct world *world, int index) {
@@ -512,13 +712,34 @@ static void edit_files(struct world *world, struct node *one) {
     if (chance(world, 3)) set_by_command(world, line, value, may_write);
 }
 
+/* The operator tries a value, and takes it back. */
+static void try_value(struct world *world, enum line line) {
+    struct rights_in_force before = in_force(world->truth);
+    set_by_command(world, line, (int)random_below(&world->random, VALUES), chance(world, 2));
+    for (int value = 0; value < VALUES; value++)
+        if (before.values[line] == 1u << value)
+            set_by_command(world, line, value, before.may_write);
+}
+
+static void overflow_history(struct world *world) {
+    if (storages_level(world->truth) < LEVEL_NEWEST) return;
+    struct log_arguments entry = {0};
+    log_arguments_add(&entry, BYTES("fill"));
+    commit(world, NULL, &entry);
+    world->filled_at = world->entry_count;
+}
+
 static void act_at_random(struct world *world) {
-    int index = (int)random_below(&world->random, NODES), data_members = 0;
+    int index = world->is_single ? 0 : (int)random_below(&world->random, NODES), data_members = 0;
     struct node *node = &world->nodes[index];
     for (int i = 0; i < NODES; i++)
         data_members += is_data_member(world, i);
-    uint64_t choice = random_below(&world->random, 20);
-    if (choice < 4) {
+    uint64_t choice = random_below(&world->random, 22);
+    if (choice == 21 && chance(world, 4)) {
+        overflow_history(world);
+    } else if (choice >= 20) {
+        try_value(world, (enum line)random_below(&world->random, LINES));
+    } else if (choice < 4) {
         edit_files(world, node);
     } else if (choice < 6) {
         set_by_command(world, (enum line)random_below(&world->random, LINES),
@@ -568,10 +789,7 @@ static int follow_procedure(struct world *world, struct files files) {
         world->nodes[i].files = files;
     rolling_restart(world);
     for (enum line line = 0; line < LINES; line++) {
-        struct rights_in_force rights = in_force(world->truth);
-        if (rights.values[line] == 1u << files.values[line] &&
-            (line != LINE_USER || rights.may_write == files.may_write))
-            continue;
+        if (has_line_in_force(in_force(world->truth), &files, line)) continue;
         cr_assert(has_logged(world, named[line][0]) || has_logged(world, named[line][1]),
                   "seed %lu: line %d has no effect, and no node names a command", world->seed,
                   line);
@@ -593,7 +811,9 @@ static struct storages *create_storages(uint32_t level) {
 static void bootstrap(struct world *world, uint32_t level) {
     const struct bytes get[] = {BYTES("get"), BYTES("key")};
     const struct files files = {.values = {1, 1, 1}};
+    const int count = world->is_single ? 1 : WITNESS;
     world->truth = create_storages(level);
+    world->states[0] = in_force(world->truth);
     world->has_tracking = level == LEVEL_NEWEST;
     for (int i = 0; i < NODES; i++) {
         struct node *node = &world->nodes[i];
@@ -601,13 +821,13 @@ static void bootstrap(struct world *world, uint32_t level) {
                               .recorded.values[LINE_SETTING] = -1,
                               .is_old = level < LEVEL_NEWEST && i < WITNESS,
                               .storages = create_storages(level)};
-        if (i <= WITNESS) add_member(world, i);
+        if (i < count || (i == WITNESS && !world->is_single)) add_member(world, i);
     }
-    for (int i = 0; i < WITNESS; i++)
+    for (int i = 0; i < count; i++)
         start(world, &world->nodes[i], true);
     for (int round = 0; round < 60; round++) {
         run_world(world, 1, round < 40);
-        for (struct node *node = world->nodes; node < world->nodes + WITNESS; node++) {
+        for (struct node *node = world->nodes; node < world->nodes + count; node++) {
             struct startup_facts facts = facts_of(world, node);
             struct rights_in_force rights = in_force(node->storages);
             bool runs = startup_admit(node->machine, &facts, command_lookup(registry, get, 2),
@@ -636,6 +856,13 @@ static void destroy_world(struct world *world) {
     memory_release(world);
 }
 
+static void check_no_edit_is_left(const struct world *world, const struct node *node) {
+    const struct startup_status *status = startup_status(node->machine);
+    cr_assert(status->removal[0] == '\0' && status->pending_edits == 0 &&
+                  status->skipped_edits == 0,
+              "seed %lu: an edit is still reported", world->seed);
+}
+
 static struct world *create_world(uint64_t seed) {
     struct world *world = memory_allocate_zeroed(sizeof(*world));
     world->seed = seed;
@@ -644,8 +871,9 @@ static struct world *create_world(uint64_t seed) {
     return world;
 }
 
-static void run_seed(uint64_t seed) {
+static void run_seed(uint64_t seed, bool is_single) {
     struct world *world = create_world(seed);
+    world->is_single = is_single;
     bootstrap(world, chance(world, 3) ? LEVEL_OF_CONFIG_EDITS : LEVEL_NEWEST);
     for (int action = 0; action < 80; action++) {
         act_at_random(world);
@@ -656,8 +884,7 @@ static void run_seed(uint64_t seed) {
                            (struct files){.values = {FRESH, FRESH, FRESH}, .may_write = true});
     rolling_restart(world);
     for (int i = 0; i < NODES; i++)
-        if (is_data_member(world, i))
-            cr_assert_str_empty(startup_status(world->nodes[i].machine)->removal, "seed %lu", seed);
+        if (is_data_member(world, i)) check_no_edit_is_left(world, &world->nodes[i]);
     cr_assert_eq(follow_procedure(world, (struct files){0}), 0, "seed %lu: no removal", seed);
     cr_assert_eq(follow_procedure(world, (struct files){.values = {FRESH, FRESH, FRESH}}), 0,
                  "seed %lu: the lines do not return", seed);
@@ -665,26 +892,37 @@ static void run_seed(uint64_t seed) {
 }
 
 /* STARTUP_SEED chooses the first seed, and STARTUP_TRACE=yes prints all events. */
-static void run_seeds(uint64_t count) {
+static void run_seeds(uint64_t count, bool is_single) {
     const char *given = getenv("STARTUP_SEED"); /* NOLINT(concurrency-mt-unsafe) */
     uint64_t first = given == NULL ? 1 : strtoull(given, NULL, 10);
     is_traced = getenv("STARTUP_TRACE") != NULL; /* NOLINT(concurrency-mt-unsafe) */
     registry = command_registry_create();
     registry_fill(registry);
     for (uint64_t seed = first; seed < first + count; seed++)
-        run_seed(seed);
+        run_seed(seed, is_single);
     command_registry_destroy(registry);
-    cr_expect(seen.applied > count && seen.completed > 3 * count && seen.skipped > 0,
-              "%u applied, %u completed, %u skipped", seen.applied, seen.completed, seen.skipped);
+    cr_expect(seen.applied > count && seen.completed > 3 * count && seen.skipped > 0 &&
+                  seen.due > count && (is_single || seen.excepted > 0),
+              "%u applied, %u completed, %u skipped, %u due, %u of them by the exception",
+              seen.applied, seen.completed, seen.skipped, seen.due, seen.excepted);
 }
 
-Test(startup, grants_only_what_the_operator_has_granted) {
-    run_seeds(40);
+Test(startup, applies_exactly_what_the_operator_has_edited) {
+    run_seeds(30, false);
+}
+
+Test(startup, applies_every_edit_of_a_single_node) {
+    run_seeds(20, true);
 }
 
 /* pytest marks: long */
-Test(startup, grants_only_that_with_many_seeds) {
-    run_seeds(2000);
+Test(startup, applies_exactly_that_with_many_seeds) {
+    run_seeds(2000, false);
+}
+
+/* pytest marks: long */
+Test(startup, applies_every_edit_of_a_single_node_with_many_seeds) {
+    run_seeds(1000, true);
 }
 
 /* While a member runs 0.22, the history has no entry for a command, so nothing stops an edit that

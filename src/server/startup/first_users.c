@@ -1,7 +1,9 @@
 /* first_users.c: the first users of a new cluster. Those of one node enter the log in one entry: of
  * the node that the plan names, or without a plan of the leader. */
 #include "base/hash.h"
+#include "src/server/config/config_text.h"
 #include "src/server/startup/machine.h"
+#include "storages/core/acl/user_comparison.h"
 #include "storages/core/acl/users.h"
 #include "storages/generic/user_commands.h"
 #include "storages/shards/catalog_changes.h"
@@ -136,11 +138,62 @@ static bool may_replace_leader(const struct step *step) {
     return names_users(&step->startup->files) || step_level(step) >= LEVEL_OF_PARITY;
 }
 
+/* `present` is NULL if the backup has no such user. */
+static bool adds_login(const struct user *wanted, const struct user *present) {
+    const uint32_t open = USER_ON | USER_NEEDS_NO_PASSWORD;
+    if ((wanted->flags & USER_ON) == 0) return false;
+    bool adds =
+        (wanted->flags & open) == open && (present == NULL || (present->flags & open) != open);
+    for (uint32_t i = 0; i < user_password_count(wanted); i++)
+        adds |= present == NULL || !user_accepts(present, user_password_at(wanted, i));
+    return adds;
+}
+
+/* An implied line is that of requirepass, which does not enable the user. */
+static void warn_of_login(const struct step *step, struct bytes line, bool is_implied) {
+    struct bytes name = user_line_name(line);
+    const struct account *account = storages_find_user(step->storages, name);
+    if (account == NULL && bytes_equal(name, BYTES("default"))) return; /* It is open. */
+    const struct user *present =
+        account == NULL ? NULL
+                        : storages_user(step->storages, step->startup->registry, account->number);
+    struct user_rules by = step_user_rules(step);
+    struct buffer complaint = {0}, text = {0};
+    struct user wanted;
+    if (user_line_read(line, &by, &wanted, &complaint) && adds_login(&wanted, present) &&
+        !(is_implied && present != NULL && (present->flags & USER_ON) == 0)) {
+        config_print_escaped(&text, name);
+        step_log(
+            step, LOG_LEVEL_WARNING,
+            "Bootstrap: the configuration gives user %.*s a login that the backup does not "
+            "accept. If its password was revoked, replace it with ACL SETUSER and in the files",
+            (int)text.size, text.data);
+    }
+    user_clear(&wanted);
+    buffer_clear(&complaint);
+    buffer_clear(&text);
+}
+
+/* The files take precedence over a backup, but they may be older than it. */
+static void compare_with_backup(const struct step *step) {
+    struct first_users *users = &step->startup->users;
+    const struct bootstrap_plan *plan = plan_of_users(step->startup);
+    if (plan == NULL || !plan->restores_users || !users->are_own || users->has_seen_backup ||
+        !is_level_known(step->startup, step->storages) ||
+        storages_users(step->storages)->changes != USERS_RESTORED_CHANGES)
+        return;
+    users->has_seen_backup = true;
+    uint32_t count = step->startup->files.has_acl_file ? users->named : users->command.count;
+    for (uint32_t i = USERS_HEAD; i < count; i++)
+        warn_of_login(step, users->command.args[i], i >= users->named);
+}
+
 void first_users_tend(const struct step *step) {
     struct startup *startup = step->startup;
     struct first_users *users = &startup->users;
     if (!users->is_open) return;
     bool has_plan = plan_of_users(startup) != NULL;
+    if (step->facts->serves) compare_with_backup(step);
     if (step->facts->serves &&
         (users->since_us == 0 || (!has_plan && !is_level_known(startup, step->storages))))
         users->since_us = step->facts->now_us;

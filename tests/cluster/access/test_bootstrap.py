@@ -238,6 +238,23 @@ def check_restored(node, password, app_password, samples):
             if ask(node, "GET", "key", login=("app", word)) == "value"], [app_password], "app")
 
 
+def test_restore_names_the_users_that_gain_a_login():
+    with Configured(build.SERVER, ()) as (origin,):
+        for rules in ("same on >1 >2", "rotated on >2", "disabled off >1", "open on nopass", "closed on >1",
+                      "unused on >2", "default resetpass >new"):
+            expect(ask(origin, "ACL", "SETUSER", *rules.split()), "+OK", rules)
+        expect(ask(origin, "SAVE", login=("new",)), "+OK", "the backup")
+        lines = (*(f"user {name} on >1" for name in ("same", "rotated", "disabled", "open", "deleted")),
+                 "user closed on nopass", "user unused off >1")
+        for files, wanted in (((*lines, "requirepass new"), ["closed", "deleted", "disabled", "rotated"]),
+                              (("requirepass old",), ["default"])):
+            cluster = Configured(build.SERVER, files)
+            shutil.copy(os.path.join(origin.directory, "dump.rdb"), cluster.nodes[0].directory)
+            with cluster as (node,):
+                named = re.findall(r"# Bootstrap: the configuration gives user (\S+) a login", node.log())
+                expect(sorted(named), wanted, "the users in the warnings")
+
+
 def test_restore():
     with Configured(build.SERVER, ()) as (origin,):
         fill(origin)
@@ -249,6 +266,7 @@ def test_restore():
         with cluster as members:
             for node in members:
                 check_restored(node, "file", "new", "5")
+            check("gives user app a login" in members[1].log(), "the node with the line warns")
             expect(ask(members[0], "ACL", "DELUSER", "app", login=ADMIN), 1, "DELUSER")
             members[1].kill()
             members[1].start()

@@ -69,7 +69,7 @@ struct config_record {
     /* Of uint64_t: a hash of the name and value of each setting and user that the cluster had at
      * the previous start. It is empty if that is unknown. */
     struct buffer states;
-    /* Likewise, of the user lines that the server has written and replaced again since then. */
+    /* Likewise, of the latest user lines that the server has written and replaced again since. */
     struct buffer overwritten;
     struct table *items;
 };

@@ -80,13 +80,11 @@ static uint64_t state_of(const struct step *step, struct bytes name) {
     return hash_bytes(name, edit_hash_of_cluster(step, name));
 }
 
-/* Whether the cluster has what it had at this node's previous start. A start that lacked the line
- * does not count, because the edit may be older than that start. */
+/* Whether the cluster has what it had at this node's previous start. */
 static bool is_as_at_start(const struct step *step, const struct config_item *item,
                            const struct past *past) {
-    return !item->kept.is_set && !past->is_repeated &&
-           config_hashes_have(&step->startup->record.states,
-                              state_of(step, buffer_bytes(&item->name)));
+    return !past->is_repeated && config_hashes_have(&step->startup->record.states,
+                                                    state_of(step, buffer_bytes(&item->name)));
 }
 
 static void record_state(const struct step *step, struct bytes name) {
@@ -199,7 +197,7 @@ static bool is_setting_restored(const struct step *step, const struct config_ite
         widens_eviction(value_in_force(step, id), startup->files.values[id]))
         return false;
     if (startup->record.states.size > 0) return is_as_at_start(step, item, past);
-    return !item->kept.is_set && !past->is_repeated && is_setting_as_before(step, item, id);
+    return !past->is_repeated && is_setting_as_before(step, item, id);
 }
 
 static struct edit_decision decide_setting(const struct step *step, const struct config_item *item,
@@ -507,7 +505,8 @@ static struct edit_decision decide_user(const struct step *step, const struct co
                              .has_line = item->current != 0,
                              .uncovered = config_item_is_uncovered(item) ? PART_ALL : 0};
     bool exists = load_present(step, name, &edit.present);
-    edit.is_as_at_start = is_as_at_start(step, item, &edit.past);
+    /* A start that lacked the line does not count, because a revoked login may be older. */
+    edit.is_as_at_start = !item->kept.is_set && is_as_at_start(step, item, &edit.past);
     unsigned parts = is_changed(item, &edit.past) ? PART_ALL : 0;
     if (edit.is_default) {
         parts = changed_parts_of_default(step, &edit);

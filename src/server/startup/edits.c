@@ -53,7 +53,11 @@ static void note_replaced_line(struct startup *startup, struct config_item *item
         if (is_first) line[i]->replaced = (struct replaced_line){true, config_item_base(line[i])};
         hash = hash_chain(hash, line[i]->value);
     }
-    if (!is_first) config_hashes_add(&startup->record.overwritten, hash);
+    if (is_first) return;
+    struct buffer *overwritten = &startup->record.overwritten;
+    if (overwritten->size >= EDIT_HISTORY_MAX * sizeof(hash))
+        buffer_consume(overwritten, sizeof(hash));
+    config_hashes_add(overwritten, hash);
 }
 
 /* Charts and configuration tools undo CONFIG REWRITE. A user's line that is then as it was before

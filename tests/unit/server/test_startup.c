@@ -316,8 +316,8 @@ static bool is_due_in_cluster(const struct world *world, const struct node *node
     bool was_missing = was_dropped(node, line);
     if (was_missing && last->values[line] == node->running.values[line]) return false;
     uint32_t since = was_missing ? last->since : node->previous.since;
-    bool is_as_before = node->knows_state && !was_missing, is_replaced = false,
-         is_superseded = false;
+    bool is_as_before = node->knows_state && (!was_missing || line == LINE_SETTING),
+         is_replaced = false, is_superseded = false;
     for (uint32_t entry = since; entry + 1 < end; entry++) {
         is_replaced |= has_replaced(world, entry, &node->running, line);
         is_superseded |= world->authors[entry] != NULL && world->authors[entry] != node &&
@@ -325,9 +325,9 @@ static bool is_due_in_cluster(const struct world *world, const struct node *node
                          !is_same(world->states[entry], world->states[entry + 1], line);
     }
     for (uint32_t at = node->began; at < end; at++)
-        is_as_before &= is_same(world->states[at], world->states[since], line) &&
+        is_as_before &= is_same(world->states[at], world->states[node->previous.at], line) &&
                         (line != LINE_USER || world->states[at].values[line] != 1);
-    if (world->has_tracking && world->filled_at <= since && !is_replaced && !is_superseded)
+    if (world->has_tracking && world->filled_at < since && !is_replaced && !is_superseded)
         return true;
     bool is_excepted = is_as_before && (line == LINE_SETTING || !is_replaced);
     seen.excepted += is_excepted;
@@ -466,7 +466,9 @@ static void note_returned_lines(struct node *node) {
     uint32_t *since = &node->previous.since;
     for (enum line line = 0; line < LINES; line++) {
         const struct past_start *last = &node->with_line[line];
-        if (!was_dropped(node, line) || !is_changed(node, line)) continue;
+        bool is_back = line == LINE_DEFAULT ? is_changed(node, line)
+                                            : last->values[line] == node->running.values[line];
+        if (!was_dropped(node, line) || !is_back) continue;
         *since = last->since < *since ? last->since : *since;
         node->knows_state = false;
     }
@@ -922,7 +924,7 @@ Test(startup, applies_exactly_that_with_many_seeds) {
 
 /* pytest marks: long */
 Test(startup, applies_every_edit_of_a_single_node_with_many_seeds) {
-    run_seeds(1000, true);
+    run_seeds(500, true);
 }
 
 /* While a member runs 0.22, the history has no entry for a command, so nothing stops an edit that

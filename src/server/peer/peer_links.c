@@ -223,10 +223,14 @@ static enum large_packet expect_large_frame(struct link *link, size_t size) {
     if (verdict != LARGE_PACKET_WAIT) return verdict;
     if (now_us - waits_us >= MEMORY_WAIT_US) {
         char text[FOUNDING_TEXT_SIZE];
-        snprintf(text, sizeof(text),
-                 "No memory for a log entry of %zu MB from node %u, which will send it again: if "
-                 "this repeats, give this node more memory",
-                 size >> 20, link->position);
+        const char *advice =
+            "which will send it again: if this repeats, give this node more memory";
+        if (link->purpose == LINK_SHARD)
+            snprintf(text, sizeof(text), "No memory for a message of %zu MB from another shard, %s",
+                     size >> 20, advice);
+        else
+            snprintf(text, sizeof(text), "No memory for a log entry of %zu MB from node %u, %s",
+                     size >> 20, link->position, advice);
         complain(peers, &peers->not_read, text);
         return LARGE_PACKET_DISCARD;
     }
@@ -242,8 +246,9 @@ static enum large_packet expect_frame(struct link *link, size_t received, size_t
     /* The link must not keep the chunk of a large frame that it has passed on. */
     if (link->in_start > 0 && link->in->capacity > CHUNK_SIZE) input_move(link, received);
     bool is_new = size > LARGE_PACKET_BYTES && size > link->in->capacity;
+    bool is_repeated = is_between_members(link) || link->purpose == LINK_SHARD;
     enum large_packet verdict =
-        is_new && is_between_members(link) ? expect_large_frame(link, size) : LARGE_PACKET_READ;
+        is_new && is_repeated ? expect_large_frame(link, size) : LARGE_PACKET_READ;
     if (verdict == LARGE_PACKET_READ) input_reserve(link, input_wanted(link, received, size));
     if (verdict == LARGE_PACKET_DISCARD) link->discarded = size;
     return verdict;

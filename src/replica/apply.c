@@ -385,6 +385,9 @@ static bool run_command(struct apply *apply, const struct command_record *record
                                  replica_unblock(replica, call.unblocked_client, call.unblocks));
     if (UNLIKELY(reply->overflowed) && session != NULL)
         client_memory_refuse_read(session, reply, before.bytes);
+    if (UNLIKELY(apply->remote != NULL) && !in_transaction &&
+        (command->place == COMMAND_READ || (reply->is_read && reply->owed_size == 0)))
+        apply_remote_end_read(apply, reply, before.bytes);
     struct reply_extent added = reply_since(reply, before); /* before deliveries add to it */
 
     /* Report its results. */

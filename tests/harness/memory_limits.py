@@ -6,7 +6,7 @@ import tempfile
 
 import pytest
 
-from harness import build, nodes, scope
+from harness import build, nodes, scope, shards
 from harness.checks import check
 from harness.client_loads import MB
 from harness.connection import Connection, request
@@ -71,6 +71,23 @@ def limited(kind, limits_mb, *options, witnesses=0):
         await_fact(lambda: Connection(members[0]).info("raft_memory_limit_bytes") == smallest, "the log has the limit")
         yield members
         check_survival(members)
+
+
+@contextlib.contextmanager
+def limited_shards(*limits_mb):
+    """A shard for each list of limits. The second one owns the keys {a}…, and the first one all other slots."""
+    options = [*nodes.CALM, "--enable-debug-command", "yes"]
+    started = shards.Shards(build.SERVER, map(len, limits_mb), options, standalone=True)
+    for group, limits in zip(started.groups, limits_mb):
+        for node, limit_mb in zip(group, limits):
+            node.command = [*prefix("rlimit", limit_mb), *node.command]
+    with started as groups:
+        slot = shards.key_slot("a")
+        shards.migrate(*groups, (slot, slot))
+        shards.await_agreement(groups)
+        yield groups
+        for group in groups:
+            check_survival(group)
 
 
 def pipeline(client, commands):

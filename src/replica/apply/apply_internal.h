@@ -102,12 +102,13 @@ void apply_remote_batch(struct apply *apply, struct ahead *ahead, struct bytes b
 bool apply_remote_accepts(const struct apply *apply, const struct command_record *record);
 /* These require apply->remote. The reply of the current unit. */
 struct reply apply_remote_reply(const struct apply *apply, uint8_t protocol);
-/* Replaces the reply of a transaction's read, which began at `mark`, with an error if it is too
- * large. The other replies may hold removed data. */
+/* Replaces the reply of a read, which began at `mark`, with an error if it is too large. The other
+ * replies may hold removed data. */
 void apply_remote_end_read(struct apply *apply, struct reply *reply, size_t mark);
 /* The gateway adds the reply of a node-local command at this point. */
 void apply_remote_cut_reply(struct apply *apply);
-void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct bytes undo);
+/* Changes `undo`. */
+void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct buffer *undo);
 
 /* --- replies.c -------------------------------------------------------------------------------- */
 /* Takes the session that waits for the current record, or returns NULL, and begins its reply. */

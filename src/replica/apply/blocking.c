@@ -52,7 +52,7 @@ void apply_finish_blocking(struct apply *apply, const struct command_call *call,
     if (call->is_parked && storages_level(apply->replica->storages) >= LEVEL_OF_SPECULATION)
         apply->blocked_client = record->client;
     if (undo->size > 0 && apply->remote != NULL) {
-        apply_remote_keep_undo(apply, record->db, buffer_bytes(undo));
+        apply_remote_keep_undo(apply, record->db, undo);
     } else if (undo->size > 0 && (call->is_deaf || call->reply->overflowed)) {
         struct undo_trailer trailer = {.size = undo->size, .db = record->db};
         buffer_append_bytes(&apply->undos, buffer_bytes(undo));

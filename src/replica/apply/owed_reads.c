@@ -69,6 +69,7 @@ void owed_reads_begin(struct apply *apply, const struct command_record *exec, ui
         return;
     meter_reply_too_large(apply->meter, true,
                           "EXECABORT Transaction discarded because of: ", &transaction->reply);
+    apply->meter->gate.has_withheld = apply->meter->gate.logged.has_new_gateways; /* remote.c */
     transaction->is_skipped = true;
     transaction->waits_for_guard = false;
 }

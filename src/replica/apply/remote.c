@@ -7,7 +7,7 @@
 #include "src/replica/apply/lookahead.h"
 #include "src/replica/remote/listening.h"
 #include "src/replica/session/client_memory.h"
-#include "storages/core/keyspace/allowance.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/waiters.h"
 
 struct apply_remote {
@@ -19,6 +19,8 @@ struct apply_remote {
     uint64_t client;
     size_t reply_bytes_left;
     bool is_too_large;
+    /* When the current unit began: its delivery_room() or 0, and the gate's gateway_bytes. */
+    uint64_t room, charged_bytes;
     bool has_returned;
     uint64_t returned_client;
 };
@@ -33,12 +35,19 @@ static bool exceeds_limits(const struct apply_remote *remote, size_t size) {
            (size > KEPT_BYTES && size > gateway_room_bytes(gate->sender_class) / 4 * 5);
 }
 
-/* A delivery was admitted with all its copies, so it may take more than other replies. */
+static bool is_charged(const struct apply_remote *remote) {
+    return storages_meter(remote->replica->storages)->gate.gateway_bytes > remote->charged_bytes;
+}
+
+/* The gate has admitted a delivery with all its copies, so this node's memory does not limit it. A
+ * script is charged only at its end, and the small reads of a transaction not at all. */
 static bool grow_reply(struct reply *reply, size_t more) {
     struct apply_remote *remote = (struct apply_remote *)reply->guard;
     size_t size = reply->out->size + more;
     if (reply->owed_size > 0 && size <= reply->owed_size + ALLOWANCE_MINIMUM_BYTES) {
         size_t limit = results_delivery_limit(remote->replica);
+        bool is_admitted = is_charged(remote) || size > remote->room / 16;
+        if (is_admitted && limit < remote->room + KEPT_BYTES) limit = remote->room + KEPT_BYTES;
         if (limit > remote->reply_bytes_left) remote->reply_bytes_left = limit;
     }
     remote->is_too_large |= exceeds_limits(remote, size);
@@ -67,7 +76,8 @@ void apply_remote_end_read(struct apply *apply, struct reply *reply, size_t mark
 }
 
 static void add(const struct apply *apply, enum result_kind kind, struct bytes body) {
-    results_add(apply->replica, apply->remote->origin, kind, body);
+    growth_watch_expect(&apply->meter->watch, body.size);
+    results_add(apply->replica, apply->remote->origin, kind, body, is_charged(apply->remote));
 }
 
 static void add_reply(const struct apply *apply, enum result_kind kind) {
@@ -86,12 +96,11 @@ void apply_remote_cut_reply(struct apply *apply) {
     add_reply(apply, RESULT_PART);
 }
 
-void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct bytes undo) {
-    struct buffer body = {0};
-    wire_put_u8(&body, db);
-    buffer_append_bytes(&body, undo);
-    add(apply, RESULT_UNDO, buffer_bytes(&body));
-    buffer_clear(&body);
+void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct buffer *undo) {
+    buffer_append_byte(undo, 0);
+    memmove(undo->data + 1, undo->data, undo->size - 1);
+    undo->data[0] = (char)db;
+    add(apply, RESULT_UNDO, buffer_bytes(undo));
 }
 
 bool apply_remote_accepts(const struct apply *apply, const struct command_record *record) {
@@ -137,6 +146,39 @@ static void note_deferral(struct replica *replica, uint64_t index) {
         replica->deferral.remote_index = index;
 }
 
+/* Whether the unit has only commands whose effects show in the digest or in `has_published`, and no
+ * part of its reply has been cut off. */
+static bool has_only_keyed_commands(const struct replica *replica, const struct remote_unit *unit) {
+    struct bytes rest = unit->records;
+    for (struct command_record record; command_record_take(&rest, &record);) {
+        const struct command *command = command_by_id(replica->config.registry, record.id);
+        if (command == NULL ? record.id == RECORD_OWN : command->key_flags == NULL) return false;
+    }
+    return true;
+}
+
+/* Other replies may hold the memory that a delivery lacks, so a unit that was refused before it had
+ * any effect is returned. */
+static enum return_reason run_unit(struct apply *apply, struct ahead *ahead,
+                                   const struct remote_unit *unit) {
+    struct replica *replica = apply->replica;
+    struct gate_progress *gate = &apply->meter->gate;
+    uint64_t changes = replica->statistics.commands_changing;
+    if (gate->logged.has_new_gateways) gate->has_withheld = gate->has_published = false;
+    apply->apply_records(apply, ahead, unit->records);
+    bool is_deferred = apply->admission == ADMISSION_DEFER;
+    apply->admission = ADMISSION_RUN;
+    if (is_deferred) {
+        note_deferral(replica, apply->header.index);
+        return RETURN_NO_MEMORY;
+    }
+    if (LIKELY(!gate->has_withheld) || !gate->logged.has_new_gateways || gate->has_published ||
+        replica->statistics.commands_changing != changes || !has_only_keyed_commands(replica, unit))
+        return RETURN_NONE;
+    buffer_clear(&replica->remote->reply);
+    return RETURN_NO_ROOM;
+}
+
 static void apply_unit_of(struct apply *apply, struct ahead *ahead,
                           const struct remote_unit *unit) {
     struct apply_remote *remote = apply->remote;
@@ -147,16 +189,14 @@ static void apply_unit_of(struct apply *apply, struct ahead *ahead,
         remote->reply_bytes_left = results_client_limit(apply->replica);
         remote->is_too_large = false;
     }
+    remote->charged_bytes = apply->meter->gate.gateway_bytes;
+    if (meter_limits_deliveries(apply->meter))
+        remote->room = delivery_room(apply->meter, apply->header.origin);
     if (returned.reason == RETURN_NONE && unit->first.id == RECORD_LISTEN) {
         listening_apply(apply->replica, remote->origin,
                         bytes_of(unit->first.bytes, load_u32(unit->first.sizes)));
     } else if (returned.reason == RETURN_NONE) {
-        apply->apply_records(apply, ahead, unit->records);
-        if (apply->admission == ADMISSION_DEFER) {
-            returned.reason = RETURN_NO_MEMORY;
-            note_deferral(apply->replica, apply->header.index);
-        }
-        apply->admission = ADMISSION_RUN;
+        returned.reason = (uint8_t)run_unit(apply, ahead, unit);
     }
     for (; apply->ordinal < end; apply->ordinal++)
         (void)ahead_step(apply->replica, ahead, apply->ordinal);

@@ -327,6 +327,9 @@ void replica_report_free_memory(struct replica *replica,
                                         .is_releasing = measurement->is_releasing,
                                         .evicts = measurement->evicts};
     memory->wanted_reserve = (int64_t)measurement->delivery_reserve;
+    memory->has_new_gateways =
+        storages_level(replica->storages) >= LEVEL_OF_GATEWAY_ROOM &&
+        !shard_state_has_older(storages_shards(replica->storages), LEVEL_OF_GATEWAY_ROOM);
     note_deliveries(replica, &report);
     CHECK(is_valid(&report));
     memory->reports[replica->config.raft.id] = report;
@@ -362,7 +365,8 @@ struct memory_gate fullest_member_gate(const struct replica *replica) {
                                     intake_within(smaller(full_bytes, fullest->exhausted_bytes)),
                                 .exhausted_room = intake_within(fullest->exhausted_bytes),
                                 .delivery_bytes = delivery_bytes_of(replica, fullest),
-                                .waiter_class = replica->free_memory.waiter_class};
+                                .waiter_class = replica->free_memory.waiter_class,
+                                .has_new_gateways = replica->free_memory.has_new_gateways};
 }
 
 int64_t fullest_member_room(const struct replica *replica) {

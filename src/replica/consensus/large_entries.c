@@ -14,22 +14,22 @@ enum {
     FETCH_BUFFER_BYTES = 4 * CHUNK_SIZE,
 };
 
-static uint64_t measure_room(const struct replica *replica, uint64_t bytes) {
+uint64_t large_entries_measure_room(const struct replica *replica, uint64_t bytes) {
     const struct replica_config *config = &replica->config;
     return config->measure_room == NULL ? UINT64_MAX : config->measure_room(config->driver, bytes);
 }
 
-/* For an entry that this node cannot do without. A witness reads the bodies of small entries only.
- */
-static void make_room(struct replica *replica, uint64_t bytes) {
+/* A witness reads the bodies of small entries only. */
+bool large_entries_make_room(struct replica *replica, uint64_t bytes) {
     const struct replica_config *config = &replica->config;
-    if (measure_room(replica, bytes) >= bytes) return;
+    if (large_entries_measure_room(replica, bytes) >= bytes) return true;
     if (replica->raft != NULL) {
         raft_shorten_tail(replica->raft, 0);
         if (config->is_witness) raft_drop_bodies(replica->raft, CHUNK_SIZE);
     }
     if (config->make_room != NULL) config->make_room(config->driver, bytes);
     if (config->expect_room != NULL) config->expect_room(config->driver, (int64_t)bytes / 5 * 6);
+    return large_entries_measure_room(replica, bytes) >= bytes;
 }
 
 static uint64_t allocated_for(size_t bytes) {
@@ -52,7 +52,8 @@ enum large_packet replica_expect_large_packet(struct replica *replica, size_t by
     if (replica->is_unloaded && bytes > replica->config.raft.tail_bytes_max)
         return LARGE_PACKET_DISCARD;
     uint64_t needed = allocated_for(bytes);
-    if (needed <= measure_room(replica, needed) / SMALL_SHARE) return LARGE_PACKET_READ;
+    if (needed <= large_entries_measure_room(replica, needed) / SMALL_SHARE)
+        return LARGE_PACKET_READ;
     if (!replica->config.is_witness) {
         /* The entry was admitted for the state after those entries. A halted node needs the
          * decision, which comes later. */
@@ -61,8 +62,8 @@ enum large_packet replica_expect_large_packet(struct replica *replica, size_t by
         if (lags) return LARGE_PACKET_WAIT;
         needed += largest_unapplied(replica);
     }
-    make_room(replica, needed);
-    uint64_t room = measure_room(replica, needed);
+    large_entries_make_room(replica, needed);
+    uint64_t room = large_entries_measure_room(replica, needed);
     if (needed <= room) return LARGE_PACKET_READ;
     held_writes_yield_to_packet(replica, needed - room);
     return LARGE_PACKET_WAIT;
@@ -71,9 +72,10 @@ enum large_packet replica_expect_large_packet(struct replica *replica, size_t by
 /* A data node can send a snapshot instead, but a witness cannot write one. So a witness must be
  * able to read back whatever it had the room to receive. */
 static bool may_fetch_for_peer(struct replica *replica, uint64_t bytes) {
-    if (!replica->config.is_witness) return bytes <= measure_room(replica, bytes) / FETCH_SHARE;
-    make_room(replica, bytes);
-    uint64_t room = measure_room(replica, bytes);
+    if (!replica->config.is_witness)
+        return bytes <= large_entries_measure_room(replica, bytes) / FETCH_SHARE;
+    large_entries_make_room(replica, bytes);
+    uint64_t room = large_entries_measure_room(replica, bytes);
     return bytes <= room || bytes - room <= FETCH_BUFFER_BYTES;
 }
 
@@ -87,7 +89,7 @@ bool large_entries_answer_journal(struct replica *replica) {
     uint64_t bytes = allocated_for(demand.bytes);
     /* A replay has the state for which the entry was admitted. */
     bool replays = demand.node == 0 || demand.node == replica->config.raft.id;
-    if (replays) make_room(replica, bytes);
+    if (replays) large_entries_make_room(replica, bytes);
     journal_answer_demand(replica->journal, replays || may_fetch_for_peer(replica, bytes));
     return true;
 }

@@ -6,7 +6,7 @@
 
 #include "src/replica/state/replica.h"
 
-/* Smaller packets from members are always read. */
+/* Smaller packets from members and other shards are always read. */
 enum { LARGE_PACKET_BYTES = 2 << 20 };
 
 enum large_packet {
@@ -16,6 +16,11 @@ enum large_packet {
 };
 /* The driver asks before it allocates the packet. Call it outside the replica's work. */
 enum large_packet replica_expect_large_packet(struct replica *replica, size_t bytes);
+
+/* The bytes that this node can allocate now. It takes a measurement, for a block of this size. */
+uint64_t large_entries_measure_room(const struct replica *replica, uint64_t bytes);
+/* For a block that this node cannot do without. Returns whether it fits now. */
+bool large_entries_make_room(struct replica *replica, uint64_t bytes);
 
 /* Answers journal_demand(). False: there is none. */
 bool large_entries_answer_journal(struct replica *replica);

@@ -1,7 +1,9 @@
 /* answers.c: what a shard sends to the gateway: statuses with the results of log entries, the
  * results of reads, and redirections. */
 #include "base/memory.h"
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/gateway/listeners.h"
+#include "src/replica/session/client_memory.h"
 
 /* So many bytes of results are acknowledged at once, so that the leader sends more. */
 enum { ACKNOWLEDGED_BYTES = 1 << 20 };
@@ -14,6 +16,8 @@ struct results {
     uint64_t index;
     struct flight *flight; /* whose units are being answered; or NULL */
     struct bytes held;     /* from the first to the last notice or message since the last reply */
+    bool is_rereading;     /* the remaining reads of the client `reader_id` are sent again */
+    uint64_t reader_id;
 };
 
 /* A unit's messages precede its reply in the results, but its client gets the reply first. */
@@ -50,6 +54,21 @@ static bool take_returned(struct results *results, struct bytes body, bool is_re
     return true;
 }
 
+/* A read that has gone through the log with its client's writes has less room there. If no write
+ * follows it, it runs again outside the log, and so do the later ones. */
+static bool must_read_again(struct results *results, const struct unit *unit, struct bytes reply) {
+    if (unit->is_logged) return false;
+    if (results->is_rereading && unit->client_id == results->reader_id) return true;
+    if (LIKELY(!bytes_equal(reply, BYTES("-" REPLY_READ_TOO_LARGE "\r\n"))) ||
+        results->flight != results->route->batches)
+        return false;
+    for (const struct unit *later = unit; later != NULL; later = later->next_at_route)
+        if (later->is_logged && later->client_id == unit->client_id) return false;
+    results->is_rereading = true;
+    results->reader_id = unit->client_id;
+    return true;
+}
+
 static bool take_unit_result(struct results *results, uint8_t kind, struct bytes body) {
     if (results->flight == NULL || results->flight->units == NULL) return false;
     struct unit *unit = results->flight->units;
@@ -64,6 +83,12 @@ static bool take_unit_result(struct results *results, uint8_t kind, struct bytes
     case RESULT_WATCHED:
         return transactions_note_watched(unit, body);
     case RESULT_REPLY:
+        if (UNLIKELY(must_read_again(results, unit, body))) {
+            unit->reply.size = unit->cuts.size = 0;
+            rounds_return(results->replica, take_unit(results),
+                          &(struct unit_return){.reason = RETURN_BEHIND});
+            return true;
+        }
         buffer_append_bytes(&unit->reply, body);
         finish_with_reply(results);
         return true;
@@ -110,6 +135,8 @@ static bool take_results(struct results *results, struct bytes bytes) {
         uint8_t kind = wire_u8(&wire);
         struct bytes body = wire_sized(&wire);
         if (wire.is_malformed) break;
+        if (UNLIKELY(body.size > LARGE_PACKET_BYTES)) /* It is about to be copied. */
+            (void)large_entries_make_room(results->replica, memory_round_up(body.size));
         if (kind == RESULT_LETTER)
             wire_require(&wire, take_letter(results, body));
         else if (kind == RESULT_BATCH)

@@ -173,9 +173,13 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     struct reply reply = session_begin_reply(replica, session, session->protocol, first->silent);
     struct reply_extent before = reply_extent(&reply);
     enum unit_removal removal = removal_of(replica, unit);
-    if (removal != REMOVES_NOTHING) reply_owe(&reply, unit->reply.size);
+    size_t size = unit->reply.size;
+    if (removal != REMOVES_NOTHING) reply_owe(&reply, size);
     reply.is_read = !unit->is_logged;
-    write_reply(replica, session, unit, &reply);
+    /* With its undo, an element is in memory often enough. A configured limit may refuse it. */
+    bool may_move = unit->undo.size > 0 && !replica->client_memory.limit.is_configured;
+    if (!may_move || !session_move_reply(replica, session, &reply, &unit->reply))
+        write_reply(replica, session, unit, &reply);
     if (UNLIKELY(reply.overflowed)) client_memory_refuse_read(session, &reply, before.bytes);
     if (UNLIKELY(reply.errors > 0) && first->is_in_window)
         client_memory_note_failed_read(session, before.bytes);
@@ -183,7 +187,7 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     struct reply_extent added = reply_since(&reply, before);
     if (reply.owed_size > 0)
         client_memory_end_delivery(session, before.bytes,
-                                   removal == REMOVES_REPLY ? -(int64_t)unit->reply.size : 0);
+                                   removal == REMOVES_REPLY ? -(int64_t)size : 0);
     session_end_reply(replica, session, &reply);
     session_mark_dirty(replica, session);
     if (UNLIKELY(session->tracking != 0))

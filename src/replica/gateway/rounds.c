@@ -143,7 +143,7 @@ void rounds_fail(struct replica *replica, struct unit *unit, enum unit_outcome o
 }
 
 /* How long a unit is sent again before its client gets the error. */
-enum patience { PATIENCE_NONE, PATIENCE_SHORT, PATIENCE_LONG, PATIENCE_ENDLESS };
+enum patience { PATIENCE_NONE, PATIENCE_BRIEF, PATIENCE_SHORT, PATIENCE_LONG, PATIENCE_ENDLESS };
 
 static const struct return_rule {
     enum patience patience;
@@ -166,6 +166,9 @@ static const struct return_rule {
     [RETURN_NO_OWNER] = {PATIENCE_SHORT, "CLUSTERDOWN Hash slot not served"},
     [RETURN_TOO_LARGE] = {PATIENCE_NONE, "OOM command not allowed when its arguments would exceed "
                                          "the memory of the shard of its key."},
+    [RETURN_NO_ROOM] = {PATIENCE_BRIEF,
+                        "OOM command not executed, because its reply would exceed the "
+                        "free memory of this node or of the shard of its key."},
     [RETURN_NO_SCRIPT] = {PATIENCE_NONE, "NOSCRIPT No matching script. Please use EVAL."},
 };
 
@@ -177,8 +180,9 @@ static bool is_overdue(const struct replica *replica, const struct unit *unit, u
         (reason == RETURN_NO_DISK || reason == RETURN_FROZEN || reason == RETURN_NOT_OWNED))
         return false;
     if (patience == PATIENCE_NONE || patience == PATIENCE_ENDLESS) return patience == PATIENCE_NONE;
-    uint64_t limit_us = patience == PATIENCE_SHORT ? replica->config.unsealed_wait_us
-                                                   : replica->config.give_up_wait_us;
+    uint64_t limit_us = patience == PATIENCE_BRIEF   ? REMOTE_READING_US
+                        : patience == PATIENCE_SHORT ? replica->config.unsealed_wait_us
+                                                     : replica->config.give_up_wait_us;
     return replica_has_waited(replica, unit->client->stalled_us, limit_us) &&
            replica_has_waited(replica, unit->parsed_us, limit_us);
 }
@@ -221,9 +225,9 @@ void rounds_return(struct replica *replica, struct unit *unit, const struct unit
         return;
     }
     unit->is_logged |= goes_to_log;
-    unit->lacked_memory = reason == RETURN_NO_MEMORY;
+    unit->lacked_memory = reason == RETURN_NO_MEMORY || reason == RETURN_NO_ROOM;
     /* A fan-out decides anew where a part belongs, unless it only has to go the other way. */
-    if (unit->is_part && reason != RETURN_NEEDS_LOG && reason != RETURN_NO_MEMORY) {
+    if (unit->is_part && reason != RETURN_NEEDS_LOG && !unit->lacked_memory) {
         rounds_finish(replica, unit, OUTCOME_RETURNED);
         return;
     }

@@ -47,10 +47,10 @@ void unit_recount(struct unit *unit) {
 void unit_destroy(struct replica *replica, struct unit *unit) {
     charge(unit, 0);
     if (UNLIKELY(unit->is_listening)) listeners_end_request(replica, unit);
+    buffer_clear(&unit->reply);
     if (UNLIKELY(unit->undo.size > 0))
         blocking_give_back(replica, unit->route, buffer_bytes(&unit->undo));
     if (UNLIKELY(unit->fanout != NULL)) unit->fanout->release(unit->fanout);
-    buffer_clear(&unit->reply);
     buffer_clear(&unit->cuts);
     buffer_clear(&unit->undo);
     memory_release(unit);

@@ -47,7 +47,7 @@ static void add_notice(struct replica *replica, struct remote_origin *origin,
                        const struct notice *notice) {
     struct buffer body = {0};
     notice_put(notice, &body);
-    results_add(replica, origin, RESULT_NOTICE, buffer_bytes(&body));
+    results_add(replica, origin, RESULT_NOTICE, buffer_bytes(&body), false);
     buffer_clear(&body);
 }
 

@@ -100,6 +100,7 @@ enum return_reason {
     RETURN_NO_OWNER,  /* the slot is vacant, or the gateway knows no owner */
     RETURN_NO_SCRIPT, /* for an EVALSHA; see RECORD_SCRIPTS_SOUGHT */
     RETURN_TOO_LARGE, /* for the memory of some member */
+    RETURN_NO_ROOM,   /* for its reply, there or on the gateway; from LEVEL_OF_GATEWAY_ROOM on */
     RETURN_REASONS,
 };
 

@@ -1,5 +1,6 @@
 /* reads.c: the leader runs a gateway's reads outside the log, by its lease or at a read index. They
  * have no effect, so a repeated request simply runs again. */
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/client_memory.h"
@@ -9,11 +10,17 @@
 /* The reads that follow so many bytes of results are returned. A full node has a lower limit. */
 enum { RESULTS_BYTES = 4 << 20 };
 
+/* A larger reply needs a measurement of this node's memory. */
+enum { UNMEASURED_BYTES = 512 << 10, REPLY_BYTES_MAX = 1 << 30 };
+
 struct reading {
+    struct reply_guard guard; /* first: the guard is cast to this struct */
     struct replica *replica;
     struct unit_reader reader;
     struct buffer *out;
-    bool is_part; /* the current unit is `part` */
+    size_t reply_start; /* of the current unit, in `out` */
+    bool has_measured;  /* for the current unit */
+    bool is_part;       /* the current unit is `part` */
     struct all_keys_part part;
     bool is_watch_hit; /* by the guard that precedes a WATCH */
 };
@@ -84,17 +91,39 @@ static bool only_reads(const struct replica *replica, const struct request *requ
             !command_may_block(command, request->args, request->count));
 }
 
-static size_t read_limit_of(const struct reading *reading) {
+static size_t within_gateway(const struct reading *reading, uint64_t bytes) {
     uint64_t gateway = gateway_room_bytes(reading->reader.request->flags >> REQUEST_ROOM_SHIFT);
-    size_t own = results_read_limit(reading->replica);
-    return gateway < own ? gateway : own;
+    if (bytes > REPLY_BYTES_MAX) bytes = REPLY_BYTES_MAX;
+    return gateway < bytes ? gateway : bytes;
 }
 
-/* Returns false, and writes nothing, if the unit has to go through the log. */
-static bool answer(struct reading *reading, const struct remote_unit *unit, bool has_valid_slots) {
+/* A message within this shard is copied once more, and the allocator rounds that copy up. */
+static bool grow_reply(struct reply *reply, size_t more) {
+    struct reading *reading = (struct reading *)reply->guard;
+    if (!reply_is_within_limit(reply, more) && !reading->has_measured) {
+        uint64_t room = large_entries_measure_room(reading->replica, reply->out->size + more);
+        room = reading->reader.from->node == 0 ? room / 3 * 2 : room / 5 * 2;
+        reply->limit_bytes = reading->reply_start + within_gateway(reading, room);
+        reading->has_measured = true;
+    }
+    if (!reply_is_within_limit(reply, more)) return false;
+    remote_reserve(reply->out, more);
+    return true;
+}
+
+/* Whether replies that are on their way may hold the memory that this one lacks. */
+static bool may_fit_soon(const struct replica *replica) {
+    uint64_t sent_us = replica->remote->large_sent_us;
+    return replica->free_memory.has_new_gateways && sent_us != 0 &&
+           !replica_has_waited(replica, sent_us, REMOTE_READING_US);
+}
+
+/* Writes nothing if the unit has to be returned. */
+static enum return_reason answer(struct reading *reading, const struct remote_unit *unit,
+                                 bool has_valid_slots) {
     struct replica *replica = reading->replica;
     const struct command *command = command_by_id(replica->config.registry, unit->first.id);
-    if (command == NULL) return false;
+    if (command == NULL) return RETURN_NEEDS_LOG;
     struct request_args args;
     struct request request =
         request_of_record(command, &unit->first, request_args_init(&args, &unit->first));
@@ -103,25 +132,31 @@ static bool answer(struct reading *reading, const struct remote_unit *unit, bool
     size_t before = out->size;
     if (command->id == ID_WATCH) put_watched(reading, &request);
     size_t mark = result_begin(out, RESULT_REPLY);
+    reading->reply_start = out->size;
+    reading->has_measured = false;
     struct reply reply = {.out = out,
                           .protocol = request.protocol,
-                          .limit_bytes = out->size + read_limit_of(reading)};
+                          .limit_bytes = out->size + within_gateway(reading, UNMEASURED_BYTES),
+                          .guard = &reading->guard};
     bool is_answered =
         only_reads(replica, &request) && run(reading, unit, &request, has_valid_slots, &reply);
     request_args_clear(&args);
     result_end(out, mark);
     if (!is_answered || reply.overflowed) out->size = before;
-    if (is_answered && reply.overflowed)
-        result_put(out, RESULT_REPLY, BYTES("-" REPLY_READ_TOO_LARGE "\r\n"));
-    return is_answered;
+    if (!is_answered) return RETURN_NEEDS_LOG;
+    if (LIKELY(!reply.overflowed)) return RETURN_NONE;
+    buffer_trim(out);
+    if (may_fit_soon(replica)) return RETURN_NO_ROOM;
+    result_put(out, RESULT_REPLY, BYTES("-" REPLY_READ_TOO_LARGE "\r\n"));
+    return RETURN_NONE;
 }
 
 static void take_unit(struct reading *reading, const struct remote_unit *unit) {
     bool has_valid_slots = false;
     struct unit_return returned =
         unit_reader_check(reading->replica, &reading->reader, unit, &has_valid_slots);
-    if (returned.reason == RETURN_NONE && !answer(reading, unit, has_valid_slots))
-        returned.reason = RETURN_NEEDS_LOG;
+    if (returned.reason == RETURN_NONE)
+        returned.reason = (uint8_t)answer(reading, unit, has_valid_slots);
     reading->is_watch_hit = false;
     if (returned.reason == RETURN_NONE) return;
     unit_reader_return(&reading->reader, unit);
@@ -130,8 +165,10 @@ static void take_unit(struct reading *reading, const struct remote_unit *unit) {
 
 static bool run_reads(struct replica *replica, const struct remote_peer *from,
                       const struct remote_request *request) {
+    (void)remote_of(replica);
     struct remote_message message = remote_begin_message(replica, from);
     struct reading reading = {
+        .guard = {grow_reply},
         .replica = replica,
         .reader = {.from = from, .request = request, .rest = request->records},
         .out = message.out,
@@ -141,7 +178,7 @@ static bool run_reads(struct replica *replica, const struct remote_peer *from,
     buffer_append_u64(message.out, request->number);
     buffer_append_u64(message.out, replica->applied_index);
     struct remote_unit unit;
-    size_t bytes_max = read_limit_of(&reading) / 2;
+    size_t bytes_max = within_gateway(&reading, results_client_limit(replica)) / 2;
     if (bytes_max > RESULTS_BYTES) bytes_max = RESULTS_BYTES;
     while (message.out->size < bytes_max && unit_reader_next(replica, &reading.reader, &unit)) {
         if (unit.first.id == RECORD_GUARD)

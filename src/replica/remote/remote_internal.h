@@ -3,6 +3,9 @@
 
 #include "src/replica/remote/protocol.h"
 
+/* How long a reply waits for the memory that other replies hold. */
+enum { REMOTE_READING_US = 2000 * 1000 };
+
 /* What this node has for one remote origin. None of it is replicated state. */
 struct remote_origin {
     uint64_t id;
@@ -15,6 +18,7 @@ struct remote_origin {
     uint64_t lost_through;   /* this node lacks some results up to this index */
     uint64_t sent_through;   /* the index up to which this node has sent them */
     size_t sent_bytes;       /* of the blocks, from `start` on */
+    size_t owed_bytes;       /* of the blocks, at most so many belong to deliveries */
     uint64_t unlogged_bytes; /* acknowledged, and still kept by the followers */
 
     /* The rest is the leader's, and is reset in each term. */
@@ -23,6 +27,7 @@ struct remote_origin {
     struct remote_peer peer;
     bool is_heard; /* in this term; until then `peer` is not known */
     uint64_t heard_us, echo_us, acknowledged_us;
+    uint64_t held_us; /* since when its next block has lacked the memory to be sent; or 0 */
     uint32_t rewinds;
     uint8_t room_class; /* of its last request */
     bool owes_status, is_closing;
@@ -46,6 +51,8 @@ struct remote {
     uint64_t heard_index; /* of the last HEARD entry that this leader has proposed */
     struct waiting_request *openings, *reads;
     size_t waiting_bytes;
+    size_t owed_bytes;                               /* of all origins */
+    uint64_t large_sent_us;                          /* of the last large message; or 0 */
     struct replica_packet *loopback, *loopback_last; /* from this node to itself */
     struct buffer reply;                             /* of the unit that is being applied */
 };
@@ -56,9 +63,13 @@ struct remote {
 struct remote *remote_of(struct replica *replica);
 void remote_destroy(struct replica *replica);
 
+/* Like buffer_reserve(), but a large buffer takes no more than its size. */
+void remote_reserve(struct buffer *buffer, size_t more);
+
 /* Append the message to `out`, and call remote_end_message() before anything else is sent. */
 struct remote_message {
     struct buffer *out;
+    struct bytes tail; /* follows `out`; it is copied only once */
     struct replica_packet *packet;
 };
 struct remote_message remote_begin_message(struct replica *replica, const struct remote_peer *to);
@@ -70,21 +81,21 @@ struct replica_packet *remote_next_loopback(struct replica *replica);
 
 /* Creates it if necessary. */
 struct remote_origin *results_origin(struct replica *replica, const struct origin *origin);
-/* For the entry that is being applied. */
+/* For the entry that is being applied. A delivery that the gate has admitted is kept whatever
+ * memory this node has. */
 void results_add(struct replica *replica, struct remote_origin *origin, enum result_kind kind,
-                 struct bytes body);
+                 struct bytes body, bool is_delivery);
 /* The same for the remote origin with this id, if it is open. */
 void results_add_letter(struct replica *replica, uint64_t id, const struct letter *letter);
-/* The bytes that this node has memory for: of all replies to the next client of a batch, of one
- * reply outside the log, and of the answer to the next blocked client. */
+/* The bytes that this node has memory for: of all replies to the next client of a batch, of a
+ * reply that precedes a removal, and of the answer to the next blocked client. */
 size_t results_client_limit(const struct replica *replica);
 size_t results_delivery_limit(const struct replica *replica);
-size_t results_read_limit(const struct replica *replica);
 size_t results_answer_limit(const struct replica *replica);
 /* Frees the results up to this index. Returns their size. */
 size_t results_acknowledge(struct replica *replica, struct remote_origin *origin, uint64_t index);
 /* The next blocks to send, which then count as sent. Sets `after` and `through`. */
-struct bytes results_take_unsent(const struct replica *replica, struct remote_origin *origin,
+struct bytes results_take_unsent(struct replica *replica, struct remote_origin *origin,
                                  struct remote_status *status);
 bool results_are_kept(const struct remote_origin *origin);
 bool results_have_unsent(const struct remote_origin *origin);

@@ -18,7 +18,7 @@ static struct remote_origin *led_origin(struct replica *replica, const struct or
     origin->term = replica->leading_term;
     origin->logged = open->last; /* All entries of earlier terms are applied. */
     origin->heard_us = origin->acknowledged_us = replica->now.now_us;
-    origin->echo_us = 0;
+    origin->echo_us = origin->held_us = 0;
     origin->is_heard = origin->owes_status = origin->is_closing = false;
     origin->was_throttled = origin->has_turn = false;
     results_rewind(origin);
@@ -53,7 +53,7 @@ static void send_status(struct replica *replica, const struct remote_peer *to,
         status->flags |= STATUS_CURRENT;
     struct remote_message message = remote_begin_message(replica, to);
     remote_status_put(status, message.out);
-    buffer_append_bytes(message.out, status->blocks);
+    message.tail = status->blocks;
     remote_end_message(replica, message);
 }
 

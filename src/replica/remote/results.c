@@ -1,23 +1,41 @@
 /* results.c: the replies and letters for each remote origin, from the apply until its gateway has
  * acknowledged them. Every node keeps them, so that any leader can send them.
  *
- * They are not in snapshots, and each node limits their memory by itself. A node therefore knows up
- * to which index it lacks some, and as the leader tells a gateway that needs those. */
+ * They are not in snapshots. The gate limits the memory of deliveries, and each node that of the
+ * others. A node therefore knows up to which index it lacks some, and as the leader tells a gateway
+ * that needs those. */
 #include "base/memory.h"
 #include "src/replica/consensus/fullest_member.h"
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/remote/remote_internal.h"
+#include "storages/core/keyspace/allowance.h"
 
 enum {
     LIMIT_MIN_BYTES = 32 << 20, /* unless the node lacks the memory */
     FULL_LIMIT_MIN_BYTES = 1 << 20,
     LIMIT_MAX_BYTES = 1 << 30,
-    REPLY_MIN_BYTES = 64 << 10, /* a client's replies in one entry may have this size anyway */
-    ANSWER_MIN_BYTES = 1 << 10, /* the same for each blocked client */
-    IN_TRANSIT_BYTES = 8 << 20, /* a connection between shards drops what exceeds twice this */
+    KEPT_BYTES_MAX = 2000 << 20, /* with the deliveries; a block has to fit into a frame */
+    REPLY_MIN_BYTES = 64 << 10,  /* a client's replies in one entry may have this size anyway */
+    ANSWER_MIN_BYTES = 1 << 10,  /* the same for each blocked client */
+    IN_TRANSIT_BYTES = 8 << 20,  /* a connection between shards drops what exceeds twice this */
 };
 
 static size_t kept_bytes(const struct remote_origin *origin) {
     return origin->blocks.size - origin->start;
+}
+
+static uint64_t smaller(uint64_t one, uint64_t other) {
+    return one < other ? one : other;
+}
+
+/* The bytes that this node's limit applies to. */
+static uint64_t limited_bytes(const struct replica *replica) {
+    return replica->remote_bytes - replica->remote->owed_bytes;
+}
+
+static void set_owed(struct remote *remote, struct remote_origin *origin, size_t bytes) {
+    remote->owed_bytes += bytes - origin->owed_bytes;
+    origin->owed_bytes = bytes;
 }
 
 /* The results that are kept are part of the used memory, and must not lower their own limit. */
@@ -29,10 +47,9 @@ static uint64_t least_limit_of(const struct replica *replica) {
     return least < LIMIT_MIN_BYTES ? least : LIMIT_MIN_BYTES;
 }
 
-/* A reply is copied from a buffer that grows by doubling into the results, and then into a message,
- * so the process must be able to spare several times its size. */
+/* The results may exceed it by half, and are copied into a message. */
 static uint64_t limit_of(const struct replica *replica) {
-    enum { COPIES = 4 };
+    enum { COPIES = 3 };
     const struct client_memory_limit *clients = &replica->client_memory.limit;
     uint64_t limit = clients->total_bytes;
     uint64_t share = (clients->tracked_bytes + clients->largest_bytes) / COPIES;
@@ -51,23 +68,19 @@ static size_t allowance(const struct replica *replica, uint64_t used_bytes, size
 }
 
 size_t results_client_limit(const struct replica *replica) {
-    return allowance(replica, replica->remote_bytes, REPLY_MIN_BYTES);
+    return allowance(replica, limited_bytes(replica), REPLY_MIN_BYTES);
 }
 
 /* As much as end_result() keeps. */
 size_t results_delivery_limit(const struct replica *replica) {
-    uint64_t limit = limit_of(replica) / 2 * 3, used = replica->remote_bytes + REPLY_MIN_BYTES;
+    uint64_t limit = limit_of(replica) / 2 * 3, used = limited_bytes(replica) + REPLY_MIN_BYTES;
     return limit > used ? limit - used : 0;
-}
-
-size_t results_read_limit(const struct replica *replica) {
-    return allowance(replica, 0, REPLY_MIN_BYTES);
 }
 
 /* The answers to earlier clients are still in the outbox. */
 size_t results_answer_limit(const struct replica *replica) {
     size_t undelivered = storages_outbox(replica->storages)->text.size;
-    return allowance(replica, replica->remote_bytes + undelivered, ANSWER_MIN_BYTES);
+    return allowance(replica, limited_bytes(replica) + undelivered, ANSWER_MIN_BYTES);
 }
 
 /* Of the first origin whose id is not below this one. */
@@ -107,11 +120,16 @@ static void drop_front(struct replica *replica, struct remote_origin *origin, si
     replica->remote_bytes -= size;
     origin->start += size;
     origin->sent_bytes = origin->sent_bytes > size ? origin->sent_bytes - size : 0;
-    if (origin->start <= kept_bytes(origin)) return;
+    set_owed(replica->remote, origin, smaller(origin->owed_bytes, kept_bytes(origin)));
+    /* The next message may need the memory of a large block. */
+    bool is_large = origin->start > LARGE_PACKET_BYTES + kept_bytes(origin) / 8;
+    if (origin->start <= kept_bytes(origin) && !is_large) return;
     buffer_consume(&origin->blocks, origin->start);
     origin->last = origin->last > origin->start ? origin->last - origin->start : 0;
     origin->start = 0;
     if (origin->blocks.capacity > REPLY_MIN_BYTES) buffer_trim(&origin->blocks);
+    if (is_large && origin->blocks.size > 0)
+        buffer_resize(&origin->blocks, origin->blocks.size, false);
 }
 
 static size_t block_size(const char *block) {
@@ -130,12 +148,17 @@ size_t results_acknowledge(struct replica *replica, struct remote_origin *origin
     return size;
 }
 
+/* Deliveries count only to break a tie, so that dropping the largest always frees something. */
+static uint64_t weight_of(const struct remote_origin *origin) {
+    return (uint64_t)(kept_bytes(origin) - origin->owed_bytes) << 32 | kept_bytes(origin);
+}
+
 /* Messages for the subscribers of a silent gateway have no other bound. */
 static void drop_largest(struct replica *replica) {
     struct remote *remote = replica->remote;
     struct remote_origin *largest = remote->origins[0];
     for (uint32_t i = 1; i < remote->origin_count; i++)
-        if (kept_bytes(remote->origins[i]) > kept_bytes(largest)) largest = remote->origins[i];
+        if (weight_of(remote->origins[i]) > weight_of(largest)) largest = remote->origins[i];
     largest->lost_through = largest->last_index;
     drop_front(replica, largest, kept_bytes(largest));
 }
@@ -146,6 +169,7 @@ void results_forget(struct replica *replica, uint64_t id) {
         struct remote_origin *origin = remote->origins[i];
         if (origin->id != id) continue;
         replica->remote_bytes -= kept_bytes(origin);
+        set_owed(remote, origin, 0);
         buffer_clear(&origin->blocks);
         memory_release(origin);
         memmove(&remote->origins[i], &remote->origins[i + 1],
@@ -161,13 +185,14 @@ void results_forget_all(struct replica *replica) {
 
 /* --- adding ----------------------------------------------------------------------------------- */
 
-/* Returns false if the result is not kept. */
-static bool begin_result(struct replica *replica, struct remote_origin *origin) {
+/* Returns false if the result is not kept. `size` is that of its largest part. */
+static bool begin_result(struct replica *replica, struct remote_origin *origin, size_t size) {
     uint64_t index = replica->applied_index;
     if (index <= origin->sent_through || index <= origin->lost_through) return false;
     if (INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_REPLIES_ON_LEADER) &&
         !replica->leading)
         return false;
+    remote_reserve(&origin->blocks, size);
     if (origin->last_index == index) return true;
     origins_find(&replica->origins, origin->id)->last_result = index;
     origin->last_index = index;
@@ -179,32 +204,37 @@ static bool begin_result(struct replica *replica, struct remote_origin *origin) 
     return true;
 }
 
-static void end_result(struct replica *replica, struct remote_origin *origin, size_t mark) {
+static void end_result(struct replica *replica, struct remote_origin *origin, size_t mark,
+                       bool is_delivery) {
     struct buffer *blocks = &origin->blocks;
     store_u32(blocks->data + origin->last + sizeof(uint64_t),
               (uint32_t)(blocks->size - origin->last - RESULT_BLOCK_HEAD));
     replica->remote_bytes += blocks->size - mark;
-    uint64_t limit = limit_of(replica);
-    if (UNLIKELY(replica->remote_bytes > limit + limit / 2)) drop_largest(replica);
+    if (is_delivery) set_owed(replica->remote, origin, origin->owed_bytes + blocks->size - mark);
+    uint64_t limit = limit_of(replica) / 2 * 3 + replica->remote->owed_bytes;
+    if (UNLIKELY(replica->remote_bytes > smaller(limit, KEPT_BYTES_MAX))) drop_largest(replica);
 }
 
 void results_add(struct replica *replica, struct remote_origin *origin, enum result_kind kind,
-                 struct bytes body) {
-    if (!begin_result(replica, origin)) return;
+                 struct bytes body, bool is_delivery) {
+    if (!begin_result(replica, origin, body.size)) return;
     size_t mark = origin->blocks.size;
     result_put(&origin->blocks, kind, body);
-    end_result(replica, origin, mark);
+    end_result(replica, origin, mark, is_delivery);
 }
 
 void results_add_letter(struct replica *replica, uint64_t id, const struct letter *letter) {
     const struct origin *open = origins_find(&replica->origins, id);
     if (open == NULL) return;
     struct remote_origin *origin = results_origin(replica, open);
-    if (!begin_result(replica, origin)) return;
+    struct meter *meter = storages_meter(replica->storages);
+    bool is_answer = letter->kind == LETTER_ANSWER || letter->kind == LETTER_UNDO;
+    if (is_answer) growth_watch_expect(&meter->watch, letter->text.size);
+    if (!begin_result(replica, origin, letter->text.size)) return;
     size_t mark = result_begin(&origin->blocks, RESULT_LETTER);
     letter_put(letter, &origin->blocks);
     result_end(&origin->blocks, mark);
-    end_result(replica, origin, mark);
+    end_result(replica, origin, mark, is_answer && meter->gate.gateway_bytes > 0);
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */
@@ -217,12 +247,25 @@ bool results_have_unsent(const struct remote_origin *origin) {
     return origin->sent_bytes < kept_bytes(origin) && origin->sent_bytes < IN_TRANSIT_BYTES;
 }
 
-struct bytes results_take_unsent(const struct replica *replica, struct remote_origin *origin,
+/* The gate knew the free memory of both nodes when the batch was made, and earlier replies may have
+ * taken it since. The gateway's clients get a moment to read those. */
+static bool may_send(struct replica *replica, struct remote_origin *origin, size_t size) {
+    if (LIKELY(size <= LARGE_PACKET_BYTES)) return true;
+    if (origin->held_us == 0) origin->held_us = replica->now.now_us;
+    bool is_expected = size <= gateway_room_bytes(origin->room_class) / 2 * 3 ||
+                       replica_has_waited(replica, origin->held_us, REMOTE_READING_US);
+    if (!is_expected || !large_entries_make_room(replica, memory_round_up(size))) return false;
+    origin->held_us = 0;
+    return true;
+}
+
+struct bytes results_take_unsent(struct replica *replica, struct remote_origin *origin,
                                  struct remote_status *status) {
     size_t from = origin->start + origin->sent_bytes;
     status->after = origin->sent_through;
     while (results_have_unsent(origin)) {
         const char *block = origin->blocks.data + origin->start + origin->sent_bytes;
+        if (!may_send(replica, origin, block_size(block))) break;
         origin->sent_through = load_u64(block);
         origin->sent_bytes += block_size(block);
     }

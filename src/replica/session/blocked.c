@@ -66,16 +66,9 @@ static void write_answer(struct replica *replica, struct session *session, struc
         if (reply->owed_size == 0 || replica->client_memory.limit.is_configured)
             reply->guard = NULL;
     }
-    bool fits = reply->limit_bytes == 0 || text.size <= reply->limit_bytes ||
-                (reply->owed_size > 0 && replica->config.output_limits.is_default);
-    if (is_kept && text.size > session->output.capacity && text.data[0] != '-' && fits &&
-        session->output.size == 0 && !reply_is_discarded(reply)) {
-        buffer_clear(&session->output);
-        session->output = session->answer;
-        session->answer = (struct buffer){0};
-    } else if (!replica_reply_redirection(replica, session, text, reply)) {
+    bool is_moved = is_kept && session_move_reply(replica, session, reply, &session->answer);
+    if (!is_moved && !replica_reply_redirection(replica, session, text, reply))
         reply_encoded(reply, text);
-    }
     buffer_clear(&session->answer);
 }
 

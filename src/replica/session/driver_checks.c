@@ -82,14 +82,8 @@ uint8_t request_restrictions(const struct replica *replica, const struct request
 static bool can_log_restrictions(const struct replica *replica, const struct session *session) {
     const struct shard_state *shards =
         session->is_standalone ? storages_shards(replica->storages) : NULL;
-    for (uint32_t i = 0; shards != NULL && i < shards->record_count; i++) {
-        const struct shard_record *record = &shards->records[i];
-        if (i != SHARD_SELF && record->standing != STANDING_LOST &&
-            shard_state_is_listed(shards, (uint8_t)i) && record->status.is_known &&
-            record->status.level < LEVEL_OF_RESTRICTIONS)
-            return false;
-    }
-    return storages_level(replica->storages) >= LEVEL_OF_RESTRICTIONS;
+    return storages_level(replica->storages) >= LEVEL_OF_RESTRICTIONS &&
+           !shard_state_has_older(shards, LEVEL_OF_RESTRICTIONS);
 }
 
 /* The server's own commands, such as evictions, are not restricted. */

@@ -13,6 +13,19 @@ enum {
     SAMPLE_INTERVAL = 16,   /* one queued read in so many has its key looked up */
 };
 
+bool session_move_reply(const struct replica *replica, struct session *session,
+                        const struct reply *reply, struct buffer *text) {
+    bool fits = reply->limit_bytes == 0 || text->size <= reply->limit_bytes ||
+                (reply->owed_size > 0 && replica->config.output_limits.is_default);
+    if (text->size <= session->output.capacity || text->data[0] == '-' || !fits ||
+        session->output.size > 0 || reply_is_discarded(reply))
+        return false;
+    buffer_clear(&session->output);
+    session->output = *text;
+    *text = (struct buffer){0};
+    return true;
+}
+
 void session_overflow(struct replica *replica, struct session *session) {
     session->has_overflowed = true;
     session_end(session, SESSION_ENDS_NOW);

@@ -32,6 +32,11 @@ static inline void session_rewind_output(struct session *session, size_t size) {
     if (size < session->output.size) session->output.size = size;
 }
 
+/* Makes a large reply the session's output without a copy, and leaves `text` empty. False if it has
+ * to be written instead. */
+bool session_move_reply(const struct replica *replica, struct session *session,
+                        const struct reply *reply, struct buffer *text);
+
 void session_overflow(struct replica *replica, struct session *session);
 
 static inline void session_end_reply(struct replica *replica, struct session *session,

@@ -88,7 +88,8 @@ struct free_memory {
     /* A member lags if it has not reached `lag_index`, which this node applied a while ago. */
     uint64_t lag_index, next_lag_index, next_lag_us;
     struct fullest_member fullest;
-    uint8_t waiter_class; /* as in struct memory_gate, by the leader's last report */
+    uint8_t waiter_class;  /* as in struct memory_gate, by the leader's last report */
+    bool has_new_gateways; /* likewise, at this node's last measurement */
     /* The delivery reserve that the data call for, and the part of it that has been set aside. */
     int64_t wanted_reserve, kept_reserve;
     /* When the meter's delivered_bytes had last risen by much: that sum, the index and the time. */

@@ -116,6 +116,16 @@ bool shard_state_is_listed(const struct shard_state *state, uint8_t index) {
            memchr(state->owners, index, SLOT_COUNT) != NULL;
 }
 
+bool shard_state_has_older(const struct shard_state *state, uint32_t level) {
+    for (uint32_t i = SHARD_SELF + 1; state != NULL && i < state->record_count; i++) {
+        const struct shard_record *record = &state->records[i];
+        if (record->status.is_known && record->status.level < level &&
+            record->standing != STANDING_LOST && shard_state_is_listed(state, (uint8_t)i))
+            return true;
+    }
+    return false;
+}
+
 bool shard_state_may_publish(const struct shard_state *state) {
     const struct shard_record *own = &state->records[SHARD_SELF];
     if (!shard_is_forgotten(own)) return true;

@@ -242,6 +242,8 @@ bool shard_state_next_range(const struct shard_state *state, uint8_t owner, uint
 /* Whether clients and other shards should know of it: it is not forgotten, or still has slots. */
 bool shard_state_is_listed(const struct shard_state *state, uint8_t index);
 uint32_t shard_state_count_listed(const struct shard_state *state);
+/* Whether another listed shard is known to be below this feature level. NULL is allowed. */
+bool shard_state_has_older(const struct shard_state *state, uint32_t level);
 /* Whether this group is the whole cluster: there is no other shard, and none is missing. NULL is
  * allowed. */
 static inline bool shard_state_is_whole(const struct shard_state *state) {

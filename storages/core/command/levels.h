@@ -105,6 +105,7 @@ enum storages_level {
     LEVEL_OF_SCAN_MEMORY = 23,     /* a cursor may name the node that remembers its scan */
     LEVEL_OF_EMPTY_PASSWORD = 23,  /* clearing an empty requirepass keeps the passwords of ACL */
     LEVEL_OF_OWN_HELP = 24,        /* new texts of OBJECT HELP and PUBSUB HELP (old_help.h) */
+    LEVEL_OF_GATEWAY_ROOM = 24,    /* a gateway's pop may be larger, and waits for its memory */
     LEVEL_OF_SCRIPT_USES = 24,     /* the log records only the SHA of a script that reads */
     LEVEL_OF_FAILOVER_ENDS = 24,   /* a completed failover or cut-over allows flushes again */
     LEVEL_OF_JOIN_RECEIPTS = 24,   /* a joining node reports its admission to all that it asked */

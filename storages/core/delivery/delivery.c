@@ -10,10 +10,10 @@ static uint64_t at_most(uint64_t bytes, uint64_t max) {
 }
 
 /* A script holds the element in its heap and in a reply, and both round the size up. One that
- * decodes and encodes it has more copies. The cap still leaves room for one reply. */
+ * decodes and encodes it has more copies, and so has a node that is the gateway for its own key.
+ * The cap still leaves room for one reply. */
 uint64_t delivery_reserve(uint64_t process_bytes, uint64_t element_bytes, bool has_gateways) {
-    uint64_t needed =
-        has_gateways ? element_bytes * 2 * DELIVERY_GATEWAY_COPIES : element_bytes / 2 * 5;
+    uint64_t needed = has_gateways ? element_bytes * 10 : element_bytes / 2 * 5;
     uint64_t for_decoding = at_most(8 * element_bytes, process_bytes / 12);
     if (needed < for_decoding) needed = for_decoding;
     uint64_t shared = delivery_share_of_reserve(process_bytes);
@@ -27,8 +27,10 @@ bool delivery_is_limited(const struct command_call *call) {
     return meter_limits_deliveries(&call->storages->meter) && !call->only_reads;
 }
 
-static uint64_t copies_for(uint64_t origin) {
-    return origin_is_remote(origin) ? DELIVERY_GATEWAY_COPIES : 1;
+/* A reply for a gateway is in the results and in a message, and the allocator rounds both up. */
+static uint64_t copies_for(const struct meter *meter, uint64_t origin) {
+    if (!origin_is_remote(origin)) return 1;
+    return meter->gate.logged.has_new_gateways ? 3 : 5;
 }
 
 static uint64_t room_for(const struct meter *meter, uint64_t origin, uint8_t gateway_class) {
@@ -37,7 +39,7 @@ static uint64_t room_for(const struct meter *meter, uint64_t origin, uint8_t gat
     if (origin_is_remote(origin)) {
         uint64_t gateway = gateway_room_bytes(gateway_class);
         gateway -= at_most(meter->gate.gateway_bytes, gateway);
-        bytes = at_most(bytes / DELIVERY_GATEWAY_COPIES, at_most(gateway, RESULT_BYTES_MAX));
+        bytes = at_most(bytes / copies_for(meter, origin), at_most(gateway, RESULT_BYTES_MAX));
     }
     bytes -= bytes / 64; /* mapping_round_up() */
     return bytes > ALLOWANCE_MINIMUM_BYTES ? bytes : ALLOWANCE_MINIMUM_BYTES;
@@ -48,15 +50,23 @@ uint64_t delivery_room(const struct meter *meter, uint64_t origin) {
 }
 
 void delivery_charge(struct meter *meter, uint64_t origin, uint64_t bytes) {
-    uint64_t intake = bytes * copies_for(origin) / 3 * 2;
+    uint64_t intake = bytes * copies_for(meter, origin) / 3 * 2;
     meter->intake += intake;
     meter->gate.unmeasured_ceiling -= (int64_t)intake;
     meter->delivered_bytes += bytes;
     if (origin_is_remote(origin)) meter->gate.gateway_bytes += bytes;
 }
 
+/* What a blocking pop is charged for its undo. That has fewer copies on the gateway than the reply,
+ * and the shard frees the element before it has made all of them. */
+static uint64_t undo_charge(const struct memory_gate *gate, uint64_t bytes, uint64_t room) {
+    enum { AMPLE_BYTES = 52 << 20 };
+    bool is_ample = room > AMPLE_BYTES && bytes < 10ULL * AMPLE_BYTES;
+    return gate->has_new_gateways || is_ample ? bytes / 5 * 2 : bytes;
+}
+
 bool delivery_take(struct command_call *call, uint64_t bytes, uint64_t count) {
-    enum { FRAMING_BYTES = 12, LUA_VALUE_BYTES = 24, HEADER_BYTES = 64, AMPLE_BYTES = 52 << 20 };
+    enum { FRAMING_BYTES = 12, LUA_VALUE_BYTES = 24, HEADER_BYTES = 64 };
     if (!delivery_is_limited(call)) return true;
     struct meter *meter = &call->storages->meter;
     bytes += HEADER_BYTES + count * FRAMING_BYTES;
@@ -67,13 +77,16 @@ bool delivery_take(struct command_call *call, uint64_t bytes, uint64_t count) {
     const struct memory_gate *gate = &meter->gate.logged;
     uint64_t room = room_for(meter, call->origin,
                              call->serves != NULL ? gate->waiter_class : gate->sender_class);
-    /* Its undo goes along. With ample memory, the results may take a larger share of it. */
+    uint64_t reply_bytes = bytes;
     if (origin_is_remote(call->origin) && call->command->blocks_on != 0 &&
         waiters_command_pops(call->command))
-        bytes += room > AMPLE_BYTES && bytes < 10ULL * AMPLE_BYTES ? bytes / 5 * 2 : bytes;
+        bytes += undo_charge(gate, bytes, room);
     if (bytes > room) return false;
     delivery_charge(meter, call->origin, bytes);
     reply_owe(call->reply, bytes);
+    /* This answer has no guard, so its buffer would double. */
+    if (call->serves != NULL && origin_is_remote(call->origin) && !reply_is_discarded(call->reply))
+        growth_watch_reserve(&meter->watch, call->reply->out, reply_bytes);
     return true;
 }
 

@@ -8,10 +8,6 @@
 
 #include "storages/core/keyspace/allowance.h"
 
-/* A reply for a gateway is in memory so many times, and up to twice as often with the undo of a
- * blocking pop. */
-enum { DELIVERY_GATEWAY_COPIES = 5 };
-
 /* What a process keeps free beyond memory_reserve() while it stores an element of this size. */
 uint64_t delivery_reserve(uint64_t process_bytes, uint64_t element_bytes, bool has_gateways);
 

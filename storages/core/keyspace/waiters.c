@@ -384,6 +384,7 @@ static struct reply answer_begin(const struct waiters *waiters, const struct wai
 static void answer_end(struct waiters *waiters, const struct waiter *waiter, enum letter_kind kind,
                        struct buffer *text) {
     struct outbox *outbox = storages_outbox(waiters->storages);
+    growth_watch_reserve(NULL, &outbox->text, 1 + text->size);
     outbox_write(outbox, kind, bytes_of(&waiter->db, 1), buffer_bytes(text));
     outbox_address(outbox, waiter->origin, waiter->client);
     buffer_clear(text);
@@ -443,8 +444,8 @@ static const char *slot_refusal(const struct waiters *waiters, const struct wait
     return slot_verdict_text(verdict);
 }
 
-/* Lets a gateway send the command to the slot's new owner. The deadline of a follower is not in log
- * time. */
+/* Lets a gateway send the command again, to the slot's present owner. The deadline of a follower is
+ * not in log time. */
 static void tell_moved(struct waiters *waiters, const struct waiter *waiter) {
     const struct storages *storages = waiters->storages;
     if (storages->level < LEVEL_OF_REMOTE_ORIGINS) return;
@@ -596,12 +597,30 @@ static void run_served(struct command_call *call) {
     changes_commit(storages);
 }
 
+/* True if the reply did not fit, and a gateway has to send the command again. The present gate has
+ * counted the push, and knows only the fullest of all gateways. */
+static bool run_or_return(struct command_call *call) {
+    struct gate_progress *gate = &call->storages->meter.gate;
+    if (!gate->logged.has_new_gateways) {
+        run_served(call);
+        return false;
+    }
+    bool of_unit = gate->has_withheld;
+    gate->has_withheld = false;
+    run_served(call);
+    bool is_refused = gate->has_withheld;
+    gate->has_withheld = of_unit;
+    return is_refused && origin_is_remote(call->origin);
+}
+
 static struct waiter_answer served_answer(const struct waiters *waiters,
                                           const struct waiter *waiter, struct buffer *text) {
     struct reply reply = answer_begin(waiters, waiter, text);
     if (origin_is_remote(waiter->origin)) {
         const struct waiters_answers *answers = &waiters->answers;
-        if (answers->begin != NULL)
+        bool is_delivery = meter_limits_deliveries(&waiters->storages->meter) &&
+                           (waiter->command->flags & COMMAND_WRITE) != 0;
+        if (answers->begin != NULL && !is_delivery) /* The gate alone limits a delivery. */
             reply.limit_bytes =
                 answers->begin(answers->driver, &(struct waiter_client){0}).reply.limit_bytes;
         return (struct waiter_answer){reply, true};
@@ -638,11 +657,16 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         .serves = &key,
         .undo = answer.needs_undo ? &undo : NULL,
     };
-    run_served(&call);
+    bool is_returned = run_or_return(&call);
     memory_release(args);
     if (call.is_parked) {
         if (answer.reply.out != NULL) buffer_clear(answer.reply.out);
         return false;
+    }
+    if (is_returned) {
+        buffer_clear(&text);
+        tell_moved(waiters, waiter);
+        return true;
     }
     /* Only its gateway knows whether a remote client is still there, so it gets both. */
     if (origin_is_remote(waiter->origin) && undo.size > 0) {

@@ -22,6 +22,7 @@ enum memory_state memory_state_of(uint64_t process_bytes, int64_t free_bytes) {
 }
 
 enum { ROOM_SHIFT_MIN = 14 };
+enum { FLAG_RETRY = 1 << 0, FLAG_NEW_GATEWAYS = 1 << 1 };
 
 uint8_t gateway_room_class(uint64_t bytes) {
     if (bytes < gateway_room_bytes(1)) return 1;
@@ -41,7 +42,7 @@ void memory_gate_write(const struct memory_gate *gate, char out[static MEMORY_GA
     store_u64(out + 16, (uint64_t)gate->full_room);
     store_u64(out + 24, (uint64_t)gate->exhausted_room);
     out[32] = (char)gate->node;
-    out[33] = (char)gate->is_retry;
+    out[33] = (char)(gate->is_retry * FLAG_RETRY | gate->has_new_gateways * FLAG_NEW_GATEWAYS);
     store_u64(out + 34, gate->delivery_bytes);
     out[42] = (char)gate->sender_class;
     out[43] = (char)gate->waiter_class;
@@ -54,11 +55,12 @@ bool memory_gate_read(struct memory_gate *gate, struct bytes saved) {
                                  .full_room = (int64_t)load_u64(saved.data + 16),
                                  .exhausted_room = (int64_t)load_u64(saved.data + 24),
                                  .node = (uint8_t)saved.data[32],
-                                 .is_retry = saved.data[33] != 0};
+                                 .is_retry = (saved.data[33] & FLAG_RETRY) != 0};
     if (saved.size == MEMORY_GATE_SIZE) {
         gate->delivery_bytes = load_u64(saved.data + 34);
         gate->sender_class = (uint8_t)saved.data[42];
         gate->waiter_class = (uint8_t)saved.data[43];
+        gate->has_new_gateways = (saved.data[33] & FLAG_NEW_GATEWAYS) != 0;
     }
     return gate->node != 0 && gate->delivery_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX &&
            gate->process_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX &&

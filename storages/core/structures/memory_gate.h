@@ -34,6 +34,9 @@ struct memory_gate {
     /* Likewise, the gateway_room_class() of the batch's gateway, and the least one of all gateways.
      */
     uint8_t sender_class, waiter_class;
+    /* All shards have LEVEL_OF_GATEWAY_ROOM. Their nodes make fewer copies of a reply, and their
+     * gateways send a unit again whose reply did not fit. */
+    bool has_new_gateways;
 };
 
 /* The largest reply that a gateway can take, rounded down to one of four classes for each doubling.

@@ -24,9 +24,10 @@ struct gate_progress {
     uint64_t turnover;      /* bytes added and deleted since the last call of watch.expect_room */
     uint64_t gateway_bytes; /* delivered to gateways in this batch */
     bool may_refuse;        /* false after a flush, which frees an unknown amount */
-    bool is_exhausted; /* the running command has started on an exhausted member, and may block */
-    bool is_full;      /* the running script has started on a full member */
-    bool has_withheld; /* a reply of the running unit did not fit (delivery.h) */
+    bool is_exhausted;  /* the running command has started on an exhausted member, and may block */
+    bool is_full;       /* the running script has started on a full member */
+    bool has_withheld;  /* a reply of the running unit did not fit (delivery.h) */
+    bool has_published; /* the running unit has sent a message, which no digest shows */
 };
 
 /* Part of struct storages. */

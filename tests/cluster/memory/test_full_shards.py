@@ -7,11 +7,11 @@ import signal
 
 import pytest
 
-from harness import build, nodes, shards
+from harness import shards
 from harness.checks import check, expect
 from harness.client_loads import MB
 from harness.connection import Connection
-from harness.memory_limits import check_survival, fill, is_refusal, pipeline, prefix, restart
+from harness.memory_limits import fill, is_refusal, limited_shards, pipeline, restart
 from harness.process import suspend
 from harness.waits import await_fact
 
@@ -19,23 +19,6 @@ pytestmark = [pytest.mark.no_sanitizers]
 
 SMALL, LARGE = 64, 1024
 SLOT = (3300, 3300)  # of the keys {b}…
-OTHER = (15495, 15495)  # of the keys {a}…
-
-
-@contextlib.contextmanager
-def limited_shards(*limits_mb):
-    """A shard for each list of limits. The second one owns OTHER, and the first one all other slots."""
-    options = [*nodes.CALM, "--enable-debug-command", "yes"]
-    started = shards.Shards(build.SERVER, map(len, limits_mb), options, standalone=True)
-    for group, limits in zip(started.groups, limits_mb):
-        for node, limit_mb in zip(group, limits):
-            node.command = [*prefix("rlimit", limit_mb), *node.command]
-    with started as groups:
-        shards.migrate(*groups, OTHER)
-        shards.await_agreement(groups)
-        yield groups
-        for group in groups:
-            check_survival(group)
 
 
 def fill_queue(client, name):
@@ -230,9 +213,12 @@ def test_full_gateway_loses_no_job():
         client.send("BLPOP", "{a}jobs", 0)
         await_fact(lambda: Connection(gateway).info("blocked_clients") == "1", "a worker waits")
         expect(producer.do("RPUSH", "{a}jobs", b"v" * 20 * MB, b"v" * (MB // 2)), 2, "a large job and a smaller one")
-        replies = [client.read(), *map(client.ask, ["LPOP {a}jobs", "BLPOP {a}jobs 0", "LINDEX {a}jobs 0"]),
-                   client.do("EVAL", "return redis.call('LPOP', KEYS[1])", 1, "{a}jobs"),
-                   pipeline(client, [["MULTI"], ["LRANGE", "{a}jobs", 0, -1], ["DEL", "{a}jobs"], ["EXEC"]])[-1]]
+        forms = [[line.split() for line in form.split(";")] for form in (
+            "LPOP {a}jobs", "BLPOP {a}jobs 0", "LINDEX {a}jobs 0", "EVAL return(redis.call('LPOP',KEYS[1])) 1 {a}jobs",
+            "MULTI; LRANGE {a}jobs 0 -1; DEL {a}jobs; EXEC")]
+        with concurrent.futures.ThreadPoolExecutor(len(forms)) as pool:  # Each waits for memory first.
+            replies = list(pool.map(lambda form: pipeline(Connection(gateway.standalone), form)[-1], forms))
+        replies.append(client.read())
         check(all("OOM" in reply for reply in replies), f"the large job is refused: {replies}")
         expect([len(client.ask("RPOP {a}jobs")), len(producer.ask("LPOP {a}jobs"))], [MB // 2, 20 * MB], "the jobs")
 
@@ -243,9 +229,8 @@ def test_deletion_after_a_refused_read():
         commands = [["LRANGE", "{b}queue", 0, -1], ["LTRIM", "{b}queue", length, -1], ["LLEN", "{b}queue"]]
         read, deletion, left = pipeline(client, commands)
         expect([read[:4], deletion[:4], left], ["-OOM", "-OOM", length], "the pipeline")
-        with contextlib.suppress(ConnectionError):  # A read that shares the entry of a write can disconnect its client.
-            pipeline(client, [["LREM", "{b}none", 0, "v"], *commands])
-        expect(Connection(second[0].standalone).do("LLEN", "{b}queue"), length, "the same behind a write")
+        _, read, deletion, left = pipeline(client, [["LREM", "{b}none", 0, "v"], *commands])
+        expect([read[:4], deletion[:4], left], ["-OOM", "-OOM", length], "the same behind a write")
 
 
 def test_deletions_do_not_wait_for_reads_of_other_slots():

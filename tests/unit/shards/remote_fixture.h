@@ -22,8 +22,9 @@ static struct {
 
 static inline void show_returned(struct bytes body) {
     static const char *const names[RETURN_REASONS] = {
-        "none",          "behind", "not-owned", "frozen",      "paused",   "no-memory", "no-disk",
-        "other-catalog", "apart",  "needs-log", "unsupported", "no-owner", "no-script", "too-large",
+        "none",        "behind",   "not-owned",     "frozen",    "paused",
+        "no-memory",   "no-disk",  "other-catalog", "apart",     "needs-log",
+        "unsupported", "no-owner", "no-script",     "too-large", "no-room",
     };
     struct unit_return returned;
     cr_assert(unit_return_read(body, &returned));

@@ -180,21 +180,21 @@ Test(replies, may_take_three_quarters_of_the_memory_for_results, .init = begin_p
         {{0}, 768},
         {{.total_bytes = 2000ull * MB}, 768},
         {{.total_bytes = 100 * MB, .tracked_bytes = 1000 * MB}, 75},
-        {{.total_bytes = 1000 * MB, .tracked_bytes = 300 * MB, .largest_bytes = 100 * MB}, 75},
+        {{.total_bytes = 1000 * MB, .tracked_bytes = 200 * MB, .largest_bytes = 100 * MB}, 75},
         {{.total_bytes = MB}, 24},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         replica_set_client_memory_limit(target(), cases[i].limit);
-        cr_expect_eq(results_read_limit(target()), cases[i].reply_mb * MB, "row %zu", i);
+        cr_expect_eq(results_client_limit(target()), cases[i].reply_mb * MB, "row %zu", i);
     }
 }
 
 Test(replies, take_less_on_a_full_node, .init = begin_peer) {
     replica_set_client_memory_limit(target(), (struct client_memory_limit){.total_bytes = MB});
     report_free_memory(1, 24 * MB);
-    cr_expect_eq(results_read_limit(target()), 3 * MB);
+    cr_expect_eq(results_client_limit(target()), 3 * MB);
     report_free_memory(1, -1);
-    cr_expect_eq(results_read_limit(target()), MB / 4 * 3);
+    cr_expect_eq(results_client_limit(target()), MB / 4 * 3);
 }
 
 /* Results get their least limit of 32 MiB, and one client's replies 24 MiB. */
@@ -251,8 +251,14 @@ static void expect_disconnection(struct client *client) {
     shard_box_run(&box, 20 * MS);
 }
 
-Test(replies, a_read_above_the_limit_gets_an_error, .init = begin_with_least_limit) {
+static uint64_t measure_room(void *driver, uint64_t bytes) {
+    (void)driver, (void)bytes;
+    return 36 * MB;
+}
+
+Test(replies, a_read_above_the_limit_gets_an_error, .init = begin_peer) {
     create_string(B, "b", 5 * MB);
+    target()->config.measure_room = measure_room;
     struct client *client = connect_to(A, true);
     send_text(client, "MGET b b b b b\r\nEXISTS b\r\n");
     EXPECT(after(50 * MS, client), "-" REPLY_READ_TOO_LARGE " :1");

@@ -1,0 +1,273 @@
+/* test_remote_deliveries.c: large replies for a gateway, on nodes that report their free memory. */
+#include "base/memory.h"
+#include "src/replica/session/client_memory.h"
+#include "storages/core/keyspace/allowance.h"
+#include "tests/unit/shards/remote_fixture.h"
+
+enum { MB = 1 << 20 };
+/* With so much free memory, a shard has room for a reply of 5.7 MB. */
+enum { PROCESS_BYTES = 256 * MB, TIGHT_BYTES = 28 * MB, AMPLE_BYTES = 200 * MB };
+
+#define NO_ROOM                                                                                    \
+    "-OOM command not executed, because its reply would exceed the free memory of this node or "   \
+    "of the shard of its key."
+
+TestSuite(remote_deliveries, .fini = end_peer, .timeout = 120);
+
+static void report(uint32_t group, int64_t free_bytes) {
+    for (uint32_t node = 1; node <= box.groups[group].count; node++)
+        replica_report_free_memory(box.groups[group].replicas[node],
+                                   &(struct free_memory_measurement){PROCESS_BYTES, free_bytes},
+                                   replica_box_moment(&box.groups[group], node));
+    shard_box_run(&box, MS);
+}
+
+/* The gate limits a script only if the log has a memory limit. */
+static void begin_with_limit(void) {
+    begin(1);
+    replica_report_process(
+        shard_box_replica(&box, B),
+        &(struct replica_process){.process_bytes = PROCESS_BYTES, .capacity = AMPLE_BYTES},
+        replica_box_moment(&box.groups[B], 1));
+    AWAIT(storages_meter(shard_box_replica(&box, B)->storages)->limit.node != 0);
+}
+
+static void store(const char *command, size_t size) {
+    char *value = memory_allocate_zeroed(size);
+    const char *reply =
+        SHARD_BOX_CALL(&box, B, bytes_of_text(command), BYTES("b"), bytes_of(value, size));
+    cr_assert_neq(reply[0], '-', "got: %s", reply);
+    memory_release(value);
+}
+
+static const char *length(void) {
+    return SHARD_BOX_CALL(&box, B, BYTES("LLEN"), BYTES("b"));
+}
+
+static void expect_large(struct client *client, size_t size) {
+    AWAIT(client->box->replies.size >= size || is_ending(client));
+    cr_expect_not(is_ending(client));
+    shard_box_run(&box, 20 * MS);
+    cr_expect_lt(client->box->replies.size, size + 100);
+    client->box->replies.size = 0;
+}
+
+static uint64_t measured_room;
+
+static uint64_t measure_room(void *driver, uint64_t bytes) {
+    (void)driver, (void)bytes;
+    return measured_room;
+}
+
+static void set_room(uint64_t bytes) {
+    measured_room = bytes;
+    shard_box_replica(&box, B)->config.measure_room = measure_room;
+}
+
+/* Other results get 4.6 MB on a node with TIGHT_BYTES. */
+static void limit_results(void) {
+    replica_set_client_memory_limit(shard_box_replica(&box, B),
+                                    (struct client_memory_limit){.total_bytes = MB});
+}
+
+/* --- pops ------------------------------------------------------------------------------------- */
+
+Test(remote_deliveries, an_older_shard_keeps_the_former_limit) {
+    shard_box_begin_older(&box, 3, 1, C);
+    shard_box_meet_all(&box);
+    move(A, B, "b");
+    shard_box_run(&box, 1100 * MS);
+    store("RPUSH", 3 * MB);
+    report(B, TIGHT_BYTES);
+    struct client *client = connect_to(A, true);
+    cr_expect_not_null(strstr(ask(client, "BLPOP b 0\r\n"), "-OOM command not allowed"));
+    send_text(client, "LPOP b\r\n");
+    expect_large(client, 3 * MB);
+}
+
+Test(remote_deliveries, a_refused_unit_waits_for_memory) {
+    static const char *const units[] = {
+        "LPOP b\r\n",
+        "BLPOP b 0\r\n",
+        "EVAL return(redis.call([[LPOP]],KEYS[1])) 1 b\r\n",
+        "MULTI\r\nLRANGE b 0 -1\r\nDEL b\r\nEXEC\r\n",
+    };
+    begin_with_limit();
+    struct client *client = connect_to(A, true);
+    for (size_t i = 0; i < COUNT_OF(units); i++) {
+        report(B, AMPLE_BYTES);
+        store("RPUSH", MB);
+        report(A, MB);
+        send_text(client, units[i]);
+        cr_expect_null(strstr(after(500 * MS, client), "OOM"), "%s", units[i]);
+        EXPECT(length(), ":1");
+        report(A, AMPLE_BYTES);
+        expect_large(client, MB);
+        EXPECT(length(), ":0");
+    }
+}
+
+Test(remote_deliveries, a_pop_that_never_fits_removes_nothing) {
+    begin(1);
+    store("RPUSH", 5 * MB);
+    report(B, TIGHT_BYTES);
+    struct client *client = connect_to(A, true);
+    send_text(client, "BLPOP b 0\r\nLLEN b\r\n");
+    EXPECT(after(2100 * MS, client), NO_ROOM " :1");
+}
+
+Test(remote_deliveries, a_unit_with_an_effect_is_not_repeated) {
+    static const char *const units[] = {
+        "MULTI\r\nINCR {b}n\r\nLPOP b\r\nEXEC\r\n",
+        "MULTI\r\nLPOP b\r\nUNWATCH\r\nEXEC\r\n",
+        "MULTI\r\nLPOP b\r\nPUBLISH news 1\r\nEXEC\r\n",
+        "EVAL redis.call([[PUBLISH]],[[news]],1);return(redis.call([[LPOP]],KEYS[1])) 1 b\r\n",
+        "EVAL redis.call([[SPUBLISH]],[[b]],1);return(redis.call([[LPOP]],KEYS[1])) 1 b\r\n",
+    };
+    begin_with_limit();
+    store("RPUSH", MB);
+    report(B, AMPLE_BYTES);
+    report(A, MB);
+    struct client *client = connect_to(A, true);
+    for (size_t i = 0; i < COUNT_OF(units); i++) {
+        send_text(client, units[i]);
+        cr_expect_not_null(strstr(after(200 * MS, client), "-OOM"), "%s", units[i]);
+    }
+    EXPECT(ask(client, "GET {b}n\r\nLLEN b\r\n"), "$1 1 :1");
+}
+
+Test(remote_deliveries, another_gateway_does_not_decide_for_a_blocked_client) {
+    begin(1);
+    report(C, MB);
+    EXPECT(ask(connect_to(C, true), "INCR {b}n\r\n"), ":1");
+    struct client *client = block(connect_to(A, true), "BLPOP b 0\r\n");
+    report(B, AMPLE_BYTES);
+    store("RPUSH", MB);
+    expect_large(client, MB);
+}
+
+/* A follower with a low limit becomes the leader before the gateway has the results. */
+Test(remote_deliveries, no_node_drops_them_for_its_own_limit) {
+    begin(3);
+    struct client *waiting = block(connect_to(A, true), "BLPOP b 0\r\n");
+    report(B, AMPLE_BYTES);
+    uint32_t leader = shard_box_leader(&box, B);
+    for (uint32_t node = 1; node <= 3; node++) {
+        struct replica *replica = box.groups[B].replicas[node];
+        if (node == leader) continue;
+        replica_set_client_memory_limit(replica, (struct client_memory_limit){.total_bytes = MB});
+        replica->free_memory.reports[node].free_bytes = 0;
+    }
+    separate(A, B);
+    store("RPUSH", 2 * MB);
+    EXPECT(length(), ":0");
+    shard_box_run(&box, 20 * MS);
+    replica_box_kill(&box.groups[B], leader);
+    heal();
+    expect_large(waiting, 2 * MB);
+}
+
+Test(remote_deliveries, a_pipeline_exceeds_the_limit_of_other_results) {
+    begin(1);
+    for (uint32_t i = 0; i < 4; i++)
+        store("RPUSH", MB);
+    report(B, AMPLE_BYTES);
+    limit_results();
+    shard_box_replica(&box, B)->free_memory.reports[1].free_bytes = 0;
+    struct client *client = connect_to(A, true);
+    send_text(client, "LRANGE b 0 -1\r\nLPOP b 2\r\nBLMPOP 0 1 b LEFT COUNT 2\r\n");
+    expect_large(client, 4 * MB + sizeof(REPLY_READ_TOO_LARGE));
+}
+
+Test(remote_deliveries, an_element_above_a_configured_limit_is_put_back) {
+    begin(1);
+    store("RPUSH", 2 * MB);
+    struct client *client = connect_to(A, true);
+    replica_set_client_memory_limit(
+        replica_of(client), (struct client_memory_limit){.total_bytes = MB, .is_configured = true});
+    send_text(client, "BLPOP b 0\r\n");
+    AWAIT(is_ending(client));
+    shard_box_run(&box, 50 * MS);
+    EXPECT(length(), ":1");
+}
+
+Test(remote_deliveries, a_full_node_expects_their_memory_back_for_a_moment, .init = begin_peer) {
+    static const struct {
+        uint64_t after_us;
+        int64_t free_bytes;
+        bool is_confirmed;
+    } steps[] = {{0, AMPLE_BYTES, true}, {0, 20 * MB, false}, {2100 * MS, 20 * MB, true}};
+    store("RPUSH", 2 * MB);
+    report(B, AMPLE_BYTES);
+    put(1, "LPOP b");
+    EXPECT(exchange(REMOTE_BATCH), "long");
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        shard_box_run(&box, steps[i].after_us);
+        report(B, steps[i].free_bytes);
+        cr_expect_eq(replica_fullest_is_confirmed(target(), 0), steps[i].is_confirmed, "%zu", i);
+    }
+}
+
+/* --- sending ---------------------------------------------------------------------------------- */
+
+Test(remote_deliveries, results_wait_for_the_memory_of_both_nodes, .init = begin_peer) {
+    for (uint32_t i = 0; i < 2; i++)
+        store("RPUSH", 3 * MB);
+    set_room(MB);
+    put(1, "LPOP b");
+    EXPECT(exchange(REMOTE_BATCH), "");
+    set_room(AMPLE_BYTES);
+    EXPECT(exchange(REMOTE_HELLO), "long");
+
+    peer.request.flags = (uint8_t)(gateway_room_class(MB) << REQUEST_ROOM_SHIFT);
+    put(1, "LPOP b");
+    EXPECT(exchange(REMOTE_BATCH), "");
+    peer.request.received = peer.status.through;
+    EXPECT(exchange(REMOTE_HELLO), "");
+    shard_box_run(&box, 2100 * MS);
+    EXPECT(results(), "long");
+}
+
+/* --- reads ------------------------------------------------------------------------------------ */
+
+Test(remote_deliveries, a_read_waits_only_while_other_replies_are_on_their_way) {
+    begin(1);
+    store("SET", 3 * MB);
+    report(B, AMPLE_BYTES);
+    struct client *client = connect_to(A, true);
+    set_room(4 * MB);
+    EXPECT(ask(client, "GET b\r\n"), "-" REPLY_READ_TOO_LARGE);
+    set_room(5 * MB);
+    send_text(client, "GET b\r\n");
+    expect_large(client, 3 * MB);
+    set_room(4 * MB);
+    send_text(client, "GET b\r\n");
+    EXPECT(after(SECOND, client), "");
+    EXPECT(after(1100 * MS, client), "-" REPLY_READ_TOO_LARGE);
+}
+
+/* The reply's buffer last grows below the limit of 768 KiB. */
+Test(remote_deliveries, the_final_size_of_a_logged_read_decides) {
+    begin(1);
+    store("SET", 100 << 10);
+    report(B, AMPLE_BYTES);
+    limit_results();
+    shard_box_replica(&box, B)->free_memory.reports[1].free_bytes = 0;
+    EXPECT(ask(connect_to(A, true), "MGET b b b b b b b b\r\nINCR {b}n\r\n"),
+           "-" REPLY_READ_TOO_LARGE " :1");
+}
+
+Test(remote_deliveries, reads_behind_a_write_run_again_outside_the_log) {
+    begin(1);
+    store("SET", 2 * MB);
+    report(B, TIGHT_BYTES);
+    limit_results();
+    struct client *client = connect_to(A, true), *other = connect_to(A, true);
+    send_text(client, "INCR {b}n\r\nGET b\r\nGET b\r\nGET b\r\nGET {b}n\r\n");
+    send_text(other, "INCR {b}other\r\nGET {b}other\r\n");
+    expect_large(client, 6 * MB);
+    EXPECT(next(other), ":1 $1 1");
+    send_text(client,
+              "MGET b b\r\nEVAL return(redis.call([[MGET]],[[b]],[[b]])) 1 b\r\nINCR {b}n\r\n");
+    EXPECT(after(50 * MS, client), "-" REPLY_READ_TOO_LARGE " -" REPLY_READ_TOO_LARGE " :2");
+}

@@ -5,6 +5,7 @@
  * advance, by current users, and refuses the transaction if it cannot. */
 #include "src/replica/session/session_internal.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/cluster/shard_state.h"
 #include "storages/generic/user_commands.h"
 
 static bool may_log_in(const struct command *command) {

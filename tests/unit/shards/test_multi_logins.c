@@ -76,8 +76,8 @@ static const struct command commands[] = {
     "the specified keys"
 #define REFUSED "-EXECABORT Transaction discarded because of: "
 #define CHANGED                                                                                    \
-    REFUSED                                                                                        \
-        "a transaction cannot change a user and then log in as that user: change it before MULTI"
+    REFUSED "a transaction cannot change a user and then log in as that user: "                    \
+            "change it before MULTI"
 #define MIXED                                                                                      \
     REFUSED "a transaction that the standalone port forwards cannot run these commands as "        \
             "different users: log in before MULTI"

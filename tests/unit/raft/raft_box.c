@@ -319,6 +319,7 @@ static struct deciders step_once(struct box *box, uint32_t id, struct raft_event
     raft_check(node->raft);
     if (output.lapse != NULL) node->lapse = *output.lapse;
     if (output.change != NULL) node->change = *output.change;
+    node->members_changed |= output.members_changed;
     if (!raft_damaged(node->raft)) node->damaged = false;
     carry_out(box, id, &output);
     if (event->type == RAFT_EVENT_RECONFIGURE || event->type == RAFT_EVENT_TRANSFER)
@@ -339,7 +340,7 @@ static struct deciders step_once(struct box *box, uint32_t id, struct raft_event
 static void apply(struct box *box, uint32_t id, struct deciders deciders) {
     struct box_node *node = &box->nodes[id];
     uint64_t commit = raft_commit_index(node->raft);
-    if (node->applied == commit) return;
+    if (node->applied == commit || node->lags) return;
     while (node->applied < commit) {
         uint64_t hash;
         bool known = hash_at(node->raft, ++node->applied, &hash);
@@ -478,6 +479,8 @@ void box_clear(struct box *box) {
         memory_release(node->writes);
         memory_release(node->held.at);
     }
+    box_resume(box);
+    memory_release(box->delayed.at);
     clear_letters(&box->letters);
     memory_release(box->letters.at);
     memory_release(box->committed);
@@ -679,6 +682,10 @@ void box_say_busy(struct box *box, uint32_t id) {
 
 /* --- events --------------------------------------------------------------------------------- */
 
+void box_step(struct box *box, uint32_t id, struct raft_event event) {
+    step(box, id, event);
+}
+
 void box_tick(struct box *box, uint32_t id) {
     step(box, id, (struct raft_event){.type = RAFT_EVENT_TICK});
 }
@@ -837,6 +844,15 @@ void box_duplicate(struct box *box, uint32_t i) {
     struct box_letter letter = box->letters.at[i];
     chunk_hold(letter.chunk);
     post(&box->letters, letter);
+}
+
+void box_delay(struct box *box, uint32_t i) {
+    post(&box->delayed, take(&box->letters, i));
+}
+
+void box_resume(struct box *box) {
+    while (box->delayed.count > 0)
+        post(&box->letters, take(&box->delayed, 0));
 }
 
 /* The first letter for a node that is not busy; false: none. */

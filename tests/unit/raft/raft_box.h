@@ -63,6 +63,7 @@ struct box_node {
     struct raft_config config;
     uint64_t ahead_us; /* its clock is ahead of the box's by so much */
     bool stalled;      /* box_settle() completes none of its writes */
+    bool lags;         /* it applies nothing */
     bool busy, silent; /* inside one long turn; silent: its watchdog stands still as well */
     uint64_t busy_since_us, busy_said_us;
     bool works, is_stuck; /* it has reported progress; but makes no more */
@@ -86,6 +87,7 @@ struct box_node {
     struct raft_wanted wanted; /* the snapshot it asks for */
     enum raft_refusal refusal; /* of the last change or transfer that it was asked for */
     struct raft_change change; /* the last one of its role, leader or transfer */
+    bool members_changed;      /* an output has reported that; scenarios reset it */
 };
 
 struct box {
@@ -94,6 +96,7 @@ struct box {
     struct box_node nodes[BOX_NODES_MAX + 1];
     bool cut[BOX_NODES_MAX + 1][BOX_NODES_MAX + 1];
     struct box_letters letters; /* in the order of sending */
+    struct box_letters delayed; /* set aside by box_delay() */
     struct box_read reads[BOX_READS_MAX];
 
     struct box_committed *committed; /* committed[0]: at index 1 */
@@ -129,6 +132,8 @@ void box_say_busy(struct box *box, uint32_t node);
 void box_damage(struct box *box, uint32_t node, uint64_t kept);
 /* The disk of a node that is down has no readable hard state any more. */
 void box_lose_vote(struct box *box, uint32_t node);
+/* Any event, for a node that is up. The box sets its times. */
+void box_step(struct box *box, uint32_t node, struct raft_event event);
 void box_tick(struct box *box, uint32_t node);
 void box_propose(struct box *box, uint32_t node, struct bytes body);
 void box_read(struct box *box, uint32_t node, uint64_t context, bool confirm);
@@ -171,6 +176,9 @@ bool box_fail_fetch(struct box *box, uint32_t node, uint64_t unreadable);
 void box_deliver(struct box *box, uint32_t i);
 void box_drop(struct box *box, uint32_t i);
 void box_duplicate(struct box *box, uint32_t i);
+/* Sets a letter aside until box_resume() puts it behind all others. */
+void box_delay(struct box *box, uint32_t i);
+void box_resume(struct box *box);
 /* Delivers, persists, fetches and installs until nothing moves, but for nodes that are busy. */
 void box_settle(struct box *box);
 

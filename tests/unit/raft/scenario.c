@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "raft_box.h"
+#include "scenario_messages.h"
 
 enum { WORDS_MAX = 40, LINE_MAX_BYTES = 400 };
 
@@ -74,6 +75,8 @@ static struct raft *raft_of(struct scenario *scenario, uint32_t i) {
 /* --- life and time -------------------------------------------------------------------------- */
 
 static void do_nodes(struct scenario *scenario) {
+    box_check_logs(scenario->box);
+    if (scenario->box->violation.size > 0) return;
     box_clear(scenario->box);
     box_init(scenario->box, (uint32_t)number(scenario, 1), &scenario->config);
 }
@@ -124,6 +127,16 @@ static void do_forge(struct scenario *scenario) {
     scenario->box->may_diverge = true;
     box_write_entry(scenario->box, node(scenario, 1), number(scenario, 2),
                     bytes_of_text(word(scenario, 3)));
+}
+
+static void do_may_diverge(struct scenario *scenario) {
+    scenario->box->may_diverge = true;
+}
+
+static void do_joined(struct scenario *scenario) {
+    struct raft_config *config = &scenario->box->nodes[node(scenario, 1)].config;
+    config->joined_index = number(scenario, 2);
+    config->joined_term = number(scenario, 3);
 }
 
 static void do_term(struct scenario *scenario) {
@@ -188,9 +201,8 @@ static void do_tick(struct scenario *scenario) {
         if (selects(wanted, id)) box_tick(scenario->box, id);
 }
 
-static void do_run(struct scenario *scenario) {
-    struct box *box = scenario->box;
-    uint64_t until_us = box->now_us + duration_us(scenario, 1);
+static void run_for(struct box *box, uint64_t time_us) {
+    uint64_t until_us = box->now_us + time_us;
     while (box->now_us < until_us) {
         box->now_us += 5000;
         for (uint32_t id = 1; id <= box->count; id++) {
@@ -203,14 +215,38 @@ static void do_run(struct scenario *scenario) {
     }
 }
 
+static void do_run(struct scenario *scenario) {
+    run_for(scenario->box, duration_us(scenario, 1));
+}
+
+static void do_elect(struct scenario *scenario) {
+    struct box *box = scenario->box;
+    for (uint32_t id = 1; id <= box->count; id++)
+        if (box->nodes[id].raft == NULL) box_start(box, id);
+    do_campaign(scenario);
+    box_settle(box);
+    run_for(box, 2 * scenario->config.heartbeat_us);
+    const struct raft *raft = raft_of(scenario, 1);
+    if (raft != NULL && raft_role(raft) != RAFT_LEADER) fail(scenario, "it is not elected");
+}
+
 /* --- letters, disk, links ------------------------------------------------------------------- */
 
 static bool letter_matches(struct scenario *scenario, const struct box_letter *letter,
                            uint32_t first_word) {
     const char *type = word(scenario, first_word + 2);
-    return selects(node(scenario, first_word), letter->from) &&
-           selects(node(scenario, first_word + 1), letter->to) &&
-           (*type == '\0' || strcmp(type, raft_message_name(letter->type)) == 0);
+    if (*type != '\0' && scenario_message_type(type) == RAFT_MESSAGE_NONE)
+        fail(scenario, "no such message: %s", type);
+    bool matches = selects(node(scenario, first_word), letter->from) &&
+                   selects(node(scenario, first_word + 1), letter->to) &&
+                   (*type == '\0' || strcmp(type, raft_message_name(letter->type)) == 0);
+    for (uint32_t i = first_word + 3; matches && i < scenario->count; i++) {
+        if (strpbrk(word(scenario, i), "=>") == NULL) continue;
+        enum scenario_match match = scenario_letter_match(letter, word(scenario, i));
+        if (match == SCENARIO_NO_SUCH_FIELD) fail(scenario, "no such field: %s", word(scenario, i));
+        matches = match == SCENARIO_MATCHES;
+    }
+    return matches;
 }
 
 /* Does `act` to each letter on the way now that the line selects; `act` may remove it. */
@@ -236,6 +272,32 @@ static void do_drop(struct scenario *scenario) {
 }
 static void do_duplicate(struct scenario *scenario) {
     for_letters(scenario, box_duplicate);
+}
+
+static void do_delay(struct scenario *scenario) {
+    for_letters(scenario, box_delay);
+}
+static void do_resume(struct scenario *scenario) {
+    box_resume(scenario->box);
+}
+
+static void do_send(struct scenario *scenario) {
+    struct raft_message message = {.type = scenario_message_type(word(scenario, 3)),
+                                   .from = node(scenario, 1)};
+    if (message.type == RAFT_MESSAGE_NONE) fail(scenario, "no such message: %s", word(scenario, 3));
+    if (raft_of(scenario, 2) == NULL || scenario->failure->size > 0) return;
+    const char *unknown = scenario_send(scenario->box, node(scenario, 2), message,
+                                        scenario->words + 4, scenario->count - 4);
+    if (unknown != NULL) fail(scenario, "no such field: %s", unknown);
+}
+
+static void do_lag(struct scenario *scenario) {
+    scenario->box->nodes[node(scenario, 1)].lags = true;
+}
+
+static void do_drop_bodies(struct scenario *scenario) {
+    struct raft *raft = raft_of(scenario, 1);
+    if (raft != NULL) raft_drop_bodies(raft, ENTRY_HEADER_SIZE + number(scenario, 2));
 }
 
 static void do_persist(struct scenario *scenario) {
@@ -324,6 +386,10 @@ static void do_written(struct scenario *scenario) {
 static void do_connected(struct scenario *scenario) {
     box_connected(scenario->box, node(scenario, 1), node(scenario, 2));
 }
+static void do_disconnected(struct scenario *scenario) {
+    box_step(scenario->box, node(scenario, 1),
+             (struct raft_event){.type = RAFT_EVENT_DISCONNECTED, .node = node(scenario, 2)});
+}
 static void do_transfer(struct scenario *scenario) {
     uint32_t target = is(scenario, 2, "any") ? 0 : node(scenario, 2);
     box_transfer(scenario->box, node(scenario, 1), target, duration_us(scenario, 3));
@@ -353,6 +419,7 @@ static uint32_t unfit_flags(const struct scenario *scenario, uint32_t i) {
            : is(scenario, i, "damaged")  ? RAFT_UNFIT_DAMAGED
            : is(scenario, i, "stops")    ? RAFT_UNFIT_STOPS
            : is(scenario, i, "halted")   ? RAFT_UNFIT_HALTED
+           : is(scenario, i, "stalled")  ? RAFT_UNFIT_STALLED
            : is(scenario, i, "unloaded") ? RAFT_UNFIT_UNLOADED
                                          : 0;
 }
@@ -400,6 +467,8 @@ static void do_compact(struct scenario *scenario) {
         fail(scenario, "nothing to cut");
 }
 static void do_install(struct scenario *scenario) {
+    if (scenario->count > 2)
+        scenario->box->nodes[node(scenario, 1)].wanted.node = node(scenario, 2);
     if (!box_install(scenario->box, node(scenario, 1))) fail(scenario, "it wants no snapshot");
 }
 static void do_receive(struct scenario *scenario) {
@@ -451,9 +520,38 @@ static void expect_refusal(struct scenario *scenario, uint32_t id) {
     expect_text(scenario, bytes_of_text(names[scenario->box->nodes[id].refusal]));
 }
 
+static const char *const standings[] = {"outside", "learner", "voter"};
+
 static void expect_standing(struct scenario *scenario, const struct raft *raft) {
-    static const char *const names[] = {"outside", "learner", "voter"};
-    expect_text(scenario, bytes_of_text(names[raft_standing(raft)]));
+    expect_text(scenario, bytes_of_text(standings[raft_standing(raft)]));
+}
+
+static void expect_peer_number(struct scenario *scenario, const struct raft_peer_status *peer) {
+    const struct {
+        const char *name;
+        uint64_t value;
+    } numbers[] = {
+        {"match", peer->match_index}, {"next", peer->next_index},
+        {"inflight", peer->inflight}, {"round-trips", peer->round_trips},
+        {"heard", peer->is_heard},
+    };
+    for (uint32_t i = 0; i < COUNT_OF(numbers); i++) {
+        if (!is(scenario, 4, numbers[i].name)) continue;
+        expect_number(scenario, numbers[i].name, numbers[i].value, number(scenario, 5));
+        return;
+    }
+    fail(scenario, "no such expectation: %s", word(scenario, 4));
+}
+
+static void expect_due(struct scenario *scenario, const struct raft *raft) {
+    uint64_t deadline_us = raft_deadline_us(raft);
+    uint64_t now_us = box_now_us(scenario->box, node(scenario, 1));
+    uint64_t left_us = deadline_us > now_us ? deadline_us - now_us : 0;
+    bool fits = is(scenario, 3, "never")
+                    ? deadline_us == UINT64_MAX
+                    : left_us >= duration_us(scenario, 3) &&
+                          left_us <= duration_us(scenario, scenario->count - 1);
+    if (!fits) fail(scenario, "it is due in %llu us", (unsigned long long)left_us);
 }
 
 static void expect_peer(struct scenario *scenario, const struct raft *raft) {
@@ -461,8 +559,15 @@ static void expect_peer(struct scenario *scenario, const struct raft *raft) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
     uint32_t count = raft_peers(raft, peers, RAFT_NODES_MAX), wanted = node(scenario, 3);
     const char *found = "none";
-    for (uint32_t i = 0; i < count; i++)
-        if (peers[i].id == wanted) found = names[peers[i].state];
+    for (uint32_t i = 0; i < count; i++) {
+        if (peers[i].id != wanted) continue;
+        if (scenario->count > 5) {
+            expect_peer_number(scenario, &peers[i]);
+            return;
+        }
+        if (is(scenario, 4, standings[peers[i].standing])) return;
+        found = names[peers[i].state];
+    }
     if (!is(scenario, 4, found)) fail(scenario, "it is %s", found);
 }
 
@@ -535,8 +640,21 @@ static void expect_cause(struct scenario *scenario, uint32_t id) {
     const struct raft_change *change = &scenario->box->nodes[id].change;
     const char *found = names[change->cause];
     bool fits =
-        is(scenario, 3, found) && (scenario->count < 5 || node(scenario, 4) == change->node);
+        is(scenario, 3, "not")
+            ? !is(scenario, 4, found)
+            : is(scenario, 3, found) && (scenario->count < 5 || node(scenario, 4) == change->node);
     if (!fits) fail(scenario, "the cause is %s n%u", found, change->node);
+}
+
+static void expect_members_changed(struct scenario *scenario, struct box_node *at) {
+    expect_yes_no(scenario, at->members_changed);
+    at->members_changed = false;
+}
+
+static bool has_told_target(const struct raft *raft) {
+    struct raft_status status;
+    raft_get_status(raft, &status);
+    return status.transfer_told;
 }
 
 static void do_expect(struct scenario *scenario) {
@@ -577,6 +695,8 @@ static void do_expect(struct scenario *scenario) {
         {"tail", raft_tail_first_index(raft)},
         {"inflight", inflight(raft)},
         {"writes", scenario->box->nodes[id].write_count},
+        {"fetches", scenario->box->nodes[id].fetch_count},
+        {"configuration", raft_members_index(raft)},
         {"base", raft_base_index(raft)},
         {"snapshot", scenario->box->nodes[id].snapshot.position.index},
         {"wants", scenario->box->nodes[id].wanted.node == 0
@@ -603,6 +723,16 @@ static void do_expect(struct scenario *scenario) {
                       is(scenario, 3, "none") ? 0 : node(scenario, 3));
     else if (is(scenario, 2, "cause"))
         expect_cause(scenario, id);
+    else if (is(scenario, 2, "due"))
+        expect_due(scenario, raft);
+    else if (is(scenario, 2, "members-changed"))
+        expect_members_changed(scenario, &scenario->box->nodes[id]);
+    else if (is(scenario, 2, "declines"))
+        expect_yes_no(scenario, raft_declines_election(raft, box_now_us(scenario->box, id)));
+    else if (is(scenario, 2, "overrides"))
+        expect_yes_no(scenario, raft_overrides_priority(raft));
+    else if (is(scenario, 2, "told"))
+        expect_yes_no(scenario, has_told_target(raft));
     else if (is(scenario, 2, "removed"))
         expect_yes_no(scenario, raft_is_removed(raft));
     else if (is(scenario, 2, "log"))
@@ -677,9 +807,13 @@ static const struct {
     {"crash", do_crash, 2},
     {"cut", do_cut, 3},
     {"damage", do_damage, 3},
+    {"delay", do_delay, 3},
     {"deliver", do_deliver, 2},
+    {"disconnected", do_disconnected, 3},
     {"drop", do_drop, 3},
+    {"drop-bodies", do_drop_bodies, 3},
     {"duplicate", do_duplicate, 3},
+    {"elect", do_elect, 2},
     {"expect", do_expect, 3},
     {"fail-fetch", do_fail_fetch, 2},
     {"fetch", do_fetch, 2},
@@ -689,10 +823,13 @@ static const struct {
     {"install", do_install, 2},
     {"isolate", do_isolate, 2},
     {"join", do_join, 2},
+    {"joined", do_joined, 4},
     {"jump", do_jump, 3},
     {"keep", do_keep, 2},
+    {"lag", do_lag, 2},
     {"log", do_log, 3},
     {"lose-vote", do_lose_vote, 2},
+    {"may-diverge", do_may_diverge, 1},
     {"mend", do_mend, 3},
     {"mute", do_mute, 3},
     {"nodes", do_nodes, 2},
@@ -707,7 +844,9 @@ static const struct {
     {"release", do_release, 2},
     {"resign", do_resign, 2},
     {"restart", do_start, 2},
+    {"resume", do_resume, 1},
     {"run", do_run, 2},
+    {"send", do_send, 4},
     {"set", do_set, 3},
     {"settle", do_settle, 1},
     {"snapshot", do_snapshot, 2},

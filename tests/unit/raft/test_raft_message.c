@@ -1,5 +1,7 @@
 /* Messages between cores on the wire, and what a core keeps of its log. */
 #include <criterion/criterion.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/hash.h"
 #include "raft/core/message.h"
@@ -103,6 +105,7 @@ Test(raft_message, refuses_what_is_malformed) {
         {"from nobody", 4, 0, ERROR_RANGE},
         {"from beyond the last node", 4, RAFT_NODES_MAX + 1, ERROR_RANGE},
         {"to nobody", 8, 0, ERROR_RANGE},
+        {"to beyond the last node", 8, RAFT_NODES_MAX + 1, ERROR_RANGE},
         {"to itself", 8, 1, ERROR_MALFORMED},
         {"more entries than there is room for", 12, 5, ERROR_FULL},
         {"more entries than there are", 12, 3, ERROR_TRUNCATED},
@@ -145,8 +148,66 @@ Test(raft_message, entries_have_to_lie_in_the_chunk) {
                  ERROR_MALFORMED);
     cr_expect_eq(raft_message_decode(buffer_bytes(&wire), NULL, &message, entries, 4),
                  ERROR_MALFORMED);
+    memcpy(other->data, wire.data, wire.size);
+    other->capacity--;
+    cr_expect_eq(raft_message_decode(bytes_of(other->data, wire.size), other, &message, entries, 4),
+                 ERROR_MALFORMED);
+    other->capacity++;
     chunk_release(other);
     buffer_clear(&wire);
+}
+
+Test(raft_message, checks_the_fixed_part_before_the_entries) {
+    static const struct {
+        const char *name;
+        uint32_t type, entry_count;
+        uint64_t first_field;
+        size_t size;
+        enum error error;
+    } cases[] = {
+        {"no kind", RAFT_MESSAGE_NONE, 0, 0, 24, ERROR_MALFORMED},
+        {"an unknown kind", INT32_MAX, 0, 0, 24, ERROR_MALFORMED},
+        {"entries in a vote", RAFT_VOTE, 1, 0, 48, ERROR_MALFORMED},
+        {"an index that overflows", RAFT_APPEND, 1, UINT64_MAX - 1, 72, ERROR_RANGE},
+        {"the largest nonce", RAFT_PRE_VOTE, 0, UINT64_MAX, 48, ERROR_NONE},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct raft_message message = message_of(RAFT_APPEND);
+        message.entry_count = cases[i].entry_count;
+        message.as.append.previous_index = cases[i].first_field;
+        struct buffer wire = {0};
+        raft_message_encode(&message, &wire);
+        store_u32(wire.data, cases[i].type);
+        struct entry entries[4];
+        struct chunk *chunk;
+        cr_expect_eq(decode(bytes_of(wire.data, cases[i].size), &message, entries, &chunk),
+                     cases[i].error, "%s", cases[i].name);
+        if (cases[i].error == ERROR_NONE)
+            cr_expect_eq(
+                raft_message_decode(bytes_of(wire.data, cases[i].size), NULL, &message, NULL, 0),
+                ERROR_NONE, "it needs no chunk");
+        chunk_release(chunk);
+        buffer_clear(&wire);
+    }
+}
+
+/* The page after the message is not readable. */
+Test(raft_message, reads_nothing_beyond_a_truncated_message) {
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    char *pages = mmap(NULL, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    cr_assert(pages != MAP_FAILED && mprotect(pages + page, page, PROT_NONE) == 0);
+    struct chunk *chunk = (struct chunk *)pages;
+    chunk->capacity = page - sizeof(*chunk);
+    struct buffer wire = {0};
+    encode_append(&wire);
+    for (size_t size = 0; size < wire.size; size++) {
+        struct raft_message message;
+        struct entry entries[4];
+        struct bytes cut = bytes_of(memcpy(pages + page - size, wire.data, size), size);
+        cr_expect_eq(raft_message_decode(cut, chunk, &message, entries, 4), ERROR_TRUNCATED);
+    }
+    buffer_clear(&wire);
+    munmap(pages, 2 * page);
 }
 
 Test(raft_message, prints_one_line) {
@@ -156,6 +217,11 @@ Test(raft_message, prints_one_line) {
     raft_message_print(&message, &line);
     cr_expect(bytes_equal(buffer_bytes(&line), BYTES("n1 -> n3 VOTE_REPLY term=4 granted=1")),
               "%.*s", (int)line.size, line.data);
+    buffer_clear(&line);
+    message.entry_count = 2;
+    raft_message_print(&message, &line);
+    cr_expect(
+        bytes_equal(bytes_slice(buffer_bytes(&line), line.size - 10, 10), BYTES(" entries=2")));
     buffer_clear(&line);
     cr_expect_str_eq(raft_message_name(RAFT_MESSAGE_NONE), "NONE");
 }

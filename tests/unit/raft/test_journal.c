@@ -1341,6 +1341,20 @@ Test(journal, does_not_find_a_lost_vote_in_the_term_that_its_log_begins_anew_wit
     node_destroy(node);
 }
 
+/* The core writes no hard state while the vote is lost, also not when it installs a snapshot. */
+Test(journal, raises_the_bound_of_a_lost_vote_to_the_term_of_an_installed_snapshot) {
+    struct node *node = node_with_vote();
+    flip_vote(node, VOTE_NAME);
+    flip_vote(node, VOTE_COPY_NAME);
+    cr_assert_eq(node_recover(node), JOURNAL_READY);
+    node_persist(node, &(struct change){.restart_at_term = 7, .cut_after = 40});
+    node_run(node);
+    cr_assert_eq(node_restart(node), JOURNAL_READY);
+    cr_expect(journal_vote_is_lost(node->journal));
+    cr_expect_eq(journal_hard_state(node->journal).term, 7);
+    node_destroy(node);
+}
+
 Test(journal, refuses_a_vote_that_is_newer_or_another_ones_in_either_copy) {
     for (uint32_t copy = 0; copy < 2; copy++) {
         struct node *node = node_with_vote();
@@ -2565,6 +2579,66 @@ Test(journal, a_background_sync_does_not_count_after_a_failed_write) {
     simulated_disk_configure(node->disk, &(struct simulated_disk_config){0});
     cr_assert(node_step(node), "the sync completes");
     cr_expect_eq(journal_synced_number(node->journal), synced);
+    node_destroy(node);
+}
+
+/* SAFETY 8: after a failed sync, the kernel may have dropped the pages that it could not write. */
+Test(journal, fails_for_good_when_a_background_sync_fails) {
+    struct node *node = node_between_syncs();
+    node_append(node, 1, 100);
+    node_run(node);
+    simulated_disk_configure(node->disk,
+                             &(struct simulated_disk_config){.append_errors_per_mille = 1000});
+    journal_request_sync(node->journal, 2);
+    node_pass(node, 0);
+    cr_expect_eq(journal_state(node->journal), JOURNAL_FAILED);
+    cr_expect_eq(journal_synced_index(node->journal), 1);
+    node_destroy(node);
+}
+
+/* Entry 1 is synced, a sync of entry 2 is in flight or has completed, and entry 3 is written. */
+Test(journal, starts_a_requested_sync_only_for_a_written_entry_that_none_covers) {
+    static const struct {
+        bool is_in_flight;
+        uint64_t requested, synced;
+    } cases[] = {{false, 2, 2}, {false, 3, 3}, {false, 4, 2}, {true, 2, 2}, {true, 3, 3}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct node *node = node_between_syncs();
+        node_append(node, 1, 100);
+        node_run(node);
+        simulated_disk_configure(node->disk, &(struct simulated_disk_config){.delay_min_us = 9000,
+                                                                             .delay_max_us = 9000});
+        journal_request_sync(node->journal, 2);
+        node_pass(node, cases[i].is_in_flight ? 0 : 10000);
+        node_append(node, 1, 100);
+        node_pass(node, 1000);
+        cr_assert_eq(journal_persisted(node->journal), 3);
+        journal_request_sync(node->journal, cases[i].requested);
+        node_rest(node);
+        cr_expect_eq(journal_synced_index(node->journal), cases[i].synced, "row %zu", i);
+        node_destroy(node);
+    }
+}
+
+/* SAFETY 14: a single voter changes the mode before it sends its log to the first learner. */
+Test(journal, syncs_at_once_when_the_mode_becomes_always) {
+    struct node *node = node_between_syncs();
+    node_append(node, 1, 100);
+    node_run(node);
+    journal_set_sync(node->journal, JOURNAL_SYNC_ALWAYS);
+    node_pass(node, 0);
+    cr_expect_eq(journal_synced_index(node->journal), 2);
+    node_destroy(node);
+}
+
+/* The next segment's first mark will declare these writes durable. */
+Test(journal, syncs_the_writes_that_were_queued_while_the_mode_was_always) {
+    struct node *node = node_with_marked_log(1);
+    cr_expect(journal_is_synced(node->journal));
+    node_append(node, 1, 100);
+    journal_set_sync(node->journal, JOURNAL_SYNC_EVERYSEC);
+    node_run(node);
+    cr_expect_eq(journal_synced_index(node->journal), 6);
     node_destroy(node);
 }
 

@@ -6,7 +6,8 @@
 enum { GUARDS_MAX = 4096 };
 
 extern bool guard_is_removed[GUARDS_MAX];
-/* Whether the guard has had a value other than its neutral one. If not, its removal is invisible. */
+/* Whether the guard has had a value other than its neutral one. If not, its removal is invisible.
+ */
 extern bool guard_has_acted[GUARDS_MAX];
 
 /* `neutral` is true for an operand of &&, and false for an operand of || and for an if. */

@@ -59,12 +59,19 @@ class Tokens:
             word = self.words[at]
             if word == "CHECK" or (word == "if" and self.words[at + 2] == "INJECTED"):
                 at = self.partner[at + 1]
+            elif word == "bool" and self.serves_injected_bug(at + 1, end):
+                at = self.words.index(";", at)
             elif word == "if" and self.words[self.partner[at + 1] + 1] != "CHECK":
                 yield at + 2, self.partner[at + 1] - 1, word
             elif word in ("&&", "||"):
                 yield *self.operand(at, -1), word
                 yield *self.operand(at, 1), word
             at += 1
+
+    def serves_injected_bug(self, variable: int, end: int) -> bool:
+        """Whether a variable's only use is in the condition of an injected bug."""
+        uses = [at for at in range(variable + 1, end) if self.words[at] == self.words[variable]]
+        return len(uses) == 1 and self.words[uses[0] + 1:uses[0] + 3] == ["&&", "INJECTED"]
 
     def is_injected(self, first: int, last: int) -> bool:
         """Whether the span is constant as long as no bug is injected."""

@@ -1,7 +1,8 @@
 """Reads a file of reasons why no test notices the removal of a guard. README.md describes the format."""
 import dataclasses
+from typing import Container
 
-KINDS = ("redundant", "invariant", "speed")
+KINDS = ("redundant", "invariant", "speed", "unused")
 
 
 @dataclasses.dataclass
@@ -16,7 +17,8 @@ def parse(text: str) -> dict[str, Reason]:
     kind = name = ""
     for line in text.splitlines():
         content = line.strip()
-        if not content or line.startswith("#"):
+        continues_explanation = not name and len(line) - len(line.lstrip()) == 2
+        if not content or line.startswith("#") or continues_explanation:
             continue
         if not line.startswith(" "):
             kind, _, explanation = line.partition(": ")
@@ -34,3 +36,7 @@ def parse(text: str) -> dict[str, Reason]:
         if bool(reason.others) != (reason.kind == "redundant"):
             raise ValueError(f"a redundant guard, and no other, needs a `with` line: {name}")
     return reasons
+
+
+def unknown_guards(reasons: dict[str, Reason], guards: Container[str]) -> list[str]:
+    return [guard for name, reason in reasons.items() for guard in [name, *reason.others] if guard not in guards]

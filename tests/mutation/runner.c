@@ -2,12 +2,12 @@
  *
  *   runner list                         prints the names of the unit tests
  *   runner survey CASE...               prints for each case its CPU time in microseconds, and the
- *                                       guards that acted
+ *                                       guards that acted, or its name if it fails
  *   runner GUARD[,GUARD...] CASE=US...  removes the guards, gives each case that much CPU time, and
  *                                       prints the first case that fails
  *
- * A case is a unit test (SUITE/NAME), a scenario's path, or a random schedule (schedule/SEED, or
- * losses/SEED for one in which disks lose data). */
+ * A case is a unit test (SUITE/NAME, or cells/SUITE/NAME with HAMOK_TEST_CELLS), a scenario's path,
+ * or a random schedule (schedule/SEED, or losses/SEED for one in which disks lose data). */
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/time.h>
@@ -38,6 +38,10 @@ void runner_add_test(const char *name, void (*run)(void)) {
 }
 
 static bool passes(const char *name) {
+    if (strstr(name, "cells/") == name) {
+        CHECK(setenv("HAMOK_TEST_CELLS", "yes", 1) == 0);
+        name += strlen("cells/");
+    }
     for (size_t i = 0; i < test_count; i++) {
         if (strcmp(tests[i].name, name) != 0) continue;
         tests[i].run();
@@ -46,7 +50,8 @@ static bool passes(const char *name) {
     if (strstr(name, ".scenario") != NULL) {
         struct buffer failure = {0};
         scenario_run(name, 0, &failure, NULL);
-        if (failure.size > 0) (void)fprintf(stderr, "%.*s\n", (int)failure.size, failure.data);
+        if (failure.size > 0)
+            (void)fprintf(stderr, "%s: %.*s\n", name, (int)failure.size, failure.data);
         return failure.size == 0;
     }
     struct chance_options options = {.seed = strtoull(strchr(name, '/') + 1, NULL, 10),
@@ -100,7 +105,8 @@ int main(int count, char **arguments) {
         const char *name = strsep(&limit, "=");
         if (passes_in_child(name, surveys ? 0 : strtol(limit, NULL, 10))) continue;
         puts(name);
-        break;
+        if (!surveys) break;
+        CHECK(fflush(stdout) == 0);
     }
     return 0;
 }

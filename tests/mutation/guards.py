@@ -1,6 +1,7 @@
 """Finds the guards in C source, and wraps them so that each can be removed at run time (guard.h).
 
-A guard is an operand of && or ||, or the condition of an if. Assertions, macros and injected bugs have none."""
+A guard is an operand of && or ||, an if, or the condition of an if that has a single action. Assertions, macros and
+injected bugs have none."""
 import collections
 import dataclasses
 import re
@@ -63,10 +64,19 @@ class Tokens:
                 at = self.words.index(";", at)
             elif word == "if" and self.words[self.partner[at + 1] + 1] != "CHECK":
                 yield at + 2, self.partner[at + 1] - 1, word
+                if self.guards_one_action(at):
+                    yield at + 2, self.partner[at + 1] - 1, "&&"
             elif word in ("&&", "||"):
                 yield *self.operand(at, -1), word
                 yield *self.operand(at, 1), word
             at += 1
+
+    def guards_one_action(self, keyword: int) -> bool:
+        """Whether an if has a single statement that is no jump, and a condition that is no chain of &&."""
+        at, closing = keyword + 2, self.partner[keyword + 1]
+        while at < closing and self.words[at] != "&&":
+            at = self.partner.get(at, at) + 1
+        return at == closing and self.words[closing + 1] not in ("{", "return", "continue", "break", "goto")
 
     def serves_injected_bug(self, variable: int, end: int) -> bool:
         """Whether a variable's only use is in the condition of an injected bug."""

@@ -25,7 +25,7 @@ BODIES = {
     "if (INJECTED(p, BUG) && a) return;": [],
     "return a && !INJECTED(p, BUG);": ["a"],
     "bool x = a || b; if (x && INJECTED(p, BUG)) return;": [],
-    "if (a) f(); if (a) g();": ["if (a)", "if (a) #2"],
+    "if (a) f(); if (a) g();": ["a", "if (a)", "a #2", "if (a) #2"],
 }
 
 

@@ -107,6 +107,8 @@ static void do_set(struct scenario *scenario) {
             config->election_us = value;
         else if (is(scenario, 1, "promise_max_us"))
             config->promise_max_us = value;
+        else if (is(scenario, 1, "busy_max_us"))
+            config->busy_max_us = value;
         else if (is(scenario, 1, "disk_stall_us"))
             config->disk_stall_us = value;
         else

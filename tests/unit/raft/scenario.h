@@ -8,6 +8,7 @@
  *   nodes COUNT                 a new cluster, all nodes down; begins an independent case
  *   set SETTING NUMBER          before start: inflight_max append_bytes_max tail_bytes_max
  *                               window_bytes_max election_us disk_stall_us promise_max_us
+ *                               busy_max_us
  *   add NODE                    the next one, empty: it waits until a leader speaks to it; down
  *   log NODE TERM…              before start: the node's disk has entries of these terms
  *   forge NODE TERM BODY        the same with this body (equal places may differ then)
@@ -85,13 +86,16 @@
  *   expect NODE entry INDEX BODY
  *   expect NODE tail INDEX      the first entry in memory
  *   expect NODE lease|damaged|vote-lost|diverged|removed yes|no
- *   expect NODE declines|overrides|told yes|no  raft_declines_election(),
- * raft_overrides_priority(), raft_status.transfer_told expect NODE writes COUNT    open persist
- * requests expect NODE lapse NODE ACKNOWLEDGED KEPT    the last that it noticed, or "none" expect
- * NODE held TYPE COUNT messages that wait for a write expect read CONTEXT waiting|refused|granted
- * [INDEX] expect letters FROM TO TYPE COUNT [CONDITION…] trace on|off                prints every
- * message breaks MISTAKE              (planted.h): with it the scenario has to fail: the runner
- * checks
+ *   expect NODE declines yes|no       raft_declines_election()
+ *   expect NODE overrides yes|no      raft_overrides_priority()
+ *   expect NODE told yes|no           whether its transfer's target was told to campaign
+ *   expect NODE writes COUNT    open persist requests
+ *   expect NODE lapse NODE ACKNOWLEDGED KEPT    the last that it noticed, or "none"
+ *   expect NODE held TYPE COUNT messages that wait for a write
+ *   expect read CONTEXT waiting|refused|granted [INDEX]
+ *   expect letters FROM TO TYPE COUNT [CONDITION…]
+ *   trace on|off                prints every message
+ *   breaks MISTAKE              (planted.h): with it the scenario has to fail: the runner checks
  */
 #pragma once
 

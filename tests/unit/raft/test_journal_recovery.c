@@ -31,7 +31,7 @@ struct fixture {
     struct journal_config config;
     struct journal *journal;
     uint64_t entries, syncs; /* that the recovery has returned, and has requested */
-    size_t window_max;
+    size_t window_max;       /* of the reader, including the READ that is open */
     /* Requests of this kind for this file fail with ERROR_IO. */
     enum disk_call failing_call;
     const char *failing_name;
@@ -166,13 +166,13 @@ static bool step(struct fixture *f) {
     if (request == NULL) return false;
     struct disk_completion completion = {.number = request->number, .error = ERROR_IO};
     f->syncs += request->call == DISK_APPEND && request->sync;
+    size_t window = f->journal->recovery.reader.window.size + request->size;
+    if (request->call == DISK_READ && window > f->window_max) f->window_max = window;
     if (!is_failing(f, request)) {
         simulated_disk_submit(f->disk, request, 0);
         CHECK(simulated_disk_poll(f->disk, simulated_disk_deadline_us(f->disk), &completion));
     }
     journal_completed(f->journal, &completion);
-    size_t window = f->journal->recovery.reader.window.size;
-    if (window > f->window_max) f->window_max = window;
     return true;
 }
 
@@ -374,6 +374,26 @@ Test(journal_recovery, names_a_corrupt_head_and_keeps_the_log_before_it) {
     }
 }
 
+/* Gives the sector with the first mark the stamp of segment 1. */
+static void stamp_as_old(struct fixture *f) {
+    struct bytes file;
+    cr_assert(simulated_disk_file(f->disk, f->at.name, &file));
+    char cell[CELL_SIZE];
+    memcpy(cell, file.data + CELL_SIZE, CELL_SIZE);
+    sector_stamps_seal(cell, CELL_SIZE, 1);
+    simulated_disk_put(f->disk, f->at.name, CELL_SIZE, bytes_of(cell, CELL_SIZE));
+}
+
+/* A client's value may have any bytes at that place. */
+Test(journal_recovery, sees_no_stamp_in_a_segment_without_cells) {
+    struct fixture *f = create();
+    put_used_segment(f, 1);
+    put_used_segment(f, 2);
+    stamp_as_old(f);
+    expect_ready(f, 2);
+    destroy(f);
+}
+
 /* SAFETY 10: a sector that an earlier use of the file has stamped is blank, whatever it holds. */
 Test(journal_recovery, ignores_a_first_mark_from_an_earlier_use_of_the_file) {
     struct fixture *f = create();
@@ -381,12 +401,7 @@ Test(journal_recovery, ignores_a_first_mark_from_an_earlier_use_of_the_file) {
     put_sized_segment(
         f, (struct segment_header){.sequence = 2, .size = SEGMENT_SIZE, .has_cells = true});
     put_mark(f, RECORD_MARK_RESTART);
-    struct bytes file;
-    cr_assert(simulated_disk_file(f->disk, LOG_2, &file));
-    char cell[CELL_SIZE];
-    memcpy(cell, file.data + CELL_SIZE, CELL_SIZE);
-    sector_stamps_seal(cell, CELL_SIZE, 1);
-    simulated_disk_put(f->disk, LOG_2, CELL_SIZE, bytes_of(cell, CELL_SIZE));
+    stamp_as_old(f);
     expect_ready(f, 1);
     destroy(f);
 }
@@ -580,6 +595,25 @@ Test(journal_recovery, skips_the_segments_that_a_salvage_has_given_up) {
     destroy(f);
 }
 
+Test(journal_recovery, restarts_a_log_that_still_has_the_segments_of_a_salvage) {
+    for (int is_corrupt = 0; is_corrupt <= 1; is_corrupt++) {
+        struct fixture *f = create();
+        put_used_segment(f, 1);
+        put_segment(f, 2);
+        put_segment(f, 3);
+        put_mark(f, RECORD_MARK_SALVAGE);
+        put_entry(f, 10);
+        if (is_corrupt) flip_last_record(f);
+        cr_assert_eq(recover(f), is_corrupt ? JOURNAL_DAMAGED : JOURNAL_READY);
+        journal_restart(f->journal, &(struct raft_position){5, 1, 555});
+        while (step(f)) {
+        }
+        cr_expect_eq(journal_start(f->journal).index, 5);
+        cr_expect_eq(simulated_disk_file_id(f->disk, LOG_1), 0);
+        destroy(f);
+    }
+}
+
 /* --- large entries -------------------------------------------------------------------------- */
 
 enum { PIECE_SIZE = 300, LARGE_BODY_SIZE = 2 * PIECE_SIZE - ENTRY_HEADER_SIZE };
@@ -731,6 +765,18 @@ Test(journal_recovery, resumes_after_a_large_commit) {
     put_commit(f);
     put_entry(f, 10);
     expect_ready(f, 6);
+    destroy(f);
+}
+
+/* The last record ends where a READ ends, and less than a mark's size is left of the segment. */
+Test(journal_recovery, scans_a_tail_that_is_shorter_than_a_mark) {
+    const uint64_t end = SEGMENT_HEADER_SIZE + JOURNAL_READ_SIZE;
+    struct fixture *f = create();
+    put_sized_segment(f, (struct segment_header){.sequence = 1, .size = end + 40});
+    put_mark(f, 0);
+    put_entry(f, end - f->at.place.offset - RECORD_HEADER_SIZE - ENTRY_HEADER_SIZE);
+    expect_ready(f, 1);
+    cr_expect_eq(journal_torn_bytes(f->journal), 0);
     destroy(f);
 }
 

@@ -158,6 +158,62 @@ Test(journal_writer, begins_a_segment_only_after_the_background_sync) {
     journal_destroy(f.journal);
 }
 
+Test(journal_writer, setting_the_same_mode_changes_nothing) {
+    struct fixture f = start_at_rest((struct journal_config){0});
+    append(&f, 10);
+    journal_set_sync(f.journal, JOURNAL_SYNC_ALWAYS);
+    cr_expect(journal_is_synced(f.journal));
+    complete_all(&f, 0);
+    journal_set_sync(f.journal, JOURNAL_SYNC_EVERYSEC);
+    append(&f, 10);
+    journal_set_sync(f.journal, JOURNAL_SYNC_EVERYSEC);
+    cr_expect_not(next_write(&f).sync);
+    journal_destroy(f.journal);
+}
+
+/* SAFETY 8: a snapshot would otherwise be written ahead of the log. */
+Test(journal_writer, a_truncation_does_not_raise_the_synced_index) {
+    struct fixture f = start_unsynced((struct journal_config){0});
+    complete(&f, write_entry(&f, 10));
+    journal_persist(f.journal,
+                    &(struct raft_persist){.number = ++f.persist_number, .cut_after = 2});
+    cr_expect_eq(journal_synced_index(f.journal), 1);
+    journal_destroy(f.journal);
+}
+
+Test(journal_writer, a_slow_background_sync_does_not_lower_the_synced_index) {
+    struct fixture f = start_unsynced((struct journal_config){0});
+    struct write background = begin_background_sync(&f);
+    journal_write_synced(f.journal, 3);
+    complete(&f, write_entry(&f, 10));
+    complete(&f, background);
+    cr_expect_eq(journal_synced_index(f.journal), 3);
+    journal_destroy(f.journal);
+}
+
+/* Only the records of the vote's own request, and later ones, depend on it. */
+Test(journal_writer, earlier_writes_do_not_wait_for_a_vote) {
+    struct fixture f = start((struct journal_config){.write_size = 1000});
+    f.holds_files = true;
+    append(&f, 1000);
+    append(&f, 1000);
+    vote(&f, 2);
+    complete(&f, next_write(&f));
+    complete(&f, next_write(&f));
+    append(&f, 1000);
+    cr_expect_eq(next_write(&f).number, 0);
+    journal_destroy(f.journal);
+
+    f = start((struct journal_config){.write_size = 1000});
+    f.holds_files = true;
+    append(&f, 1000);
+    append(&f, 1000);
+    vote(&f, 2);
+    append(&f, 1000);
+    complete(&f, next_write(&f));
+    journal_destroy(f.journal);
+}
+
 /* SAFETY 8: after a failed write, the log has a hole. */
 Test(journal_writer, reports_the_first_failed_write) {
     struct fixture f = start_at_rest((struct journal_config){0});
@@ -265,10 +321,10 @@ Test(journal_writer, closes_with_a_sync_and_then_one_synced_mark) {
     journal_destroy(f.journal);
 }
 
-Test(journal_writer, closes_a_log_that_is_at_rest) {
+Test(journal_writer, closes_a_log_that_is_at_rest_with_one_write) {
     struct fixture f = start_at_rest((struct journal_config){0});
     journal_close(f.journal);
-    complete_all(&f, 0);
+    complete(&f, next_write(&f));
     cr_expect_eq(journal_state(f.journal), JOURNAL_CLOSED);
     journal_destroy(f.journal);
 }

@@ -115,12 +115,16 @@ Test(raft_events, no_nodes_are_a_quorum_before_the_members_are_known) {
     raft_destroy(raft);
 }
 
-Test(raft_events, the_default_stall_limit_follows_the_election_timeout) {
-    struct raft *raft = start(config_of(3));
-    step(raft, (struct raft_event){
-                   .type = RAFT_EVENT_TIMING, .heartbeat_us = 50000, .election_us = 1000000});
-    cr_expect_eq(raft_disk_stall_us(raft), 10000000);
-    raft_destroy(raft);
+Test(raft_events, only_the_default_stall_limit_follows_the_election_timeout) {
+    for (uint64_t configured_us = 0; configured_us <= 1; configured_us++) {
+        struct raft_config config = config_of(3);
+        config.disk_stall_us = configured_us;
+        struct raft *raft = start(config);
+        step(raft, (struct raft_event){
+                       .type = RAFT_EVENT_TIMING, .heartbeat_us = 50000, .election_us = 1000000});
+        cr_expect_eq(raft_disk_stall_us(raft), configured_us == 0 ? 10000000 : configured_us);
+        raft_destroy(raft);
+    }
 }
 
 /* --- entries -------------------------------------------------------------------------------- */
@@ -274,7 +278,7 @@ Test(raft_events, fetched_entries_are_not_sent_twice) {
 
 /* --- the disk ------------------------------------------------------------------------------- */
 
-Test(raft_events, repeated_completions_and_compactions_change_nothing) {
+Test(raft_events, old_completions_compactions_and_snapshots_change_nothing) {
     struct box box;
     struct raft *leader = elect(&box);
     box_propose(&box, 1, BYTES("a"));
@@ -282,6 +286,8 @@ Test(raft_events, repeated_completions_and_compactions_change_nothing) {
     cr_assert(box_snapshot(&box, 1) && box_compact(&box, 1, 2));
     step(leader, (struct raft_event){.type = RAFT_EVENT_PERSISTED, .number = 1});
     step(leader, (struct raft_event){.type = RAFT_EVENT_COMPACTED, .index = 1});
+    step(leader, (struct raft_event){.type = RAFT_EVENT_SNAPSHOT_DURABLE, .position.index = 1});
+    cr_expect_eq(leader->snapshot.index, 2);
     cr_expect_eq(raft_persisted_index(leader), 2);
     cr_expect_eq(raft_base_index(leader), 2);
     finish(&box);
@@ -336,6 +342,16 @@ Test(raft_events, a_change_cannot_rebind_an_id_or_be_joint) {
     members_begin_change((struct members_change){&present, &target}, &joint);
     box_change(&box, 1, &joint);
     cr_expect_eq(box.nodes[1].refusal, RAFT_REFUSED_INVALID);
+    finish(&box);
+}
+
+Test(raft_events, a_cluster_can_grow_to_the_largest_number_of_members) {
+    struct box box;
+    struct members target = *raft_members(elect(&box));
+    for (uint32_t id = 4; id <= RAFT_NODES_MAX; id++)
+        cr_assert(members_put(&target, &(struct member){.id = id}));
+    struct raft_event event = {.type = RAFT_EVENT_RECONFIGURE, .members = &target};
+    cr_expect_eq(step(box.nodes[1].raft, event).refusal, RAFT_REFUSED_NONE);
     finish(&box);
 }
 

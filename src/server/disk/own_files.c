@@ -47,6 +47,9 @@ static const struct own_file {
     {SEGMENT, STATE | WITH_NEW | NEEDS_NODE, "HAMOKLOG*"},
     {SNAPSHOT_NAME, STATE | NEEDS_NODE, NULL},
     {"snapshot-import.tmp", STATE, "REDIS*"},
+    {"snapshot-" HEX_4 HEX_4 "-*.tmp", STATE, "REDIS*"},
+    {"snapshot-dump" HEX_4 HEX_4 "*.tmp", STATE, "REDIS*"},
+    {"snapshot-[prs]" HEX_4 HEX_4 "-*.tmp", STATE, "*"}, /* of a transfer */
     {"snapshot-?*.tmp", STATE, NULL},
     {SNAPSHOT_SET_ASIDE, STATE, "REDIS*"},
     {"damaged-" SEGMENT, STATE, "HAMOKLOG*"},

@@ -19,7 +19,7 @@ FILES = """node vote vote.copy log-0000000001 log-0000000007 snapshot.rdb known-
     lua-probe bootstrap configured recovered lock last-run unsynced unsynced-stream admin.sock recovery.tmp
     recovery.part before-restore.part damaged-snapshot.rdb damaged-log-0000000001 node.new vote.new vote.copy.new
     log-0000000002.new known-dumps.new access.new skips.new configured.new last-run.new access-1.tmp bootstrap-1.tmp
-    configured-1.tmp lua-probe-1.tmp snapshot-import.tmp snapshot-draft.tmp""".split()
+    configured-1.tmp lua-probe-1.tmp snapshot-import.tmp snapshot-draft.tmp snapshot-20270104-1.tmp""".split()
 FOLDERS = ["raft-history", "search-graphs", "cluster-backups"]
 UNRELATED = """redis.conf package.json package-lock.json yarn.lock node_modules/a/index.js lost+found/1 .git/HEAD
     log/server.log logs/access log-1 log-2027.txt access.log access-2027-report.tmp bootstrap.css bootstrap.new lock.new
@@ -168,6 +168,15 @@ def test_blank_files(data):
         if not after_identity.fullmatch(name):
             write(node, name, data)
     write(node, "node.new", b"hamok-no")
+    start(node)
+
+
+def test_unfinished_snapshots():
+    """They stay if the directory is emptied while the node writes them."""
+    node = new_node()
+    for name in "0f18d13c-4b9", "s0f18d13c-4b9", "r0f18d13c-4b9", "dump1a2b3c4d5e6":
+        write(node, f"snapshot-{name}.tmp", EMPTY_DUMP[:12])
+    write(node, "snapshot-p0f18d13c-4b9.tmp", b"receipts")
     start(node)
 
 

@@ -58,7 +58,9 @@ static void describe_deletion(const struct server *server, struct buffer *out) {
                          "accepts no writes. ",
                          server->directory);
     if (replica_members(server->replica)->count > 1)
-        buffer_append_format(out, "Stop it and replace it: " MEND_REPLACE("%u"),
+        buffer_append_format(out,
+                             "If no other node has the data, first save it with redis-cli --rdb "
+                             "dump.rdb. Stop it and replace it: " MEND_REPLACE("%u"),
                              server->identity.id);
     else
         buffer_append_format(out, "Its data is only in memory: before you stop it, run redis-cli "

@@ -225,6 +225,8 @@ static void on_ended(void *context) {
 
 void backup_writer_begin(struct backup_writer *backup, const char *source, uint64_t after_s) {
     const char *name = CONFIG_STRING(&backup->server->config, DBFILENAME);
+    /* A node whose files were deleted has no snapshot. A new node loads this file instead. */
+    if (strcmp(name, SNAPSHOT_NAME) == 0 && strcmp(source, SNAPSHOT_NAME) != 0) name = RESTORE_NAME;
     CHECK(!backup->job.is_running);
     atomic_store(&backup->gives_up, false);
     atomic_store(&backup->is_cancelled, false);

@@ -339,13 +339,18 @@ static void tend_rescue(struct saver *saver) {
     if (saver->scribe == NULL && saver->name[0] != '\0') {
         unlink(saver->name); /* of a snapshot that began before the deletion was noticed */
         saver->name[0] = '\0';
-        saver->figures.began_ms = 0;
     }
-    if (!saver->is_saving || backup_writer_is_busy(saver->dumper)) return;
-    const char *path;
-    enum error error = saver_rescue(saver, saver->save_index, &path);
-    if (error != ERROR_NONE) end_save(saver, error);
-    if (path != NULL) begin_dump(saver, path);
+    if (saver->is_saving && !backup_writer_is_busy(saver->dumper)) {
+        const char *path;
+        enum error error = saver_rescue(saver, saver->save_index, &path);
+        if (error != ERROR_NONE) end_save(saver, error);
+        if (path != NULL) begin_dump(saver, path);
+    }
+    /* A shutdown waits for a save only while began_ms is set. */
+    if (saver->scribe == NULL && !backup_writer_is_busy(saver->dumper))
+        saver->figures.began_ms = 0;
+    else if (saver->figures.began_ms == 0)
+        saver->figures.began_ms = wall_clock_ms();
 }
 
 void saver_tend(struct saver *saver, enum error obstacle) {

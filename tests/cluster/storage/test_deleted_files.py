@@ -67,14 +67,15 @@ def test_single_node(pattern, arguments, directory):
     expect_in_dump(fetched, "1")
 
 
-def test_save_and_restart_keep_the_data():
-    with nodes.Cluster(build.SERVER, 1, ["--save", "3600 1"]) as (node,):
+@pytest.mark.parametrize("name, written", [("dump.rdb", "dump.rdb"), ("snapshot.rdb", "restore.rdb")])
+def test_save_and_restart_keep_the_data(name, written):
+    with nodes.Cluster(build.SERVER, 1, ["--save", "3600 1", "--dbfilename", name]) as (node,):
         expect(node.do("SET", "a", "1"), "+OK", "SET")
         delete(node)
         await_notice(node)
         expect([node.do("SAVE"), node.do("SAVE")], ["+OK", "+OK"], "SAVE")
         expect(stop(node), 1, "the exit status")
-        expect(os.listdir(node.directory), ["dump.rdb"], "the files")
+        expect(os.listdir(node.directory), [written], "the files")
         node.start()
         nodes.wait_until_served([node])
         expect(node.do("INCR", "a"), 2, "the value after the restart")
@@ -88,6 +89,24 @@ def test_shutdown_directly_after_the_deletion(arguments, files):
         expect(stop(node), 1, "the exit status")
         check(NOTICE in node.log(), "the log has the reason")
         expect(os.listdir(node.directory), files, "the files")
+
+
+@pytest.mark.no_sanitizers
+def test_shutdown_waits_for_a_slow_save(tmp_path, monkeypatch):
+    """A shutdown gives up a save that has not begun within 5 s. This one has begun, and is the only copy."""
+    monkeypatch.setenv("LD_PRELOAD", build.preload("faulty_disk"))
+    monkeypatch.setenv("HAMOK_FAULTY_DISK", str(tmp_path / "disk"))
+    with nodes.Cluster(build.SERVER, 1, ["--save", "3600 1"]) as (node,):
+        expect(node.do("SET", "a", "1"), "+OK", "SET")
+        delete(node)
+        await_notice(node)
+        (tmp_path / "disk.hung").touch()
+        node.process.terminate()
+        with pytest.raises(subprocess.TimeoutExpired):
+            node.process.wait(6)
+        (tmp_path / "disk.hung").unlink()
+        expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status")
+        expect_in_dump(os.path.join(node.directory, "dump.rdb"), "1")
 
 
 def test_the_directory_itself_is_deleted(directory):
@@ -109,6 +128,7 @@ def test_a_member_neither_acknowledges_nor_votes():
         delete(emptied)
         await_notice(emptied)
         check("REPLACE" in emptied.log(), "the log names the remedy")
+        check("redis-cli --rdb" in emptied.log(), "the log has the first step if all nodes were emptied")
         await_fact(lambda: Connection(leader).info("connected_slaves") == "1", "the leader counts it as failed")
         nodes.await_ok(leader, "SET a 1")
 

@@ -15,7 +15,7 @@
  *
  * Later ones add:
  *
- *   passwords DEFAULT_PASSWORDS 0
+ *   passwords DEFAULT_PASSWORDS DEFAULT_IS_OFF
  *   state HASH 0                for each state
  *   overwritten HASH 0          for each such line
  *   NAME WANTED PARTS           for each skipped edit
@@ -108,7 +108,8 @@ static void put_hashes(struct buffer *out, struct bytes word, const struct buffe
 }
 
 static void put_states(const struct config_record *record, struct buffer *out) {
-    put_line(out, (struct line){BYTES("passwords"), record->default_passwords, 0});
+    put_line(out,
+             (struct line){BYTES("passwords"), record->default_passwords, record->default_is_off});
     put_hashes(out, BYTES("state"), &record->states);
     put_hashes(out, BYTES("overwritten"), &record->overwritten);
     for (uint32_t i = 0; i < config_record_count(record); i++) {
@@ -164,6 +165,7 @@ static bool take_states(struct bytes text, struct config_words *words,
     struct line line;
     if (!take_line(&text, words, &line)) return false;
     record->default_passwords = line.first;
+    record->default_is_off = line.second != 0;
     while (take_line(&text, words, &line)) {
         if (bytes_equal(line.word, BYTES("end"))) return true;
         if (bytes_equal(line.word, BYTES("state")))

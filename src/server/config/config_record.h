@@ -66,6 +66,7 @@ struct config_record {
     /* A hash of the passwords in `user default`, which is recorded like config_item.overrode. It is
      * 0 without that line, or if an older release has written the record. */
     uint64_t default_passwords;
+    bool default_is_off; /* by that line */
     /* Of uint64_t: a hash of the name and value of each setting and user that the cluster had at
      * the previous start. It is empty if that is unknown. */
     struct buffer states;

@@ -307,15 +307,17 @@ static struct user read_passwords(struct bytes line, const struct rights *rights
     return user;
 }
 
-uint64_t edit_hash_default_passwords(const struct startup *startup) {
+void edit_record_default_line(struct startup *startup) {
     const struct bytes *line = configured_line(&startup->files, BYTES("default"));
-    if (line == NULL) return 0;
+    startup->record.default_passwords = 0;
+    startup->record.default_is_off = false;
+    if (line == NULL) return;
     struct rights *rights = rights_create(startup->registry, LEVEL_NEWEST);
     struct user user = read_passwords(*line, rights);
-    uint64_t hash = user_hash_passwords(&user);
+    startup->record.default_passwords = user_hash_passwords(&user);
+    startup->record.default_is_off = !has_flag(&user, USER_ON);
     user_clear(&user);
     rights_destroy(rights);
-    return hash;
 }
 
 bool startup_has_password_of_line(const struct startup *startup, struct storages *storages) {
@@ -333,6 +335,7 @@ bool startup_has_password_of_line(const struct startup *startup, struct storages
 struct user_edit {
     struct past past;
     bool is_default, has_line, is_as_at_start;
+    bool line_was_off; /* config_record.default_is_off */
     struct user wanted, present;
     const struct rights *rights;
     uint64_t previous_password; /* of requirepass, for the default user */
@@ -413,6 +416,12 @@ static bool drops_other_passwords(const struct user_edit *edit) {
            (!edit->has_line || has_empty_password(&edit->wanted) || may_have_had_nopass);
 }
 
+/* Nor does a removed line open a default user that a command has disabled. */
+static bool opens_disabled_default(const struct user_edit *edit) {
+    return edit->is_default && !has_flag(&edit->present, USER_ON) && !edit->line_was_off &&
+           opens(edit) && (!edit->has_line || has_empty_password(&edit->wanted));
+}
+
 static bool adds_password(const struct user_edit *edit) {
     for (uint32_t i = 0; i < user_password_count(&edit->wanted); i++)
         if (!has_digest(&edit->present, user_password_at(&edit->wanted, i))) return true;
@@ -460,6 +469,7 @@ static unsigned doubtful_parts(const struct user_edit *edit, unsigned omitted) {
 static struct edit_decision decide_change(const struct user_edit *edit, unsigned parts) {
     unsigned differing = parts & differing_parts(edit), omitted = differing & omitted_parts(edit);
     unsigned outdated = drops_other_passwords(edit) ? differing & PART_PASSWORDS : 0;
+    if (opens_disabled_default(edit)) outdated = differing;
     if (!edit->past.is_ignored) {
         outdated |= differing & (replaced_parts(edit) | doubtful_parts(edit, omitted));
         /* New rules must not enable a login that the line's passwords were meant to replace. */
@@ -512,6 +522,7 @@ static struct edit_decision decide_user(const struct step *step, const struct co
         parts = changed_parts_of_default(step, &edit);
         edit.previous_password = config_item_base(item_named(startup, ITEM_PASSWORD));
         edit.line_passwords = startup->record.default_passwords;
+        edit.line_was_off = startup->record.default_is_off;
         edit.had_only_password = config_item_base(item) == 0;
         const struct config_item *password = item_named(startup, ITEM_PASSWORD);
         bool is_fallback = !edit.has_line && !is_changed(password, &edit.past);

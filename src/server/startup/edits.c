@@ -83,7 +83,7 @@ static void record_files(struct startup *startup, struct startup_actions *action
         item->is_unsettled = false;
     }
     if (!config_record_item(&startup->record, ITEM_DEFAULT_USER)->kept.is_set)
-        startup->record.default_passwords = edit_hash_default_passwords(startup);
+        edit_record_default_line(startup);
     actions->writes_record = true;
 }
 

@@ -233,8 +233,8 @@ static inline unsigned edit_removal_parts(uint64_t value) {
 uint64_t edit_hash_of_cluster(const struct step *step, struct bytes name);
 /* Fills config_record.states. */
 void edits_record_states(const struct step *step);
-/* The value of config_record.default_passwords for the present files. */
-uint64_t edit_hash_default_passwords(const struct startup *startup);
+/* Sets config_record.default_passwords and default_is_off from the present files. */
+void edit_record_default_line(struct startup *startup);
 /* Notes in the record that these parts of the item's edit were skipped, or none. */
 void edit_note_skipped(const struct step *step, struct config_item *item, unsigned parts);
 /* Whether the cluster still lacks them. */

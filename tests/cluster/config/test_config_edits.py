@@ -827,6 +827,17 @@ def test_outdated_line_takes_no_password_along(count, before, after):
         expect((is_open(node), logins(node, "old", "new")), (False, ["new"]), "the logins")
 
 
+@pytest.mark.parametrize("count", [1, 2])
+@pytest.mark.parametrize("line", [f"user default on >old {ALL}", f"user default on nopass {ALL}"])
+def test_removed_line_does_not_open_a_disabled_default(count, line):
+    with cluster(count, line) as members:
+        run_all(members[0], "ACL SETUSER default off")
+        restart(members[0])
+        for member in members:
+            check(OUTDATED in edit(member), log(member))
+        expect((is_open(members[0]), logins(members[0], "old")), (False, []), "the logins")
+
+
 def test_single_node_removes_lines():
     with cluster(1, "requirepass old", "user a on >1") as (node,):
         run_all(node, "ACL SETUSER default >new", "ACL SETUSER a resetpass >2")

@@ -60,6 +60,8 @@ replica_sources = files(
   'halt/halt.c',
   'halt/halt_decision.c',
   'halt/halt_witness.c',
+  'memory/control.c',
+  'memory/sample.c',
   'operations.c',
   'psync/replconf.c',
   'psync/resync.c',

@@ -118,7 +118,6 @@ server_sources = files(
   'cluster/admission.c',
   'cluster/cluster.c',
   'cluster/config_transaction.c',
-  'cluster/evictor.c',
   'cluster/membership.c',
   'cluster/node_figures.c',
   'cluster/own_address.c',

@@ -14,7 +14,6 @@
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
-#include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
@@ -346,8 +345,7 @@ static void hold_if_behind(struct server *server) {
 
 static void manage_memory(struct server *server) {
     server_tend_memory(server);
-    process_memory_report(server);
-    evictor_look(server->evictor);
+    process_memory_control(server);
     status_log_memory(&server->event_loop->status_log, server);
 }
 

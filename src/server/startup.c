@@ -12,7 +12,6 @@
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
-#include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
@@ -314,7 +313,6 @@ static bool open_replica(struct server *server, bool *is_unfounded, struct buffe
 
 static void create_parts_after_replica(struct server *server) {
     server->saver = saver_create(server);
-    server->evictor = evictor_create(server);
     server->source = source_driver_create(server);
     server->verifier = verifier_create(server);
     server->graph_files = graph_files_create(server);
@@ -404,7 +402,7 @@ void server_close(struct server *server) {
                     !replica_files_are_deleted(server->replica);
     bool is_dump_current = is_clean && final_dump_has_all_writes(server);
     saver_destroy(server->saver);
-    evictor_destroy(server->evictor);
+    memory_control_clear(&server->memory_control);
     migrations_clear(server);
     promotions_clear(server);
     flush_guard_destroy(server->flush_guard);

@@ -16,6 +16,12 @@ uint64_t memory_usable(uint64_t process_bytes) {
     return larger(difference(process_bytes, reserve), process_bytes / 2);
 }
 
+bool memory_is_short(uint64_t process_bytes, uint64_t footprint) {
+    enum { REST_SHARE = 8, REST_MAX_BYTES = 64 << 20 };
+    uint64_t usable = memory_usable(process_bytes);
+    return footprint > larger(usable - usable / REST_SHARE, difference(usable, REST_MAX_BYTES));
+}
+
 uint64_t memory_plan_capacity(const struct memory_plan *plan) {
     uint64_t usable = memory_usable(plan->process_bytes);
     return plan->maxmemory == 0 ? usable : usable - difference(usable, plan->maxmemory) / 4;

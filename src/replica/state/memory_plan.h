@@ -8,6 +8,7 @@
  * free. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct memory_plan {
@@ -18,6 +19,9 @@ struct memory_plan {
 
 /* The most that may be allocated in a process of this size. */
 uint64_t memory_usable(uint64_t process_bytes);
+
+/* Whether memory that is not data must stop growing. The rest is for writes in flight. */
+bool memory_is_short(uint64_t process_bytes, uint64_t footprint);
 
 /* The most that the data and the entry that is being applied may take together. */
 uint64_t memory_plan_capacity(const struct memory_plan *plan);

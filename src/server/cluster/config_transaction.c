@@ -3,8 +3,8 @@
 
 #include "base/memory.h"
 #include "src/replica/state/task.h"
-#include "src/server/cluster/evictor.h"
 #include "src/server/state/memory_release.h"
+#include "src/server/state/process_memory.h"
 #include "src/server/state/submission.h"
 
 /* Freed when the log has replied and the session has released the task, in either order. */
@@ -57,7 +57,7 @@ static bool poll_transaction(struct task *task, struct command_call *call) {
     struct session *session = call->session;
     if (transaction->submission != NULL) return false;
     server_look_at_memory(transaction->server); /* The next command must see a new maxmemory. */
-    evictor_report(transaction->server->evictor);
+    process_memory_report_room(transaction->server);
     if (transaction->reply.data[0] == '-')
         reply_error(call->reply, transaction->reply.data + 1);
     else

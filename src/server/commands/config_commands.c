@@ -6,7 +6,6 @@
 #include "src/server/acl/logins.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/config_transaction.h"
-#include "src/server/cluster/evictor.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/user_validator.h"
@@ -348,7 +347,7 @@ static void defer_maxmemory(struct command_call *call, const struct config *want
     bool is_authorized = status_takes_writes(server) && !logins_is_unconfirmed(call_session(call));
     startup_driver_defer_maxmemory(server, config_maxmemory_setting(wanted), is_authorized);
     server_look_at_memory(server);
-    evictor_report(server->evictor);
+    process_memory_report_room(server);
     if (identity_known(&server->identity).count > 1 && !can_share_maxmemory(call))
         log_line(&server->log, LOG_LEVEL_WARNING, "maxmemory was changed on this node only. %s",
                  storages_level(call->storages) >= LEVEL_OF_GROUP_MAXMEMORY

@@ -181,7 +181,7 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (UNLIKELY(server->stopping) && needs_log(command))
         return verdict_refuse(REASON_UNAVAILABLE,
                               "CLUSTERDOWN this node is shutting down: not executed");
-    if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
+    if (UNLIKELY(server->memory_control.refuses) && (command->flags & COMMAND_DENYOOM) != 0)
         return verdict_refuse(REASON_OUT_OF_MEMORY, REPLY_NO_MEMORY);
     if (UNLIKELY(server->write_refusal != NULL) && needs_log(command) &&
         !may_be_forwarded(session, command))

@@ -7,7 +7,6 @@
 #include "src/server/client/appearance.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
-#include "src/server/cluster/evictor.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_port.h"
@@ -366,7 +365,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted,
         if (renews) credentials_use(server->credentials, &contexts);
         process_memory_read_limit(server);
         server_look_at_memory(server);
-        evictor_report(server->evictor);
+        process_memory_report_room(server);
         server_tell_unfit(server);
         min_replicas_update(server);
         replica_set_sync(server->replica, server_sync_mode(&server->config));

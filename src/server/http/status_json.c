@@ -237,7 +237,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .files_are_deleted = replica_files_are_deleted(server->replica),
         .refuses_writes = server->write_refusal != NULL,
         .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
-        .is_out_of_memory = server->over_memory,
+        .is_out_of_memory = server->memory_control.refuses,
         .has_unenforced_maxmemory = is_far_above_maxmemory(server),
         .exceeds_memory_limit = server->has_chosen_limit && server->uses_legacy_limit,
         .awaits_indexes = readiness_awaits_indexes(server),

@@ -13,7 +13,6 @@
 #include "src/replica/state/free_memory.h"
 #include "src/server/client/appearance.h"
 #include "src/server/client/client.h"
-#include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
@@ -251,9 +250,10 @@ DEFINE_NUMBER(garbage, storages_garbage(replica_storages(facts->server->replica)
 DEFINE_NUMBER(freed_later,
               storages_statistics(replica_storages(facts->server->replica))->freed_later)
 DEFINE_NUMBER(total_excess_ms,
-              evictor_excess(facts->server->evictor, facts->now_us).total_us / 1000)
+              memory_control_excess(&facts->server->memory_control, facts->now_us).total_us / 1000)
 DEFINE_NUMBER(present_excess_ms,
-              evictor_excess(facts->server->evictor, facts->now_us).present_us / 1000)
+              memory_control_excess(&facts->server->memory_control, facts->now_us).present_us /
+                  1000)
 DEFINE_NUMBER(used_memory_scripts_eval,
               storages_scripts(storages_of(facts))->size + runner_look(storages_of(facts)).images)
 DEFINE_NUMBER(used_memory_functions, storages_libraries(storages_of(facts))->size)

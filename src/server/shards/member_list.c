@@ -58,5 +58,5 @@ void member_list_describe(void *context, struct shard_condition *condition) {
     condition->counted_memory = maxmemory != 0 ? server_counted_memory(server) : 0;
     condition->is_disk_full = replica_disk_is_full(server->replica);
     condition->is_out_of_memory =
-        server->over_memory || server_memory_condition(server) >= MEMORY_IS_FULL;
+        server->memory_control.refuses || server_memory_condition(server) >= MEMORY_IS_FULL;
 }

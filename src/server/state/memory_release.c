@@ -15,7 +15,6 @@
 #include "src/server/state/server_state.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/allowance.h"
-#include "storages/generic/eviction.h"
 
 /* No process fills memory faster than ROOM_PER_INTERVAL bytes in one interval. */
 enum { LOOK_INTERVAL_US = 1000, ROOM_PER_INTERVAL = 32 << 20 };
@@ -49,12 +48,9 @@ static uint64_t spare_of(const struct server *server) {
     return spare < 0 ? 0 : (uint64_t)spare;
 }
 
-/* A member that is down is judged by this node's pages, so those must be few then too. */
 static bool is_under_pressure(const struct server *server) {
-    const struct fullest_member *fullest = replica_fullest_member(server->replica);
-    return spare_of(server) < 2 * reserve_of(server) || server->host_is_short ||
-           (fullest->is_estimate &&
-            fullest->free_bytes < 2 * (int64_t)memory_reserve(fullest->process_bytes));
+    struct memory_sample sample = process_memory_sample(server);
+    return memory_is_under_pressure(server->replica, &sample);
 }
 
 /* A buffer's limit, lowered to a share of the free memory. */
@@ -265,7 +261,7 @@ static bool evict_spared_clients(struct server *server, uint64_t bytes) {
 /* In ascending order of what is safe. */
 enum moment { IN_COMMAND, BETWEEN_COMMANDS, BETWEEN_ITERATIONS };
 
-/* Keys come last, and are the evictor's (src/server/cluster/evictor.h). */
+/* Keys come last, and the leader evicts them (src/replica/memory/control.h). */
 static const struct step {
     bool (*release)(struct server *server, uint64_t bytes);
     enum moment safe_from;
@@ -320,13 +316,8 @@ static void look(struct server *server, enum moment moment) {
     server->last_look.growth = meter->growth;
     meter->watch.unreported_bytes = 0;
     release_memory(server, moment, 0);
-    uint64_t max = maxmemory_of(server);
-    bool is_full = max != 0 && server_counted_memory(server) > max;
-    bool needs_keys = is_full || (max != 0 && is_under_pressure(server)) ||
-                      replica_fullest_member(server->replica)->state != MEMORY_OPEN;
-    server->room_is_made =
-        eviction_is_enabled(storages) && (!needs_keys || eviction_has_candidate(storages));
-    server->over_memory = is_full && !server->room_is_made;
+    struct memory_sample sample = process_memory_sample(server);
+    memory_control_assess(&server->memory_control, server->replica, &sample);
 }
 
 void server_look_at_memory(struct server *server) {

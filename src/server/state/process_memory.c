@@ -10,6 +10,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/server_state.h"
+#include "src/server/state/submission.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/delivery/delivery.h"
 #include "storages/core/effects/effects.h"
@@ -153,8 +154,7 @@ struct transient_limits server_transient_limits(const struct server *server) {
 }
 
 bool server_would_be_short(const struct server *server, uint64_t bytes) {
-    const uint64_t rest_max = 64 << 20, usable = memory_usable(server->process_memory);
-    return server->footprint + bytes > usable - smaller(usable / 8, rest_max);
+    return memory_is_short(server->process_memory, server->footprint + bytes);
 }
 
 bool server_is_short_of_memory(const struct server *server) {
@@ -315,32 +315,27 @@ const char *memory_condition_name(enum memory_condition condition) {
     return names[condition];
 }
 
-/* A snapshot gives up the deleted data that it keeps if an entry needs that memory. */
-static uint64_t releasable_memory(const struct server *server, struct view_memory view) {
-    return !view.is_partial && server_view_keeps_much(server, view) ? view.kept : 0;
-}
-
-static struct replica_process describe_process(const struct server *server) {
-    struct memory_plan plan = process_memory_plan(server);
-    struct replica_process process = {.process_bytes = plan.process_bytes,
-                                      .capacity = memory_plan_capacity(&plan),
-                                      .data_bytes = data_memory(server),
-                                      .arriving_bytes = server->arriving_memory};
-    uint64_t clients_share = memory_usable(plan.process_bytes) - process.capacity;
-    uint64_t clients = difference(server->clients_memory, server->arriving_memory);
-    uint64_t kept =
-        releasable_memory(server, view_measure_memory(replica_storages(server->replica)));
-    process.local_bytes =
-        difference(server->footprint, process.data_bytes + process.arriving_bytes +
-                                          smaller(clients, clients_share) + kept);
-    return process;
-}
-
-/* Some of that memory can stay for long, so writes wait for it only while it changes. */
-static bool reclaims_indexes(const struct server *server) {
-    enum { LARGE_BYTES = 1 << 20, STALLED_US = 500 * 1000 };
-    return server->indexes.reclaimable_bytes > LARGE_BYTES &&
-           server->turn_began_us - server->indexes.reclaimed_us < STALLED_US;
+struct memory_sample process_memory_sample(const struct server *server) {
+    return (struct memory_sample){.plan = process_memory_plan(server),
+                                  .footprint = server->footprint,
+                                  .data = data_memory(server),
+                                  .counted = server_counted_memory(server),
+                                  .transient = server->transient_memory,
+                                  .clients = server->clients_memory,
+                                  .threads = server->threads_memory,
+                                  .arriving = server->arriving_memory,
+                                  .free = server->free_memory,
+                                  .host_shortfall = server->host_shortfall,
+                                  .delivery_reserve = server->delivery_reserve,
+                                  .snapshot_max = server_transient_limits(server).snapshot_bytes,
+                                  .indexes = server->indexes.bytes,
+                                  .reclaimable = server->indexes.reclaimable_bytes,
+                                  .reclaimable_age_us =
+                                      server->turn_began_us - server->indexes.reclaimed_us,
+                                  .unindexed = server->indexes.expected_bytes,
+                                  .host_is_short = server->host_is_short,
+                                  .is_releasing = server->is_releasing,
+                                  .policy_may_change = server->startup->has_edits};
 }
 
 /* The allocator's own thread may still be returning freed pages, which then count neither as free
@@ -359,34 +354,35 @@ static bool awaits_freed_pages(struct server *server) {
     return false;
 }
 
-/* A witness gives up its earlier entries. The backlog of the search indexes will take its memory
- * without any entry. */
-static struct free_memory_measurement describe_free_memory(const struct server *server) {
-    struct view_memory view = view_measure_memory(replica_storages(server->replica));
-    uint64_t kept = releasable_memory(server, view);
-    if (replica_is_witness(server->replica)) kept = server->transient_memory;
-    uint64_t buffers = server->transient_memory + server->clients_memory + server->threads_memory;
-    return (struct free_memory_measurement){
-        .process_bytes = server->process_memory,
-        .free_bytes = server->free_memory + (int64_t)kept - (int64_t)server->indexes.expected_bytes,
-        .host_shortfall = server->host_shortfall,
-        .delivery_reserve = server->delivery_reserve,
-        .buffer_bytes = view.is_partial ? 0 : difference(buffers, server->arriving_memory + kept),
-        .is_releasing = server->is_releasing || view.is_partial ||
-                        server->indexes.expected_bytes > 0 || reclaims_indexes(server),
-        .evicts = server->room_is_made && maxmemory_of(server) != 0};
+static void end_eviction(void *context, struct bytes reply) {
+    (void)reply;
+    struct server *server = context;
+    memory_control_end_round(&server->memory_control, server->replica);
+    server->memory_looked_us = 0;
 }
 
-void process_memory_report(struct server *server) {
-    struct replica_moment moment = server_moment(server);
-    struct free_memory_measurement measurement = describe_free_memory(server);
-    measurement.is_releasing |= awaits_freed_pages(server);
-    replica_report_free_memory(server->replica, &measurement, moment);
-    struct replica_process process = describe_process(server);
-    replica_report_process(server->replica, &process, moment);
+void process_memory_control(struct server *server) {
+    struct memory_actions actions;
+    do {
+        struct memory_sample sample = process_memory_sample(server);
+        sample.is_releasing |= awaits_freed_pages(server);
+        actions = memory_control_step(&server->memory_control, server->replica, &sample,
+                                      server_moment(server));
+        if (actions.has_freed) process_memory_measure(server);
+    } while (actions.has_freed);
+    const struct bytes args[] = {BYTES("raft"), BYTES("evict"), buffer_bytes(&actions.victims)};
+    if (actions.victims.size > 0) server_submit(server, args, COUNT_OF(args), end_eviction, server);
+    buffer_clear(&actions.victims);
+}
+
+void process_memory_report_room(struct server *server) {
+    struct memory_sample sample = process_memory_sample(server);
+    memory_control_report_room(&server->memory_control, server->replica, &sample, clock_us());
 }
 
 void server_measure_process(void *driver, struct replica_process *process) {
-    process_memory_measure(driver);
-    *process = describe_process(driver);
+    struct server *server = driver;
+    process_memory_measure(server);
+    struct memory_sample sample = process_memory_sample(server);
+    *process = memory_describe_process(server->replica, &sample);
 }

@@ -5,10 +5,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "src/replica/state/memory_plan.h"
+#include "src/replica/memory/sample.h"
 #include "storages/snapshot/view.h"
 
-struct replica_process;
 struct server;
 
 /* Reads the limits again, which may be changed while the process runs. */
@@ -35,7 +34,7 @@ void process_memory_measure_indexes(struct server *server);
 
 /* All of the following are as of the last measurement. */
 
-/* True if memory that is not data must stop growing. The rest is for writes under way. */
+/* memory_is_short() for this process. */
 bool server_is_short_of_memory(const struct server *server);
 /* The same after an allocation of `bytes`. */
 bool server_would_be_short(const struct server *server, uint64_t bytes);
@@ -66,8 +65,10 @@ const char *memory_condition_name(enum memory_condition condition);
 /* After a measurement while data are loaded or imported: logs once that they reach the reserve. */
 void process_memory_warn_of_loading(const struct server *server, bool *has_warned);
 
-/* Passes the last look on to the replica (smallest_member.h and free_memory.h). Call it outside the
- * replica's work. */
-void process_memory_report(struct server *server);
+struct memory_sample process_memory_sample(const struct server *server);
+/* Runs memory_control_step(), and carries out its actions. Call it outside the replica's work. */
+void process_memory_control(struct server *server);
+/* memory_control_report_room(), after a change of maxmemory. */
+void process_memory_report_room(struct server *server);
 /* replica_config.measure_process */
 void server_measure_process(void *driver, struct replica_process *process);

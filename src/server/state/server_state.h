@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 
 #include "base/number.h"
+#include "src/replica/memory/control.h"
 #include "src/replica/state/apply_marker.h"
 #include "src/replica/state/replica.h"
 #include "src/server/config/client_ports.h"
@@ -201,7 +202,6 @@ struct server {
     bool founded_now;   /* by this start */
     bool imports_without_users; /* a new single node: its configuration alone defines the users */
     struct bootstrap *bootstrap;
-    struct evictor *evictor;
     void *script_region; /* script_memory.h */
     uint32_t script_probes[HANDSHAKE_PROBES];
     struct source_driver *source;
@@ -285,10 +285,9 @@ struct server {
     uint64_t data_limit;                      /* RLIMIT_DATA */
     uint64_t memory_looked_us;
     struct last_look last_look;
+    struct memory_control memory_control;
     struct defragmenter defragmenter;
     uint64_t errors_before; /* error replies before the last reset of the statistics */
-    bool over_memory;       /* above maxmemory: commands that add are refused */
-    bool room_is_made;      /* above it keys are evicted, here or by the leader (evictor.h) */
     size_t max_input_bytes, max_output_bytes; /* lately, of one client */
     struct auth_cache *access;                /* NULL before the node knows its cluster */
 };

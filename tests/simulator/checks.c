@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "src/replica/state/availability.h"
 #include "storages/core/keyspace/waiters.h"
+#include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/witnesses.h"
@@ -496,6 +497,7 @@ void checks_node(struct world *world, struct node *node) {
     check_committed(world, node);
     check_digest(world, node);
     hanging_check(world, node);
+    if (world->memory != NULL) node_memory_check(world, node);
     if (world->witnesses.is_used) witness_checks_node(world, node);
     if (world->coordinator != NULL) ownership_check(world, node);
     if (world->options->has_standalone) standalone_errors_note_node(world, node);

@@ -9,6 +9,7 @@
 #include "resp/parse_reply.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/flavours.h"
+#include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/channels.h"
 #include "tests/simulator/shards/coordinator.h"
@@ -53,6 +54,7 @@ enum waiting_for {
     WAITING_LINK,       /* operation: backups.c's number */
     WAITING_SPLIT,      /* operation: the first of the records of an MGET or MSET */
     WAITING_STANDALONE, /* operation: standalone.c's number */
+    WAITING_FILLING,    /* operation: filling.c's number */
 };
 
 struct waiting {
@@ -204,6 +206,21 @@ static void create_shard_clients(struct world *world) {
     }
 }
 
+/* With --memory, all clients but the operators are alike. */
+static void create_fillers(struct world *world) {
+    struct clients *clients = world->clients;
+    uint32_t operators = world->coordinator == NULL ? 0 : world->coordinator->group_count;
+    filling_create(world);
+    clients->pipeline_max = 2u << world_below(world, 5);
+    for (uint32_t i = 0; i < clients->count; i++) {
+        clients->at[i] =
+            (struct client){.world = i < operators ? &world->coordinator->groups[i] : world,
+                            .node = 1,
+                            .operates = i < operators,
+                            .think_us = 2000u << world_below(world, 3)};
+    }
+}
+
 struct clients *clients_create(struct world *world) {
     struct clients *clients = memory_allocate_zeroed(sizeof(*clients));
     world->clients = clients;
@@ -228,6 +245,10 @@ struct clients *clients_create(struct world *world) {
     streams_create(world);
     publishing_create(world);
     presence_create(world);
+    if (world->memory != NULL) {
+        create_fillers(world);
+        return clients;
+    }
     if (world->coordinator != NULL) {
         create_shard_clients(world);
         return clients;
@@ -449,6 +470,8 @@ static void lose_connection(struct world *world, uint32_t index, bool by_client)
             jobs_lost(world, waiting->operation, by_client);
         } else if (waiting->what == WAITING_STREAM) {
             streams_lost(world, waiting->operation);
+        } else if (waiting->what == WAITING_FILLING) {
+            filling_lost(world, waiting->operation);
         } else if (waiting->what == WAITING_RIGHT) {
             granting_lost(world, waiting->operation);
         }
@@ -975,6 +998,42 @@ static void ask_shard(struct world *world, struct client *client, struct buffer 
     }
 }
 
+static void expect_filling(struct client *client, struct filling_request request) {
+    for (uint32_t i = 0; i < request.replies; i++)
+        expect(client, WAITING_FILLING, request.number);
+}
+
+/* A pipeline of a run with --memory. With shards, the operators set the policy and flush. */
+static void fill(struct world *world, struct client *client, struct buffer *out) {
+    const struct node *node = &world->nodes[client->node];
+    if (world->coordinator == NULL && world->healed && node->replica != NULL &&
+        replica_serves(node->replica)) {
+        if (filling_write_policy(node, out)) expect(client, WAITING_NOISE, 0);
+        expect_filling(client, filling_ask_flush(world, out));
+    }
+    for (uint64_t left = world_between(world, 1, world->clients->pipeline_max); left > 0; left--) {
+        struct filling_request request = filling_ask(world, client->connection->client, out);
+        expect_filling(client, request);
+        if (request.kind != FILLING_WRITTEN) work(world, client, out, request.kind == FILLING_POP);
+    }
+}
+
+uint32_t clients_any_filler(struct world *world) {
+    uint32_t operators = world->coordinator == NULL ? 0 : world->coordinator->group_count;
+    return (uint32_t)world_between(world, operators, world->clients->count - 1);
+}
+
+uint64_t clients_oldest_request_us(struct world *world) {
+    uint64_t oldest_us = UINT64_MAX;
+    for (uint32_t i = 0; i < world->clients->count; i++) {
+        struct client *client = &world->clients->at[i];
+        if (!client->operates && client->waiting_count > 0 &&
+            waiting_at(client, 0)->sent_us < oldest_us)
+            oldest_us = waiting_at(client, 0)->sent_us;
+    }
+    return oldest_us;
+}
+
 static uint32_t count_of_all(const struct world *world) {
     if (world->coordinator != NULL) return world->clients->object_count;
     return world->clients->object_count + appending_generations(world);
@@ -1049,7 +1108,10 @@ static void pipeline(struct world *world, uint32_t index) {
         expect(client, WAITING_SUBSCRIPTION, 0);
         client->is_subscribed = true;
     } else if (client->operates) {
+        if (world->memory != NULL) expect_filling(client, filling_ask_flush(world, &out));
         if (operator_ask(world, client->node, &out)) expect(client, WAITING_OPERATOR, 0);
+    } else if (world->memory != NULL) {
+        fill(world, client, &out);
     } else if (clients->stopped) {
         help_out(world, client, &out);
     } else {
@@ -1340,6 +1402,9 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         break;
     case WAITING_STANDALONE:
         fine = standalone_take(world, waiting.operation, value);
+        break;
+    case WAITING_FILLING:
+        fine = filling_take(world, waiting.operation, value);
         break;
     case WAITING_SEARCH:
         fine = searching_take(world, waiting.operation, value);

@@ -14,6 +14,12 @@ bool evicting_is_wanted(struct world *world) {
     return is_on && world_chance(world, 300);
 }
 
+void evicting_write(struct bytes victims, struct buffer *out) {
+    buffer_append_format(out, "*3\r\n$4\r\nRAFT\r\n$5\r\nEVICT\r\n$%zu\r\n", victims.size);
+    buffer_append_bytes(out, victims);
+    buffer_append_format(out, "\r\n");
+}
+
 void evicting_ask(struct world *world, struct bytes key, struct buffer *out) {
     struct replica *replica = world->nodes[world_any_node(world)].replica;
     struct buffer names = {0};
@@ -26,9 +32,7 @@ void evicting_ask(struct world *world, struct bytes key, struct buffer *out) {
         buffer_append_u32(&names, position);
         buffer_append_u32(&names, (uint32_t)hash_bytes(key, 0));
     }
-    buffer_append_format(out, "*3\r\n$4\r\nRAFT\r\n$5\r\nEVICT\r\n$%zu\r\n", names.size);
-    buffer_append_bytes(out, buffer_bytes(&names));
-    buffer_append_format(out, "\r\n");
+    evicting_write(buffer_bytes(&names), out);
     world->result->figures.evictions_asked++;
     buffer_clear(&names);
 }

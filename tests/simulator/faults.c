@@ -772,6 +772,12 @@ void faults_hang_one(struct world *world) {
     hang_disk(world, id != 0 && world->nodes[id].exists ? &world->nodes[id] : victim(world));
 }
 
+void faults_keep_down(struct world *world, uint32_t id) {
+    world->ailment = AILMENT_dead;
+    world->ailing = id;
+    begin_ailment(world);
+}
+
 void faults_fall_ill(struct world *world) {
     choose_ailment(world, true);
     begin_ailment(world);

@@ -8,6 +8,7 @@
 #include "src/replica/state/replica_internal.h"
 #include "storages/core/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/world.h"
 
@@ -435,7 +436,7 @@ void jobs_judge(struct world *world) {
         missing += token->is_pushed && !token->passes && token->seen == 0;
     }
     world->result->figures.jobs_lost += missing;
-    if (missing <= excused) return;
+    if (missing <= excused || (world->memory != NULL && filling_evicts_any_key(world))) return;
     world_violation(world,
                     "%u tokens are missing, and at most %u can be with clients that were "
                     "lost together with their nodes",

@@ -3,7 +3,9 @@
  * may be held up or die. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "raft/journal/journal_parts.h"
 #include "src/replica/state/free_memory.h"
+#include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
@@ -79,6 +81,7 @@ void node_start(struct world *world, struct node *node) {
     roles_configure(world, node, &config);
     configure_long_turns(world, node, &config);
     slow_entries_configure(node, &config);
+    if (world->memory != NULL) node_memory_configure(node, &config);
     node->boots++;
     node->phase = PHASE_IDLE;
     node->ready_us = world->now_us;
@@ -207,6 +210,12 @@ void node_clear(struct world *world, struct node *node) {
     world->result->figures.lost_sectors += figures.lost_sectors;
     world->result->figures.files_reused += figures.reuses;
     simulated_disk_destroy(node->disk);
+}
+
+bool node_lacks_disk_space(const struct node *node) {
+    const struct journal *journal = replica_journal(node->replica);
+    return (journal != NULL && journal->creation.retry.was_refused) ||
+           replica_disk_is_full(node->replica) || replica_write_refusal(node->replica) != NULL;
 }
 
 uint32_t world_leader(const struct world *world) {
@@ -488,6 +497,10 @@ static bool send_packet(struct world *world, struct node *node) {
 static bool write_output(struct world *world, struct node *node) {
     struct session *session = replica_next_dirty(node->replica);
     if (session == NULL) return false;
+    if (session->owner == NULL && world->memory != NULL) {
+        node_memory_hear(world, node, session);
+        return true;
+    }
     if (session->owner == NULL) {
         (world->crashing != NULL ? crashing_hear : replicating_hear)(world, node, session);
         return true;
@@ -644,6 +657,7 @@ static void step(struct world *world, struct node *node) {
         node->owes_tick |= turn_is_long(world, node);
         node->turn_began_us = world->now_us;
         if (node->has_long_turns) begin_long_turn(world, node);
+        if (world->memory != NULL) node_memory_begin_turn(world, node);
         operate(world, node);
         cluster_mode_check(world, node);
         if (world->crashing != NULL) crashing_tend(world, node);
@@ -665,7 +679,7 @@ static void step(struct world *world, struct node *node) {
         if (!carry_out_one(world, node, EARLY_EFFECTS)) node->phase = PHASE_TURN_END;
         break;
     case PHASE_TURN_END:
-        report_memory(world, node);
+        if (world->memory == NULL) report_memory(world, node);
         replica_turn_end(node->replica, node_moment(world, node));
         checks_node(world, node);
         slow_entries_check(world, node);
@@ -681,6 +695,7 @@ static void step(struct world *world, struct node *node) {
         node->phase = PHASE_IDLE;
         read_on(world, node);
         jobs_tend(world, node);
+        if (world->memory != NULL) node_memory_end_turn(world, node);
         node->presence = replica_presence(node->replica);
         break;
     }
@@ -803,6 +818,8 @@ uint64_t node_due_us(struct world *world, const struct node *node) {
     uint64_t due_us = world_time_of(node, replica_deadline_us(node->replica));
     uint64_t disk_us = simulated_disk_deadline_us(node->disk);
     if (disk_us < due_us) due_us = disk_us;
+    uint64_t memory_us = world->memory == NULL ? UINT64_MAX : node_memory_due_us(world, node);
+    if (memory_us < due_us) due_us = memory_us;
     if (node->inbox_count > 0 || node->has_appended || clients_readable(world, node->id) != NULL)
         due_us = 0;
     return due_us > node->ready_us ? due_us : node->ready_us;

@@ -1,6 +1,7 @@
 /* planted.c: see planted.h. */
 #include "tests/simulator/planted.h"
 
+#include "src/replica/state/free_memory.h"
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/search/index/host.h"
 
@@ -8,6 +9,7 @@
 #define IN_REPLICA(BIT) .replica = REPLICA_PLANTED_##BIT
 #define IN_JOURNAL(BIT) .journal = JOURNAL_PLANTED_##BIT
 #define IN_SEARCH(BIT) .search = SEARCH_PLANTED_##BIT
+#define IN_MEMORY(BIT) .memory = MEMORY_PLANTED_##BIT
 #define IN_SHARDS(BIT) .shards = SHARD_PLANTED_##BIT
 #define IN_GATEWAY(BIT) .gateway = GATEWAY_PLANTED_##BIT
 #define IN_WITNESS(BIT) .witness = WITNESS_PLANTED_##BIT, .needs_witnesses = true
@@ -78,6 +80,8 @@ const struct planted_bug planted_bugs[] = {
     {"drop-news", "etcd 17529", IN_REPLICA(DROP_NEWS), .seeds_max = 90},
     {"skip-backlog", "search", IN_SEARCH(SKIP_BACKLOG), .seeds_max = 20},
     {"skip-rescan", "search", IN_SEARCH(SKIP_RESCAN), .seeds_max = 60},
+    {"estimate-by-own-use", "eviction", IN_MEMORY(ESTIMATE_BY_OWN_USE), .seeds_max = 200},
+    {"eviction-awaits-window", "eviction", IN_MEMORY(EVICTION_AWAITS_WINDOW), .seeds_max = 200},
     {"witness-unsynced", "rule 13", IN_WITNESS(UNSYNCED), .seeds_max = 20},
     {"witness-older-file", "rule 13", IN_WITNESS(OLDER_FILE), .seeds_max = 20},
     {"witness-drops-suffix", "rule 13", IN_WITNESS(DROPS_SUFFIX), .seeds_max = 20},

@@ -52,6 +52,7 @@ static void usage(void) {
         "         --slow-nodes    most faults are pauses, and a fault that stays is a slow disk\n"
         "         --forced-skips  a command is skipped that a partitioned node has applied\n"
         "         --search        clients also write indexed hashes and query them\n"
+        "         --memory        clients fill the nodes' memory; also with shards\n"
         "         --witness       every seed has witnesses, instead of one in eight\n"
         "         --planted NAME  switches a mistake on; NAME is one of:\n");
     for (size_t i = 0; i < planted_bug_count; i++)
@@ -164,7 +165,17 @@ static bool is_counted(const struct options *options, const char *name) {
     static const char *const only_with_shards[] = {SHARD_FIGURES(FIGURE_NAME)};
     static const char *const only_with_search[] = {SEARCH_FIGURES(FIGURE_NAME)};
     static const char *const only_standalone[] = {STANDALONE_FIGURES(FIGURE_NAME)};
+    static const char *const only_with_memory[] = {MEMORY_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
+    static const char *const also_with_memory[] = {"steps",
+                                                   "virtual_us",
+                                                   "elections",
+                                                   "acknowledged_writes",
+                                                   "batches_deferred",
+                                                   "snapshots_installed",
+                                                   "jobs_taken",
+                                                   "witness_seeds",
+                                                   "keys_moved"};
     static const char *const only_without[] = {
         "slot_refusals",         "transactions",           "messages_published",
         "messages_heard",        "subscription_events",    "rosters_compared",
@@ -178,6 +189,12 @@ static bool is_counted(const struct options *options, const char *name) {
                                                    "orders_accepted",
                                                    "goals_reached",
                                                    "shards_drained"};
+    for (size_t i = 0; i < COUNT_OF(only_with_memory); i++)
+        if (strcmp(name, only_with_memory[i]) == 0) return options->world.has_memory;
+    bool is_left_out = options->world.has_memory;
+    for (size_t i = 0; i < COUNT_OF(also_with_memory); i++)
+        is_left_out &= strcmp(name, also_with_memory[i]) != 0;
+    if (is_left_out) return false;
     if (strcmp(name, "commits_announced") == 0) return !options->world.has_search;
     for (size_t i = 0; i < COUNT_OF(only_with_search); i++)
         if (strcmp(name, only_with_search[i]) == 0) return options->world.has_search;
@@ -221,7 +238,7 @@ static uint64_t report(const struct options *options, const struct totals *total
     } rows[] = {
 #define FIGURE_ROW(name) {#name, figures->name, true},
         FIGURES(FIGURE_ROW) SHARD_FIGURES(FIGURE_ROW) WITNESS_FIGURES(FIGURE_ROW)
-            SEARCH_FIGURES(FIGURE_ROW) STANDALONE_FIGURES(FIGURE_ROW)
+            SEARCH_FIGURES(FIGURE_ROW) STANDALONE_FIGURES(FIGURE_ROW) MEMORY_FIGURES(FIGURE_ROW)
 #undef FIGURE_ROW
 #define FAULT_ROW(name) {"faults: " #name, figures->faults[FAULT_##name], true},
                 FAULTS(FAULT_ROW)
@@ -260,7 +277,7 @@ static uint64_t report(const struct options *options, const struct totals *total
                fails ? "  <- never happened" : "");
         missing += fails;
     }
-    if (!options->world.has_shards)
+    if (!options->world.has_shards && !options->world.has_memory)
         printf("longest way back         %.2f s, %.1f election time-outs\n",
                (double)totals->recovery_us / 1e6, (double)totals->recovery_percent / 100);
     printf("seeds that wrote         %llu\n", (unsigned long long)totals->wrote);
@@ -280,6 +297,7 @@ static void complain(const struct options *options, uint64_t seed,
     if (options->world.has_shards)
         printf(options->world.has_standalone ? " --standalone" : " --shards");
     if (options->world.has_search) printf(" --search");
+    if (options->world.has_memory) printf(" --memory");
     if (options->world.has_sieges) printf(" --sieges");
     if (options->world.has_slow_nodes) printf(" --slow-nodes");
     if (options->world.forces_skips) printf(" --forced-skips");
@@ -424,6 +442,7 @@ static void choose_seeds_for(struct world_options *world, const struct planted_b
     world->has_standalone |= bug->gateway != 0;
     world->has_shards |= bug->shards != 0 || bug->gateway != 0;
     world->has_search |= bug->search != 0;
+    world->has_memory |= bug->memory != 0;
     world->has_sieges |= bug->needs_sieges;
     world->has_slow_nodes |= bug->needs_slow_nodes;
     world->forces_skips |= bug->needs_forced_skips;
@@ -439,6 +458,7 @@ static void plant(struct world_options *world, const struct planted_bug *bug) {
     world->planted_journal = bug->journal;
     world->planted_search = bug->search;
     world->planted_gateway = bug->gateway;
+    world->planted_memory = bug->memory;
 }
 
 static uint64_t seeds_max_of(const struct options *options, const struct planted_bug *bug) {
@@ -514,6 +534,7 @@ static int find_planted(const struct options *options) {
         uint32_t wanted = options->world.has_standalone ? bug->gateway : bug->shards;
         if (options->world.has_shards && wanted == 0) continue;
         if (options->world.has_search && bug->search == 0) continue;
+        if (options->world.has_memory && bug->memory == 0) continue;
         if (options->only == NULL && options->world.witnesses == WITNESSES_ALWAYS &&
             !bug->needs_witnesses)
             continue;
@@ -583,6 +604,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.has_shards = options.world.has_standalone = true;
         } else if (strcmp(name, "--search") == 0) {
             options.world.has_search = true;
+        } else if (strcmp(name, "--memory") == 0) {
+            options.world.has_memory = true;
         } else if (strcmp(name, "--sieges") == 0) {
             options.world.has_sieges = true;
         } else if (strcmp(name, "--slow-nodes") == 0) {
@@ -604,6 +627,8 @@ static struct options options_of(int count, char **arguments) {
     if (options.jobs < 1 || options.jobs > JOBS_MAX || options.world.nodes > NODES_MAX) usage();
     if (options.world.has_search && options.world.has_shards) usage();
     if (options.world.forces_skips && options.world.has_shards) usage();
+    if (options.world.has_memory && (options.world.has_search || options.world.forces_skips))
+        usage();
     if (options.only == NULL) return options;
     choose_seeds_for(&options.world, planted_of(options.only));
     if (!options.find_planted) plant(&options.world, planted_of(options.only));
@@ -611,6 +636,9 @@ static struct options options_of(int count, char **arguments) {
 }
 
 int main(int count, char **arguments) {
+    /* Eviction asks the allocator for sizes, so printing a trace must not change the heap. */
+    static char output[BUFSIZ];
+    CHECK(setvbuf(stdout, output, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF, sizeof(output)) == 0);
     struct options options = options_of(count, arguments);
     shared = mmap(NULL, JOBS_MAX * sizeof(*shared), PROT_READ | PROT_WRITE,
                   MAP_SHARED | MAP_ANONYMOUS, -1, 0);

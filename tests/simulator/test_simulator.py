@@ -20,11 +20,13 @@ FAILURE = re.compile(r"^seed \d+: (.+)\n +again: (.+)$", re.M)
 # `seeds` and `sanitized_seeds` are CI's counts. `long_seconds` is the time for fresh seeds, and half of it with ASan.
 Mode = collections.namedtuple("Mode", "options regressions seeds sanitized_seeds long_seconds")
 MODES = {
-    "plain": Mode([], "regressions.txt", 30, 8, 150),
-    "shards": Mode(["--shards"], "shards/regressions.txt", 60, 10, 80),
+    "plain": Mode([], "regressions.txt", 30, 8, 110),
+    "shards": Mode(["--shards"], "shards/regressions.txt", 50, 10, 80),
     "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 80),
-    "witness": Mode(["--witness"], None, 60, 0, 40),
+    "witness": Mode(["--witness"], None, 50, 0, 40),
     "search": Mode(["--search"], None, 20, 2, 40),
+    "memory": Mode(["--memory"], None, 14, 0, 20),
+    "memory_shards": Mode(["--memory", "--standalone"], None, 6, 0, 20),
 }
 
 
@@ -79,7 +81,8 @@ def test_finds_injected_bug(name):
 @pytest.mark.long
 @pytest.mark.no_sanitizers
 @pytest.mark.starts_first
-@pytest.mark.parametrize("options", [["--cheap"], ["--standalone", "--max-seeds", 1000]], ids=["cheap", "gateway"])
+@pytest.mark.parametrize("options", [["--cheap"], ["--standalone", "--max-seeds", 1000], ["--memory"]],
+                         ids=["cheap", "gateway", "memory"])
 def test_finds_injected_bugs(options):
     simulate("--find-planted", "--once", *options)
 

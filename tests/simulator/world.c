@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/lua/script_commands.h"
+#include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/witnesses.h"
 
@@ -312,7 +313,7 @@ struct reply_value *world_look(const struct world *world, const char *words, str
  * that is short of space transfers its leadership, which a calm seed does not allow. */
 static uint64_t choose_volume_bytes(const struct world *world, uint32_t id) {
     uint64_t dice = random_mix(world->options->seed ^ 0xd15c);
-    if (world->healed || world->is_calm || dice % 4 != 0) return 0;
+    if (world->healed || world->is_calm || world->memory != NULL || dice % 4 != 0) return 0;
     return 16ull * world->replica_config.journal_segment_size << random_mix(dice + id) % 5;
 }
 
@@ -385,6 +386,7 @@ static void share_clients(struct world *world, const struct world *first) {
     world->streams = first->streams;
     world->publishing = first->publishing;
     world->presence = first->presence;
+    world->filling = first->filling;
 }
 
 void world_set_up(struct world *world, const struct world *first) {
@@ -403,8 +405,12 @@ void world_set_up(struct world *world, const struct world *first) {
     choose_config(world);
     if (world->coordinator != NULL) coordinator_configure(world);
     faults_choose(world);
-    crashing_create(world);
-    replicating_create(world);
+    if (world->options->has_memory) {
+        node_memory_create(world);
+    } else {
+        crashing_create(world);
+        replicating_create(world);
+    }
     searching_create(world);
     network_calm(world);
     if (world == first) (void)clients_create(world);
@@ -415,7 +421,7 @@ void world_set_up(struct world *world, const struct world *first) {
                  (struct event){.kind = EVENT_START, .to = id});
     }
     roles_choose(world);
-    if (world->coordinator == NULL)
+    if (world->coordinator == NULL && world->memory == NULL)
         world_at(world, world_between(world, 0, 1000 * 1000), (struct event){.kind = EVENT_FAULT});
     if (world->fault_on[FAULT_members]) world_at(world, 0, (struct event){.kind = EVENT_OPERATOR});
 }
@@ -430,6 +436,7 @@ void world_tear_down(struct world *world) {
     crashing_destroy(world);
     replicating_destroy(world);
     searching_destroy(world);
+    if (world->memory != NULL) node_memory_destroy(world);
     checks_destroy(world->checks);
     buffer_clear(&world->witnesses.log_bytes);
     if (world->group > 0) return; /* The rest belongs to the first group. */
@@ -442,6 +449,7 @@ void world_tear_down(struct world *world) {
     streams_destroy(world);
     publishing_destroy(world);
     presence_destroy(world);
+    if (world->filling != NULL) filling_destroy(world);
     command_registry_destroy(world->registry);
 }
 
@@ -725,7 +733,7 @@ void world_run(const struct world_options *options, struct world_result *result)
     world->options = options;
     world->result = result;
     world_set_up(world, world);
-    live(world);
+    (options->has_memory ? memory_stages_run : live)(world);
     result->figures.virtual_us = world->now_us;
     world_tear_down(world);
     memory_release(world);

@@ -22,6 +22,7 @@
  *   due_keys.c  no key is served after the leader's clock has reached its expiry
  *   witnesses.h  seeds with witnesses: roles.c, witness_checks.c, witness_stages.c
  *   checks.c   what must hold after each step
+ *   memory/    the runs in which clients fill the nodes' memory (memory.h)
  *   shards/    runs several worlds as the shards of one cluster (coordinator.h)
  *
  * Nothing here knows which bug is planted. */
@@ -259,6 +260,12 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(split_objects) X(scans_completed) X(cluster_flushes) X(database_transactions)
 /* The same for runs with --search. */
 #define SEARCH_FIGURES(X) X(queries_checked) X(queries_in_transactions) X(queries_waited)
+/* The same for runs with --memory. */
+#define MEMORY_FIGURES(X)                                                                          \
+    X(evictions_for_maxmemory)                                                                     \
+    X(evictions_for_member)                                                                        \
+    X(evictions_for_absent)                                                                        \
+    X(keys_evicted) X(writes_refused) X(values_delivered) X(flushes_when_full)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)
@@ -266,6 +273,7 @@ struct figures {
     WITNESS_FIGURES(FIGURE)
     SEARCH_FIGURES(FIGURE)
     STANDALONE_FIGURES(FIGURE)
+    MEMORY_FIGURES(FIGURE)
 #undef FIGURE
     uint64_t faults[FAULT_COUNT];
     uint64_t ailments[AILMENT_COUNT];
@@ -282,7 +290,9 @@ struct world_options {
     uint32_t planted_journal;               /* enum journal_planted */
     uint32_t planted_search;                /* enum search_planted */
     uint32_t planted_gateway;               /* enum gateway_planted */
+    uint32_t planted_memory;                /* enum memory_planted */
     enum witness_choice witnesses;
+    bool has_memory;     /* memory/memory.h */
     bool has_search;     /* searching.c */
     bool has_sieges;     /* in every seed that is not calm */
     bool has_slow_nodes; /* most faults are pauses, and every ailment is a slow disk */
@@ -568,6 +578,8 @@ struct world {
     struct presence *presence;
     struct replicating *replicating; /* NULL: not in this seed */
     struct searching *searching;     /* NULL without --search */
+    struct node_memory *memory;      /* NULL without --memory */
+    struct filling *filling;         /* likewise */
     struct witnesses witnesses;
     struct checks *checks;
     uint64_t log_ms; /* the latest stamp of an entry that any node has ever applied */
@@ -641,6 +653,7 @@ uint64_t node_due_us(struct world *world, const struct node *node);
 void node_watchdog(struct world *world, const struct event *event);
 /* Its next effects, until the end of a turn or until it stops. */
 void node_run(struct world *world, struct node *node);
+bool node_lacks_disk_space(const struct node *node); /* It runs, and has not found any since. */
 void node_put(struct node *node, struct inbox_item item);
 void node_clear(struct world *world, struct node *node);
 uint32_t world_leader(const struct world *world); /* of the highest term; 0: none */
@@ -666,6 +679,7 @@ void faults_end(struct world *world, const struct event *event);
 void faults_heal(struct world *world, bool leaves_one);
 /* One node of a cluster that is well falls ill. */
 void faults_fall_ill(struct world *world);
+void faults_keep_down(struct world *world, uint32_t id); /* until the next healing */
 void faults_isolate(struct world *world, uint32_t id, uint64_t us);
 void faults_hang_one(struct world *world); /* a disk, until the next healing */
 void faults_flap(struct world *world, const struct event *event);
@@ -728,6 +742,9 @@ uint16_t clients_busy_slot(struct world *world);
 /* Both choose one of the clients that send blocking commands to this group, if there is one. */
 void clients_disconnect_worker(struct world *world);
 uint32_t clients_node_of_worker(struct world *world); /* 0: none */
+uint32_t clients_any_filler(struct world *world);     /* with --memory: one that is no operator */
+/* When the oldest request without a reply was sent, apart from the operators'; or UINT64_MAX. */
+uint64_t clients_oldest_request_us(struct world *world);
 /* The history's time, which goes on with each call. */
 uint64_t clients_moment(struct world *world);
 
@@ -852,7 +869,8 @@ bool pausing_take_probe(struct connection *connection, uint64_t value,
                         const struct reply_value *reply);
 
 /* evicting.c */
-bool evicting_is_wanted(struct world *world); /* now, by chance */
+bool evicting_is_wanted(struct world *world);                  /* now, by chance */
+void evicting_write(struct bytes victims, struct buffer *out); /* RAFT EVICT */
 void evicting_ask(struct world *world, struct bytes key, struct buffer *out);
 void evicting_age_scripts(struct world *world);
 

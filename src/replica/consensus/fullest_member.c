@@ -81,6 +81,7 @@ static int64_t estimate_use(const struct replica *replica) {
     int64_t own = (int64_t)own_report(replica)->process_bytes - own_free_without_buffers(replica);
     uint32_t leader = replica->known_leader;
     const struct free_memory_report *report = &replica->free_memory.reports[leader];
+    if (INJECTED(replica->config.planted_memory, MEMORY_PLANTED_ESTIMATE_BY_OWN_USE)) return own;
     if (!report->evicts || !is_current(replica, leader)) return own;
     return smaller(own, (int64_t)report->process_bytes - present_free(replica, leader) -
                             (int64_t)report->buffer_bytes);

@@ -122,7 +122,9 @@ static bool is_answered_at_once(struct replica *replica, struct session *session
     if (session->in_multi || is_multi_command(session, command->id)) return false;
     switch (command_place_of(command, replica->storages, parser->args, parser->count)) {
     case COMMAND_LOG: /* An exception: the writes that fill the window may need this eviction. */
-        return command->id == COMMAND_ID_RAFT_EVICT;
+        return command->id == COMMAND_ID_RAFT_EVICT &&
+               (!INJECTED(replica->config.planted_memory, MEMORY_PLANTED_EVICTION_AWAITS_WINDOW) ||
+                replica->deferral.is_holding);
     case COMMAND_READ:
         return read_runs_at_once(replica);
     case COMMAND_SESSION:

@@ -11,6 +11,13 @@
 struct replica;
 struct replica_moment;
 
+/* Injected bugs (docs/internals/simulator.md). With either, writes wait forever for eviction. */
+enum memory_planted {
+    MEMORY_PLANTED_ESTIMATE_BY_OWN_USE = 1
+                                         << 0, /* for an absent member, whatever the leader uses */
+    MEMORY_PLANTED_EVICTION_AWAITS_WINDOW = 1 << 1, /* unless commands are deferred already */
+};
+
 /* What the driver has just measured. */
 struct free_memory_measurement {
     uint64_t process_bytes; /* the limit of the process; not 0 */

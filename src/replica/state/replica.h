@@ -232,6 +232,7 @@ struct replica_config {
     uint32_t planted_source;  /* enum source_planted */
     uint32_t planted_journal; /* enum journal_planted */
     uint32_t planted_witness; /* enum witness_planted */
+    uint32_t planted_memory;  /* enum memory_planted */
     struct shard_config shards;
     struct search_config search;
 

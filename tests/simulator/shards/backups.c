@@ -46,6 +46,7 @@ struct backups *backups_create(struct world *world) {
     const uint32_t own_bugs = SHARD_PLANTED_MARK_AFTER_HOLD | SHARD_PLANTED_MARK_EARLY |
                               SHARD_PLANTED_HELD_WHILE_GIVING | SHARD_PLANTED_TAKE_BEFORE_MARK;
     struct backups *backups = memory_allocate_zeroed(sizeof(*backups));
+    if (world->memory != NULL) return backups;
     uint32_t bugs = world->options->planted_shards;
     uint64_t dice = random_mix(world->options->seed ^ 0x4261636b);
     if (bugs == 0 ? dice % 4 == 0 : (bugs & own_bugs) != 0)

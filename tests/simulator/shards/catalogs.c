@@ -57,6 +57,7 @@ struct catalogs {
 };
 
 static uint64_t dice_of(const struct coordinator *coordinator) {
+    if (coordinator->options[0].has_memory) return 100; /* The catalogs are left alone. */
     return random_mix(coordinator->options[0].seed ^ 0x436174) % 100;
 }
 

@@ -2,7 +2,7 @@
 #include "tests/simulator/shards/coordinator.h"
 
 #include "base/memory.h"
-#include "raft/journal/journal_parts.h"
+#include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/channels.h"
@@ -109,7 +109,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         world_set_up(world, first);
         /* A step needs two groups at once, and a run is short. */
         world->fault_gap_us *= coordinator->group_count;
-        world->damaged_max = (world->node_count - 1) / 2;
+        if (world->memory == NULL) world->damaged_max = (world->node_count - 1) / 2;
         if (coordinator->favors_jobs && spares_nodes) keep_nodes_alive(world);
         standalone_limit_faults(world);
     }
@@ -247,6 +247,16 @@ static bool run_for(struct coordinator *coordinator, uint64_t span_us,
     return false;
 }
 
+static bool has_what_is_awaited(struct coordinator *coordinator) {
+    return coordinator->awaited != NULL && coordinator->awaited(&coordinator->groups[0]);
+}
+
+bool coordinator_run_for(struct coordinator *coordinator, uint64_t span_us,
+                         bool (*is_done)(struct world *first)) {
+    coordinator->awaited = is_done;
+    return run_for(coordinator, span_us, has_what_is_awaited);
+}
+
 static bool has_two_shards(struct coordinator *coordinator) {
     return coordinator->groups[0].result->figures.shards_joined > 0;
 }
@@ -268,10 +278,7 @@ static const char *unfinished(struct world *world) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (replica == NULL) continue;
-        const struct journal *journal = replica_journal(replica);
-        bool lacks_segment = journal != NULL && journal->creation.retry.was_refused;
-        if (lacks_segment || replica_disk_is_full(replica) ||
-            replica_write_refusal(replica) != NULL)
+        if (node_lacks_disk_space(&world->nodes[id]))
             return "a node has not noticed that its disk has space again";
         if (replica_inflight_batches(replica) > 0 || replica_inflight_bytes(replica) > 0)
             return "a node has writes in flight";
@@ -527,7 +534,10 @@ static void live_by_claims(struct coordinator *coordinator) {
 void coordinator_run(const struct world_options *options, struct world_result *result) {
     struct coordinator *coordinator = memory_allocate_zeroed(sizeof(*coordinator));
     set_up(coordinator, options, result);
-    (coordinator->claims != NULL ? live_by_claims : live)(coordinator);
+    if (options->has_memory)
+        memory_stages_run(&coordinator->groups[0]);
+    else
+        (coordinator->claims != NULL ? live_by_claims : live)(coordinator);
     result->figures.virtual_us = coordinator->groups[0].now_us;
     tear_down(coordinator);
     memory_release(coordinator);

@@ -47,6 +47,7 @@ struct coordinator {
         uint64_t uuids[GROUPS_MAX];  /* that of its newest node before this stage, or 0 */
     } split;                         /* splitting.h */
 
+    bool (*awaited)(struct world *first); /* by coordinator_run_for() */
     struct catalogs *catalogs;
     struct claims *claims; /* NULL in an ordinary run */
     struct limits *limits;
@@ -67,6 +68,9 @@ struct coordinator {
 void coordinator_run(const struct world_options *options, struct world_result *result);
 /* Adapts a world's configuration, before it has nodes. */
 void coordinator_configure(struct world *world);
+/* Runs all groups. Returns whether `is_done`, which gets the first one, came true in time. */
+bool coordinator_run_for(struct coordinator *coordinator, uint64_t span_us,
+                         bool (*is_done)(struct world *first));
 /* A handover has reached its next stage: injects a fault at random. */
 void coordinator_disturb(struct world *source, struct world *target);
 

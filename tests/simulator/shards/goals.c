@@ -44,7 +44,7 @@ struct goals *goals_create(const struct world_options *options) {
                               SHARD_PLANTED_STALE_MEASURES | SHARD_PLANTED_DRAIN_ENDS_EARLY;
     struct goals *goals = memory_allocate_zeroed(sizeof(*goals));
     goals->is_wanted = draw(options->seed, 0, 8) == 0 || (options->planted_shards & own_bugs) != 0;
-    goals->is_wanted &= !options->has_standalone;
+    goals->is_wanted &= !options->has_standalone && !options->has_memory;
     goals->rebalances_on_join = draw(options->seed, 1, 3) == 0;
     goals->drained = NO_GROUP;
     return goals;

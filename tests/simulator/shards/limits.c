@@ -48,6 +48,7 @@ struct limits {
 
 struct limits *limits_create(struct world *world) {
     struct limits *limits = memory_allocate_zeroed(sizeof(*limits));
+    if (world->memory != NULL) return limits;
     struct random random;
     random_init(&random, random_mix(world->options->seed ^ 0x4c696d));
     if (random_below(&random, 100) < 10)

@@ -8,6 +8,7 @@
 #include "storages/core/keyspace/state.h"
 #include "storages/generic/cluster_mode.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/claims.h"
 #include "tests/simulator/shards/coordinator.h"
@@ -94,6 +95,7 @@ static bool write_setting(const struct world *world, const struct node *node, st
         dialogue_write(out, words);
         return true;
     }
+    if (world->memory != NULL) return filling_write_policy(node, out);
     if (!world->coordinator->evicts || storages->settings.maxmemory_policy == EVICT_ALL_RANDOM)
         return false;
     snprintf(words, sizeof(words), "RAFT SET maxmemory-policy %d", EVICT_ALL_RANDOM);
@@ -335,6 +337,13 @@ static bool finish(struct world *world, const struct shard_state *state, struct 
     return write_migration(world, target, &ranges, out);
 }
 
+/* With --memory instead: a full target would keep a job open until its time-out. */
+static bool cancel(struct world *world, const struct shard_state *state, struct buffer *out) {
+    if (shard_state_open_job(state) == NULL) return false;
+    write_request(world, out, &BYTES("CANCEL"), 1);
+    return true;
+}
+
 void operators_finish(struct coordinator *coordinator) {
     coordinator->operators->is_finishing = true;
 }
@@ -387,6 +396,8 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
     if (has_loss &&
         operator_forget_by_force(world, &world->coordinator->groups[world->coordinator->lost], out))
         return true;
+    if (world->memory != NULL && world->coordinator->operators->is_finishing)
+        return cancel(world, state, out);
     if (catalogs_ask(world, asked, world->coordinator->operators->is_finishing, out)) return true;
     if (limits_ask(world, asked, world->coordinator->operators->is_finishing, out)) return true;
     if (goals_ask(world, world->coordinator->operators->is_finishing, out)) return true;

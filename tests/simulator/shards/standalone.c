@@ -50,6 +50,9 @@ struct standalone *standalone_create(const struct world_options *options) {
     struct random random;
     random_init(&random, random_mix(options->seed ^ 0x47617465));
     choose(&standalone->choices, &random);
+    if (options->has_memory) /* It has its own workload and faults. */
+        standalone->choices = (struct standalone_choices){.gateway = standalone->choices.gateway,
+                                                          .clients = standalone->choices.clients};
     standalone->only = by_chance(&random, 50) ? WORKLOAD_ORDERING : WORKLOAD_ALL_KEYS;
     standalone->choices.flushes = standalone->choices.has_one_workload &&
                                   standalone->only == WORKLOAD_ALL_KEYS && by_chance(&random, 60);

@@ -12,6 +12,8 @@ enum {
     FETCH_SHARE = 3,
     /* What a fetch holds besides the entry. The reserve is for that. */
     FETCH_BUFFER_BYTES = 4 * CHUNK_SIZE,
+    /* The packet may be a gateway's batch, which would be repeated in vain: see STATUS_NO_ROOM. */
+    LACK_REPORTED_US = 1000 * 1000,
 };
 
 uint64_t large_entries_measure_room(const struct replica *replica, uint64_t bytes) {
@@ -66,6 +68,7 @@ enum large_packet replica_expect_large_packet(struct replica *replica, size_t by
     uint64_t room = large_entries_measure_room(replica, needed);
     if (needed <= room) return LARGE_PACKET_READ;
     held_writes_yield_to_packet(replica, needed - room);
+    replica->free_memory.lacks_room_until_us = replica->now.now_us + LACK_REPORTED_US;
     return LARGE_PACKET_WAIT;
 }
 

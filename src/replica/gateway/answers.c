@@ -203,6 +203,9 @@ static void send_again(struct replica *replica, struct route *route,
         is_lost |= status->echo_us >= flight->sent_us + retry_us / 2;
         if (!is_lost) return;
         replica->gateway->figures.batches_resent++;
+        /* Only one version of a batch is logged, and its results show which. */
+        flight->omits_large =
+            (status->flags & STATUS_NO_ROOM) != 0 && flight->number == status->logged + 1;
         route_send(replica, route, REMOTE_BATCH, flight);
     }
 }

@@ -109,6 +109,7 @@ struct flight {
     struct unit *units;             /* without a final result so far */
     struct catalog_version catalog; /* the oldest of its units' */
     uint8_t flags;                  /* enum remote_request_flag */
+    bool omits_large;               /* in this repetition: see STATUS_NO_ROOM */
 };
 
 /* The gateway's contact with one shard. */

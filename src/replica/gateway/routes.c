@@ -4,6 +4,7 @@
  * until its results arrive, and nothing else shows what became of it. Reads may simply fail. */
 #include "base/memory.h"
 #include "src/replica/consensus/fullest_member.h"
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/remote/all_keys.h"
@@ -170,10 +171,25 @@ static void put_user(const struct replica *replica, uint32_t user, struct buffer
     out->size += size;
 }
 
+/* The gateway's own unit may have the only copy of a popped element. */
+static bool may_omit(const struct unit *unit) {
+    return unit->client_id != 0 && unit->records.size > LARGE_PACKET_BYTES - BATCH_BYTES_MAX;
+}
+
+static void put_omitted(const struct unit *unit, struct buffer *out) {
+    struct command_record fields = {.id = RECORD_RETURNED, .client = unit->client_id};
+    command_record_write(buffer_reserve(out, COMMAND_RECORD_SIZE), &fields, NULL);
+    out->size += COMMAND_RECORD_SIZE;
+}
+
 static void put_units(const struct replica *replica, const struct route *route,
-                      const struct unit *units, struct buffer *out) {
+                      const struct flight *flight, struct buffer *out) {
     uint32_t user = USER_DEFAULT;
-    for (const struct unit *unit = units; unit != NULL; unit = unit->next_at_route) {
+    for (const struct unit *unit = flight->units; unit != NULL; unit = unit->next_at_route) {
+        if (UNLIKELY(flight->omits_large) && may_omit(unit)) {
+            put_omitted(unit, out);
+            continue;
+        }
         if (unit->user != user && unit->user != RECORD_OF_NOBODY && route->shard != SHARD_SELF) {
             user = unit->user;
             put_user(replica, user, out);
@@ -204,7 +220,7 @@ void route_send(struct replica *replica, struct route *route, enum remote_type t
     route->unacknowledged_bytes = 0;
     struct remote_message message = remote_begin_message(replica, &route->contact);
     remote_request_put(&request, message.out);
-    if (flight != NULL) put_units(replica, route, flight->units, message.out);
+    if (flight != NULL) put_units(replica, route, flight, message.out);
     remote_end_message(replica, message);
 }
 

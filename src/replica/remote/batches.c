@@ -53,7 +53,10 @@ static bool append_units(struct replica *replica, const struct remote_origin *or
     deferral_open_batch(replica, batch);
     for (struct remote_unit unit; unit_reader_next(replica, &reader, &unit);) {
         bool has_valid_slots;
-        struct unit_return returned = unit_reader_check(replica, &reader, &unit, &has_valid_slots);
+        bool is_omitted = unit.first.id == RECORD_RETURNED && unit.first.count == 0;
+        struct unit_return returned =
+            is_omitted ? (struct unit_return){.reason = RETURN_TOO_LARGE}
+                       : unit_reader_check(replica, &reader, &unit, &has_valid_slots);
         if (returned.reason == RETURN_NONE && !fits)
             returned.reason = (uint8_t)check_memory(replica, request, batch, &unit);
         if (returned.reason == RETURN_NONE) {

@@ -44,6 +44,9 @@ enum remote_status_flag {
     STATUS_RESEND = 1 << 2,  /* a batch was dropped, and would be accepted now */
     STATUS_CURRENT = 1 << 3, /* `through` is the last entry that was committed when this was sent */
     STATUS_STALLED = 1 << 4, /* no batch can be committed, because disks hang */
+    /* A large message has just found no memory. A batch that is sent again in reply may have a
+     * RECORD_RETURNED without an argument in place of a unit. Older gateways ignore this. */
+    STATUS_NO_ROOM = 1 << 5,
 };
 
 struct remote_status {

@@ -49,6 +49,8 @@ static void send_status(struct replica *replica, const struct remote_peer *to,
     count_copies(replica, status);
     if (replica_write_refusal(replica) != NULL) status->flags |= STATUS_FULL;
     if (replica_obstacle(replica) == OBSTACLE_STALLED) status->flags |= STATUS_STALLED;
+    if (replica->now.now_us < replica->free_memory.lacks_room_until_us)
+        status->flags |= STATUS_NO_ROOM;
     if (status->through == replica->applied_index && is_current(replica))
         status->flags |= STATUS_CURRENT;
     struct remote_message message = remote_begin_message(replica, to);
@@ -64,7 +66,8 @@ static void answer_without_origin(struct replica *replica, const struct remote_p
     send_status(replica, to, &status);
 }
 
-static void send_results(struct replica *replica, const struct origin *open,
+/* Returns true if more results may be ready to follow. */
+static bool send_results(struct replica *replica, const struct origin *open,
                          struct remote_origin *origin, uint8_t flags) {
     struct remote_status status = {.nonce = open->nonce,
                                    .flags = flags,
@@ -80,6 +83,7 @@ static void send_results(struct replica *replica, const struct origin *open,
         status.blocks = results_take_unsent(replica, origin, &status);
     }
     send_status(replica, &origin->peer, &status);
+    return status.blocks.size > 0 && results_have_unsent(origin);
 }
 
 /* --- requests --------------------------------------------------------------------------------- */
@@ -219,8 +223,9 @@ static void tend_origin(struct replica *replica, const struct origin *open,
         wake_at(replica->remote, now_us + WAITING_POLL_US);
     }
     bool is_sendable = results_have_unsent(origin) && origin->received >= origin->lost_through;
-    if (origin->is_heard && (flags != 0 || origin->owes_status || is_sendable))
-        send_results(replica, open, origin, flags);
+    bool is_due = origin->is_heard && (flags != 0 || origin->owes_status || is_sendable);
+    for (; is_due; flags = 0)
+        is_due = send_results(replica, open, origin, flags);
     if (origin->unlogged_bytes >= UNLOGGED_BYTES ||
         (origin->unlogged_bytes > 0 && now_us - origin->acknowledged_us >= UNLOGGED_US))
         remote_propose_acknowledgement(replica, origin);

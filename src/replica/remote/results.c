@@ -20,6 +20,9 @@ enum {
     IN_TRANSIT_BYTES = 8 << 20,  /* a connection between shards drops what exceeds twice this */
 };
 
+/* Blocks are joined only up to this size, because a full gateway may never read a large message. */
+enum { MESSAGE_BYTES = LARGE_PACKET_BYTES / 2 };
+
 static size_t kept_bytes(const struct remote_origin *origin) {
     return origin->blocks.size - origin->start;
 }
@@ -265,6 +268,8 @@ struct bytes results_take_unsent(struct replica *replica, struct remote_origin *
     status->after = origin->sent_through;
     while (results_have_unsent(origin)) {
         const char *block = origin->blocks.data + origin->start + origin->sent_bytes;
+        size_t taken = origin->start + origin->sent_bytes - from;
+        if (taken > 0 && taken + block_size(block) > MESSAGE_BYTES) break;
         if (!may_send(replica, origin, block_size(block))) break;
         origin->sent_through = load_u64(block);
         origin->sent_bytes += block_size(block);

@@ -97,6 +97,8 @@ struct free_memory {
     struct fullest_member fullest;
     uint8_t waiter_class;  /* as in struct memory_gate, by the leader's last report */
     bool has_new_gateways; /* likewise, at this node's last measurement */
+    /* Until this time, gateways learn that a large packet could not be read. */
+    uint64_t lacks_room_until_us;
     /* The delivery reserve that the data call for, and the part of it that has been set aside. */
     int64_t wanted_reserve, kept_reserve;
     /* When the meter's delivered_bytes had last risen by much: that sum, the index and the time. */

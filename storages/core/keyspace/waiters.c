@@ -597,10 +597,21 @@ static void run_served(struct command_call *call) {
     changes_commit(storages);
 }
 
+/* The entry that ends a gateway's silence has no gate, so nothing would limit its answers. */
+static bool needs_gate(const struct command_call *call) {
+    const struct storages *storages = call->storages;
+    if (!origin_is_remote(call->origin) || meter_limits_deliveries(&storages->meter) ||
+        storages->level < LEVEL_OF_GATEWAY_ROOM || storages->meter.limit.node == 0)
+        return false;
+    const struct item *item = keyspace_physical(call->storages, call->db, *call->serves);
+    return item != NULL && keyspace_logical_size(storages, item) > ALLOWANCE_MINIMUM_BYTES;
+}
+
 /* True if the reply did not fit, and a gateway has to send the command again. The present gate has
  * counted the push, and knows only the fullest of all gateways. */
 static bool run_or_return(struct command_call *call) {
     struct gate_progress *gate = &call->storages->meter.gate;
+    if (needs_gate(call)) return true;
     if (!gate->logged.has_new_gateways) {
         run_served(call);
         return false;

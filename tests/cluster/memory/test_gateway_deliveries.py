@@ -1,6 +1,7 @@
 """Large replies through the standalone port arrive if the nodes have the room. Otherwise no element is lost."""
 import concurrent.futures
 import contextlib
+import signal
 
 import pytest
 
@@ -8,6 +9,7 @@ from harness.checks import check, expect
 from harness.client_loads import MB
 from harness.connection import Connection
 from harness.memory_limits import fill, limited_shards, pipeline
+from harness.process import suspend
 from harness.waits import await_fact
 
 pytestmark = [pytest.mark.no_sanitizers]
@@ -144,6 +146,35 @@ def test_readers_that_fill_their_gateway():
             with contextlib.suppress(ConnectionError):
                 reader.file.peek(1)
         expect(gateway.ask("PING")[:5], b"+PONG", "the node")
+
+
+@pytest.mark.long
+def test_full_gateway_gets_results_that_have_piled_up():
+    count, size = 24, 1500_000
+    with limited_shards([128], [1024]) as ((gateway,), owner), contextlib.ExitStack() as stack:
+        fill(Connection(gateway), lambda _: ["RPUSH", "{b}ballast", b"b" * 60000], 20)
+        workers = [stack.enter_context(Connection(gateway.standalone)) for _ in range(count)]
+        for worker in workers:
+            worker.send("BLPOP", "{a}", 0)
+        await_blocked(gateway, count)
+        with Connection(owner[0]) as producer:
+            suspend(gateway)
+            try:
+                for _ in range(count):
+                    producer.do("RPUSH", "{a}", b"v" * size)
+            finally:
+                gateway.process.send_signal(signal.SIGCONT)
+        with concurrent.futures.ThreadPoolExecutor(count) as pool:
+            replies = [large_parts(reply)[0] for reply in pool.map(Connection.read, workers)]
+        check(all(reply == size or "OOM" in reply for reply in replies), f"the replies: {replies}")
+        expect(replies.count(size) + owner.do("LLEN", "{a}"), count, "the jobs")
+
+
+@pytest.mark.long
+def test_request_that_its_shard_cannot_read():
+    with limited_shards([1024], [64]) as ((gateway,), _), Connection(gateway.standalone) as client:
+        replies = pipeline(client, [["INCR", "{a}n"], ["SET", "{a}", b"v" * 70 * MB], ["INCR", "{a}n"]])
+        expect([replies[0], replies[1][:4], replies[2]], [1, "-OOM", 2], "only that command fails")
 
 
 @pytest.mark.full

@@ -1,5 +1,6 @@
 /* test_remote_deliveries.c: large replies for a gateway, on nodes that report their free memory. */
 #include "base/memory.h"
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/session/client_memory.h"
 #include "storages/core/keyspace/allowance.h"
 #include "tests/unit/shards/remote_fixture.h"
@@ -146,6 +147,22 @@ Test(remote_deliveries, another_gateway_does_not_decide_for_a_blocked_client) {
     expect_large(client, MB);
 }
 
+Test(remote_deliveries, a_gateway_that_is_heard_again_gets_only_what_fits) {
+    begin_with_limit();
+    struct client *client = block(connect_to(A, true), "BLPOP b 0\r\n");
+    report(B, AMPLE_BYTES);
+    separate(A, B);
+    shard_box_run(&box, 600 * MS);
+    store("RPUSH", MB);
+    report(A, MB);
+    heal();
+    shard_box_run(&box, 500 * MS);
+    EXPECT(length(), ":1");
+    report(A, AMPLE_BYTES);
+    expect_large(client, MB);
+    EXPECT(length(), ":0");
+}
+
 /* A follower with a low limit becomes the leader before the gateway has the results. */
 Test(remote_deliveries, no_node_drops_them_for_its_own_limit) {
     begin(3);
@@ -226,6 +243,63 @@ Test(remote_deliveries, results_wait_for_the_memory_of_both_nodes, .init = begin
     EXPECT(exchange(REMOTE_HELLO), "");
     shard_box_run(&box, 2100 * MS);
     EXPECT(results(), "long");
+}
+
+Test(remote_deliveries, results_that_have_piled_up_go_in_small_messages, .init = begin_peer) {
+    for (uint32_t i = 0; i < 3; i++)
+        store("RPUSH", MB);
+    for (uint32_t i = 0; i < 3; i++) {
+        put(1, "LPOP b");
+        EXPECT(exchange(REMOTE_BATCH), "long");
+    }
+    peer.answers = 0;
+    peer.request.rewinds++;
+    EXPECT(exchange(REMOTE_HELLO), "long long long");
+    cr_expect_eq(peer.answers, 3);
+}
+
+/* Ends a separation in which batches were lost, as if B had lacked the memory to read them. */
+static void heal_without_room(void) {
+    shard_box_run(&box, 20 * MS);
+    set_room(MB);
+    cr_assert_eq(replica_expect_large_packet(shard_box_replica(&box, B), 3 * MB),
+                 LARGE_PACKET_WAIT);
+    heal();
+    shard_box_run(&box, 500 * MS);
+}
+
+Test(remote_deliveries, a_request_that_cannot_be_read_fails_alone) {
+    begin(1);
+    struct client *client = connect_to(A, true), *other = connect_to(A, true);
+    EXPECT(ask(client, "INCR {b}n\r\n"), ":1");
+    struct buffer request = {0};
+    buffer_append_format(&request, "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$%d\r\n%*s\r\n", 3 * MB, 3 * MB,
+                         "");
+    buffer_append_byte(&request, '\0');
+    separate(A, B);
+    send_text(client, request.data);
+    shard_box_run(&box, 20 * MS);
+    send_text(other, "INCR {b}n\r\n");
+    heal_without_room();
+    cr_expect_not_null(strstr(after(MS, client), "-OOM"));
+    EXPECT(after(MS, other), ":2");
+    EXPECT(ask(client, "EXISTS b\r\n"), ":0");
+    buffer_clear(&request);
+}
+
+Test(remote_deliveries, an_element_that_is_put_back_is_never_omitted) {
+    begin(1);
+    store("RPUSH", 2 * MB);
+    struct client *client = connect_to(A, true);
+    replica_set_client_memory_limit(
+        replica_of(client), (struct client_memory_limit){.total_bytes = MB, .is_configured = true});
+    send_text(client, "BLPOP b 0\r\n");
+    AWAIT(is_ending(client));
+    separate(A, B);
+    shard_box_run(&box, 20 * MS);
+    EXPECT(length(), ":0");
+    heal_without_room();
+    EXPECT(length(), ":1");
 }
 
 /* --- reads ------------------------------------------------------------------------------------ */

@@ -12,7 +12,7 @@ from harness.waits import await_fact, wait_until
 
 OLD, NEW = "7.0.15", "8.6.0"
 BEFORE_THE_SETTING = ["--raft-peer-protocol", "21"]
-WITH_THE_SETTING = ["--raft-peer-protocol", "23"]
+WITH_THE_SETTING = ["--raft-peer-protocol", "24"]
 SCRIPT = "return {redis.REDIS_VERSION, redis.call('INFO', 'server'):match('redis_version:([%d.]+)')}"
 
 
@@ -83,7 +83,7 @@ def test_upgrade():
         expect_version(first, OLD, "with an older member")
         check("older version" in first.do("CONFIG", "SET", "redis-version", "8.6.0"), "CONFIG SET is refused")
         restart(old, *WITH_THE_SETTING)
-        await_log(first, "peer protocol version 23")
+        await_log(first, "peer protocol version 24")
         nodes.await_ok(first, "SET key value")
         expect_version(old, OLD, "after the upgrade")
         nodes.await_ok(first, "CONFIG SET redis-version 8.6.0")

@@ -71,7 +71,9 @@ static uint64_t shortage_of_fullest(const struct memory_control *control,
     if (fullest->state == MEMORY_OPEN || !replica_evicts_for_fullest(replica) ||
         !replica_fullest_is_confirmed(replica, control->evicted_index))
         return 0;
-    return (uint64_t)-fullest_member_headroom(fullest) +
+    /* A member of another size may be the exhausted one, and then this one has headroom. */
+    int64_t headroom = fullest_member_headroom(fullest);
+    return (uint64_t)(headroom < 0 ? -headroom : 0) +
            memory_reserve(fullest->process_bytes) / ROUND_RESERVE_SHARE;
 }
 

@@ -24,11 +24,23 @@ struct login login_walk_step(struct login_walk *walk, const struct command *comm
 /* --- changes of users in the same transaction ------------------------------------------------- */
 
 /* Each value outweighs those before it. */
-enum user_change { USER_UNCHANGED, USER_DELETED, USER_MAY_CHANGE };
+enum user_change { USER_UNCHANGED, USER_GETS_RULES, USER_DELETED, USER_MAY_CHANGE };
 
 static bool has_argument(const struct request *request, struct bytes word) {
     for (uint32_t i = 2; i < request->count; i++)
         if (bytes_equal(request->args[i], word)) return true;
+    return false;
+}
+
+/* Whether an ACL SETUSER enables the user or adds a password. */
+static bool may_add_login(const struct request *request) {
+    for (uint32_t i = 3; i < request->count; i++) {
+        struct bytes rule = request->args[i], first = bytes_slice(rule, 0, 1);
+        if (bytes_equal(first, BYTES(">")) || bytes_equal(first, BYTES("#")) ||
+            bytes_equal_ignoring_case(rule, BYTES("on")) ||
+            bytes_equal_ignoring_case(rule, BYTES("nopass")))
+            return true;
+    }
     return false;
 }
 
@@ -42,6 +54,7 @@ static enum user_change change_by(const struct request *request, struct bytes na
     if (strcmp(command->name, "acl|setuser") == 0 || command->id == COMMAND_ID_RAFT_USER ||
         command->id == COMMAND_ID_RAFT_PASSWORD) {
         changes = bytes_equal(request->args[2], name);
+        if (changes && !may_add_login(request)) return USER_GETS_RULES;
     } else if (strcmp(command->name, "config|set") == 0) {
         for (uint32_t i = 2; is_default && i < request->count; i += 2)
             changes |= bytes_equal_ignoring_case(request->args[i], BYTES("requirepass"));
@@ -90,7 +103,8 @@ static struct verdict decide_login(struct replica *replica, struct session *sess
                                     "LOADING this node cannot check the transaction's login yet")
                    : verdict_wait(REASON_STARTUP);
     enum user_change change = find_change(replica, session, deciding->admin, name);
-    if (change == USER_UNCHANGED) return verdict_run();
+    if (change == USER_UNCHANGED || (change == USER_GETS_RULES && login->outcome == LOGIN_REJECTED))
+        return verdict_run();
     /* Such a login sees the users from before the transaction. If it fails only for that reason,
      * the later commands must not run as the connection's user instead. */
     if (!deciding->is_deferred && (login->outcome == LOGIN_ACCEPTED || change == USER_DELETED ||

@@ -163,6 +163,9 @@ Test(multi_logins, a_plain_transaction_is_refused_only_if_its_login_needs_its_ch
     static const struct transaction cases[] = {
         {"ACL SETUSER app >new;AUTH app new;EXISTS b", CHANGED, NULL},
         {"ACL SETUSER new on;AUTH new other;EXISTS b", CHANGED, NULL},
+        {"ACL SETUSER app #00;AUTH app new;EXISTS b", CHANGED, NULL},
+        {"ACL SETUSER app +get NOPASS;AUTH app new;EXISTS b", CHANGED, NULL},
+        {"ACL SETUSER app +get;AUTH app wrong;EXISTS b", "*3 +OK +OUT :0", NULL},
         {"ACL SETUSER app +get;AUTH app pw;EXISTS b", "*3 +OK +IN :0", NULL},
         {"CONFIG SET requirepass new;AUTH default new;EXISTS b", "*3 +OK +OUT :0", NULL},
         {"ACL DELUSER app;AUTH app wrong;EXISTS b", "*3 :1 +OUT :0", NULL},

@@ -34,8 +34,13 @@ int fits(int a, int b) {
 MAIN = """
 int half(int a);
 int fits(int a, int b);
-int main(void) {
-    return half(2) + fits(1, 1) - 2;
+int main(int count, char **arguments) {
+    (void)arguments;
+    half(1 - count);
+    fits(1, 1);
+    fits(2 - count, 1);
+    fits(1, 2 - count);
+    return 0;
 }
 """
 EXPLAINED = """# A comment
@@ -45,15 +50,15 @@ lines: nobody asks for it, and
 
 branches: the same
     fits: a > 0 && b
-rare branches: seldom
-    half: return a / 2
 """
+RARE = EXPLAINED.replace("lines:", "rare lines:").replace("branches:", "rare branches:")
 ONE_FILE = {"raft/all.c": HALF + FITS, "raft/main.c": MAIN}
 TWO_FILES = {"raft/half.c": HALF, "raft/main.c": FITS + MAIN}
 
 
-def judge(files, explained):
-    """(exit status, what is said) of a program that was measured."""
+def judge(files, explained, random_arguments=(), arguments=()):
+    """(exit status, what is said) of a program that was measured as a random and as a deterministic test.
+    With an argument, it reaches all its code."""
     with tempfile.TemporaryDirectory() as root:
         for path, text in {**files, coverage.EXPLANATIONS: explained}.items():
             os.makedirs(os.path.dirname(os.path.join(root, path)), exist_ok=True)
@@ -67,10 +72,12 @@ def judge(files, explained):
             subprocess.run(["cc", "--coverage", "-O0", "-c", "../" + path, "-o", objects[-1]],
                            cwd=build, check=True)
         subprocess.run(["cc", "--coverage", *objects, "-o", "program"], cwd=build, check=True)
-        subprocess.run(["./program"], cwd=build, check=True)
         said = io.StringIO()
         with mock.patch.object(coverage, "ROOT", root), contextlib.redirect_stdout(said), \
                 mock.patch.object(sys, "argv", ["coverage", "--measured"]):
+            subprocess.run(["./program", *random_arguments], cwd=build, check=True)
+            coverage.set_random_counts_aside()
+            subprocess.run(["./program", *arguments], cwd=build, check=True)
             return coverage.main(), said.getvalue()
 
 
@@ -87,8 +94,27 @@ def test_what_is_not_explained_is_named():
     check("branch raft/all.c:11: fits: return a > 0 && b > 0;" in said, said)
 
 
+@pytest.mark.parametrize("explained, random_arguments, arguments, is_stale", [
+    (RARE, [], [], False),
+    (RARE, ["all"], [], False),
+    (RARE, [], ["all"], True),
+    (EXPLAINED, ["all"], [], True),
+    (EXPLAINED, [], ["all"], True),
+], ids=["rare, unreached", "rare, random", "rare, deterministic", "random", "deterministic"])
+def test_a_reached_place_is_stale(explained, random_arguments, arguments, is_stale):
+    status, said = judge(ONE_FILE, explained, random_arguments, arguments)
+    check(status == int(is_stale), said)
+    for place in "half: return -half", "fits: a > 0 && b":
+        check((f"is reached, or is not there: {place}\n" in said) == is_stale, said)
+
+
+def test_what_only_a_random_test_reaches_needs_no_reason():
+    status, said = judge(ONE_FILE, "", random_arguments=["all"])
+    check(status == 0, said)
+
+
 def test_a_rare_place_must_exist():
-    status, said = judge(ONE_FILE, EXPLAINED + "    fits: a > 1000\n")
+    status, said = judge(ONE_FILE, RARE + "    fits: a > 1000\n")
     check(status == 1, said)
     check("is not there: fits: a > 1000\n" in said, said)
 

@@ -439,6 +439,9 @@ static void on_turn_end(struct ev_loop *loop, struct ev_prepare *watcher, int ev
     /* Here, so that sockets that had something were read first (SAFETY 16). */
     if (ev_is_active(&server->event_loop->no_wait)) tick_unless_late(server);
     end_turn(server);
+#ifdef __SANITIZE_ADDRESS__
+    replica_check(server->replica); /* It walks all sessions, which is too slow for a release. */
+#endif
     crash_note_applied(replica_applied_index(server->replica));
     end_watch(server);
 }

@@ -45,7 +45,7 @@ struct round {
     uint64_t seed;
     int node_count, witnesses;
     uint32_t length_ms;
-    const char *read_mode, *log_memory;
+    const char *read_mode, *log_memory, *appendfsync;
     struct nodes *nodes;
     struct wire *wire;
     struct workload *workload;
@@ -72,10 +72,21 @@ static void set_up(struct round *round) {
      * of it on the disk, too, from a snapshot, and files go round. */
     bool is_small = memories != 0;
     round->log_memory = is_small ? "1mb" : "64mb";
-    const char *const options[] = {
-        "--raft-read-mode",  round->read_mode,          "--raft-log-memory",
-        round->log_memory,   "--raft-snapshot-log-min", is_small ? "1mb" : "48mb",
-        "--raft-log-retain", is_small ? "0" : "24mb",   NULL};
+    /* A cluster syncs every write even with everysec, so the oracles allow no loss here either. */
+    round->appendfsync = round->seed % 3 == 1 ? "everysec" : "always";
+    const char *const options[] = {"--raft-read-mode",
+                                   round->read_mode,
+                                   "--raft-log-memory",
+                                   round->log_memory,
+                                   "--raft-snapshot-log-min",
+                                   is_small ? "1mb" : "48mb",
+                                   "--raft-log-retain",
+                                   is_small ? "0" : "24mb",
+                                   "--appendonly",
+                                   "yes",
+                                   "--appendfsync",
+                                   round->appendfsync,
+                                   NULL};
     struct nodes_settings settings = {.count = round->node_count,
                                       .witnesses = round->witnesses,
                                       .disk_mebibytes = DISK_MEBIBYTES,
@@ -202,10 +213,10 @@ static bool run_round(struct lab *lab, const struct options *options, uint64_t s
                       uint32_t length_ms) {
     struct round round = {.lab = lab, .options = options, .seed = seed, .length_ms = length_ms};
     set_up(&round);
-    printf(
-        "seed %llu: %d nodes (witnesses: %d), reads by %s, %s of log in memory, %u s of faults\n",
-        (unsigned long long)seed, round.node_count, round.witnesses, round.read_mode,
-        round.log_memory, length_ms / 1000);
+    printf("seed %llu: %d nodes (witnesses: %d), reads by %s, %s of log in memory, appendfsync %s, "
+           "%u s of faults\n",
+           (unsigned long long)seed, round.node_count, round.witnesses, round.read_mode,
+           round.log_memory, round.appendfsync, length_ms / 1000);
     fflush(stdout);
     bool fine = nodes_await_serving(round.nodes, SERVING_MS);
     if (!fine)

@@ -127,6 +127,46 @@ Test(raft_events, only_the_default_stall_limit_follows_the_election_timeout) {
     }
 }
 
+Test(raft_events, a_configured_stall_limit_ignores_the_election_timeout) {
+    struct raft_config config = config_of(3);
+    config.disk_stall_us = 123456;
+    struct raft *raft = start(config);
+    step(raft, (struct raft_event){
+                   .type = RAFT_EVENT_TIMING, .heartbeat_us = 50000, .election_us = 1000000});
+    cr_expect_eq(raft_disk_stall_us(raft), config.disk_stall_us);
+    raft_destroy(raft);
+}
+
+/* The subtraction must not wrap around, or the leader would be excused forever. */
+Test(raft_events, a_leader_may_be_busy_for_longer_than_the_followers_clock_has_run) {
+    struct raft *raft = start(config_of(3));
+    struct raft_message busy = {.type = RAFT_BUSY, .from = 1, .to = 2, .term = 2};
+    busy.as.busy.busy_us = 5000;
+    busy.as.busy.flags = RAFT_BUSY_LEADS;
+    step(raft, (struct raft_event){.type = RAFT_EVENT_MESSAGE, .now_us = 1000, .message = &busy});
+    cr_expect_eq(raft->leader_excuse.since_us, 1);
+    raft_destroy(raft);
+}
+
+Test(raft_events, the_longest_transfer_timeout_does_not_wrap_around) {
+    struct box box;
+    struct raft *leader = elect(&box);
+    box_transfer(&box, 1, 3, UINT64_MAX);
+    box.now_us += 1000;
+    box_tick(&box, 1);
+    cr_expect_eq(raft_transfer_target(leader), 3);
+    finish(&box);
+}
+
+Test(raft_events, a_transfer_to_any_node_finds_no_target_among_witnesses) {
+    struct box box;
+    struct raft *leader = elect(&box);
+    step(leader, (struct raft_event){.type = RAFT_EVENT_WITNESSES, .nodes = 1 << 2 | 1 << 3});
+    box_transfer(&box, 1, 0, 0);
+    cr_expect_eq(box.nodes[1].refusal, RAFT_REFUSED_NO_TARGET);
+    finish(&box);
+}
+
 /* --- entries -------------------------------------------------------------------------------- */
 
 /* SAFETY 10. The decoder refuses these too, but the core does not rely on that. */
@@ -149,6 +189,24 @@ Test(raft_events, an_invalid_entry_is_divergence) {
             raft, (struct raft_message){.type = RAFT_APPEND, .entries = &entry, .entry_count = 1});
         cr_expect_eq(raft_diverged(raft), !cases[i].is_valid, "%s", cases[i].name);
         cr_expect_eq(raft_last_index(raft), cases[i].is_valid, "%s", cases[i].name);
+        chunk_release(entry.chunk);
+        raft_destroy(raft);
+    }
+}
+
+/* SAFETY 10. */
+Test(raft_events, another_term_before_an_append_is_divergence_only_if_committed) {
+    for (uint64_t commit = 0; commit <= 1; commit++) {
+        struct raft *raft = start(config_of(3));
+        struct entry entry = entry_of(ENTRY_DATA, (struct raft_position){.index = 1, .term = 1});
+        hear_node_1(raft, (struct raft_message){.type = RAFT_APPEND,
+                                                .as.append.commit = commit,
+                                                .entries = &entry,
+                                                .entry_count = 1});
+        hear_node_1(raft,
+                    (struct raft_message){.type = RAFT_APPEND,
+                                          .as.append = {.previous_index = 1, .previous_term = 2}});
+        cr_expect_eq(raft_diverged(raft), commit == 1);
         chunk_release(entry.chunk);
         raft_destroy(raft);
     }

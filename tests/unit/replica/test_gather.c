@@ -87,3 +87,10 @@ Test(gather, tries_again_however_often_it_waited_in_vain) {
     cr_expect_geq(waits, 1000 / (GATHER_PAUSES_MAX + 1));
     cr_expect_leq(waits, 1000 / GATHER_PAUSES_MAX + 8);
 }
+
+Test(gather, the_number_of_expected_commands_does_not_wrap_around) {
+    struct gather gather = {0};
+    struct gather_group many = {.count = UINT32_MAX};
+    gather_note_applied(&gather, many, many, 0);
+    cr_expect_eq(gather_judge(&gather, UINT32_MAX - 1, 0), GATHER_WAITS);
+}

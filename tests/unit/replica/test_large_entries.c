@@ -1,6 +1,7 @@
 /* Large entries on nodes with little free memory (src/replica/consensus/large_entries.h). */
 #include <criterion/criterion.h>
 
+#include "raft/journal/journal_parts.h"
 #include "src/replica/consensus/held_writes.h"
 #include "src/replica/consensus/large_entries.h"
 #include "src/replica/snapshot/snapshot_internal.h"
@@ -295,4 +296,56 @@ Test(large_entries, a_reload_reads_unapplied_entries_back, .init = begin, .fini 
     cr_expect_lt(raft_tail_bytes(replica->raft), CHUNK_SIZE);
     replica_hold(replica, false);
     expect_caught_up(0);
+}
+
+/* Returns with the read of an unapplied entry's body open. */
+static struct replica *begin_to_read_body(void) {
+    struct replica *replica = box.replicas[follower];
+    replica_hold(replica, true);
+    write_large();
+    replica_box_run(&box, SECOND_US); /* The log's last mark is written. */
+    replica_unload(replica);
+    replica_unload_entries(replica);
+    cr_expect_eq(expect_packet(follower), LARGE_PACKET_DISCARD);
+    cr_expect_eq(replica_expect_large_packet(replica, CHUNK_SIZE), LARGE_PACKET_READ);
+    replica_hold(replica, false);
+    for (int i = 0; i < 100000 && replica->reload->phase != RELOAD_BODY; i++)
+        replica_box_run(&box, 10);
+    cr_assert_eq(replica->reload->phase, RELOAD_BODY);
+    return replica;
+}
+
+static void expect_stopped_until_restart(const struct replica *replica,
+                                         struct simulated_disk *sound) {
+    for (int i = 0; i < 1000 && replica_state(replica) == REPLICA_RUNNING; i++)
+        replica_box_run(&box, 10);
+    cr_assert_eq(replica_state(replica), REPLICA_DAMAGED);
+    cr_expect(strstr(replica_trouble(replica), "cannot be read") != NULL, "%s",
+              replica_trouble(replica));
+    cr_expect_eq(storages_db_size(replica->storages, 0), 0);
+    replica_box_kill(&box, follower);
+    simulated_disk_destroy(box.disks[follower]);
+    box.disks[follower] = sound;
+    replica_box_boot(&box, follower);
+    expect_caught_up(0);
+}
+
+Test(large_entries, a_failed_read_of_a_body_stops_the_node, .init = begin, .fini = end) {
+    const struct replica *replica = begin_to_read_body();
+    struct simulated_disk *sound = simulated_disk_copy(box.disks[follower]);
+    simulated_disk_configure(box.disks[follower],
+                             &(struct simulated_disk_config){.read_errors_per_mille = 1000});
+    expect_stopped_until_restart(replica, sound);
+}
+
+Test(large_entries, a_short_read_of_a_body_stops_the_node, .init = begin, .fini = end) {
+    const struct replica *replica = begin_to_read_body();
+    struct simulated_disk *sound = simulated_disk_copy(box.disks[follower]);
+    /* The entry is larger than a segment, so it begins before the one that is still written to. */
+    for (uint32_t i = 0; i < replica->journal->writer.segment; i++) {
+        char name[DISK_NAME_SIZE];
+        segment_name(name, replica->journal->segments[i].sequence);
+        simulated_disk_truncate(box.disks[follower], name, SEGMENT_HEADER_SIZE);
+    }
+    expect_stopped_until_restart(replica, sound);
 }

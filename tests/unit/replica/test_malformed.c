@@ -14,6 +14,9 @@
 #define LARGEST_8 "\xff\xff\xff\xff\xff\xff\xff\x7f"
 #define SMALLEST_8 ZEROS_4 "\0\0\0\x80"
 #define SOURCE_HEAD(step) step "\0" ZEROS_8 ZEROS_8 ZEROS_8 ZEROS_8
+#define MEMORY_REPORT(process, free, shortfall) process free shortfall ZEROS_8 ZEROS_8 "\0\0"
+#define ADD_MEMBER(port, host) ZEROS_8 ZEROS_8 "\1\0\0\1" port ONE_8 ZEROS_8 host
+#define ANY_FILE ZEROS_8 ZEROS_8 ZEROS_8 ZEROS_8 ZEROS_8
 
 enum { SOON_US = 20 * 1000 };
 
@@ -164,7 +167,11 @@ Test(malformed, a_special_record_has_one_form) {
         {RECORD_GUARD, true, 1, BYTES(ZEROS_8)},
         {RECORD_OWN, false, 0},
         {RECORD_OWN, true, 1, BYTES("x")},
+        {RECORD_CLIENT_GONE, true, 0},
+        {RECORD_CLIENT_GONE, false, 1, BYTES("x")},
         {RECORD_ALLOWANCE, false, 0},
+        {RECORD_ALLOWANCE, true, 1, BYTES(ZEROS_8 ZEROS_8 "\0")},
+        {RECORD_ALLOWANCE, false, 1, BYTES(ZEROS_8 ZEROS_8 "\0x")},
         {RECORD_ALLOWANCE, false, 1, BYTES(ZEROS_8)},
         {RECORD_ALLOWANCE, false, 1, BYTES(LARGEST_8 ZEROS_8 "\0")},
         {RECORD_ALLOWANCE, false, 1, BYTES(ZEROS_8 SMALLEST_8 "\0")},
@@ -181,6 +188,58 @@ Test(malformed, a_special_record_has_one_form) {
         cr_expect_eq(command_record_validate(&record, NULL, cases[i].in_group), ERROR_MALFORMED,
                      "row %zu", i);
     }
+}
+
+Test(malformed, a_record_whose_sizes_disagree_stops_the_node) {
+    enum { RECORDS = 8, AT_ID = 4, AT_ARGUMENT_SIZE = COMMAND_RECORD_SIZE };
+    static const struct {
+        size_t at;
+        uint32_t value;
+    } cases[] = {
+        {0, COMMAND_RECORD_SIZE - 1},
+        {AT_ARGUMENT_SIZE, 2},
+        {AT_ARGUMENT_SIZE, 0},
+        {AT_ID, RECORD_EXEC | (uint32_t)RECORD_GROUP << 24},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct batch *batch = replica_open_batch(begin(1));
+        struct command_record incr = {
+            .id = command_find(box.registry, BYTES("incr"))->id, .flags = 2, .count = 1};
+        for (uint32_t k = 0; k < RECORDS; k++)
+            batch_append(batch, &incr, &BYTES("k"), NULL);
+        char *last = batch->image + ENTRY_HEADER_SIZE + batch->body_size / RECORDS * (RECORDS - 1);
+        store_u32(last + cases[i].at, cases[i].value);
+        struct bytes body = bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
+        cr_expect_eq(batch_validate(body, RECORDS, box.registry), ERROR_MALFORMED, "row %zu", i);
+        expect_outcome("malformed command", i);
+    }
+}
+
+Test(malformed, a_command_must_belong_where_its_record_is) {
+    static const struct command container = {
+        .id = 990, .name = "container", .arity = -2, .place = COMMAND_READ};
+    static const struct command_family family = {&container, 1};
+    static const struct {
+        const char *name;
+        bool is_marked, in_group;
+        enum error error;
+    } cases[] = {
+        {"incr", true, true, ERROR_NONE},           {"incr", false, true, ERROR_MALFORMED},
+        {"incr", true, false, ERROR_MALFORMED},     {"get", true, true, ERROR_NONE},
+        {"get", false, false, ERROR_MALFORMED},     {"discard", true, true, ERROR_MALFORMED},
+        {"container", true, true, ERROR_MALFORMED},
+    };
+    replica_box_init(&box, 1);
+    command_registry_add(box.registry, &family);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct command_record record = {
+            .id = command_find(box.registry, bytes_of_text(cases[i].name))->id,
+            .flags = cases[i].is_marked ? 2 | RECORD_IN_GROUP : 2,
+            .count = 1};
+        cr_expect_eq(command_record_validate(&record, box.registry, cases[i].in_group),
+                     cases[i].error, "row %zu", i);
+    }
+    replica_box_clear(&box);
 }
 
 Test(malformed, restrictions_share_a_field_with_the_number_of_arguments) {
@@ -263,6 +322,21 @@ Test(malformed, a_packet_is_refused) {
         {PACKET_THROTTLE, BYTES(ZEROS_4)},
         {PACKET_UNSYNCED, BYTES("\0")},
         {PACKET_SETTLED, BYTES(ZEROS_8)},
+        {PACKET_WITNESS, BYTES(ZEROS_4)},
+        {PACKET_WITNESS, BYTES(LARGEST_8)},
+        {PACKET_DATA_REPORT, BYTES(ZEROS_8)},
+        {PACKET_DATA_REPORT, BYTES(ZEROS_8 ZEROS_8 ZEROS_8 "\0\xff\0\0")},
+        {PACKET_CAPACITY, BYTES(ONE_8 LARGEST_8 LARGEST_8 LARGEST_8)},
+        {PACKET_FREE_MEMORY, BYTES(MEMORY_REPORT(ZEROS_8, ZEROS_8, ZEROS_8))},
+        {PACKET_FREE_MEMORY, BYTES(MEMORY_REPORT(LARGEST_8, ZEROS_8, ZEROS_8))},
+        {PACKET_FREE_MEMORY, BYTES(MEMORY_REPORT(ONE_8, SMALLEST_8, ZEROS_8))},
+        {PACKET_FREE_MEMORY, BYTES(MEMORY_REPORT(ONE_8, ZEROS_8, LARGEST_8))},
+        {PACKET_FREE_MEMORY, BYTES(MEMORY_REPORT(ONE_8, ZEROS_8, ZEROS_8) "\0" LARGEST_8)},
+        {PACKET_OPERATION, BYTES(ZEROS_8 ZEROS_8 "\x11\0\0\0\1")},
+        {PACKET_CHANGE, BYTES(ADD_MEMBER("\0\0", "h"))},
+        {PACKET_CHANGE, BYTES(ADD_MEMBER("\1\0", "\0"))},
+        {PACKET_SNAPSHOT_ASK, BYTES(ANY_FILE ONE_8 "\1\0\0\0")},
+        {PACKET_SNAPSHOT_ASK, BYTES(ANY_FILE ZEROS_8 "\xff\xff\xff\xff")},
     };
     struct replica *leader = begin(3);
     for (size_t i = 0; i < COUNT_OF(cases); i++)
@@ -295,9 +369,11 @@ Test(malformed, a_leader_that_contradicts_a_committed_entry_stops_the_node) {
     replica_box_clear(&box);
 }
 
-Test(malformed, only_batches_can_be_forwarded) {
+Test(malformed, only_batches_of_a_known_version_can_be_forwarded) {
     static const struct entry_header headers[] = {
-        {.type = ENTRY_NOOP}, {.type = ENTRY_DATA, .flags = REPLICA_ENTRY_TICK}};
+        {.type = ENTRY_NOOP},
+        {.type = ENTRY_DATA, .flags = REPLICA_ENTRY_TICK},
+        {.type = ENTRY_DATA, .flags = REPLICA_ENTRY_BATCH, .semantics = 2}};
     struct replica *leader = begin(3);
     for (size_t i = 0; i < COUNT_OF(headers); i++) {
         char body[PACKET_FORWARD_HEAD - 1 + ENTRY_HEADER_SIZE] = {0};
@@ -305,9 +381,60 @@ Test(malformed, only_batches_can_be_forwarded) {
         header.format = ENTRY_FORMAT;
         header.body_hash = hash_bytes(BYTES(""), 0);
         entry_header_write(body + PACKET_FORWARD_HEAD - 1, &header);
-        cr_expect_eq(give(leader, PACKET_FORWARD, bytes_of(body, sizeof(body))), ERROR_MALFORMED);
+        cr_expect_eq(give(leader, PACKET_FORWARD, bytes_of(body, sizeof(body))),
+                     header.semantics == 2 ? ERROR_VERSION : ERROR_MALFORMED);
     }
     expect_outcome(NULL, 0);
+}
+
+Test(malformed, the_reason_of_a_refused_change_must_fit) {
+    enum { HEAD_SIZE = 10 };
+    char body[HEAD_SIZE + REPLICA_REASON_SIZE] = {0};
+    struct replica *leader = begin(3);
+    cr_expect_eq(give(leader, PACKET_CHANGED, bytes_of(body, sizeof(body) - 1)), ERROR_NONE);
+    cr_expect_eq(give(leader, PACKET_CHANGED, bytes_of(body, sizeof(body))), ERROR_MALFORMED);
+    expect_outcome(NULL, 0);
+}
+
+Test(malformed, only_the_current_leader_can_report_a_full_disk) {
+    uint32_t leader = begin(3)->config.raft.id, follower = leader % 3 + 1;
+    struct replica *replica = box.replicas[follower];
+    const struct {
+        uint32_t from;
+        uint64_t term;
+        bool is_believed;
+    } cases[] = {{follower % 3 + 1, replica->known_term, false},
+                 {leader, replica->known_term - 1, false},
+                 {leader, replica->known_term, true}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char body[9] = {[8] = 1};
+        store_u64(body, cases[i].term);
+        cr_expect_eq(replica_receive_full(replica, cases[i].from, bytes_of(body, sizeof(body))),
+                     ERROR_NONE);
+        cr_expect_eq(replica->disk_full->leader_refuses, cases[i].is_believed, "row %zu", i);
+    }
+    replica_box_clear(&box);
+}
+
+Test(malformed, a_node_that_awaits_the_first_data_checks_the_sender) {
+    static const char notice = PACKET_UNSYNCED;
+    static const struct {
+        uint32_t from;
+        struct bytes packet;
+        enum error error;
+    } cases[] = {{2, BYTES(""), ERROR_NONE},
+                 {0, {&notice, 1}, ERROR_FOREIGN},
+                 {RAFT_NODES_MAX + 1, {&notice, 1}, ERROR_FOREIGN}};
+    replica_box_init(&box, 3);
+    box.awaits_snapshot = true;
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, SOON_US);
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect_eq(replica_peer_packet(box.replicas[1], cases[i].from, cases[i].packet, NULL,
+                                         replica_box_moment(&box, 1)),
+                     cases[i].error, "row %zu", i);
+    cr_expect_eq(replica_state(box.replicas[1]), REPLICA_RECOVERING);
+    replica_box_clear(&box);
 }
 
 Test(malformed, a_halt_report_names_its_sender_and_a_known_kind) {

@@ -1,7 +1,7 @@
 /* What operators ask of a cluster, from any node: transfers, barriers, comparing states, timing. */
 #include <criterion/criterion.h>
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/node_internal.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 static struct replica_box box;
@@ -219,6 +219,53 @@ Test(operations, every_node_tells_the_digest_of_its_whole_state_at_one_entry, .f
 /* As a stray bit would, in what no rolling digest sees. */
 static void spoil(uint32_t node) {
     storages_settings(replica_storages(box.replicas[node]))->hash_max_listpack_value++;
+}
+
+/* The box finishes a verification at once, so these cases begin it themselves. */
+static struct replica *make_verification_due(void) {
+    begin_with(1);
+    replica_note_verify(box.replicas[1]);
+    cr_assert(replica_verify_is_due(box.replicas[1]));
+    return box.replicas[1];
+}
+
+Test(operations, one_verification_runs_at_a_time, .fini = end) {
+    struct replica *replica = make_verification_due();
+    uint64_t index = replica_applied_index(replica);
+    replica_verify_begin(replica);
+    replica_note_verify(replica);
+    cr_expect_not(replica_verify_is_due(replica));
+    struct replica_answer answer;
+    cr_assert(await_answer(1, operate(1, (struct replica_operation){REPLICA_VERIFY}), &answer));
+    cr_expect_eq(answer.index, index, "the request joins the one that runs");
+    replica_verify_done(replica, ERROR_IO, 0, replica_box_moment(&box, 1));
+    cr_expect_eq(replica_statistics(replica)->verifications, 0);
+    cr_expect(replica_serves(replica));
+}
+
+Test(operations, a_node_that_has_failed_begins_no_verification, .fini = end) {
+    struct replica *replica = make_verification_due();
+    replica_fail(replica, "a test");
+    cr_expect_not(replica_verify_is_due(replica));
+}
+
+Test(operations, a_node_that_has_failed_reports_no_digest, .fini = end) {
+    struct replica *replica = make_verification_due();
+    replica_verify_begin(replica);
+    replica_fail(replica, "a test");
+    replica_verify_done(replica, ERROR_NONE, 1, replica_box_moment(&box, 1));
+    cr_expect_eq(replica_statistics(replica)->verifications, 0);
+}
+
+Test(operations, forgetting_an_old_one_leaves_the_newer_ones, .fini = end) {
+    begin_with(1);
+    uint64_t oldest = operate(1, (struct replica_operation){REPLICA_KEEP}), newest = oldest;
+    while (newest < oldest + OPERATIONS_MAX)
+        newest = operate(1, (struct replica_operation){REPLICA_KEEP});
+    replica_operation_forget(box.replicas[1], 0);
+    replica_operation_forget(box.replicas[1], oldest);
+    struct replica_answer answer;
+    cr_expect(await_answer(1, newest, &answer));
 }
 
 Test(operations, who_differs_takes_no_part_any_more, .fini = end) {

@@ -177,3 +177,33 @@ Test(prefetch, buffered_input_of_several_clients_runs_only_when_it_is_received) 
         box_client_close(&box, clients[i]);
     replica_box_clear(&box);
 }
+
+Test(prefetch, changes_no_reply_of_a_client_that_it_skips) {
+    static const struct {
+        const char *before, *buffered, *replies;
+    } cases[] = {
+        {"SET a 1\r\n", GET_A, "+OK\r\n$1\r\n1\r\n"},
+        {"MULTI\r\n", GET_A, "+OK\r\n+QUEUED\r\n"},
+        {"", "*1\r\n$1\r\nx\r\n", "-ERR unknown command 'x', with args beginning with: \r\n"},
+    };
+    uint32_t leader = replica_box_begin(&box, 3);
+    for (uint32_t node = 1; node <= 3; node++) {
+        struct box_client *clients[COUNT_OF(cases)];
+        struct session *sessions[COUNT_OF(cases)];
+        for (size_t i = 0; i < COUNT_OF(cases); i++) {
+            clients[i] = replica_box_client(&box, node);
+            sessions[i] = clients[i]->session;
+            box_client_send(&box, clients[i], cases[i].before);
+            buffer_input(clients[i], bytes_of_text(cases[i].buffered));
+        }
+        prefetch_sessions(box.replicas[node], sessions, 1);
+        prefetch_sessions(box.replicas[node], sessions, COUNT_OF(cases));
+        for (size_t i = 0; i < COUNT_OF(cases); i++) {
+            box_client_send(&box, clients[i], "");
+            cr_expect(box_client_expect(&box, clients[i], cases[i].replies),
+                      "row %zu on node %u, leader %u", i, node, leader);
+            box_client_close(&box, clients[i]);
+        }
+    }
+    replica_box_clear(&box);
+}

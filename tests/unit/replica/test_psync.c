@@ -47,6 +47,9 @@ Test(psync, handshakes_tell_what_a_replica_supports) {
         {"Hamok with search",
          "listening-port 1 capa psync2 capa hamok-json-bloom capa hamok-search",
          MODULES | 1U << EFFECTS_NEED_SEARCH},
+        {"Hamok with time series", "listening-port 1 capa psync2 capa hamok-timeseries",
+         1U << EFFECTS_NEED_TIME_SERIES},
+        {"Valkey 9 without a port", "capa eof version 9.1.0", FIELD_EXPIRY | VALKEY_LIBRARY},
         {"Valkey 8", "listening-port 1 capa eof version 8.1.0", VALKEY_LIBRARY},
         {"Valkey 9", "listening-port 1 capa eof version 9.1.0", FIELD_EXPIRY | VALKEY_LIBRARY},
     };

@@ -1439,6 +1439,26 @@ Test(replica, large_arguments_arrive_whole) {
     replica_box_clear(&box);
 }
 
+Test(replica, a_large_argument_may_have_an_empty_or_a_long_key) {
+    static const int key_sizes[] = {0, CHUNK_SIZE / 50};
+    struct replica_box box;
+    struct box_client *client = replica_box_client(&box, replica_box_begin(&box, 1));
+    char *value = make_large('v'), length[32];
+    snprintf(length, sizeof(length), ":%d\r\n", LARGE_SIZE);
+    for (size_t i = 0; i < COUNT_OF(key_sizes); i++) {
+        int size = key_sizes[i];
+        send_large(&box, client, "*3\r\n$3\r\nSET\r\n$%d\r\n%.*s\r\n$%d\r\n%s\r\n", size, size,
+                   value, LARGE_SIZE, value);
+        cr_expect(box_client_expect(&box, client, "+OK\r\n"));
+        send_large(&box, client, "*2\r\n$6\r\nSTRLEN\r\n$%d\r\n%.*s\r\n", size, size, value);
+        cr_expect(box_client_expect(&box, client, length));
+    }
+    expect_large(&box, 1, "\"\"", value);
+    box_client_close(&box, client);
+    memory_release(value);
+    replica_box_clear(&box);
+}
+
 /* Behind a batch that is on its way, others wait in the open one; the large one joins them. */
 Test(replica, a_large_argument_joins_the_open_batch) {
     struct replica_box box;

@@ -843,6 +843,139 @@ Test(replica_members, a_question_that_comes_late_or_twice_does_nothing) {
     replica_box_clear(&box);
 }
 
+/* The leader's answer to a request of a node that knows the newest members, or does not. */
+static struct replica_change_status ask_leader(struct replica_box *box, uint32_t leader,
+                                               struct replica_change change, bool is_current) {
+    struct buffer members = {0}, request = {0};
+    members_encode(members_of(box, leader), &members);
+    buffer_append_u64(&request, 1);
+    buffer_append_u64(&request, hash_bytes(buffer_bytes(&members), 0) + !is_current);
+    buffer_append_format(&request, "%c%c%c%c", change.kind, change.id, 0,
+                         (int)strlen(change.member.host));
+    store_u16(buffer_reserve(&request, 2), (uint16_t)change.member.port);
+    request.size += 2;
+    buffer_append(&request, change.member.uuid, MEMBER_UUID_SIZE);
+    buffer_append_bytes(&request, bytes_of_text(change.member.host));
+    struct replica *replica = box->replicas[leader];
+    cr_assert_eq(replica_accept_change(replica, leader % 3 + 1, buffer_bytes(&request)),
+                 ERROR_NONE);
+    struct replica_packet *answer = replica_next_packet(replica);
+    cr_assert(answer != NULL && answer->head.data[0] == PACKET_CHANGED);
+    struct replica_change_status status = {.state = (uint8_t)answer->head.data[9]};
+    memcpy(status.reason, answer->head.data + 11, answer->head.size - 11);
+    replica_packet_destroy(answer);
+    buffer_clear(&request);
+    buffer_clear(&members);
+    return status;
+}
+
+/* Node 4 is a learner, node 5 has never joined, and node 9 was removed meanwhile. */
+Test(replica_members, the_leader_checks_a_request_against_its_own_members) {
+    static const struct {
+        enum replica_change_kind kind;
+        uint32_t id, at; /* the node whose address and uuid the request has */
+        bool is_current;
+        enum replica_change_state state;
+        const char *reason;
+    } cases[] = {
+        {REPLICA_MOVE, 9, 5, true, REPLICA_CHANGE_REFUSED, "there is no node 9"},
+        {REPLICA_PROMOTE, 9, 5, true, REPLICA_CHANGE_REFUSED, "there is no node 9"},
+        {REPLICA_REPLACE, 9, 5, true, REPLICA_CHANGE_REFUSED, "there is no node 9"},
+        {REPLICA_REPLACE, 9, 4, true, REPLICA_CHANGE_DONE, ""},
+        {REPLICA_REPLACE, 2, 2, true, REPLICA_CHANGE_OPEN, "has not come yet"},
+        {REPLICA_MOVE, 2, 2, true, REPLICA_CHANGE_DONE, ""},
+        {REPLICA_MOVE, 2, 5, false, REPLICA_CHANGE_OPEN, "the newest members"},
+        {REPLICA_PROMOTE, 4, 4, false, REPLICA_CHANGE_OPEN, "the newest members"},
+        {REPLICA_REPLACE, 2, 4, false, REPLICA_CHANGE_OPEN, "the newest members"},
+    };
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3);
+    struct replica_change change = add(&box, 4);
+    cr_assert_eq(replica_box_change(&box, leader, &change).state, REPLICA_CHANGE_DONE);
+    uint64_t index = raft_members_index(box.replicas[leader]->raft);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        change = of_node(cases[i].kind, cases[i].id);
+        change.member = replica_box_member(&box, cases[i].at);
+        struct replica_change_status status = ask_leader(&box, leader, change, cases[i].is_current);
+        cr_expect(status.state == cases[i].state && strstr(status.reason, cases[i].reason) != NULL,
+                  "row %zu: %s", i, status.reason);
+    }
+    cr_expect_eq(raft_members_index(box.replicas[leader]->raft), index);
+    replica_box_clear(&box);
+}
+
+Test(replica_members, a_node_that_is_being_removed_cannot_be_replaced) {
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3), leaving = leader % 3 + 1;
+    box.starved[1] = box.starved[2] = box.starved[3] = true;
+    struct replica_change change = of_node(REPLICA_REMOVE, leaving);
+    (void)replica_change_members(box.replicas[leader], &change, replica_box_moment(&box, leader));
+    replica_box_run(&box, 100 * 1000);
+    cr_assert(raft_members(box.replicas[leader]->raft)->joint);
+    struct replica_change_status status = ask_leader(&box, leader, replace(&box, 4, leaving), true);
+    cr_expect_eq(status.state, REPLICA_CHANGE_REFUSED, "%s", status.reason);
+    replica_box_clear(&box);
+}
+
+Test(replica_members, a_change_that_times_out_keeps_the_leaders_reason) {
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3);
+    struct replica_change change = replace(&box, 4, leader % 3 + 1);
+    uint64_t ticket =
+        replica_change_members(box.replicas[leader], &change, replica_box_moment(&box, leader));
+    struct replica_change_status status = replica_box_await_change(&box, leader, ticket);
+    cr_expect_eq(status.state, REPLICA_CHANGE_LATE);
+    cr_expect_str_eq(status.reason, "the new node has not come yet");
+    replica_box_clear(&box);
+}
+
+Test(replica_members, a_removal_goes_on_without_its_client) {
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3);
+    struct replica_change change = of_node(REPLICA_REMOVE, leader % 3 + 1);
+    uint64_t ticket =
+        replica_change_members(box.replicas[leader], &change, replica_box_moment(&box, leader));
+    replica_change_forget(box.replicas[leader], ticket);
+    replica_change_forget(box.replicas[leader], ticket + 1);
+    cr_expect_eq(replica_box_await_change(&box, leader, ticket).state, REPLICA_CHANGE_DONE);
+    replica_box_clear(&box);
+}
+
+/* The leader may have begun the first change. The second one never left the node. */
+Test(replica_members, a_removed_node_ends_its_open_changes) {
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3), gone = leader % 3 + 1;
+    struct replica *replica = box.replicas[gone];
+    struct replica_change change = of_node(REPLICA_REMOVE, leader), later = add(&box, 4);
+    box.cut[gone] = true;
+    uint64_t sent = replica_change_members(replica, &change, replica_box_moment(&box, gone));
+    expect_removed(&box, leader, gone);
+    replica_box_run(&box, 2000 * 1000);
+    uint64_t unsent = replica_change_members(replica, &later, replica_box_moment(&box, gone));
+    replica_note_removed(replica, raft_members_index(box.replicas[leader]->raft));
+    cr_expect_eq(replica_box_await_change(&box, gone, sent).state, REPLICA_CHANGE_LATE);
+    cr_expect_eq(replica_box_await_change(&box, gone, unsent).state, REPLICA_CHANGE_REFUSED);
+    replica_box_clear(&box);
+}
+
+Test(replica_members, a_report_of_its_removal_needs_a_running_node_and_newer_members) {
+    struct replica_box box;
+    replica_box_begin(&box, 1);
+    grow(&box, 1, 2);
+    struct replica *joiner = box.replicas[2];
+    replica_note_removed(joiner, UINT64_MAX);
+    cr_expect_not(replica_is_removed(joiner), "it is still starting");
+    await_voter(&box, 2);
+    replica_note_removed(joiner, box.joined[2].index - 1);
+    replica_note_removed(joiner, box.joined[2].index);
+    replica_note_removed(joiner, raft_members_index(joiner->raft));
+    cr_expect_not(replica_is_removed(joiner));
+    replica_fail(joiner, "a test");
+    replica_note_removed(joiner, UINT64_MAX);
+    cr_expect_not(replica_is_removed(joiner));
+    replica_box_clear(&box);
+}
+
 /* Bytes from a peer: every cut of a question, and one from the future. */
 Test(replica_members, malformed_questions_are_refused) {
     struct replica_box box;

@@ -239,3 +239,10 @@ Test(memory_plan, never_gives_out_more_than_is_usable) {
         }
     }
 }
+
+Test(smallest_member, without_maxmemory_the_data_and_the_clients_share_all_usable_memory) {
+    const struct memory_plan plan = {.process_bytes = 1 << 30};
+    uint64_t usable = memory_usable(plan.process_bytes);
+    cr_expect_eq(memory_plan_capacity(&plan), usable);
+    cr_expect_eq(memory_plan_for_clients(&plan, 1000), usable - 1000);
+}

@@ -98,6 +98,49 @@ Test(snapshot, a_head_that_says_what_cannot_be_is_refused) {
     }
 }
 
+/* Reads the head of a file in which one field has another value. */
+static enum error peek_with(const char *field, struct bytes value) {
+    enum { MAGIC_SIZE = 9, AUX = 0xfa, LENGTH_32 = 0x80 };
+    struct snapshot_head head = a_head(), back;
+    struct buffer file = written(&head), changed = {0};
+    char *old = memmem(file.data, file.size, field, strlen(field));
+    if (old != NULL) *old = '_';
+    buffer_append(&changed, file.data, MAGIC_SIZE);
+    buffer_append_format(&changed, "%c%c%s%c", AUX, (int)strlen(field), field, LENGTH_32);
+    buffer_append_u32(&changed, __builtin_bswap32((uint32_t)value.size));
+    buffer_append_bytes(&changed, value);
+    buffer_append(&changed, file.data + MAGIC_SIZE, file.size - MAGIC_SIZE - sizeof(uint64_t));
+    enum error error = snapshot_head_peek(buffer_bytes(&changed), &back);
+    if (error == ERROR_NONE) snapshot_head_clear(&back);
+    snapshot_head_clear(&head);
+    buffer_clear(&changed);
+    buffer_clear(&file);
+    return error;
+}
+
+Test(snapshot, every_field_of_the_head_is_validated) {
+    static const char too_many_origins[4097 * 44];
+    static const struct {
+        const char *field;
+        struct bytes value;
+        enum error error;
+    } cases[] = {
+        {"raft-term", BYTES("6"), ERROR_NONE},
+        {"raft-term", BYTES("x"), ERROR_MALFORMED},
+        {"raft-index", BYTES("0"), ERROR_MALFORMED},
+        {"raft-hash", BYTES("0123"), ERROR_MALFORMED},
+        {"raft-hash", BYTES("0123456789abcdeg"), ERROR_MALFORMED},
+        {"raft-cluster", BYTES("00"), ERROR_MALFORMED},
+        {"raft-node", BYTES("00"), ERROR_MALFORMED},
+        {"raft-members", BYTES("\2\0\0\0"), ERROR_VERSION},
+        {"raft-origins", BYTES("x"), ERROR_MALFORMED},
+        {"raft-origins", {too_many_origins, sizeof(too_many_origins)}, ERROR_MALFORMED},
+        {"raft-skips", BYTES("x"), ERROR_MALFORMED},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect_eq(peek_with(cases[i].field, cases[i].value), cases[i].error, "row %zu", i);
+}
+
 Test(snapshot, a_head_with_an_impossible_origin_is_refused) {
     /* Offsets in the file: three origins of nodes, and a remote one. */
     enum { ID = 0, UUID = 8, NONCE = 24, NODE = 40, SIZE = 44, REMOTE = 3 * SIZE };
@@ -432,6 +475,87 @@ Test(snapshot, a_failed_one_leaves_the_present_one_and_is_removed) {
     cr_expect_not(has_file(&box, 1, name));
     cr_expect(replica_box_snapshot(&box, 1));
     box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
+static void expect_rejected(struct replica_box *box, const char *name, uint64_t failures) {
+    replica_box_run(box, 100 * 1000);
+    struct replica_snapshot_status status = replica_snapshot_status(box->replicas[1]);
+    cr_expect_eq(status.failed, failures);
+    cr_expect_eq(status.last_error, ERROR_DAMAGED, "failure %d", (int)failures);
+    cr_expect_not(has_file(box, 1, name) || has_file(box, 1, SNAPSHOT_NAME));
+}
+
+Test(snapshot, a_written_file_must_have_the_expected_end_and_position) {
+    enum { END_SIZE = 9 };
+    struct replica_box box;
+    struct replica *replica = box.replicas[replica_box_begin(&box, 1)];
+    struct snapshots *snapshots = &replica->snapshots;
+    char name[DISK_NAME_SIZE];
+    uint64_t failures = 0;
+    replica_box_write_snapshot(&box, 1, name, ERROR_NONE);
+    simulated_disk_put(box.disks[1], name, snapshots->next_size, BYTES("x"));
+    expect_rejected(&box, name, ++failures);
+
+    replica_box_write_snapshot(&box, 1, name, ERROR_NONE);
+    simulated_disk_flip(box.disks[1], name, snapshots->next_size - END_SIZE, 1);
+    expect_rejected(&box, name, ++failures);
+
+    uint64_t *expected[] = {&snapshots->next.index, &snapshots->next.term, &snapshots->next.hash};
+    for (size_t i = 0; i < COUNT_OF(expected); i++) {
+        replica_box_write_snapshot(&box, 1, name, ERROR_NONE);
+        ++*expected[i];
+        expect_rejected(&box, name, ++failures);
+    }
+
+    snapshot_writer_destroy(replica_snapshot_begin(replica, &(struct snapshot_options){0}, name));
+    replica_snapshot_written(replica, ERROR_NONE, END_SIZE, replica_box_moment(&box, 1));
+    expect_rejected(&box, name, ++failures);
+    cr_expect(replica_box_snapshot(&box, 1));
+    replica_box_clear(&box);
+}
+
+Test(snapshot, a_node_that_has_failed_does_not_finish_one) {
+    struct replica_box box;
+    struct replica *replica = box.replicas[replica_box_begin(&box, 1)];
+    char name[DISK_NAME_SIZE];
+    replica_box_write_snapshot(&box, 1, name, ERROR_NONE);
+    replica_fail(replica, "a test");
+    replica_box_run(&box, 100 * 1000);
+    cr_expect_not(has_file(&box, 1, SNAPSHOT_NAME));
+    replica_box_clear(&box);
+}
+
+/* The long pause after a failed snapshot must not delay the one that replaces the log. */
+Test(snapshot, one_is_soon_due_after_three_failed_reads_of_the_log) {
+    struct replica_box box;
+    struct replica *replica = box.replicas[replica_box_begin(&box, 1)];
+    char name[DISK_NAME_SIZE];
+    replica_box_write_snapshot(&box, 1, name, ERROR_DISK_FULL);
+    for (int failures = 1; failures <= 3; failures++) {
+        replica_note_fetch(replica, ERROR_IO, 1);
+        cr_expect_eq(replica->unreadable_index, failures == 3);
+    }
+    replica_box_run(&box, SNAPSHOT_RETRY_SOON_US);
+    replica_tick(replica, replica_box_moment(&box, 1));
+    cr_expect(replica_snapshot_is_due(replica));
+    replica_box_clear(&box);
+}
+
+/* The first file is needed again, and the list of files to remove has no room for the last one. */
+Test(snapshot, only_the_listed_leftovers_are_removed) {
+    struct replica_box box;
+    struct replica *replica = box.replicas[replica_box_begin(&box, 1)];
+    char names[SNAPSHOT_LEFTOVERS_MAX + 1][DISK_NAME_SIZE];
+    for (uint32_t i = 0; i < COUNT_OF(names); i++) {
+        snapshot_received_name(names[i], i + 1, 0);
+        simulated_disk_put(box.disks[1], names[i], 0, BYTES("x"));
+        replica_snapshots_leave(replica, names[i]);
+    }
+    replica_snapshots_reclaim(replica, names[0]);
+    replica_box_run(&box, 1000 * 1000);
+    for (uint32_t i = 0; i < COUNT_OF(names); i++)
+        cr_expect_eq(has_file(&box, 1, names[i]), i == 0 || i == SNAPSHOT_LEFTOVERS_MAX, "%u", i);
     replica_box_clear(&box);
 }
 

@@ -245,6 +245,64 @@ Test(transfer, power_may_fail_at_every_step, .init = begin, .fini = end) {
     box_client_close(&box, client);
 }
 
+static void copy_snapshot(const struct simulated_disk *from, struct simulated_disk *to) {
+    struct bytes file;
+    cr_assert(simulated_disk_file(from, SNAPSHOT_NAME, &file));
+    simulated_disk_put(to, SNAPSHOT_NAME, 0, file);
+}
+
+/* A former leader has uncommitted entries up to the snapshot's index and beyond. It has received
+ * the file, and crashed before it restarted its log. */
+Test(transfer, a_start_discards_an_uncommitted_log_that_a_received_snapshot_replaces, .init = begin,
+     .fini = end) {
+    uint32_t former = replica_box_leader(&box);
+    box.cut[former] = true;
+    for (int i = 0; i < 30; i++)
+        (void)replica_propose(box.replicas[former], REPLICA_ENTRY_TICK, BYTES(""));
+    replica_box_run(&box, 50 * 1000);
+    uint64_t last = raft_persisted_index(replica_raft(box.replicas[former]));
+    replica_box_kill(&box, former);
+    cr_assert(replica_box_settle(&box));
+    uint32_t leader = replica_box_leader(&box);
+    struct box_client *client = replica_box_client(&box, leader);
+    write_much(client, 0, 3);
+    box_client_close(&box, client);
+    cr_assert(replica_box_snapshot(&box, leader));
+    uint64_t index = replica_snapshot_status(box.replicas[leader]).position.index;
+    cr_assert_lt(index, last);
+    copy_snapshot(box.disks[leader], box.disks[former]);
+    replica_box_boot(&box, former);
+    replica_box_run(&box, 100 * 1000);
+    cr_assert_eq(replica_state(box.replicas[former]), REPLICA_RUNNING);
+    cr_expect_eq(raft_last_index(replica_raft(box.replicas[former])), index);
+    box.cut[former] = false;
+    cr_expect(await_equal());
+}
+
+/* Two histories of one cluster, as after mixing the files of a node with those of a backup. */
+Test(transfer, a_start_refuses_a_snapshot_that_contradicts_its_log) {
+    struct simulated_disk *other = NULL;
+    for (int history = 0; history < 2; history++) {
+        struct box_client *client = replica_box_client(&box, replica_box_begin(&box, 1));
+        write_much(client, 100 * history, 3 + 3 * history);
+        box_client_close(&box, client);
+        if (history == 1) break;
+        cr_assert(replica_box_snapshot(&box, 1));
+        other = simulated_disk_copy(box.disks[1]);
+        end();
+    }
+    replica_box_kill(&box, 1);
+    copy_snapshot(other, box.disks[1]);
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, 100 * 1000);
+    cr_expect_eq(replica_state(box.replicas[1]), REPLICA_DAMAGED);
+    cr_expect_eq(raft_last_index(replica_raft(box.replicas[1])),
+                 replica_snapshot_status(box.replicas[1]).position.index,
+                 "nothing after the snapshot is replayed");
+    simulated_disk_destroy(other);
+    end();
+}
+
 /* SAFETY 12: a cluster that began with data, which one of its founders has. */
 static void put_first_snapshot(uint32_t node, uint64_t now_ms) {
     struct storages *storages = storages_create(1);
@@ -307,6 +365,40 @@ Test(transfer, founders_find_at_once_who_has_the_first_state) {
         cr_assert(replica_box_settle(&box));
         replica_box_clear(&box);
     }
+}
+
+static void begin_to_await_first_state(void) {
+    replica_box_init(&box, 3);
+    box.awaits_snapshot = true;
+    put_first_snapshot(2, box.wall_ms);
+    replica_box_boot_all(&box);
+}
+
+Test(transfer, a_founder_asks_for_the_first_state_when_a_link_comes_up,
+     .init = begin_to_await_first_state, .fini = end) {
+    struct replica *replica = box.replicas[1];
+    for (uint32_t peer = 2; peer <= 3; peer++)
+        replica_peer_link(replica, peer, false, replica_box_moment(&box, 1));
+    replica_box_run(&box, 1000 * 1000);
+    cr_expect_eq(replica->receiver->phase, REPLICA_RECEIVE_NOTHING);
+    cr_expect_eq(replica_state(replica), REPLICA_RECOVERING);
+    replica_peer_link(replica, 2, true, replica_box_moment(&box, 1));
+    cr_expect_eq(replica->receiver->phase, REPLICA_RECEIVE_FETCHING);
+    replica_peer_link(replica, 3, true, replica_box_moment(&box, 1));
+    cr_expect(replica_box_settle(&box));
+}
+
+Test(transfer, a_first_state_that_cannot_be_renamed_is_fetched_again,
+     .init = begin_to_await_first_state, .fini = end) {
+    struct simulated_disk_config disk = {.delay_min_us = 100, .delay_max_us = 400}, full = disk;
+    full.rename_is_full = true;
+    simulated_disk_configure(box.disks[1], &full);
+    replica_box_run(&box, 1000 * 1000);
+    cr_expect_eq(replica_snapshot_status(box.replicas[1]).receives_failed, 1);
+    cr_expect_eq(replica_state(box.replicas[1]), REPLICA_RECOVERING);
+    simulated_disk_configure(box.disks[1], &disk);
+    cr_assert(replica_box_settle(&box));
+    cr_expect(await_equal());
 }
 
 /* A process has turns without a tick, more often than one is due. */
@@ -475,6 +567,73 @@ static struct transfer begin_transfer(void) {
     part_comes(&transfer, 0);
     cr_expect_eq(count_questions(&transfer), RECEIVE_WINDOW);
     return transfer;
+}
+
+Test(transfer, a_part_of_a_file_that_differs_in_any_field_is_ignored, .init = begin, .fini = end) {
+    struct transfer transfer = begin_transfer();
+    struct snapshot_file other;
+    uint64_t *fields[] = {&other.position.index, &other.position.term, &other.position.hash,
+                          &other.size};
+    for (size_t i = 0; i < COUNT_OF(fields); i++) {
+        other = transfer.file;
+        ++*fields[i];
+        cr_expect_eq(give_part(transfer.replica, transfer.leader, other, 100,
+                               bytes_slice(transfer.bytes, 100, 100), false),
+                     ERROR_NONE);
+    }
+    cr_expect_eq(replica_statistics(transfer.replica)->snapshot_parts_received, 1);
+}
+
+Test(transfer, a_file_of_an_impossible_size_is_not_fetched, .init = begin, .fini = end) {
+    static const char zeros[100];
+    static const uint64_t sizes[] = {10, UINT64_MAX};
+    uint32_t leader, behind;
+    struct replica *replica = a_receiver(&leader, &behind);
+    struct raft_wanted wanted = wanted_of(leader);
+    replica_receiver_want(replica, &wanted);
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
+        struct snapshot_file file = {.position = wanted.position, .size = sizes[i]};
+        struct bytes part = bytes_of(zeros, snapshot_part_size(&file, 0, sizeof(zeros)));
+        cr_expect_eq(give_part(replica, leader, file, 0, part, false), ERROR_NONE);
+        cr_expect_eq(replica_snapshot_status(replica).receive_total, 0);
+    }
+}
+
+Test(transfer, only_the_sender_can_withdraw_its_file, .init = begin, .fini = end) {
+    struct transfer transfer = begin_transfer();
+    uint32_t other = other_than(transfer.leader, transfer.behind);
+    cr_expect_eq(say_gone(transfer.replica, other, transfer.file), ERROR_NONE);
+    cr_expect_eq(transfer.replica->receiver->phase, REPLICA_RECEIVE_FETCHING);
+    cr_expect_eq(say_gone(transfer.replica, transfer.leader, transfer.file), ERROR_NONE);
+    cr_expect_eq(transfer.replica->receiver->phase, REPLICA_RECEIVE_NOTHING);
+}
+
+Test(transfer, a_stopping_node_takes_no_part_and_no_offer, .init = begin, .fini = end) {
+    struct transfer transfer = begin_transfer();
+    replica_box_run(&box, 10 * 1000);
+    replica_stop(transfer.replica, replica_box_moment(&box, transfer.behind));
+    part_comes(&transfer, 100);
+    cr_expect_eq(replica_statistics(transfer.replica)->snapshot_parts_received, 1);
+    cr_expect_eq(say_gone(transfer.replica, transfer.leader, transfer.file), ERROR_NONE);
+    struct raft_wanted wanted = wanted_of(transfer.leader);
+    replica_receiver_want(transfer.replica, &wanted);
+    cr_expect_eq(count_questions(&transfer), 0);
+}
+
+Test(transfer, a_sender_drops_requests_beyond_its_queue, .init = begin, .fini = end) {
+    uint32_t leader, behind;
+    (void)a_receiver(&leader, &behind);
+    struct replica *sender = box.replicas[leader];
+    struct snapshot_file file = replica_snapshots_file(sender);
+    struct buffer request = {0};
+    snapshot_file_put(&request, &file);
+    buffer_append_u64(&request, 0);
+    buffer_append_u32(&request, 100);
+    for (uint32_t i = 0; i <= SEND_ASKS_MAX; i++)
+        cr_expect_eq(replica_snapshot_asked(sender, behind, buffer_bytes(&request)), ERROR_NONE);
+    replica_box_run(&box, 1000 * 1000);
+    cr_expect_eq(replica_statistics(sender)->snapshot_parts_sent, SEND_ASKS_MAX);
+    buffer_clear(&request);
 }
 
 /* After a long silence each part has long to come: who waited for that would be left behind. */
@@ -805,6 +964,46 @@ Test(transfer, receipts_that_are_damaged_count_as_far_as_they_go, .init = begin,
     }
 }
 
+/* Parts 2 and 1 arrive in this order, part 1 is noted twice, and the last row names no part. */
+Test(transfer, receipts_count_once_and_in_any_order) {
+    static const uint64_t bad_offsets[] = {50, 100 * 1000 * 1000};
+    for (size_t i = 0; i < COUNT_OF(bad_offsets); i++) {
+        begin();
+        struct transfer transfer = begin_transfer();
+        part_comes(&transfer, 200);
+        part_comes(&transfer, 100);
+        replica_box_run(&box, 10 * 1000);
+        const uint64_t offsets[] = {100, bad_offsets[i]};
+        for (size_t k = 0; k < COUNT_OF(offsets); k++) {
+            struct bytes part = bytes_slice(transfer.bytes, 100, 100);
+            replica_resume_note(transfer.replica, offsets[k],
+                                snapshot_part_check(&transfer.file, offsets[k], part));
+        }
+        replica_box_run(&box, 200 * 1000);
+        end_process(transfer.behind);
+        come_back(transfer.leader, transfer.behind, 3, 3);
+        end();
+    }
+}
+
+Test(transfer, a_start_keeps_the_newest_partial_file_with_plausible_receipts, .init = begin,
+     .fini = end) {
+    static const struct {
+        uint64_t index, receipts_size;
+        bool is_kept;
+    } partial[] = {{20, 100, true}, {10, 100, false}, {30, UINT32_MAX, false}};
+    struct disk_file files[2 * COUNT_OF(partial)] = {0};
+    for (size_t i = 0; i < COUNT_OF(partial); i++) {
+        snapshot_received_name(files[2 * i].name, partial[i].index, 1);
+        snapshot_receipts_name(files[2 * i + 1].name, partial[i].index, 1);
+        files[2 * i + 1].size = partial[i].receipts_size;
+    }
+    replica_resume_find(box.replicas[1],
+                        &(struct disk_completion){.files = files, .file_count = COUNT_OF(files)});
+    for (size_t i = 0; i < COUNT_OF(files); i++)
+        cr_expect_eq(replica_resume_keeps(box.replicas[1], files[i].name), partial[i / 2].is_kept);
+}
+
 /* The sender has given up on it and made another snapshot: of the old one nothing stays. */
 Test(transfer, what_has_come_of_another_file_is_removed, .init = begin, .fini = end) {
     uint32_t leader, behind;
@@ -860,8 +1059,18 @@ static void fail_files(uint32_t node, bool fails) {
     simulated_disk_configure(box.disks[node], &faults);
 }
 
+enum read_fault { READ_FAILS, READ_IS_SHORT, READ_FAULTS };
+
+/* Affects the reads that are open, and later ones. fail_reads() ends READ_FAILS. */
+static void spoil_reads(uint32_t node, const char *name, enum read_fault fault) {
+    if (fault == READ_FAILS)
+        fail_reads(node, true);
+    else
+        simulated_disk_truncate(box.disks[node], name, 10);
+}
+
 /* The receipts, or the parts that they name. */
-static void expect_to_do_without(bool are_receipts_read) {
+static void expect_to_do_without(bool are_receipts_read, enum read_fault fault) {
     uint32_t leader, behind;
     (void)a_receiver(&leader, &behind);
     uint64_t parts = receive_half(behind);
@@ -876,7 +1085,7 @@ static void expect_to_do_without(bool are_receipts_read) {
         replica_box_run(&box, 10);
     }
     cr_assert_eq(receiver->phase, REPLICA_RECEIVE_RESUMING);
-    fail_reads(behind, true);
+    spoil_reads(behind, are_receipts_read ? receiver->name : receiver->receipts.name, fault);
     for (int i = 0; i < 100000 && receiver->phase == REPLICA_RECEIVE_RESUMING; i++)
         replica_box_run(&box, 10);
     cr_assert_eq(receiver->phase, REPLICA_RECEIVE_FETCHING);
@@ -889,11 +1098,44 @@ static void expect_to_do_without(bool are_receipts_read) {
         cr_expect_eq(resumed(behind), 0);
 }
 
-Test(transfer, what_cannot_be_read_of_it_is_asked_for_again, .init = begin, .fini = end) {
-    expect_to_do_without(true);
-    end();
-    begin();
-    expect_to_do_without(false);
+Test(transfer, what_cannot_be_read_of_it_is_asked_for_again) {
+    for (enum read_fault fault = 0; fault < READ_FAULTS; fault++) {
+        for (int are_receipts_read = 0; are_receipts_read <= 1; are_receipts_read++) {
+            begin();
+            expect_to_do_without(are_receipts_read, fault);
+            end();
+        }
+    }
+}
+
+Test(transfer, a_sender_sends_no_part_that_it_could_not_read_whole) {
+    for (enum read_fault fault = 0; fault < READ_FAULTS; fault++) {
+        uint32_t leader, behind;
+        begin();
+        (void)a_receiver(&leader, &behind);
+        spoil_reads(leader, SNAPSHOT_NAME, fault);
+        box.cut[behind] = false;
+        for (int i = 0; i < 1000 && !replica_snapshot_is_due(box.replicas[leader]); i++)
+            replica_box_run(&box, 10 * 1000);
+        cr_assert(replica_snapshot_is_due(box.replicas[leader]));
+        cr_expect_eq(replica_statistics(box.replicas[leader])->snapshot_parts_sent, 0);
+        fail_reads(leader, false);
+        cr_assert(replica_box_snapshot(&box, leader));
+        cr_expect(await_equal());
+        cr_expect_eq(installed(behind), 1);
+        end();
+    }
+}
+
+Test(transfer, it_completes_without_receipts, .init = begin, .fini = end) {
+    uint32_t leader, behind;
+    struct replica *replica = a_receiver(&leader, &behind);
+    (void)receive_half(behind);
+    replica_resume_written(replica, ERROR_DISK_FULL);
+    box.cut[behind] = false;
+    cr_expect(await_equal());
+    cr_expect_eq(installed(behind), 1);
+    cr_expect_eq(replica_snapshot_status(replica).receives_failed, 0);
 }
 
 /* What has come since then nobody could tell: none of it is kept. */
@@ -1137,14 +1379,39 @@ Test(transfer, a_reload_that_does_not_restore_the_state_fails) {
     }
 }
 
-Test(transfer, a_received_file_that_shrinks_is_fetched_again, .init = begin, .fini = end) {
+/* The first pass verifies the file while the node has its data, and the second one loads it. */
+Test(transfer, a_received_file_that_cannot_be_read_whole_is_fetched_again) {
+    for (enum read_fault fault = 0; fault < READ_FAULTS; fault++) {
+        for (int loads = 0; loads <= 1; loads++) {
+            begin();
+            struct cast cast = fall_behind_with_data();
+            run_to_phase(&cast, loads ? REPLICA_RECEIVE_LOADING : REPLICA_RECEIVE_CHECKING);
+            spoil_reads(cast.behind, cast.replica->receiver->name, fault);
+            run_to_phase(&cast, REPLICA_RECEIVE_NOTHING);
+            fail_reads(cast.behind, false);
+            cr_expect_str_eq(replica_snapshot_status(cast.replica).receive_problem,
+                             fault == READ_FAILS ? error_text(ERROR_IO) : "its file is truncated");
+            cr_expect_eq(replica_is_unloaded(cast.replica), loads);
+            cr_expect_eq(installed(cast.behind), 0);
+            cr_expect(await_equal());
+            cr_expect_eq(installed(cast.behind), 1);
+            end();
+        }
+    }
+}
+
+Test(transfer, a_node_that_stops_during_the_install_starts_from_the_file, .init = begin,
+     .fini = end) {
     struct cast cast = fall_behind_with_data();
-    run_to_phase(&cast, REPLICA_RECEIVE_CHECKING);
-    simulated_disk_truncate(box.disks[cast.behind], cast.replica->receiver->name, 100);
-    run_to_phase(&cast, REPLICA_RECEIVE_NOTHING);
-    cr_expect_str_eq(replica_snapshot_status(cast.replica).receive_problem,
-                     "its file is truncated");
+    run_to_phase(&cast, REPLICA_RECEIVE_READY);
+    replica_stop(cast.replica, replica_box_moment(&box, cast.behind));
+    replica_box_run(&box, 100 * 1000);
+    cr_expect(replica_is_stopped(cast.replica));
+    cr_expect_eq(installed(cast.behind), 0);
+    end_process(cast.behind);
+    replica_box_boot(&box, cast.behind);
     cr_expect(await_equal());
+    cr_expect_eq(received(cast.behind), 0);
 }
 
 Test(transfer, a_file_must_end_where_its_sender_said) {

@@ -338,6 +338,60 @@ Test(witness, replaces_a_snapshot_that_its_scrub_finds_corrupt, .init = begin, .
     cr_expect_str_empty(repair.damage);
 }
 
+/* Returns with the scrub's first read of the snapshot open. */
+static const struct witness_scrub *begin_scrub(void) {
+    const struct witness_scrub *scrub = box.replicas[WITNESS]->scrub;
+    write_keys(leader, 5);
+    fetch_now();
+    replica_box_run(&box, scrub->due_us - box.now_us);
+    cr_assert(scrub->phase == SCRUB_SNAPSHOT && scrub->is_reading);
+    return scrub;
+}
+
+static void expect_scrub_to_replace_snapshot(const struct witness_scrub *scrub) {
+    uint64_t made = snapshot_of(WITNESS).made;
+    for (int i = 0; i < 1000 && scrub->phase == SCRUB_SNAPSHOT; i++)
+        replica_box_run(&box, 1);
+    simulated_disk_configure(box.disks[WITNESS], &(struct simulated_disk_config){0});
+    run(3 * SECOND_US);
+    cr_expect_eq(replica_witness_status(box.replicas[WITNESS]).scrub_errors, 1);
+    cr_expect_eq(snapshot_of(WITNESS).made, made + 1);
+    run(SCRUB_US);
+    cr_expect_eq(replica_witness_status(box.replicas[WITNESS]).scrubs, 2);
+    cr_expect_eq(replica_witness_status(box.replicas[WITNESS]).scrub_errors, 1);
+}
+
+Test(witness, replaces_a_snapshot_that_its_scrub_cannot_read, .init = begin, .fini = end) {
+    const struct witness_scrub *scrub = begin_scrub();
+    simulated_disk_configure(box.disks[WITNESS],
+                             &(struct simulated_disk_config){.delay_min_us = 100,
+                                                             .delay_max_us = 400,
+                                                             .read_errors_per_mille = 1000});
+    expect_scrub_to_replace_snapshot(scrub);
+}
+
+Test(witness, replaces_a_snapshot_that_its_scrub_finds_truncated, .init = begin, .fini = end) {
+    const struct witness_scrub *scrub = begin_scrub();
+    simulated_disk_truncate(box.disks[WITNESS], SNAPSHOT_NAME, 10);
+    expect_scrub_to_replace_snapshot(scrub);
+}
+
+Test(witness, its_scrub_ends_when_it_stops_participating, .init = begin, .fini = end) {
+    const struct witness_scrub *scrub = begin_scrub();
+    replica_fail(box.replicas[WITNESS], "a test");
+    run(SECOND_US);
+    cr_expect(!scrub->is_reading && scrub->next == 0);
+}
+
+Test(witness, rejects_a_snapshot_of_another_cluster, .init = begin, .fini = end) {
+    write_keys(leader, 5);
+    box.replicas[WITNESS]->config.cluster[0] ^= 1;
+    replica_snapshot_ask(box.replicas[WITNESS]);
+    run(SECOND_US);
+    cr_expect_str_eq(snapshot_of(WITNESS).receive_problem, "it belongs to another cluster");
+    cr_expect_eq(snapshot_of(WITNESS).position.index, 0);
+}
+
 Test(witness, replaces_a_log_that_its_scrub_finds_corrupt, .init = begin, .fini = end) {
     write_keys(leader, 10);
     const struct disk_file *files;
@@ -385,6 +439,14 @@ Test(witness, two_data_nodes_that_differ_stop_and_it_keeps_its_files, .init = be
 }
 
 /* --- time, settings and roles ----------------------------------------------------------------- */
+
+Test(witness, stays_unfit_to_lead_whatever_its_driver_reports, .init = begin, .fini = end) {
+    replica_set_unfit(box.replicas[WITNESS], 0, replica_box_moment(&box, WITNESS));
+    replica_box_kill(&box, leader);
+    cr_assert(replica_box_settle(&box));
+    cr_expect_eq(replica_box_leader(&box), follower);
+    cr_expect(box.replicas[WITNESS]->disk_full->unfit_told & RAFT_UNFIT_WITNESS);
+}
 
 Test(witness, its_clock_does_not_become_log_time, .init = begin, .fini = end) {
     box.cut[follower] = true;

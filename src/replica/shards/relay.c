@@ -6,7 +6,8 @@
  * messages only when a probe is answered. A slow or dead shard therefore causes no further copies.
  *
  * MESSAGE_RELAY is a ticket (8 bytes) and a batch (relay_entry.h). MESSAGE_RELAYED is that ticket
- * and the position of the last message that need not be sent again.
+ * and the position of the last message that need not be sent again. One more byte follows if a
+ * large message has just found no memory there. Older versions ignore it.
  *
  * All state here belongs to one term of this node's leadership. The serials are the replica's,
  * because they must not restart when the group leaves its cluster and joins it again in one term.
@@ -14,6 +15,7 @@
 #include "src/replica/shards/relay.h"
 
 #include "base/memory.h"
+#include "src/replica/consensus/large_entries.h"
 #include "src/replica/session/session_internal.h"
 #include "storages/core/keyspace/publish.h"
 #include "storages/shards/relay_entry.h"
@@ -237,9 +239,13 @@ static void tend_outgoing(struct replica *replica, uint8_t shard, struct outgoin
 }
 
 static void take_answer(struct replica *replica, struct outgoing *out, uint64_t ticket,
-                        struct relay_position done) {
+                        struct relay_position done, bool lacks_room) {
     struct shard_relay *relay = replica->shard_relay;
     if (done.term != relay->term) return;
+    bool is_lost = out->first != NULL && ticket == out->ticket && out->first->serial > done.serial;
+    /* Each repetition would hold up the link, and the later messages until they expire. */
+    if (is_lost && lacks_room && out->first->messages.size > LARGE_PACKET_BYTES)
+        replica->statistics.publish_relay_dropped += pop_segment(relay, out);
     while (out->first != NULL && out->first->serial + out->first->count - 1 <= done.serial)
         replica->statistics.publish_relayed += pop_segment(relay, out);
     if (ticket == out->ticket) out->ticket = 0;
@@ -308,6 +314,7 @@ static void answer(struct replica *replica, struct incoming *in) {
     struct buffer *body = shards_answer(replica, &in->request, MESSAGE_RELAYED);
     buffer_append_u64(body, in->ticket);
     relay_position_put(in->accepted, body);
+    if (replica->now.now_us < replica->free_memory.lacks_room_until_us) buffer_append_byte(body, 1);
     in->owes_answer = false;
 }
 
@@ -328,7 +335,7 @@ bool relay_receive(struct replica *replica, const struct shard_envelope *envelop
     if (envelope->kind == MESSAGE_RELAY)
         take_batch(replica, envelope, peer, ticket, batch);
     else
-        take_answer(replica, &peer->out, ticket, done);
+        take_answer(replica, &peer->out, ticket, done, wire.rest.size > 0);
     return true;
 }
 

@@ -298,6 +298,29 @@ Test(relay, passes_a_large_message_and_counts_an_oversized_one) {
     end();
 }
 
+/* The first copy is lost, as if the receiver had discarded it. */
+Test(relay, drops_only_a_large_message_that_finds_no_memory) {
+    static const struct {
+        size_t size;
+        bool lacks_room;
+        uint64_t dropped;
+    } cases[] = {{3 << 20, false, 0}, {1 << 20, true, 0}, {3 << 20, true, 1}};
+    begin(2, 1);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        box.is_cut[B] = true;
+        publish_bytes(cases[i].size);
+        shard_box_run(&box, 20 * MS);
+        EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("1")), ":0");
+        shard_box_replica(&box, B)->free_memory.lacks_room_until_us =
+            cases[i].lacks_room ? UINT64_MAX : 0;
+        box.is_cut[B] = false;
+        shard_box_run(&box, SECOND);
+        cr_expect_eq(statistics_of(A)->publish_relay_dropped, cases[i].dropped, "%zu", i);
+        cr_expect_eq(statistics_of(A)->publish_relayed, 2 * (i + 1) - cases[i].dropped, "%zu", i);
+    }
+    end();
+}
+
 Test(relay, waits_for_a_shard_whose_disk_is_full) {
     begin(2, 1);
     struct client *reader = subscribe(B, 1), *writer = connect_to(A, 1);

@@ -163,7 +163,9 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         if (UNLIKELY(replica->remote != NULL)) gateway_tend(replica);
         if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
         script_uses_tend(replica); /* before a batch that may evict those scripts */
-        if (replica_wants_to_seal(replica)) replica_seal(replica);
+        if (replica_wants_to_seal(replica))
+            replica_seal(replica,
+                         results_waiter_class(replica, proposer_open_bytes(&replica->proposer)));
         replica->turn_had_input = false;
         replica->more_to_free = storages_free_some(replica->storages, FREED_BY_TURN);
         replica->more_to_free |= storages_build_slot_index(replica->storages, INDEXED_BY_TURN);

@@ -53,7 +53,7 @@ enum replica_obstacle replica_obstacle(const struct replica *replica);
  * without input, UINT64_MAX if that hangs on something else. */
 bool replica_wants_to_seal(const struct replica *replica);
 uint64_t replica_seal_deadline_us(const struct replica *replica);
-void replica_seal(struct replica *replica);
+void replica_seal(struct replica *replica, uint8_t waiter_class);
 /* Seals and sends a batch other than the open one. */
 void replica_seal_batch(struct replica *replica, struct batch *batch);
 /* Sends all batches of the window from this number on to the leader (or proposes them). */
@@ -166,10 +166,10 @@ uint64_t replica_ask_for_index(struct replica *replica);
 /* For a new open batch: reserves its first record, if this node has a limit. */
 void deferral_open_batch(struct replica *replica, struct batch *batch);
 /* Fills that record in, just before the batch is sealed. */
-void deferral_seal_batch(struct replica *replica, struct batch *batch);
+void deferral_seal_batch(struct replica *replica, struct batch *batch, uint8_t waiter_class);
 /* The same for a remote origin's batch. `retries`: some of its commands were deferred before. */
 void deferral_seal_remote_batch(struct replica *replica, struct batch *batch, bool retries,
-                                uint8_t sender_class);
+                                uint8_t sender_class, uint8_t waiter_class);
 /* With `is_holding`: whether the open batch may be sealed now. */
 bool deferral_may_retry(const struct replica *replica);
 /* With `is_holding`, at the end of a turn: lets RAFT EVICT overtake the commands that wait. */

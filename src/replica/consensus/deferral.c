@@ -42,7 +42,8 @@ void deferral_open_batch(struct replica *replica, struct batch *batch) {
 }
 
 static void write_allowance(const struct replica *replica, struct batch *batch,
-                            enum allowance_kind kind, bool retries_gate, uint8_t sender_class) {
+                            enum allowance_kind kind, bool retries_gate, uint8_t sender_class,
+                            uint8_t waiter_class) {
     if (!batch->has_allowance) return;
     const struct deferral *deferral = &replica->deferral;
     char *record = batch->image + ENTRY_HEADER_SIZE;
@@ -65,21 +66,22 @@ static void write_allowance(const struct replica *replica, struct batch *batch,
     struct memory_gate gate = fullest_member_gate(replica);
     gate.is_retry = retries_gate;
     gate.sender_class = sender_class;
+    gate.waiter_class = waiter_class;
     char saved[MEMORY_GATE_SIZE];
     memory_gate_write(&gate, saved);
     memcpy(argument + ALLOWANCE_ARGUMENT_SIZE, saved, gate_size);
 }
 
-void deferral_seal_batch(struct replica *replica, struct batch *batch) {
+void deferral_seal_batch(struct replica *replica, struct batch *batch, uint8_t waiter_class) {
     const struct deferral *deferral = &replica->deferral;
     enum allowance_kind kind = ALLOWANCE_FIRST;
     if (deferral->is_holding) kind = deferral->is_full ? ALLOWANCE_REFUSING : ALLOWANCE_RETRY;
-    write_allowance(replica, batch, kind, deferral->is_holding, 0);
+    write_allowance(replica, batch, kind, deferral->is_holding, 0, waiter_class);
 }
 
 /* A gateway retries by itself, also while eviction is still making room. */
 void deferral_seal_remote_batch(struct replica *replica, struct batch *batch, bool retries,
-                                uint8_t sender_class) {
+                                uint8_t sender_class, uint8_t waiter_class) {
     const struct deferral *deferral = &replica->deferral;
     enum allowance_kind kind = ALLOWANCE_FIRST;
     if (retries && !deferral->is_full) kind = ALLOWANCE_RETRY;
@@ -88,7 +90,7 @@ void deferral_seal_remote_batch(struct replica *replica, struct batch *batch, bo
         kind = ALLOWANCE_REFUSING;
     write_allowance(replica, batch, kind,
                     retries && fullest_member_permits_retry(replica, deferral->remote_index),
-                    sender_class);
+                    sender_class, waiter_class);
 }
 
 bool deferral_may_retry(const struct replica *replica) {

@@ -233,11 +233,11 @@ static void release_attachments(struct batch *batch) {
     }
 }
 
-void replica_seal(struct replica *replica) {
+void replica_seal(struct replica *replica, uint8_t waiter_class) {
     if (!proposer_has_open_records(&replica->proposer)) return;
     struct batch *batch = proposer_take_open(&replica->proposer);
     gather_note_sealed(&replica->gather, batch_commands(batch), batch->opened_us);
-    deferral_seal_batch(replica, batch);
+    deferral_seal_batch(replica, batch, waiter_class);
     replica->deferral.is_holding = false;
     replica_seal_batch(replica, batch);
 }

@@ -366,7 +366,6 @@ struct memory_gate fullest_member_gate(const struct replica *replica) {
                                     intake_within(smaller(full_bytes, fullest->exhausted_bytes)),
                                 .exhausted_room = intake_within(fullest->exhausted_bytes),
                                 .delivery_bytes = delivery_bytes_of(replica, fullest),
-                                .waiter_class = replica->free_memory.waiter_class,
                                 .has_new_gateways = replica->free_memory.has_new_gateways};
 }
 

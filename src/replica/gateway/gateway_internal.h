@@ -129,6 +129,7 @@ struct route {
     uint64_t hello_us;        /* when the last one was sent; 0: the next one is due */
     uint64_t unanswered_us;   /* when the oldest one without a status was sent; 0: there is none */
     uint64_t unusable_us;     /* since when queued writes could not be sealed; 0: they can */
+    uint64_t crowded_us;      /* when unread deliveries last left no memory for a message */
     bool is_full, is_stalled; /* by its last status */
     uint8_t copies, synced_copies; /* likewise */
 

@@ -405,13 +405,21 @@ static void tend_reads(struct replica *replica, struct route *route) {
         fail_flight(replica, &route->read_flights, OUTCOME_REFUSED, route_refusal(replica, route));
 }
 
+/* The message may have popped elements, and fits once the clients have read theirs or left. */
+static bool waits_for_readers(const struct replica *replica) {
+    return replica->now.now_us < replica->free_memory.lacks_room_until_us &&
+           replica->client_memory.owed_bytes > LARGE_PACKET_BYTES;
+}
+
 static void tend_origin(struct replica *replica, struct route *route) {
     uint64_t now_us = replica->now.now_us;
     uint64_t limit_us =
         INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_ROUTE_AFTER_TIMEOUT)
             ? MISSED_HELLOS * replica->config.shards.retry_us
             : replica->config.sealed_wait_us;
-    if (route->batches != NULL && replica_has_waited(replica, route->batches->began_us, limit_us))
+    if (waits_for_readers(replica)) route->crowded_us = now_us;
+    if (route->batches != NULL && replica_has_waited(replica, route->batches->began_us, limit_us) &&
+        replica_has_waited(replica, route->crowded_us, limit_us))
         route_lose_origin(replica, route, "its shard did not answer in time");
     if (silence_us(replica, route) >= replica_patience_us(replica, replica->config.silence_us))
         blocking_release(replica, route,

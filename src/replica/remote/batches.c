@@ -6,6 +6,7 @@
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/driver_checks.h"
 #include "src/replica/state/request_record.h"
+#include "storages/core/delivery/delivery.h"
 
 static void append_returned(struct batch *batch, const struct remote_unit *unit,
                             const struct unit_return *returned) {
@@ -44,11 +45,18 @@ static enum return_reason check_memory(struct replica *replica,
     return is_final ? RETURN_TOO_LARGE : RETURN_NO_MEMORY;
 }
 
+static bool may_deliver(const struct replica *replica, const struct remote_unit *unit) {
+    const struct command *command = command_by_id(replica->config.registry, unit->first.id);
+    if (command == NULL) return unit->first.id == RECORD_EXEC;
+    return command_delivers(command) || (command->flags & COMMAND_SCRIPTED) != 0;
+}
+
 static bool append_units(struct replica *replica, const struct remote_origin *origin,
                          const struct remote_request *request, struct batch *batch) {
     struct unit_reader reader = {.from = &origin->peer, .request = request};
     reader.rest = request->records;
     bool fits = forwarded_records_fit(replica, request->records);
+    bool is_congested = results_are_congested(origin);
     if (fits) batch_reserve(batch, request->records.size + 2 * (size_t)COMMAND_RECORD_SIZE);
     deferral_open_batch(replica, batch);
     for (struct remote_unit unit; unit_reader_next(replica, &reader, &unit);) {
@@ -57,6 +65,9 @@ static bool append_units(struct replica *replica, const struct remote_origin *or
         struct unit_return returned =
             is_omitted ? (struct unit_return){.reason = RETURN_TOO_LARGE}
                        : unit_reader_check(replica, &reader, &unit, &has_valid_slots);
+        /* The gateway gets this result after the deliveries, and then reports its room anew. */
+        if (UNLIKELY(is_congested) && returned.reason == RETURN_NONE && may_deliver(replica, &unit))
+            returned.reason = RETURN_BEHIND;
         if (returned.reason == RETURN_NONE && !fits)
             returned.reason = (uint8_t)check_memory(replica, request, batch, &unit);
         if (returned.reason == RETURN_NONE) {
@@ -68,7 +79,7 @@ static bool append_units(struct replica *replica, const struct remote_origin *or
         append_returned(batch, &unit, &returned);
     }
     deferral_seal_remote_batch(replica, batch, (request->flags & REQUEST_RETRIES) != 0,
-                               origin->room_class);
+                               origin->room_class, results_waiter_class(replica, batch->body_size));
     return !reader.is_malformed;
 }
 

@@ -97,6 +97,10 @@ size_t results_acknowledge(struct replica *replica, struct remote_origin *origin
 /* The next blocks to send, which then count as sent. Sets `after` and `through`. */
 struct bytes results_take_unsent(struct replica *replica, struct remote_origin *origin,
                                  struct remote_status *status);
+/* Whether its gateway has to take earlier deliveries before its free memory can decide another. */
+bool results_are_congested(const struct remote_origin *origin);
+/* The waiter_class for the gate of a batch of this size that this node is about to propose. */
+uint8_t results_waiter_class(const struct replica *replica, size_t batch_bytes);
 bool results_are_kept(const struct remote_origin *origin);
 bool results_have_unsent(const struct remote_origin *origin);
 void results_rewind(struct remote_origin *origin);

@@ -9,6 +9,7 @@
 #include "src/replica/consensus/large_entries.h"
 #include "src/replica/remote/remote_internal.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/waiters.h"
 
 enum {
     LIMIT_MIN_BYTES = 32 << 20, /* unless the node lacks the memory */
@@ -238,6 +239,50 @@ void results_add_letter(struct replica *replica, uint64_t id, const struct lette
     letter_put(letter, &origin->blocks);
     result_end(&origin->blocks, mark);
     end_result(replica, origin, mark, is_answer && meter->gate.gateway_bytes > 0);
+}
+
+/* --- congestion ------------------------------------------------------------------------------- */
+
+/* The room that a gateway reports does not count the deliveries that are on their way to it. */
+static bool outdates_room(uint64_t bytes, uint8_t room_class) {
+    return bytes > LARGE_PACKET_BYTES && bytes > gateway_room_bytes(room_class) / 2;
+}
+
+bool results_are_congested(const struct remote_origin *origin) {
+    return outdates_room(origin->owed_bytes, origin->room_class);
+}
+
+/* A silent gateway gets no more answers, so it must not hold up the others. */
+static uint64_t most_owed(const struct replica *replica) {
+    const struct remote *remote = replica->remote;
+    const struct waiters *waiters = storages_waiters(replica->storages);
+    uint64_t most = 0;
+    for (uint32_t i = 0; remote != NULL && i < remote->origin_count; i++) {
+        const struct remote_origin *origin = remote->origins[i];
+        if (origin->owed_bytes > most && !waiters_is_silent(waiters, origin->id))
+            most = origin->owed_bytes;
+    }
+    return most;
+}
+
+/* A follower's own batches may not be in its log yet. */
+static uint64_t unapplied_bytes(const struct replica *replica) {
+    uint64_t bytes = replica->leading ? 0 : replica->proposer.inflight_bytes;
+    struct entry entry;
+    for (uint64_t index = replica->applied_index + 1; raft_entry_at(replica->raft, index, &entry);
+         index++)
+        bytes += entry_size(entry.image);
+    return bytes;
+}
+
+/* Earlier entries may push elements that become deliveries, each with an undo. In the lowest class,
+ * a large answer does not fit, and its gateway sends the command again. */
+uint8_t results_waiter_class(const struct replica *replica, size_t batch_bytes) {
+    uint8_t class = replica->free_memory.waiter_class;
+    if (class == 0 || !replica->free_memory.has_new_gateways) return class;
+    uint64_t bytes = most_owed(replica);
+    if (batch_bytes > ALLOWANCE_MINIMUM_BYTES) bytes += 2 * unapplied_bytes(replica);
+    return outdates_room(bytes, class) ? gateway_room_class(0) : class;
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */

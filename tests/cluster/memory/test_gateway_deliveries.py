@@ -135,6 +135,27 @@ def test_workers_that_fill_their_gateway(pop):
 
 
 @pytest.mark.long
+def test_blocked_workers_that_read_nothing_hold_up_nobody():
+    """Their jobs become ready faster than the gateway can report its memory."""
+    count, size = 16, 8 * MB
+    with limited_shards([128], [2048]) as ((gateway,), owner), contextlib.ExitStack() as stack:
+        for _ in range(count):
+            store(owner, "RPUSH {a}staged", size)
+        workers = [stack.enter_context(Connection(gateway.standalone)) for _ in range(count)]
+        for worker in workers:
+            worker.send("BLPOP", "{a}", 0)
+        await_blocked(gateway, count)
+        with Connection(owner[0]) as producer:
+            for _ in range(count):
+                producer.ask("EVAL redis.call('LMOVE',KEYS[1],KEYS[2],'LEFT','RIGHT') 2 {a}staged {a}")
+        with Connection(gateway.standalone) as bystander:
+            expect(bystander.ask("INCR {a}n"), 1, "another client")
+        replies = [part for worker in workers for part in large_parts(worker.read())]
+        check(all(reply == size or "OOM" in reply for reply in replies), f"the replies: {replies}")
+        expect(replies.count(size) + owner.do("LLEN", "{a}"), count, "the jobs")
+
+
+@pytest.mark.long
 def test_readers_that_fill_their_gateway():
     """Some may be evicted, but the node survives."""
     with limited_shards([128], [1024]) as ((gateway,), owner), contextlib.ExitStack() as stack:

@@ -84,9 +84,9 @@ Test(deferral, skips_later_batches_also_after_a_snapshot) {
     struct replica *replica = box.replicas[client->node];
     box.cut[client->node] = true;
     box_client_send(&box, client, GROW("a") "SET k 1\r\n");
-    replica_seal(replica);
+    replica_seal(replica, 0);
     box_client_send(&box, client, "DEL k\r\n");
-    replica_seal(replica);
+    replica_seal(replica, 0);
     cr_assert_eq(replica->proposer.inflight_count, 2);
     box.cut[client->node] = false;
     replica_resend(replica, 0);

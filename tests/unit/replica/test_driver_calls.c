@@ -223,7 +223,7 @@ Test(driver_calls, a_write_is_synced_only_after_the_disk_has_it, .init = begin_o
     uint64_t index = replica_applied_index(replica) + 1;
     box_client_send(&box, client, "SET a 1\r\n");
     cr_expect_not(replica_sync_through(replica, index));
-    replica_seal(replica);
+    replica_seal(replica, 0);
     cr_expect(replica_has_batch_in_flight(replica));
     exchange("", "+OK\r\n");
     cr_expect_not(replica_has_batch_in_flight(replica));
@@ -948,7 +948,7 @@ Test(driver_calls, a_local_read_waits_for_the_write_before_it, .init = begin_thr
     restart(read_locally);
     cr_assert(replica_box_settle(&box));
     box_client_send(&box, client, "SET a 1\r\n");
-    replica_seal(replica);
+    replica_seal(replica, 0);
     exchange("EXISTS a\r\n", "+OK\r\n:1\r\n");
 }
 

@@ -407,7 +407,7 @@ Test(pause, a_postponed_write_stays_behind_a_command_that_passed) {
             cr_assert(replica->proposer.postponed != NULL && replica->proposer.open != NULL);
             replica_hold(replica, true);
             box_client_send(&box, clients[leader], next[i / 2]);
-            replica_seal(box.replicas[leader]);
+            replica_seal(box.replicas[leader], 0);
             exchange(leader, "", "+OK\r\n");
         } else {
             exchange(leader, next[i / 2], "+OK\r\n");
@@ -475,7 +475,7 @@ Test(pause, pipelined_writes_run_in_order_whenever_it_begins_and_ends, .init = b
         snprintf(command, sizeof(command), "SETRANGE a %d x\r\n", i - 1);
         buffer_append_format(&expected, ":%d\r\n", i);
         box_client_send(&box, clients[node], command);
-        if (replica_can_seal(replica)) replica_seal(replica);
+        if (replica_can_seal(replica)) replica_seal(replica, 0);
         uint64_t choice = random_next(&random) % 12;
         if (choice < COUNT_OF(pauses)) box_client_send(&box, clients[leader], pauses[choice]);
         replica_box_run(&box, random_next(&random) % (i % 10 == 0 ? 20000 : 400));
@@ -532,7 +532,8 @@ Test(pause, mixed_pipelines_keep_their_order) {
                     .room_bytes = room, .overshoot_bytes = 1 << 30, .evicts = true};
                 replica_report_memory(replica, &memory);
             }
-            if (replica_can_seal(replica) && !replica->deferral.is_holding) replica_seal(replica);
+            if (replica_can_seal(replica) && !replica->deferral.is_holding)
+                replica_seal(replica, 0);
             uint64_t choice = random_next(&random) % 16;
             if (choice < COUNT_OF(pauses)) box_client_send(&box, clients[leader], pauses[choice]);
             if (choice >= 13) replica_hold(replica, choice == 13);
@@ -568,7 +569,7 @@ Test(pause, paused_writes_hold_no_more_memory_than_the_log_may_have, .init = beg
     replica_raft(replica)->config.tail_bytes_max = limit;
     for (int i = 0; i < 20; i++) {
         box_client_send(&box, clients[leader], "CLIENT PAUSE 2 WRITE\r\n");
-        replica_seal(replica);
+        replica_seal(replica, 0);
         box_client_send(&box, writer, "SET k v\r\n");
         cr_expect(box_client_expect(&box, clients[leader], "+OK\r\n"));
         cr_expect(box_client_expect(&box, writer, "+OK\r\n"));

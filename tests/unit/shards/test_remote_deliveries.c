@@ -225,6 +225,115 @@ Test(remote_deliveries, a_full_node_expects_their_memory_back_for_a_moment, .ini
     }
 }
 
+/* --- congestion ------------------------------------------------------------------------------- */
+
+enum { JOB_BYTES = 3 * MB, WORKERS = 3 };
+
+/* The peer has room for one job, and acknowledges nothing by itself. */
+static void begin_small_peer(uint32_t nodes) {
+    begin(nodes);
+    open_origin(B);
+    report(B, AMPLE_BYTES);
+    peer.request.flags = (uint8_t)(gateway_room_class(6 * MB) << REQUEST_ROOM_SHIFT);
+}
+
+static void block_workers(void) {
+    for (uint64_t client = 1; client <= WORKERS; client++)
+        put(client, "BLPOP b 0");
+    EXPECT(exchange(REMOTE_BATCH), "blocked blocked blocked");
+}
+
+static void push_through(struct client *producer) {
+    char *job = memory_allocate_zeroed(JOB_BYTES);
+    const struct bytes args[] = {BYTES("RPUSH"), BYTES("b"), bytes_of(job, JOB_BYTES)};
+    shard_box_send(&box, B, producer->box, args, COUNT_OF(args));
+    cr_assert_eq(next(producer)[0], ':');
+    memory_release(job);
+}
+
+Test(remote_deliveries, unacknowledged_answers_count_in_the_gate_of_a_follower) {
+    begin_small_peer(3);
+    block_workers();
+    struct client *producer = connect_to(B, false);
+    for (uint32_t i = 0; i < WORKERS; i++) {
+        (void)exchange(REMOTE_HELLO);
+        push_through(producer);
+    }
+    EXPECT(length(), ":2");
+}
+
+Test(remote_deliveries, unapplied_pushes_count_as_answers) {
+    begin_small_peer(1);
+    block_workers();
+    char *job = memory_allocate_zeroed(JOB_BYTES);
+    for (uint32_t i = 0; i < WORKERS; i++, peer.status.logged++) {
+        put_command((struct command_record){.client = 9}, "RPUSH b", bytes_of(job, JOB_BYTES));
+        cr_assert_eq(deliver(REMOTE_BATCH), ERROR_NONE);
+    }
+    memory_release(job);
+    end_turn();
+    AWAIT(origins_find_remote(&target()->origins, NONCE)->last == 1 + WORKERS);
+    EXPECT(length(), ":2");
+}
+
+Test(remote_deliveries, a_pop_waits_until_earlier_deliveries_are_acknowledged) {
+    begin_small_peer(1);
+    for (uint32_t i = 0; i < WORKERS; i++)
+        store("RPUSH", JOB_BYTES);
+    report(B, AMPLE_BYTES);
+    put(1, "BLPOP b 0");
+    EXPECT(exchange(REMOTE_BATCH), "long");
+    put(2, "LPOP b");
+    put(3, "EVAL return(redis.call([[LPOP]],KEYS[1])) 1 b");
+    put_record((struct command_record){.id = RECORD_CLIENT_GONE, .flags = 2, .client = 4}, NULL);
+    put(5, "LLEN b");
+    EXPECT(exchange(REMOTE_BATCH), "behind behind :2");
+    peer.request.received = peer.status.through;
+    put(2, "LPOP b");
+    EXPECT(exchange(REMOTE_BATCH), "long");
+}
+
+Test(remote_deliveries, a_silent_gateway_does_not_return_the_blocked_clients_of_others) {
+    begin_small_peer(1);
+    store("RPUSH", JOB_BYTES);
+    put(1, "BLPOP b 0");
+    EXPECT(exchange(REMOTE_BATCH), "long");
+    struct client *client = block(connect_to(A, true), "BLPOP b 0\r\n");
+    cr_expect_eq(results_waiter_class(target(), 0), gateway_room_class(0));
+    shard_box_run(&box, 500 * MS);
+    cr_expect_eq(results_waiter_class(target(), 0), gateway_room_class(6 * MB));
+    store("RPUSH", MB);
+    expect_large(client, MB);
+}
+
+/* The results are lost on the way, as if the gateway had discarded them. */
+Test(remote_deliveries, a_gateway_keeps_its_origin_while_unread_deliveries_fill_it) {
+    static const struct {
+        size_t unread_bytes;
+        const char *reply;
+    } cases[] = {{JOB_BYTES, "$1 x"}, {0, "-UNKNOWN"}};
+    begin(1);
+    struct client *client = connect_to(A, true);
+    struct replica *gateway = replica_of(client);
+    gateway->config.sealed_wait_us = SECOND;
+    gateway->config.measure_room = measure_room;
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        EXPECT(ask(client, "RPUSH b x\r\n"), ":1");
+        box.unreachable[B] = 1u << A;
+        send_text(client, "LPOP b\r\n");
+        gateway->client_memory.owed_bytes += cases[i].unread_bytes;
+        for (uint32_t tries = 0; tries < 4; tries++) {
+            cr_assert_eq(replica_expect_large_packet(gateway, JOB_BYTES), LARGE_PACKET_WAIT);
+            shard_box_run(&box, 500 * MS);
+        }
+        gateway->client_memory.owed_bytes -= cases[i].unread_bytes;
+        shard_box_run(&box, 200 * MS);
+        heal();
+        const char *reply = next(client);
+        cr_expect_eq(strncmp(reply, cases[i].reply, strlen(cases[i].reply)), 0, "got: %s", reply);
+    }
+}
+
 /* --- sending ---------------------------------------------------------------------------------- */
 
 Test(remote_deliveries, results_wait_for_the_memory_of_both_nodes, .init = begin_peer) {

@@ -17,7 +17,7 @@ struct audience { /* who listens to one prefix */
 };
 
 struct changed_key {
-    uint64_t client;               /* who alone has changed it; 0: others have */
+    uint64_t client;               /* the only client that has changed it, or 0 */
     bool is_foreign;               /* it was changed only in other shards */
     struct database_set databases; /* in which it was changed */
     size_t size;
@@ -38,7 +38,7 @@ void broadcasts_leave(struct broadcasts *broadcasts, uint64_t client); /* all of
 bool audience_has(const struct audience *audience, uint64_t client);
 bool bytes_begin_with(struct bytes bytes, struct bytes prefix);
 
-/* Keeps the key of a LETTER_CHANGED until it is told, if anybody listens. */
+/* Keeps the key of a LETTER_CHANGED for the next broadcast, if it matches a tracked prefix. */
 void broadcasts_note(struct broadcasts *broadcasts, const struct letter *change, uint64_t client,
                      bool is_foreign);
 /* What changed, by name, rising, for the caller to release; NULL: nothing did. */

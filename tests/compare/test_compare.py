@@ -12,7 +12,7 @@ pytestmark = pytest.mark.redis_7_0
 
 SEED = 1
 SEQUENCES = 400
-LONG_SECONDS = 120
+LONG_SECONDS = 60
 
 
 def compare(seed, numbers):

@@ -17,7 +17,7 @@ PURE_LIBRARIES = {"base": "base", "raft": "raft", "resp": "resp", "src/lua": "en
 WRITE_MANUAL = build.DIRECTORY / "src/manual/write_manual"
 FORMAT_SETTINGS = ".clang-format"
 LINT_PARTS = 50
-LINT_CPU_SECONDS = 240
+LINT_CPU_SECONDS = 120
 
 lint = tools.load_script("lint")
 

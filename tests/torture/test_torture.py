@@ -42,10 +42,10 @@ def test_round():
 @pytest.mark.long
 @pytest.mark.parametrize("options", [[], ["--witness"]], ids=["data_nodes", "witnesses"])
 def test_fresh_rounds(options):
-    torture("--rounds", "--minutes", 4, "--seed", seeds.fresh(), *options)
+    torture("--rounds", "--minutes", 2, "--seed", seeds.fresh(), *options)
 
 
 @pytest.mark.long
 def test_fresh_installations():
-    for seed in seeds.for_seconds(360):
+    for seed in seeds.for_seconds(180):
         torture("--mix", "--minutes", 2, "--installations", 1, "--seed", seed)

@@ -1,4 +1,6 @@
-/* memory_release.c: see memory_release.h. The table `steps` has the order. */
+/* memory_release.c: see memory_release.h. The table `steps` has the order.
+ *
+ * A SHARE of N is one Nth: of the free memory, unless its name or a comment says otherwise. */
 #include "src/server/state/memory_release.h"
 
 #include <stdlib.h>
@@ -88,13 +90,14 @@ static bool shorten_tail(struct server *server, uint64_t bytes) {
 
 static bool limit_entries(struct server *server, uint64_t bytes) {
     (void)bytes;
-    enum { LAG_BYTES = 16 << 20 };
+    enum { LAG_BYTES = 16 << 20, INFLIGHT_SHARE = 32, WINDOW_SHARE = 16, LAG_SHARE = 8 };
     struct transient_limits limits = server_transient_limits(server);
-    replica_set_buffer_limits(server->replica,
-                              (struct replica_buffer_limits){
-                                  .inflight_bytes = within_free(server, limits.inflight_bytes, 32),
-                                  .window_bytes = within_free(server, limits.window_bytes, 16),
-                                  .lag_bytes = within_free(server, LAG_BYTES, 8)});
+    replica_set_buffer_limits(
+        server->replica,
+        (struct replica_buffer_limits){
+            .inflight_bytes = within_free(server, limits.inflight_bytes, INFLIGHT_SHARE),
+            .window_bytes = within_free(server, limits.window_bytes, WINDOW_SHARE),
+            .lag_bytes = within_free(server, LAG_BYTES, LAG_SHARE)});
     return false;
 }
 
@@ -102,19 +105,21 @@ static bool limit_entries(struct server *server, uint64_t bytes) {
  * because an empty queue accepts any message. */
 static bool limit_shard_queues(struct server *server, uint64_t bytes) {
     (void)bytes;
+    enum { EACH_SHARE = 8, ALL_SHARE = 3 };
     if (server->peers == NULL) return false;
     uint64_t spare = spare_of(server);
-    peers_limit_shard_queues(
-        server->peers,
-        (struct shard_queue_limits){.each_bytes = smaller(SHARD_QUEUE_BYTES_MAX, spare / 8),
-                                    .all_bytes = smaller(SHARD_QUEUES_BYTES_MAX, spare / 3)});
+    peers_limit_shard_queues(server->peers,
+                             (struct shard_queue_limits){
+                                 .each_bytes = smaller(SHARD_QUEUE_BYTES_MAX, spare / EACH_SHARE),
+                                 .all_bytes = smaller(SHARD_QUEUES_BYTES_MAX, spare / ALL_SHARE)});
     return false;
 }
 
 static bool drop_compiled_scripts(struct server *server, uint64_t bytes) {
     (void)bytes;
+    enum { KEPT_SHARE = 8 };
     uint64_t max = maxmemory_of(server),
-             kept = within_free(server, server_images_reserve(server), 8);
+             kept = within_free(server, server_images_reserve(server), KEPT_SHARE);
     bool is_due = (max != 0 && server_counted_memory(server) > max) || is_under_pressure(server);
     if (!is_due || server_images_memory(server) <= kept) return false;
     runner_shrink_images(storages_of(server), kept);
@@ -144,9 +149,11 @@ static bool move_values(struct server *server, uint64_t urgent_from) {
 
 /* The closer the node is to being full, the less waste is worth a pass. */
 static uint64_t urgent_waste(const struct server *server) {
+    enum { RESERVE_SHARE = 8, ROOM_SHARE = 2 /* of what is free above the reserve */ };
     uint64_t room = difference(spare_of(server), reserve_of(server));
     if (replica_fullest_member(server->replica)->state != MEMORY_OPEN) room = 0;
-    return larger(reserve_of(server) / 8 + smaller(room, reserve_of(server)) / 2,
+    return larger(reserve_of(server) / RESERVE_SHARE +
+                      smaller(room, reserve_of(server)) / ROOM_SHARE,
                   BUFFER_MINIMUM_BYTES);
 }
 
@@ -174,11 +181,15 @@ static bool flush_allocator_cache(struct server *server, uint64_t bytes) {
  */
 static bool return_free_pages(struct server *server, uint64_t bytes) {
     const uint64_t trim_from = 64 << 20; /* Less is not worth the system calls. */
-    uint64_t kept = (server->process_memory - memory_usable(server->process_memory)) / 4;
+    /* Free pages may take a share of what the plan leaves unused, of maxmemory, and of what is
+     * free. */
+    enum { UNUSED_SHARE = 4, MAXMEMORY_SHARE = 2, FREE_SHARE = 16 };
+    uint64_t kept = (server->process_memory - memory_usable(server->process_memory)) / UNUSED_SHARE;
     uint64_t max = larger(maxmemory_of(server), trim_from), pages = memory_free_pages();
-    if (maxmemory_of(server) != 0 && memory_footprint() + pages > max + max / 2)
-        kept = smaller(kept, max / 2);
-    kept = smaller(kept, larger(difference(spare_of(server), bytes) / 16, BUFFER_MINIMUM_BYTES));
+    if (maxmemory_of(server) != 0 && memory_footprint() + pages > max + max / MAXMEMORY_SHARE)
+        kept = smaller(kept, max / MAXMEMORY_SHARE);
+    kept = smaller(kept,
+                   larger(difference(spare_of(server), bytes) / FREE_SHARE, BUFFER_MINIMUM_BYTES));
     if (pages <= (server->host_is_short ? BUFFER_MINIMUM_BYTES : kept)) return false;
     memory_give_back();
     return true;
@@ -186,9 +197,12 @@ static bool return_free_pages(struct server *server, uint64_t bytes) {
 
 /* The buffer of the copies doubles, and the entry that causes them needs memory too. */
 static void limit_copies(const struct server *server, uint64_t bytes) {
+    enum { ROOM_SHARE = 8 }; /* of the usable memory that is left */
+    enum { FLOOR_USABLE_SHARE = 64, FLOOR_FREE_SHARE = 4 };
     uint64_t usable = memory_usable(server->process_memory);
-    uint64_t share = difference(usable, server->footprint + bytes) / 8;
-    view_limit_copies(storages_of(server), larger(share, within_free(server, usable / 64, 4)));
+    uint64_t share = difference(usable, server->footprint + bytes) / ROOM_SHARE;
+    uint64_t least = within_free(server, usable / FLOOR_USABLE_SHARE, FLOOR_FREE_SHARE);
+    view_limit_copies(storages_of(server), larger(share, least));
 }
 
 static bool limit_snapshot(struct server *server, uint64_t bytes) {
@@ -198,14 +212,16 @@ static bool limit_snapshot(struct server *server, uint64_t bytes) {
 
 /* Deletions and messages fill the backlog, and a full node does not refuse those. */
 static bool drop_lagging_replicas(struct server *server, uint64_t bytes) {
+    enum { SIZE_SHARE = 4 }; /* of the free memory and the backlog's own */
     struct backlog *backlog = effects_backlog(storages_effects(storages_of(server)));
     if (backlog == NULL) return false;
     uint64_t held = backlog_memory(backlog);
     uint64_t size = (uint64_t)CONFIG_NUMBER(&server->config, REPL_BACKLOG_SIZE);
-    backlog_set_size(backlog,
-                     smaller(larger(size, BACKLOG_SIZE_MIN), (held + spare_of(server)) / 4));
+    backlog_set_size(
+        backlog, smaller(larger(size, BACKLOG_SIZE_MIN), (held + spare_of(server)) / SIZE_SHARE));
     if (bytes > 0)
-        backlog_lower_lag_max(backlog, 1 + difference(server_backlog_share(server), 1 + bytes / 3));
+        backlog_lower_lag_max(
+            backlog, 1 + difference(server_backlog_share(server), 1 + bytes / BACKLOG_LAG_SHARE));
     return backlog_memory(backlog) < held;
 }
 
@@ -214,15 +230,17 @@ static bool drop_lagging_replicas(struct server *server, uint64_t bytes) {
  * its connections and one large reply may take half of what is free, or what the largest element
  * needs. */
 static struct client_memory_limit limit_for_clients(struct server *server, uint64_t bytes) {
-    enum { BYTES_PER_CONNECTION = 4 << 10 };
+    enum { BYTES_PER_CONNECTION = 4 << 10, LEAST_PROCESS_SHARE = 64 };
+    enum { UNTOUCHED_RESERVE_SHARE = 3 }; /* which not even the largest element may take */
     struct memory_plan plan = process_memory_plan(server);
     uint64_t clients = difference(server->clients_memory, replica_owed_memory(server->replica));
     int64_t spare = server_spare_memory(server);
     uint64_t all = difference(clients + (spare < 0 ? 0 : (uint64_t)spare), bytes), half = all / 2;
     uint64_t element =
         smaller(server->delivery_reserve + delivery_share_of_reserve(plan.process_bytes),
-                difference(all, reserve_of(server) / 3));
-    uint64_t least = plan.process_bytes / 64 + server->client_count * BYTES_PER_CONNECTION;
+                difference(all, reserve_of(server) / UNTOUCHED_RESERVE_SHARE));
+    uint64_t least =
+        plan.process_bytes / LEAST_PROCESS_SHARE + server->client_count * BYTES_PER_CONNECTION;
     struct client_memory_limit limit = client_memory_limit_of(
         &server->config, &plan, difference(server->footprint + bytes, clients),
         smaller(least, larger(half, BUFFER_MINIMUM_BYTES)));
@@ -241,9 +259,10 @@ static bool evict_clients(struct server *server, uint64_t bytes) {
 /* The gate stops well above this threshold, unless the others did not know of these writes. Smaller
  * writes fit in the reserve. */
 static bool drop_held_writes(struct server *server, uint64_t bytes) {
+    enum { THRESHOLD_SHARE = 3, SMALLEST_SHARE = 4 }; /* of the reserve */
     uint64_t reserve = reserve_of(server);
-    if (server->free_memory >= (int64_t)(bytes + reserve / 3) ||
-        !replica_drop_held_writes(server->replica, reserve / 4))
+    if (server->free_memory >= (int64_t)(bytes + reserve / THRESHOLD_SHARE) ||
+        !replica_drop_held_writes(server->replica, reserve / SMALLEST_SHARE))
         return false;
     memory_give_back();
     return true;
@@ -252,7 +271,10 @@ static bool drop_held_writes(struct server *server, uint64_t bytes) {
 /* The end of the process would drop every client's replies. `bytes` was rounded up by as much as a
  * quarter. */
 static bool evict_spared_clients(struct server *server, uint64_t bytes) {
-    int64_t missing = (int64_t)(reserve_of(server) / 8 + bytes / 5 * 4) - server->free_memory;
+    enum { RESERVE_SHARE = 8, ROUNDING_SHARE = 4 /* of the size before it was rounded */ };
+    uint64_t unrounded = bytes / (ROUNDING_SHARE + 1) * ROUNDING_SHARE;
+    int64_t missing =
+        (int64_t)(reserve_of(server) / RESERVE_SHARE + unrounded) - server->free_memory;
     if (missing <= 0) return false;
     replica_evict_spared_clients(server->replica, (uint64_t)missing);
     return replica_clients_memory(server->replica) < server->clients_memory;
@@ -345,21 +367,23 @@ bool maxmemory_look_is_due(const struct server *server, uint64_t now_us) {
 
 /* A change of the free memory that is worth a look. */
 static uint64_t large_change(const struct server *server) {
+    enum { ROOM_SHARE = 16 }; /* of what is left before a member is full */
     const struct fullest_member *fullest = replica_fullest_member(server->replica);
     uint64_t room = difference(spare_of(server), reserve_of(server));
     int64_t least = fullest_member_headroom(fullest);
     if (fullest->node != 0) room = smaller(room, least < 0 ? 0 : (uint64_t)least);
-    return larger(room / 16, ALLOWANCE_MINIMUM_BYTES);
+    return larger(room / ROOM_SHARE, ALLOWANCE_MINIMUM_BYTES);
 }
 
 bool free_memory_look_is_due(struct server *server, uint64_t now_us) {
+    enum { UNWATCHED_SHARE = 2 }; /* which may be filled between two checks */
     struct last_look *last = &server->last_look;
     const struct meter *meter = storages_meter(storages_of(server));
     if (storages_settings(storages_of(server))->maxmemory != last->maxmemory) return true;
     bool has_deleted = storages_free_some(storages_of(server), 0);
     if ((server->is_releasing && !has_deleted) || replica_awaits_free_memory(server->replica))
         return true;
-    uint64_t intervals = larger(spare_of(server) / ROOM_PER_INTERVAL / 2, 1);
+    uint64_t intervals = larger(spare_of(server) / ROOM_PER_INTERVAL / UNWATCHED_SHARE, 1);
     bool is_early = now_us - last->checked_us < intervals * LOOK_INTERVAL_US;
     if (is_early && meter->intake - last->intake < ALLOWANCE_MINIMUM_BYTES) return false;
     uint64_t change = large_change(server), index = replica_applied_index(server->replica);
@@ -384,7 +408,9 @@ void server_limit_snapshot(const struct server *server) {
 }
 
 bool server_snapshot_lacks_memory(const struct server *server) {
-    return server->keeps_too_much || server->ring_bytes > within_free(server, UINT64_MAX, 4);
+    enum { RING_SHARE = 4 };
+    return server->keeps_too_much ||
+           server->ring_bytes > within_free(server, UINT64_MAX, RING_SHARE);
 }
 
 void server_note_client_growth(void *driver, uint64_t claimed_bytes,
@@ -399,11 +425,12 @@ void server_note_client_growth(void *driver, uint64_t claimed_bytes,
 /* The log has promised its room to the entry, and the entry cannot wait. Far from the limit, a
  * measurement for each megabyte would only slow the apply down. */
 void server_make_room(void *driver, uint64_t bytes) {
+    enum { UNMEASURED_SHARE = 64 }; /* of the usable memory that is left */
     struct server *server = driver;
     uint64_t rounded = memory_round_up(larger(bytes, 1)); /* A size class adds up to a quarter. */
     uint64_t room = difference(memory_usable(server->process_memory), server->footprint);
     server->last_look.announced_bytes += larger(rounded, GROWTH_WATCH_STEP_BYTES);
-    if (server->last_look.announced_bytes < room / 64) return;
+    if (server->last_look.announced_bytes < room / UNMEASURED_SHARE) return;
     process_memory_measure(server);
     release_memory(server, IN_COMMAND, rounded);
 }
@@ -411,10 +438,13 @@ void server_make_room(void *driver, uint64_t bytes) {
 /* The apply waits, because the next command may need the memory that defragmenting gains. A node
  * that simply has less than the log expects measures only once a millisecond. */
 void server_expect_room(void *driver, int64_t bytes) {
+    enum { SLACK_SHARE = 6, SLACK_BUFFERS = 2 }; /* The node may lack this much of `bytes`. */
+    enum { WASTE_SHARE = 8 };                    /* Less is not worth a pass. */
     struct server *server = driver;
     struct last_look *last = &server->last_look;
-    int64_t wanted = bytes / 6 * 5 + memory_threshold(server->process_memory, MEMORY_EXHAUSTED) -
-                     2 * (int64_t)BUFFER_MINIMUM_BYTES;
+    int64_t wanted = bytes / SLACK_SHARE * (SLACK_SHARE - 1) +
+                     memory_threshold(server->process_memory, MEMORY_EXHAUSTED) -
+                     SLACK_BUFFERS * (int64_t)BUFFER_MINIMUM_BYTES;
     if (LIKELY(server->free_memory >= wanted)) return;
     if (wanted < last->expected_bytes + BUFFER_MINIMUM_BYTES &&
         clock_us() - last->expected_us < LOOK_INTERVAL_US)
@@ -423,7 +453,7 @@ void server_expect_room(void *driver, int64_t bytes) {
     (void)free_deleted_values(server, (uint64_t)(wanted < 1 ? 1 : wanted));
     for (bool goes_on = true;
          goes_on && server->free_memory + (int64_t)memory_free_pages() < wanted;) {
-        goes_on = move_values(server, larger(spare_of(server) / 8, urgent_waste(server)));
+        goes_on = move_values(server, larger(spare_of(server) / WASTE_SHARE, urgent_waste(server)));
         process_memory_measure(server);
     }
     last->expected_bytes = wanted;

@@ -17,6 +17,9 @@
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/key_usage.h"
 
+/* A process dominates its host if it uses more than this share of the host's memory. */
+enum { DOMINANT_HOST_SHARE = 2 };
+
 static uint64_t difference(uint64_t from, uint64_t amount) {
     return from > amount ? from - amount : 0;
 }
@@ -70,6 +73,7 @@ void process_memory_refresh_maxmemory(struct server *server) {
 
 /* Whether writes would go on under the real limit, at which buffers and free pages are released. */
 static bool fits_real_limit(const struct server *server, const struct system_memory *system) {
+    enum { ELEMENT_SHARE = 4 }; /* of the limit: larger elements get no reserve */
     uint64_t releasable = server->transient_memory + server->clients_memory + memory_free_pages();
     uint64_t used = difference(server->last_look.charged_bytes, releasable);
     uint64_t reserve = memory_reserve(system->limit);
@@ -77,9 +81,10 @@ static bool fits_real_limit(const struct server *server, const struct system_mem
     if (percent != 0 && system->limit < system->legacy.limit && !may_evict_any_key(server) &&
         server_counted_memory(server) > system->limit * percent / 100)
         return false;
-    if (used > system->host_total / 2 && system->host_available + releasable < reserve)
+    if (used > system->host_total / DOMINANT_HOST_SHARE &&
+        system->host_available + releasable < reserve)
         return false;
-    uint64_t element = memory_largest_element(system->limit / 4);
+    uint64_t element = memory_largest_element(system->limit / ELEMENT_SHARE);
     if (element > MEMORY_LARGE_ELEMENT_BYTES)
         reserve += delivery_reserve(system->limit, memory_round_up(element),
                                     storages_shards(replica_storages(server->replica)) != NULL);
@@ -139,17 +144,19 @@ struct memory_plan process_memory_plan(const struct server *server) {
 
 struct transient_limits server_transient_limits(const struct server *server) {
     enum { WITNESS_WINDOW = 16 << 20 }; /* Its memory does not grow with its machine's. */
+    /* Of the usable memory. */
+    enum { LOG_SHARE = 32, INFLIGHT_SHARE = 256, SNAPSHOT_SHARE = 64, WINDOW_SHARE = 64 };
     const struct config *config = &server->config;
     uint64_t usable = memory_usable(server->process_memory);
     /* Deferred writes are in memory several times: sealed, in the log, and in the next batch. */
-    uint64_t inflight = usable / 256 > CHUNK_SIZE ? usable / 256 : CHUNK_SIZE;
+    uint64_t inflight = usable / INFLIGHT_SHARE > CHUNK_SIZE ? usable / INFLIGHT_SHARE : CHUNK_SIZE;
     return (struct transient_limits){
-        .log_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_LOG_MEMORY), usable / 32),
+        .log_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_LOG_MEMORY), usable / LOG_SHARE),
         .inflight_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES), inflight),
         .snapshot_bytes =
-            smaller((uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_MEMORY), usable / 64),
+            smaller((uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_MEMORY), usable / SNAPSHOT_SHARE),
         .window_bytes =
-            smaller(usable / 64, config_is_witness(config) ? WITNESS_WINDOW : UINT64_MAX),
+            smaller(usable / WINDOW_SHARE, config_is_witness(config) ? WITNESS_WINDOW : UINT64_MAX),
     };
 }
 
@@ -186,12 +193,13 @@ uint64_t server_backlog_memory(const struct server *server) {
     return backlog == NULL ? 0 : backlog_memory(backlog);
 }
 
-/* A third of what is free. Clients are left out, so that they cannot disconnect a replica. */
+/* Clients are left out, so that they cannot disconnect a replica. */
 uint64_t server_backlog_share(const struct server *server) {
     uint64_t others =
         difference(server->footprint, server_backlog_memory(server) + server->clients_memory);
     return 1 +
-           difference(memory_usable(server->process_memory), others + server->delivery_reserve) / 3;
+           difference(memory_usable(server->process_memory), others + server->delivery_reserve) /
+               BACKLOG_LAG_SHARE;
 }
 
 /* What every member holds. The other parts of used_memory have limits of their own. */
@@ -212,6 +220,7 @@ bool server_view_keeps_much(const struct server *server, struct view_memory view
 
 /* Pages that are allocated but untouched count too: any later write, and every load, uses them. */
 static void measure_free_memory(struct server *server, uint64_t allocator_bytes) {
+    enum { HOST_SHORT_RESERVES = 2 }; /* A host with less free memory is short. */
     const struct system_memory *system = &server->system_memory;
     struct process_pages pages = memory_monitor_pages(server->memory_monitor);
     uint64_t used = pages.anonymous + system->swapped;
@@ -229,16 +238,19 @@ static void measure_free_memory(struct server *server, uint64_t allocator_bytes)
 
     bool knows_host = system->host_available != 0;
     int64_t host_free = (int64_t)(system->host_available + system->anonymous - pages.anonymous);
-    bool dominates_host = knows_host && used > system->host_total / 2;
+    bool dominates_host = knows_host && used > system->host_total / DOMINANT_HOST_SHARE;
     server->host_shortfall =
         dominates_host && host_free < free_bytes ? (uint64_t)(free_bytes - host_free) : 0;
     server->host_is_short =
-        knows_host && host_free < 2 * (int64_t)memory_reserve(server->process_memory);
+        knows_host &&
+        host_free < HOST_SHORT_RESERVES * (int64_t)memory_reserve(server->process_memory);
 }
 
 /* Every limit that follows from the usable memory is then reached before the node is full. */
 static void align_footprint(struct server *server) {
-    int64_t margin = (int64_t)memory_reserve(server->process_memory) / 8 * 9;
+    enum { LEAD_SHARE = 8 }; /* of the reserve: they are reached this much earlier */
+    int64_t margin =
+        (int64_t)memory_reserve(server->process_memory) / LEAD_SHARE * (LEAD_SHARE + 1);
     int64_t footprint =
         (int64_t)memory_usable(server->process_memory) - (server_spare_memory(server) - margin);
     if (footprint > (int64_t)server->footprint) server->footprint = (uint64_t)footprint;

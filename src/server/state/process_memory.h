@@ -47,7 +47,8 @@ uint64_t server_images_memory(const struct server *server);
 uint64_t server_images_reserve(const struct server *server);
 /* Of the replication stream for Redis replicas. */
 uint64_t server_backlog_memory(const struct server *server);
-/* How far that may grow for replicas that lag; never 0. */
+/* How far that may grow for replicas that lag: this share of the free memory, and never 0. */
+enum { BACKLOG_LAG_SHARE = 3 };
 uint64_t server_backlog_share(const struct server *server);
 /* Whether the open snapshot keeps more deleted data than it may copy. */
 bool server_view_keeps_much(const struct server *server, struct view_memory view);

@@ -25,6 +25,7 @@ enum {
     PROGRESS_SECONDS = 60,
     FEW_SEEDS = 500, /* not each ailment comes in so few */
     FEW_WITNESS_SEEDS = 15,
+    FILLING_SEEDS = 5,           /* with --memory, nearly every seed fills a node */
     FEW_STANDALONE_SEEDS = 1000, /* many of these leave out the other workloads and faults */
     SHORT_RUN_SEEDS = 200,       /* a run of fewer need not meet every kind of event */
 };
@@ -283,6 +284,12 @@ static uint64_t report(const struct options *options, const struct totals *total
     printf("seeds that wrote         %llu\n", (unsigned long long)totals->wrote);
     if (totals->wrote * 10 < totals->seeds * 8) {
         printf("  <- fewer than 80 %%\n");
+        missing++;
+    }
+    /* Otherwise the checks of --memory prove nothing, and short runs may miss every figure. */
+    if (options->world.has_memory && totals->seeds >= FILLING_SEEDS &&
+        figures->writes_refused + figures->keys_evicted == 0) {
+        printf("  <- no node was ever full\n");
         missing++;
     }
     return missing;

@@ -95,7 +95,9 @@ static bool is_answered_or_late(struct world *first) {
 /* All replies are awaited, because later writes could end a stall of these. */
 static bool burst(struct world *first, uint64_t bytes, enum burst_promise promise) {
     filling_begin_burst(first, bytes, promise);
-    return run(first, UINT32_MAX, is_answered_or_late);
+    if (run(first, UINT32_MAX, is_answered_or_late)) return true;
+    world_violation(first, "the clients do not send all of a burst");
+    return false;
 }
 
 static void fill_under_faults(struct world *first) {

@@ -3,13 +3,15 @@
 
 #include "src/replica/state/write_durations.h"
 
+enum { BARRIER_AGE_MAX_MS = 2000 };
+
 static const char *const series_names[CHART_SERIES_COUNT] = {
     [CHART_UPTIME_MS] = "uptime_ms",         [CHART_COMMANDS] = "commands_per_second",
     [CHART_WRITES] = "writes_per_second",    [CHART_WRITE_P50_US] = "write_p50_us",
     [CHART_WRITE_P99_US] = "write_p99_us",   [CHART_FSYNC_P99_US] = "fsync_p99_us",
     [CHART_MEMORY_BYTES] = "memory_bytes",   [CHART_RSS_BYTES] = "rss_bytes",
     [CHART_LOG_BYTES] = "log_bytes",         [CHART_SNAPSHOT_BYTES] = "snapshot_bytes",
-    [CHART_APPLIED_INDEX] = "applied_index",
+    [CHART_APPLIED_INDEX] = "applied_index", [CHART_WRITES_UNKNOWN] = "writes_unknown",
 };
 
 /* CONFIG RESETSTAT restarts a counter at 0. */
@@ -30,6 +32,25 @@ static void add_latencies(struct charts *charts, const struct server *server, ui
     charts->sync_durations = *syncs;
 }
 
+/* The counter includes old entries: those that a node replays after a start, and those that it
+ * receives after a partition, a pause or a snapshot. It has none left when it has passed a recent
+ * barrier, so only the intervals between two such points are charted. */
+static void add_writes(struct charts *charts, const struct observation *now, uint64_t elapsed_ms,
+                       uint64_t *point) {
+    struct replica *replica = now->server->replica;
+    bool applies = now->server->startup->has_served && replica_state(replica) == REPLICA_RUNNING &&
+                   info_values_number(&now->info, "loading") == 0;
+    bool is_current =
+        applies && charts->barrier != 0 && replica_barrier_is_passed(replica, charts->barrier);
+    uint64_t rate = per_second(info_values_number(&now->info, "raft_commands_applied"),
+                               &charts->writes, elapsed_ms);
+    bool is_known = charts->was_current && is_current;
+    point[CHART_WRITES] = is_known ? rate : 0;
+    point[CHART_WRITES_UNKNOWN] = !is_known;
+    charts->was_current = is_current && elapsed_ms <= BARRIER_AGE_MAX_MS;
+    charts->barrier = applies ? replica_barrier_begin(replica) : 0;
+}
+
 void charts_add_point(struct charts *charts, const struct observation *now) {
     const struct info_values *info = &now->info;
     uint64_t uptime_ms = (clock_us() - now->server->started_us) / 1000;
@@ -39,9 +60,7 @@ void charts_add_point(struct charts *charts, const struct observation *now) {
     point[CHART_UPTIME_MS] = uptime_ms;
     point[CHART_COMMANDS] = per_second(info_values_number(info, "total_commands_processed"),
                                        &charts->commands, elapsed_ms);
-    point[CHART_WRITES] =
-        per_second(info_values_number(info, "raft_commands_applied"), &charts->writes, elapsed_ms);
-    if (info_values_number(info, "loading") != 0) point[CHART_WRITES] = 0; /* replayed ones */
+    add_writes(charts, now, elapsed_ms, point);
     add_latencies(charts, now->server, point);
     point[CHART_MEMORY_BYTES] = info_values_number(info, "used_memory");
     point[CHART_RSS_BYTES] = info_values_number(info, "used_memory_rss");

@@ -18,6 +18,7 @@ enum chart_series {
     CHART_LOG_BYTES,
     CHART_SNAPSHOT_BYTES,
     CHART_APPLIED_INDEX,
+    CHART_WRITES_UNKNOWN, /* 1: the node may have applied old entries, so CHART_WRITES is 0 */
     CHART_SERIES_COUNT
 };
 
@@ -28,6 +29,8 @@ struct charts {
     /* The counters at the last point. */
     uint64_t commands, writes;
     struct duration_buckets write_durations, sync_durations;
+    uint64_t barrier; /* begun at the last point; 0: none */
+    bool was_current; /* at the last point, the node had no old entries left to apply */
 };
 
 void charts_add_point(struct charts *charts, const struct observation *now);

@@ -315,6 +315,7 @@ static void put_node(const struct observation *now, struct buffer *out) {
     put_text(out, "role", status_role_name(server));
     put_text(out, "node_role", status_node_role_name(now->readiness.is_witness));
     put_flag(out, "ready", now->readiness.is_ready);
+    put_flag(out, "has_saved", saver_figures(server->saver)->has_saved);
     put_number(out, "time_ms", wall_clock_ms());
     put_number(out, "uptime_ms", (clock_us() - server->started_us) / 1000);
     put_number(out, "keys", count_keys(server));

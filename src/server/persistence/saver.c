@@ -192,6 +192,7 @@ static void on_dumped(void *context, enum error error, uint64_t saved_s) {
         return;
     }
     if (error == ERROR_NONE) saver->figures.last_save_s = saved_s;
+    saver->figures.has_saved |= error == ERROR_NONE;
     end_save(saver, error);
 }
 
@@ -539,6 +540,7 @@ struct saver *saver_create(struct server *server) {
     uint64_t started_s = server->started_wall_ms / 1000,
              present_s = backup_writer_present_s(server);
     saver->figures.last_save_s = present_s > 0 && present_s < started_s ? present_s : started_s;
+    saver->figures.has_saved = present_s > 0;
     return saver;
 }
 

@@ -62,6 +62,7 @@ struct saver_figures {
     uint64_t started;     /* so far */
     uint64_t begin_us;    /* how long the beginning of the last one held the loop */
     uint64_t last_save_s; /* since 1970: of the last save; at first, of the file, or the start */
+    bool has_saved;       /* otherwise that is the start */
     uint64_t last_took_ms, began_ms; /* of the last one; of that under way: its wall clock, or 0 */
     uint64_t last_early_bytes;       /* copied meanwhile because they were about to change */
     uint64_t changes_at_save;        /* commands_changing when the last good save began */

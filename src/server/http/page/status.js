@@ -154,7 +154,7 @@ function renderFigures({ node, witness }) {
     node.restorable_since ? ["History", duration(node.time_ms - 1000 * node.restorable_since)]
       : ["Commit index", exact(node.commit_index)],
     witness ? ["Snapshots fetched", integer(node.saves)]
-      : ["Last save", node.saves ? `${duration(node.time_ms - 1000 * node.last_save_time)} ago` : NONE],
+      : ["Last save", node.has_saved ? `${duration(node.time_ms - 1000 * node.last_save_time)} ago` : NONE],
     ["Uptime", duration(node.uptime_ms)],
   ];
   patch(byId("figures"), figures.map(([name, ...value]) =>
@@ -410,10 +410,16 @@ function logarithmicAxis(values) {
   };
 }
 
+// A value is null where nothing was measured.
+function seriesValues(chart, charts, key) {
+  return charts[key].map((value, i) =>
+    ((chart.isLogarithmic && value === 0) || (key === "writes_per_second" && charts.writes_unknown[i]) ? null : value));
+}
+
 function seriesPaths(chart, values, xs, axis, index) {
   const runs = [[]];
   values.forEach((value, i) => {
-    if (chart.isLogarithmic && value === 0) runs.push([]);
+    if (value === null) runs.push([]);
     else runs.at(-1).push([xs[i].toFixed(1), (HEIGHT * (1 - axis.height(value))).toFixed(1)]);
   });
   const lines = runs.filter((run) => run.length > 1), dots = runs.filter((run) => run.length === 1);
@@ -439,15 +445,15 @@ function chartCard(chart, { node, charts }) {
   return html("section", { class: "card chart" },
     html("h2", {}, chart.title, html("small", {}, pointer === null ? chart.note(node) : clock)),
     html("div", { class: "legend" }, ...chart.series.map(([key, name], i) => {
-      const value = charts[key][shown];
+      const value = seriesValues(chart, charts, key)[shown];
       return html("div", { class: `series${i}` }, html("small", {}, name),
-        html("b", {}, chart.isLogarithmic && value === 0 ? NONE : chart.format(value)));
+        html("b", {}, value === null ? NONE : chart.format(value)));
     })),
     html("div", { class: "plot", "aria-hidden": true },
       labels("scale", axis.labels.map((value) => (value === 0 ? "0" : chart.format(value)))),
       svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none" },
         svg("path", { class: "grid", d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0,${y}H${WIDTH}`).join("") }),
-        ...chart.series.map(([key], i) => seriesPaths(chart, charts[key], xs, axis, i)).reverse(),
+        ...chart.series.map(([key], i) => seriesPaths(chart, seriesValues(chart, charts, key), xs, axis, i)).reverse(),
         pointer === null ? null : svg("path", { class: "cursor", d: `M${xs[shown]},0V${HEIGHT}` }))),
     labels("times", [ago(span), ago(span / 2), "now"]));
 }

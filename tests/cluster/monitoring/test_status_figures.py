@@ -1,0 +1,95 @@
+"""The figures of the status page, read from status.json: the chart of writes and the last save."""
+import signal
+
+import pytest
+
+from harness import build, memory_limits, nodes, web
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.process import suspend
+from harness.waits import await_fact
+
+pytestmark = pytest.mark.http
+
+WRITES = 5000
+
+
+def write(node):
+    with Connection(node) as client:
+        expect(set(memory_limits.pipeline(client, [["SET", "key", "value"]] * WRITES)), {"+OK"}, "the writes")
+
+
+def uptime_ms(node):
+    return web.status(node).get("node", {}).get("uptime_ms", 0)
+
+
+def await_charted(node, since_ms=0):
+    """Waits for two points in a row with a known rate. Returns the writes that are charted after `since_ms`."""
+    def is_charted():
+        charts = web.status(node).get("charts")
+        return charts and charts["writes_unknown"][-2:] == [0, 0] and charts["uptime_ms"][-2] > start_ms
+    start_ms = uptime_ms(node)
+    await_fact(is_charted, "the node charts writes")
+    charts = web.status(node)["charts"]
+    times, rates = charts["uptime_ms"], charts["writes_per_second"]
+    return sum(rate * (end - start) / 1000 for start, end, rate in zip(times, times[1:], rates[1:]) if end > since_ms)
+
+
+def expect_only_new_writes(node, since_ms=0):
+    """A start or an election adds a few commands."""
+    old = await_charted(node, since_ms)
+    check(old < WRITES / 50, f"{old} old writes are charted")
+    write(node)
+    new = await_charted(node, since_ms) - old
+    check(0.9 * WRITES < new < 1.1 * WRITES, f"{new} of {WRITES} new writes are charted")
+
+
+@pytest.mark.full
+def test_replay_is_not_charted():
+    with web.cluster(build.SERVER, 1) as (node,):
+        write(node)
+        node.kill()
+        node.start()
+        expect_only_new_writes(node)
+
+
+@pytest.mark.long
+def test_catch_up_is_not_charted():
+    with web.cluster(build.SERVER, 3, ["--raft-log-retain", "0"]) as members:
+        nodes.avoid_elections(members)
+        leader, node = nodes.leader(members), nodes.follower(members)
+        await_charted(node)
+        paused_ms = uptime_ms(node)
+        suspend(node)
+        write(leader)
+        await_fact(lambda: "unreachable" in web.summary(leader), "the pause lasts for seconds")
+        node.process.send_signal(signal.SIGCONT)
+        await_fact(lambda: uptime_ms(node) > paused_ms + 3000, "the node reports again")
+        expect_only_new_writes(node, paused_ms)
+
+        node.kill()
+        nodes.compact_log(leader, int(Connection(leader).info("raft_commit_index")) + 1)
+        write(leader)
+        node.start()
+        expect_only_new_writes(node)
+        expect(Connection(node).info("raft_snapshots_installed"), "1", "it has caught up from a snapshot")
+
+
+@pytest.mark.smoke
+def test_last_save():
+    def await_node(node, saves, has_saved):
+        await_fact(lambda: {"state": "up", "saves": saves, "has_saved": has_saved}.items()
+                   <= web.status(node).get("node", {}).items(), f"{saves} snapshots, and has_saved is {has_saved}")
+
+    with web.cluster(build.SERVER, 1) as (node,):
+        started = node.do("LASTSAVE")
+        check(isinstance(node.do("RAFT", "SNAPSHOT"), int), "a snapshot without a dump")
+        await_node(node, 1, False)
+        expect(node.do("LASTSAVE"), started, "LASTSAVE is the time of the start, as in Redis")
+        expect(node.do("SAVE"), "+OK", "SAVE")
+        await_fact(lambda: web.status(node)["node"]["has_saved"], "the save is shown")
+        saved = node.do("LASTSAVE")
+        node.kill()
+        node.start()
+        await_node(node, 0, True)
+        expect(web.status(node)["node"]["last_save_time"], saved, "the dump's time after a restart")

@@ -61,6 +61,7 @@ replica_sources = files(
   'halt/halt_decision.c',
   'halt/halt_witness.c',
   'memory/control.c',
+  'memory/member_memory.c',
   'memory/sample.c',
   'operations.c',
   'psync/replconf.c',

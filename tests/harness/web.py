@@ -43,6 +43,11 @@ def summary(node):
     return status(node).get("health", {}).get("summary", "")
 
 
+def name(node):
+    """How the verdict names a node that shares its host with others."""
+    return f"127.0.0.1:{node.address[1]}"
+
+
 def metrics(node):
     """{'name{labels}': value}"""
     response = get(node, "/metrics")

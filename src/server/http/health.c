@@ -61,18 +61,101 @@ static const struct health source_cases[] = {
          "", ""},
 };
 
-/* "Node 2 is", "Nodes 2 and 3 are", "Nodes 2, 3 and 5 are", "Witness 3 is" */
-static void append_subject(struct buffer *out, uint32_t nodes, uint32_t witnesses) {
+/* --- names and commands ----------------------------------------------------------------------- */
+
+struct name {
+    char text[MEMBER_HOST_MAX + sizeof("[]:65535")];
+};
+
+/* The id stands in for a node that this one does not know as a member yet. */
+static struct name name_of(const struct health_facts *facts, uint32_t id) {
+    struct name name;
+    if (facts->names[id] != NULL)
+        snprintf(name.text, sizeof(name.text), "%s", facts->names[id]);
+    else
+        snprintf(name.text, sizeof(name.text), "%u", id);
+    return name;
+}
+
+static uint32_t first_of(uint32_t nodes) {
+    return (uint32_t)__builtin_ctz(nodes);
+}
+
+static struct health with_command(struct health health, const char *purpose, const char *command) {
+    health.purpose = purpose;
+    snprintf(health.command, sizeof(health.command), "hamok %s", command);
+    return health;
+}
+
+/* This command needs neither a leader nor a quorum. */
+static struct health with_status(struct health health) {
+    return with_command(health, "To check all members", "status");
+}
+
+/* Operators paste the command into a shell, so it never quotes a host with other characters. */
+static struct health with_member_command(const struct health_facts *facts, struct health health,
+                                         const char *purpose, const char *command, uint32_t id) {
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
+    const char *name = facts->names[id];
+    bool is_plain = name != NULL && name[0] != '-' && name[strspn(name, plain)] == '\0';
+    health.purpose = purpose;
+    snprintf(health.command, sizeof(health.command), "hamok %s %s", command,
+             is_plain ? name : "HOST");
+    return health;
+}
+
+/* Requires a leader. The commands rewrite the configuration files, they do not cover several
+ * shards, and one change has to finish before the next begins. */
+static bool can_change_members(const struct health_facts *facts) {
+    return !facts->has_read_only_config && !facts->has_other_shards && facts->catching_up == 0 &&
+           facts->voters_available > facts->voters / 2;
+}
+
+static struct health with_removal(const struct health_facts *facts, struct health health,
+                                  const char *purpose, uint32_t id) {
+    if (!can_change_members(facts)) return with_status(health);
+    return with_member_command(facts, health, purpose, "remove", id);
+}
+
+static struct health with_replacement(const struct health_facts *facts, struct health health,
+                                      const char *purpose, uint32_t id) {
+    if (!can_change_members(facts)) return with_status(health);
+    bool is_witness = (facts->witnesses & 1u << id) != 0;
+    return with_member_command(facts, health, purpose,
+                               is_witness ? "add NEW --witness --replace" : "add NEW --replace",
+                               id);
+}
+
+/* `hamok set` has to reach every node, and rewrites its configuration file. */
+static struct health with_maxmemory(const struct health_facts *facts, struct health health,
+                                    const char *purpose) {
+    bool all_work = (facts->unreachable | facts->stalled | facts->not_serving) == 0;
+    if (!all_work || facts->has_read_only_config || facts->unreachable_shards > 0 ||
+        facts->degraded_shards > 0)
+        return with_status(health);
+    return with_command(health, purpose, "set maxmemory SIZE");
+}
+
+static struct health with_largest_keys(const struct health_facts *facts, struct health health) {
+    if (facts->has_other_shards) return with_status(health);
+    return with_command(health, "To find the largest keys", "cli --memkeys");
+}
+
+/* --- verdicts --------------------------------------------------------------------------------- */
+
+/* "Node a is", "Nodes a and b are", "Nodes a, b and c are", "Witness c is" */
+static void append_subject(struct buffer *out, const struct health_facts *facts, uint32_t nodes) {
     bool is_one = __builtin_popcount(nodes) == 1;
-    if ((nodes & ~witnesses) == 0)
+    if ((nodes & ~facts->witnesses) == 0)
         buffer_append_format(out, "%s", is_one ? "Witness " : "Witnesses ");
     else
         buffer_append_format(out, "%s", is_one ? "Node " : "Nodes ");
     while (nodes != 0) {
-        int id = __builtin_ctz(nodes);
+        struct name name = name_of(facts, first_of(nodes));
         nodes &= nodes - 1;
         int left = __builtin_popcount(nodes);
-        buffer_append_format(out, "%d%s", id, left == 0 ? "" : left == 1 ? " and " : ", ");
+        buffer_append_format(out, "%s%s", name.text, left == 0 ? "" : left == 1 ? " and " : ", ");
     }
     buffer_append_format(out, "%s", is_one ? " is" : " are");
 }
@@ -94,8 +177,8 @@ static uint32_t tolerated_failures(const struct health_facts *facts) {
 /* A witness keeps writes safe without keeping the cluster available, so the two are told apart. */
 static void append_risk(struct buffer *text, const struct health_facts *facts) {
     if (__builtin_popcount(facts->data_available) == 1)
-        buffer_append_format(text, ", but only node %d has the data loaded. %s failure",
-                             __builtin_ctz(facts->data_available),
+        buffer_append_format(text, ", but only node %s has the data loaded. %s failure",
+                             name_of(facts, first_of(facts->data_available)).text,
                              spare_voters(facts) > 0                   ? "Its"
                              : facts->voters_available < facts->voters ? "Another"
                                                                        : "Any");
@@ -116,7 +199,7 @@ static struct health describe_nodes(const struct health_facts *facts, uint32_t n
                                     const char *problem, struct health health) {
     struct buffer text = {0};
     uint32_t spare = tolerated_failures(facts);
-    append_subject(&text, nodes, facts->witnesses);
+    append_subject(&text, facts, nodes);
     buffer_append_format(&text, " %s; the cluster is serving", problem);
     if (spare == 0 && facts->witnesses != 0)
         append_risk(&text, facts);
@@ -126,7 +209,34 @@ static struct health describe_nodes(const struct health_facts *facts, uint32_t n
         buffer_append_format(&text, " and can tolerate %u more failure%s.", spare,
                              spare == 1 ? "" : "s");
     take_summary(&health, &text);
-    return health;
+    return with_status(health);
+}
+
+static struct health describe_unreachable(const struct health_facts *facts) {
+    struct health health = describe_nodes(
+        facts, facts->unreachable, "unreachable",
+        (struct health){"warning", "",
+                        "Restart unreachable nodes or repair the network. Replace a node only "
+                        "if its data is lost.",
+                        "operate/membership.md"});
+    uint32_t learners = facts->unreachable & facts->learners;
+    if (learners != 0)
+        return with_removal(facts, health, "To give up adding that node", first_of(learners));
+    return with_replacement(facts, health, "To replace a lost machine",
+                            first_of(facts->unreachable));
+}
+
+/* For a node that cannot serve. No change of the members is advised, because that needs a quorum.
+ */
+static struct health name_unreachable(const struct health_facts *facts, struct health health) {
+    if (facts->unreachable != 0) {
+        struct buffer text = {0};
+        buffer_append_format(&text, "%s ", health.summary);
+        append_subject(&text, facts, facts->unreachable);
+        buffer_append_format(&text, " unreachable.");
+        take_summary(&health, &text);
+    }
+    return with_status(health);
 }
 
 /* A quorum works, but none of its nodes can serve yet. */
@@ -139,8 +249,8 @@ static struct health describe_wait_for_data_node(const struct health_facts *fact
                             "Keep the witness running. Service resumes automatically.",
                             "operate/monitoring.md"};
     snprintf(health.summary, sizeof(health.summary),
-             "Witness %u leads until a data node has caught up, so the cluster cannot serve yet.",
-             facts->interim_leader);
+             "Witness %s leads until a data node has caught up, so the cluster cannot serve yet.",
+             name_of(facts, facts->interim_leader).text);
     return health;
 }
 
@@ -272,12 +382,29 @@ static struct health assess_other_shards(const struct health_facts *facts) {
     return (struct health){0};
 }
 
-static struct health describe_memory(uint32_t node, const char *level, const char *state) {
+/* Removing or replacing the node helps only if the others would not be full too. */
+static struct health describe_memory(const struct health_facts *facts, uint32_t node,
+                                     const char *level, const char *state) {
     struct health health = {level, "", "Delete keys, or give that node more memory.",
                             "operate/sizing.md"};
-    (void)snprintf(health.summary, sizeof(health.summary), "The memory of node %u is %s.", node,
-                   state);
-    return health;
+    (void)snprintf(health.summary, sizeof(health.summary), "The memory of node %s is %s.",
+                   name_of(facts, node).text, state);
+    bool is_down = (facts->unreachable & 1u << node) != 0;
+    if (is_down)
+        health.advice = "That node is unreachable, but counts until it is removed. Delete keys, or "
+                        "start it with more memory.";
+    if (!facts->is_fullest_smallest) return with_largest_keys(facts, health);
+    if (is_down) return with_removal(facts, health, "To go on without it", node);
+    return with_replacement(facts, health, "To replace it with a larger machine", node);
+}
+
+/* A higher maxmemory is no remedy if the memory itself is nearly full. */
+static struct health describe_maxmemory(const struct health_facts *facts) {
+    struct health health = {
+        "critical", "This node has reached maxmemory and refuses writes that add data.",
+        "Delete keys, raise maxmemory, or choose an eviction policy.", "operate/sizing.md"};
+    if (facts->low_on_memory != 0) return with_largest_keys(facts, health);
+    return with_maxmemory(facts, health, "To raise the limit");
 }
 
 /* The node cannot tell the two causes apart. */
@@ -360,11 +487,14 @@ static struct health assess_resources(const struct health_facts *facts) {
                                "Delete keys, add memory, or set memory-limit.",
                                "operate/sizing.md"};
     if (facts->low_on_memory != 0)
-        return describe_memory(facts->low_on_memory, "warning", "almost full");
+        return describe_memory(facts, facts->low_on_memory, "warning", "almost full");
     if (facts->has_unenforced_maxmemory)
-        return (struct health){"warning", "This node is far above its maxmemory.",
-                               "Set the same maxmemory on all data nodes. The leader's applies.",
-                               "operate/sizing.md"};
+        return with_maxmemory(
+            facts,
+            (struct health){"warning", "This node is far above its maxmemory.",
+                            "Set the same maxmemory on all data nodes. The leader's applies.",
+                            "operate/sizing.md"},
+            "To set it everywhere");
     if (facts->is_disk_low)
         return (struct health){"warning", "This node's disk is almost full.",
                                "Free disk space or enlarge the volume.", "operate/disks.md"};
@@ -464,10 +594,10 @@ static struct health describe_own_catch_up(const struct health_facts *facts) {
 }
 
 static struct health describe_catch_up(const struct health_facts *facts) {
-    char problem[48] = "catching up";
+    char problem[sizeof(struct name) + 32] = "catching up";
     if (__builtin_popcount(facts->being_replaced) == 1)
-        snprintf(problem, sizeof(problem), "catching up to replace node %d",
-                 __builtin_ctz(facts->being_replaced));
+        snprintf(problem, sizeof(problem), "catching up to replace node %s",
+                 name_of(facts, first_of(facts->being_replaced)).text);
     return describe_nodes(facts, facts->catching_up, problem,
                           advise_on_catch_up(&facts->catch_up, "warning"));
 }
@@ -482,13 +612,7 @@ static struct health assess_members(const struct health_facts *facts) {
     if (facts->stalled != 0)
         return describe_nodes(facts, facts->stalled, "down with a stalled disk",
                               (struct health){"warning", "", stalled_advice, "operate/disks.md"});
-    if (facts->unreachable != 0)
-        return describe_nodes(
-            facts, facts->unreachable, "unreachable",
-            (struct health){"warning", "",
-                            "Restart unreachable nodes or repair the network. Replace a node only "
-                            "if its data is lost.",
-                            "operate/membership.md"});
+    if (facts->unreachable != 0) return describe_unreachable(facts);
     if (facts->not_serving != 0)
         return describe_nodes(
             facts, facts->not_serving, "not ready",
@@ -526,9 +650,15 @@ static const struct health witness_corruption = {
     "a new snapshot.",
     "Keep the data nodes running until it has finished, then check its disk.", "operate/disks.md"};
 
-static const struct health held_witness = {
-    "warning", "A witness stays a learner, because it would replace the last data node.",
-    "Remove it, or restart it with raft-role data.", "operate/membership.md"};
+static struct health describe_held_witness(const struct health_facts *facts) {
+    uint32_t id = first_of(facts->held_witnesses);
+    struct health health = {"warning", "", "Remove it, or restart it with raft-role data.",
+                            "operate/membership.md"};
+    snprintf(health.summary, sizeof(health.summary),
+             "Witness %s stays a learner, because it would replace the last data node.",
+             name_of(facts, id).text);
+    return with_removal(facts, health, "To remove it", id);
+}
 
 static const struct health witness_cannot_hand_over = {
     "critical",
@@ -552,25 +682,23 @@ struct health health_assess(const struct health_facts *facts) {
             "operate/membership.md"};
     bool is_outage_the_cause =
         facts->outage == OUTAGE_NO_COMMIT ? facts->has_leader : facts->outage != OUTAGE_NONE;
-    if (is_outage_the_cause && !facts->refuses_writes) return describe_outage(facts);
-    if (!facts->has_leader) return describe_leaderless(facts);
+    if (is_outage_the_cause && !facts->refuses_writes)
+        return name_unreachable(facts, describe_outage(facts));
+    if (!facts->has_leader) return name_unreachable(facts, describe_leaderless(facts));
     if (facts->refuses_writes)
         return (struct health){
             "critical", "Writes are refused because the disk is full.",
             "Free disk space or enlarge the volume. Writes resume automatically.",
             "operate/disks.md"};
     if (facts->full_memory != 0)
-        return describe_memory(facts->full_memory, "critical",
+        return describe_memory(facts, facts->full_memory, "critical",
                                "full, so writes that add data are refused");
-    if (facts->is_out_of_memory)
-        return (struct health){
-            "critical", "This node has reached maxmemory and refuses writes that add data.",
-            "Delete keys, raise maxmemory, or choose an eviction policy.", "operate/sizing.md"};
+    if (facts->is_out_of_memory) return describe_maxmemory(facts);
     if (facts->source == HEALTH_SOURCE_STOPPED || facts->source == HEALTH_SOURCE_LOADING ||
         facts->source == HEALTH_SOURCE_CUT_OVER_STUCK)
         return source_cases[facts->source];
     if (facts->replaces_files) return witness_corruption;
-    if (facts->held_witnesses != 0) return held_witness;
+    if (facts->held_witnesses != 0) return describe_held_witness(facts);
     if (facts->is_learner)
         return (struct health){"starting", "This node is a learner and is catching up.",
                                "No action is needed. It becomes a voter automatically.",

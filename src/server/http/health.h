@@ -3,6 +3,7 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
+#include "raft/types/members.h"
 #include "src/replica/state/availability.h"
 #include "src/replica/state/catch_up_status.h"
 
@@ -20,10 +21,12 @@ enum health_source {
 
 /* Sets of nodes are bits 1 << id. */
 struct health_facts {
-    const char *state; /* INFO's raft_state */
+    const char *state;                     /* INFO's raft_state */
+    const char *names[RAFT_NODES_MAX + 1]; /* by id; NULL: unknown */
+    bool has_read_only_config;
     bool is_stopping, has_leader, is_ready, is_learner;
     uint32_t voters, voters_available; /* available: reachable, and serving if there is a leader */
-    uint32_t unreachable, not_serving, lagging;
+    uint32_t unreachable, not_serving, lagging, learners;
     uint32_t stalled;       /* reachable, with a stalled disk */
     uint32_t full;          /* those of them whose disk is stalled because it is full */
     bool lacks_space;       /* this node is one of those */
@@ -40,6 +43,7 @@ struct health_facts {
     bool is_ca_expiring;              /* and not that certificate itself */
     /* The id of the fullest member if it is nearly full, and if writes are refused for it; or 0. */
     uint32_t low_on_memory, full_memory;
+    bool is_fullest_smallest; /* the other data nodes have higher limits, and enough room */
     /* Nodes that are catching up, and the failed nodes that they will replace. */
     uint32_t catching_up, being_replaced;
     bool is_catching_up;             /* this node is one of them, and knows a leader */
@@ -53,6 +57,7 @@ struct health_facts {
     bool is_fenced;                                      /* it refuses writes for that reason */
     bool has_crashed_graphs; /* vector graphs are disabled, and not by the configuration */
     /* With several shards. */
+    bool has_other_shards;
     uint32_t unreachable_shards, unavailable_slots;
     bool is_forgotten, has_unconfirmed_slots, has_failed_migration;
     bool is_joining, has_claim_problem, has_failed_rebalance;
@@ -71,9 +76,12 @@ struct health_facts {
 
 struct health {
     const char *level; /* "ok", "starting", "warning" or "critical" */
-    char summary[256];
+    char summary[1024];
     const char *advice; /* empty if there is nothing to do */
     const char *manual; /* the page that explains it, below docs/; or empty */
+    /* A command of the program `hamok` that helps and can work in this state; or empty. */
+    char command[320];
+    const char *purpose; /* of the command, such as "To raise the limit"; NULL without one */
 };
 
 /* Describes the most serious problem. */

@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "base/memory.h"
 #include "src/server/cluster/status.h"
@@ -178,6 +179,8 @@ bool http_open(struct server *server, struct buffer *error) {
     server->http = http;
     http->server = http->observation.server = server;
     http->observation.round_trips = http->round_trips;
+    http->observation.has_read_only_config =
+        server->config_path.size > 0 && access(server->config_path.data, W_OK) != 0;
     atomic_store(&http->ticked_us, clock_us());
     ev_timer_init(&http->timer, on_tick, 0, TICK_US / 1e6);
     http->timer.data = http;

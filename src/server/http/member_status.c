@@ -39,6 +39,28 @@ static void add_lag(const struct server *server, const struct member_status *lea
     }
 }
 
+static void add_name(const struct node_figures *all, uint32_t count, struct member_status *status) {
+    const struct member *member = &status->figures.member;
+    uint32_t on_host = 0;
+    for (uint32_t i = 0; i < count; i++)
+        on_host += strcmp(all[i].member.host, member->host) == 0;
+    if (on_host == 1)
+        snprintf(status->name, sizeof(status->name), "%s", member->host);
+    else if (strchr(member->host, ':') != NULL)
+        snprintf(status->name, sizeof(status->name), "[%s]:%u", member->host, member->port);
+    else
+        snprintf(status->name, sizeof(status->name), "%s:%u", member->host, member->port);
+}
+
+/* A node measures its memory for its reports only while it runs with its data loaded. */
+static void add_memory(const struct server *server, struct member_status *status) {
+    const struct replica *replica = server->replica;
+    bool reports = status->figures.is_self
+                       ? replica_state(replica) == REPLICA_RUNNING && !replica_is_unloaded(replica)
+                       : status->condition == MEMBER_UP;
+    if (reports) status->memory = replica_member_memory(replica, status->figures.member.id);
+}
+
 void member_statuses_gather(const struct server *server, struct member_statuses *members) {
     struct node_figures figures[RAFT_NODES_MAX];
     const struct member_status *leader = NULL;
@@ -58,6 +80,8 @@ void member_statuses_gather(const struct server *server, struct member_statuses 
                      ((profile.serves || profile.is_working_witness) && !profile.is_stopping);
         if (is_leaderless || !works) status->condition = MEMBER_NOT_SERVING;
         add_availability(server, status);
+        add_name(figures, members->count, status);
+        add_memory(server, status);
         if (figures[i].is_leader) leader = status;
         if (figures[i].standing != RAFT_VOTER) continue;
         members->voters++;

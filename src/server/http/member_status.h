@@ -1,6 +1,7 @@
 /* member_status.h: the condition of each member as this node sees it, on a leader or a follower. */
 #pragma once
 
+#include "src/replica/memory/member_memory.h"
 #include "src/server/cluster/node_figures.h"
 
 enum member_condition {
@@ -14,8 +15,10 @@ enum member_condition {
 struct member_status {
     struct node_figures figures;
     enum member_condition condition;
-    char version[32];   /* empty: unknown */
-    uint16_t http_port; /* 0: none, or unknown */
+    char name[MEMBER_HOST_MAX + sizeof("[]:65535")]; /* its host; with the port if that is shared */
+    struct member_memory memory;                     /* zeroed: unknown */
+    char version[32];                                /* empty: unknown */
+    uint16_t http_port;                              /* 0: none, or unknown */
     bool has_lag;
     bool has_exact_lag; /* this node leads and has found the member's position in the log */
     uint64_t lag_entries;

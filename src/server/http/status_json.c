@@ -79,6 +79,8 @@ static void add_member_facts(const struct observation *now, const struct charts 
         const struct member_status *member = &now->members.at[i];
         uint32_t bit = 1u << member->figures.member.id;
         bool votes = member->figures.standing == RAFT_VOTER;
+        facts->names[member->figures.member.id] = member->name;
+        if (!votes) facts->learners |= bit;
         if (member->figures.is_self) facts->is_learner = !votes;
         if (member->figures.is_witness) facts->witnesses |= bit;
         if (member->condition == MEMBER_UNREACHABLE) {
@@ -133,6 +135,36 @@ static void add_catch_up_facts(const struct observation *now, struct health_fact
     }
 }
 
+/* Whether there are other data nodes, and all of them have room and a clearly higher limit. */
+static bool is_smallest(const struct member_statuses *members, uint32_t id, uint64_t limit_bytes) {
+    bool has_others = false;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct member_status *other = &members->at[i];
+        if (other->figures.member.id == id || other->figures.is_witness) continue;
+        if (other->memory.is_low || other->memory.limit_bytes < limit_bytes + limit_bytes / 8)
+            return false;
+        has_others = true;
+    }
+    return has_others;
+}
+
+static void add_memory_facts(const struct observation *now, struct health_facts *facts) {
+    const struct fullest_member *fullest = replica_fullest_member(now->server->replica);
+    enum memory_condition condition = server_memory_condition(now->server);
+    uint64_t limit_bytes = fullest->process_bytes;
+    if (condition != MEMORY_IS_OK) facts->low_on_memory = fullest->node;
+    if (condition >= MEMORY_IS_FULL) facts->full_memory = fullest->node;
+    /* A witness does not track the fullest member, but it receives the reports. */
+    for (uint32_t i = 0; i < now->members.count && now->readiness.is_witness; i++) {
+        const struct member_status *member = &now->members.at[i];
+        if (!member->memory.is_low || facts->full_memory != 0) continue;
+        facts->low_on_memory = member->figures.member.id;
+        if (member->memory.is_full) facts->full_memory = facts->low_on_memory;
+        limit_bytes = member->memory.limit_bytes;
+    }
+    facts->is_fullest_smallest = is_smallest(&now->members, facts->low_on_memory, limit_bytes);
+}
+
 static enum health_source source_health(const struct source_state *source) {
     if (!source_is_followed(source)) return HEALTH_SOURCE_NONE;
     if (source_is_changing_roles(source))
@@ -159,6 +191,7 @@ static void add_witness_facts(const struct server *server, struct health_facts *
     facts->replaces_files = witness.replaces_files;
     facts->lacks_snapshot_source = outage_lacks_snapshot_source(&witness);
     facts->source = reported_source_health(replica_followed_source(server->replica));
+    facts->has_other_shards = server_is_cluster_mode(server);          /* it cannot tell */
     facts->is_out_of_memory = facts->has_unenforced_maxmemory = false; /* maxmemory limits data */
 }
 
@@ -182,6 +215,7 @@ static void count_troubled_shards(const struct shard_state *state, bool is_servi
     }
     /* CLUSTER UNIFY is no remedy before the upgrade is complete. */
     if (has_older || count == 1) facts->apart_shards = 0;
+    facts->has_other_shards = count > 1;
 }
 
 static void add_shard_facts(const struct observation *now, struct health_facts *facts) {
@@ -253,14 +287,13 @@ static void put_health(const struct observation *now, const struct charts *chart
         .has_crashed_graphs = replica_search_graphs_crashed(server->replica),
         .cannot_store_level = membership_level_error(server) != ERROR_NONE,
         .save_error = last_save_error(server),
+        .has_read_only_config = now->has_read_only_config,
     };
     struct credentials_expiry expiry = credentials_expiry(server->credentials);
     if ((uint64_t)expiry.at_s < server->wall_ms / 1000 + CERTIFICATE_WARNING_SECONDS)
         facts.expiring_certificate = expiry.directive;
     facts.is_ca_expiring = expiry.is_ca;
-    enum memory_condition memory = server_memory_condition(server);
-    if (memory != MEMORY_IS_OK) facts.low_on_memory = replica_fullest_member(server->replica)->node;
-    if (memory >= MEMORY_IS_FULL) facts.full_memory = facts.low_on_memory;
+    add_memory_facts(now, &facts);
     add_member_facts(now, charts, &facts);
     add_shard_facts(now, &facts);
     add_catch_up_facts(now, &facts);
@@ -271,6 +304,8 @@ static void put_health(const struct observation *now, const struct charts *chart
     put_text(out, "summary", health.summary);
     put_text(out, "advice", health.advice);
     put_text(out, "manual", health.manual);
+    put_text(out, "command", health.command);
+    put_text(out, "command_purpose", health.purpose != NULL ? health.purpose : "");
     put_text(out, "removal", server->startup->removal);
     buffer_append_byte(out, '}');
 }
@@ -385,6 +420,13 @@ static void put_disk(struct disk_report disk, struct buffer *out) {
     if (disk.state == DISK_STATE_STALLED) put_number(out, "disk_wait_ms", disk.waited_us / 1000);
 }
 
+static void put_memory(struct member_memory memory, struct buffer *out) {
+    if (memory.limit_bytes == 0) return;
+    put_text(out, "memory", memory.is_full ? "full" : memory.is_low ? "low" : "ok");
+    put_number(out, "memory_bytes", memory.used_bytes);
+    put_number(out, "memory_limit_bytes", memory.limit_bytes);
+}
+
 /* What this node does not know is left out. */
 static void put_member(const struct member_status *member, const struct charts *charts,
                        struct buffer *out) {
@@ -397,12 +439,14 @@ static void put_member(const struct member_status *member, const struct charts *
     separate(out);
     buffer_append_byte(out, '{');
     put_number(out, "id", figures->member.id);
+    put_text(out, "name", member->name);
     put_text(out, "host", figures->member.host);
     put_number(out, "port", figures->member.port);
     put_text(out, "role", role_name(figures));
     put_text(out, "node_role", status_node_role_name(figures->is_witness));
     put_text(out, "condition", lags ? "lagging" : conditions[member->condition]);
     put_disk(figures->disk, out);
+    put_memory(member->memory, out);
     if (member->version[0] != '\0') put_text(out, "version", member->version);
     if (member->http_port != 0) put_number(out, "http_port", member->http_port);
     if (member->has_lag) put_number(out, "lag_entries", member->lag_entries);

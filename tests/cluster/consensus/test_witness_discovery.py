@@ -135,7 +135,8 @@ def test_verdicts():
         witness_id = id_of(witness)
         follower.kill()
         for node in (leader, witness):
-            await_verdict(node, f"only node {id_of(leader)} has the data loaded.*stop the service.*no write would be")
+            await_verdict(node,
+                          f"only node {web.name(leader)} has the data loaded.*stop the service.*no write would be")
             await_metrics(node, {"hamok_data_voters_serving": 1, "hamok_voters_up": 2})
         leader.kill()
         await_verdict(witness, "^No quorum")
@@ -152,7 +153,8 @@ def test_verdicts():
         for node in (leader, follower):
             node.start()
         for node in (leader, follower):
-            await_verdict(node, f"^Witness {witness_id} is unreachable.*stop the service.*no write would be lost")
+            await_verdict(node,
+                          f"^Witness {web.name(witness)} is unreachable.*stop the service.*no write would be lost")
             check_roles_of_members(node, witness_id)
 
 
@@ -179,7 +181,7 @@ def test_witness_that_leads():
             await_fact(lambda: "is a witness, and leads" in status_row(follower, "trouble"), "the data node's trouble")
             check("unusable" in status_row(witness, "trouble"), "the witness's trouble")
             await_verdict(witness, "^No data node has the newest writes.*unusable")
-            await_verdict(follower, f"^Witness {id_of(witness)} leads until|^This node is catching up")
+            await_verdict(follower, f"^Witness {web.name(witness)} leads until|^This node is catching up")
             for node in (follower, witness):
                 expect([info(node)[name] for name in ("raft_leader_id", "master_port")], ["0", "0"], "INFO")
                 expect(ask(node, "ROLE")[1:4], ["", 0, "connect"], "ROLE")
@@ -388,7 +390,7 @@ def test_three_and_two():
         await_verdict(witness, "can tolerate 1 more failure")
         second.kill()
         for node in (third, witness):
-            await_verdict(node, f"are unreachable.*only node {id_of(third)} has the data loaded.*no write would be")
+            await_verdict(node, f"are unreachable.*only node {web.name(third)} has the data loaded.*no write would be")
 
 
 @pytest.mark.long
@@ -403,7 +405,7 @@ def test_loading_data_node():
             follower.start()
             await_info(follower, {"raft_state": "loading"})
             for node in (leader, witness):
-                await_verdict(node, f"is not ready.*only node {id_of(leader)} has the data loaded")
+                await_verdict(node, f"is not ready.*only node {web.name(leader)} has the data loaded")
         await_verdict(witness, "^Healthy")
 
 
@@ -413,7 +415,7 @@ def test_stalled_witness():
         leader, _, witness = by_role(members)
         with fault(witness, "hung"):
             expect(ask(leader, "SET key value"), "+OK", "a write")
-            await_verdict(leader, f"^Witness {id_of(witness)} is down with a stalled disk.*no write would be lost")
+            await_verdict(leader, f"^Witness {web.name(witness)} is down with a stalled disk.*no write would be lost")
             await_verdict(witness, "disk is stalled")
             await_probe(witness, "/member", 503)
             await_metrics(witness, {"hamok_disk_stalled": 1, "hamok_participates": 0})

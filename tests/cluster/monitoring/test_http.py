@@ -82,7 +82,7 @@ def probes_after_failures(members):
     survivors = [node for node in members if node is not leader]
     leader.kill()
     for node in survivors:
-        await_summary(node, f"Node {leader_id} is unreachable; the cluster is serving, "
+        await_summary(node, f"Node {web.name(leader)} is unreachable; the cluster is serving, "
                             "but cannot tolerate another failure.")
         await_status(node, "/readyz", 200)
         await_fact(lambda node=node: web.metrics(node)[
@@ -93,7 +93,10 @@ def probes_after_failures(members):
 
     last = nodes.leader(survivors)
     nodes.follower(survivors).kill()
-    await_summary(last, "No quorum: this node reaches only 1 of 3 voters, so it cannot serve.")
+    lost = " and ".join(f"127.0.0.1:{member['port']}" for member in web.status(last)["members"]
+                        if member["port"] != last.address[1])
+    await_summary(last, "No quorum: this node reaches only 1 of 3 voters, so it cannot serve. "
+                        f"Nodes {lost} are unreachable.")
     await_status(last, "/readyz", 503)
     await_status(last, "/leader", 503)
     expect(web.get(last, "/livez").status, 200, "/livez without a quorum")

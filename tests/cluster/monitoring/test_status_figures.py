@@ -1,10 +1,12 @@
-"""The figures of the status page, read from status.json: the chart of writes and the last save."""
+"""The figures of the status page, read from status.json: the chart of writes, the last save, and the members'
+memory."""
 import signal
 
 import pytest
 
 from harness import build, memory_limits, nodes, web
 from harness.checks import check, expect
+from harness.client_loads import MB
 from harness.connection import Connection
 from harness.process import suspend
 from harness.waits import await_fact
@@ -93,3 +95,44 @@ def test_last_save():
         node.start()
         await_node(node, 0, True)
         expect(web.status(node)["node"]["last_save_time"], saved, "the dump's time after a restart")
+
+
+def await_memory(node, wanted):
+    """`wanted` has the state and the limit in MB of each member."""
+    def shown():
+        return {member["name"]: (member.get("memory"), member.get("memory_limit_bytes", 0) // MB)
+                for member in web.status(node)["members"]}
+    await_fact(lambda: shown() == {web.name(member): figures for member, figures in wanted}, "the members' memory")
+
+
+def await_command(node, summary, command):
+    def is_advised():
+        health = web.status(node)["health"]
+        return summary in health["summary"] and health["command"] == command
+    await_fact(is_advised, f"{summary!r}, with {command!r}")
+
+
+@pytest.mark.full
+@pytest.mark.no_sanitizers
+def test_memory_of_the_members():
+    cluster = web.cluster(build.SERVER, 3, nodes.CALM, witnesses=1)
+    large, small, witness = cluster.nodes
+    for node, limit in ((large, "256mb"), (small, "48mb"), (witness, "128mb")):
+        node.command += ["--memory-limit", limit]
+    with cluster:
+        for node in cluster.nodes:
+            await_memory(node, [(large, ("ok", 256)), (small, ("ok", 48)), (witness, ("ok", 128))])
+        memory_limits.exhaust(Connection(large), "queue")
+        is_full = f"The memory of node {web.name(small)} is full"
+        for node in cluster.nodes:
+            await_memory(node, [(large, ("ok", 256)), (small, ("full", 48)), (witness, ("ok", 128))])
+            await_command(node, is_full, f"hamok add NEW --replace {web.name(small)}")
+        full, = (member for member in web.status(large)["members"] if member["memory"] == "full")
+        check(36 * MB <= full["memory_bytes"] <= 48 * MB, f"the full node's use: {full}")
+
+        small.kill()
+        for node in (large, witness):
+            await_memory(node, [(large, ("ok", 256)), (small, (None, 0)), (witness, ("ok", 128))])
+        await_command(large, is_full, f"hamok remove {web.name(small)}")
+        expect(large.do("RAFT", "REMOVE", full["id"]), "+OK", "the advice can be followed")
+        nodes.await_ok(large, "SET key value")

@@ -1,5 +1,5 @@
 """The status page in headless Chromium: healthy, a node down, no quorum, offline, loading, stalled disks,
-a catch-up, a witness, shards, and hostile text.
+a catch-up, a full node, a witness, shards, and hostile text.
 
 HAMOK_CHROMIUM names the browser if it is not in PATH. If HAMOK_SCREENSHOTS names a directory, the cases save
 screenshots of each state there: wide and narrow, light and dark."""
@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from harness import build, hanging, nodes, shards, slow_link, web
+from harness import build, hanging, memory_limits, nodes, shards, slow_link, web
 from harness.browser import Browser
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -57,7 +57,11 @@ def healthy(page, node):
     await_fact(lambda: client.ask("INCR counter")
                and re.search(r"Write p99\s+[\d.]+ .?s", page.browser.text("#charts")),
                "the latency chart shows the writes")
-    page.await_text("#figures", r"Keys\s+1\s")
+    page.await_text("#figures", r"Keys\s+1\s.*Last save\s+–")
+    page.await_text("#members", r"(\d MiB of [\d.]+ .iB.*){3}")
+    check(page.browser.evaluate("byId('command').hidden"), "no command is advised")
+    expect(client.ask("SAVE"), "+OK", "SAVE")
+    page.await_text("#figures", r"Last save\s+\d+ s ago")
     page.check_views("healthy")
 
 
@@ -84,12 +88,13 @@ def slow_and_blocked(page, node):
 def failures(page, members, node):
     leader = nodes.leader(members)
     leader.kill()
-    page.await_text("#health", r"Degraded.*Node \d is unreachable.*cannot tolerate another failure.*Restart")
-    page.await_text("#members", "Unreachable")
+    page.await_text("#health", f"Degraded.*Node {web.name(leader)} is unreachable.*cannot tolerate another.*Restart")
+    page.await_text("#command", f"^To replace a lost machine: hamok add NEW --replace {web.name(leader)}$")
+    page.await_text("#members", "Unreachable((?!Node).)*unknown")
     page.await_text("#elections", "elected in term.*elected in term")
     page.check_views("node-down")
     next(other for other in members if other not in (leader, node)).kill()
-    page.await_text("#health", "Critical.*No quorum.*1 of 3")
+    page.await_text("#health", "Critical.*No quorum.*1 of 3.*are unreachable.*hamok status")
     page.check_views("no-quorum")
     node.kill()
     page.await_text("#health", "not responding")
@@ -152,6 +157,7 @@ def test_catching_up(page):
     with web.cluster(build.SERVER, 3, slow_link.ARGUMENTS) as members:
         slow_link.fill(members, 24)
         leader, lost = nodes.leader(members), nodes.follower(members)
+        check(isinstance(leader.do("RAFT", "SNAPSHOT"), int), "the leader's snapshot has all data")
         follower = next(node for node in members if node not in (leader, lost))
         lost_id = Connection(lost).info("raft_node_id")
         lost.kill()
@@ -162,9 +168,9 @@ def test_catching_up(page):
         operator.send("RAFT", "ADD", new.announced, "REPLACE", lost_id)
         new.start()
         expect(operator.read(), 4, "RAFT ADD")
-        progress = r"Node 4: receiving the snapshot · \d+ % · [\d.]+ .iB of 24 MiB · about \d+ (s|min) left"
-        for name, node, summary in (("leader", leader, f"Node 4 is catching up to replace node {lost_id}"),
-                                    ("follower", follower, f"Node 4 is catching up to replace node {lost_id}"),
+        replacing = f"Node {new.announced} is catching up to replace node {web.name(lost)}"
+        progress = r"Node \S+: receiving the snapshot · \d+ % · [\d.]+ .iB of 24 MiB · about \d+ (s|min) left"
+        for name, node, summary in (("leader", leader, replacing), ("follower", follower, replacing),
                                     ("receiver", new, "This node is catching up")):
             page.browser.open(node)
             page.await_text("#health", f"{summary}.*No action is needed.*{progress}")
@@ -172,6 +178,19 @@ def test_catching_up(page):
         new.link.rate = 1e9
         page.await_text("#health", "Healthy")
         expect(page.browser.text("#catch-ups"), "", "the progress is gone")
+    check_console(page.browser)
+
+
+def test_full_node(page):
+    cluster = web.cluster(build.SERVER, 3, [*nodes.CALM, "--memory-limit", "256mb"])
+    small = cluster.nodes[2]
+    small.command += ["--memory-limit", "48mb"]
+    with cluster as members:
+        page.browser.open(members[0])
+        memory_limits.exhaust(Connection(members[0]), "queue")
+        page.await_text("#health", f"Critical.*node {web.name(small)} is full.*--replace {web.name(small)}")
+        page.await_text(".memory-full", r"^[\d.]+ MiB of 48 MiB · full$")
+        page.check_views("full-node")
     check_console(page.browser)
 
 
@@ -186,14 +205,15 @@ def test_hostile_text(page):
         page.check_views("markup")
         page.browser.evaluate(f"""{{
             const status = structuredClone(latest), text = {MARKUP!r};
-            Object.assign(status.health, {{summary: text, advice: text, manual: text}});
+            Object.assign(status.health, {{summary: text, advice: text, manual: text, command: text,
+                                           command_purpose: text}});
             Object.assign(status.node, {{version: text, role: text}});
             status.members.push({{id: 2, host: text, port: 1, http_port: 1, role: text, version: text,
                                   condition: "up"}});
             status.elections[0].cause = text;
             window.fetch = async () => new Response(JSON.stringify(status));
         }}""")
-        for selector in ("#summary", "#advice", "#identity", "#members", "#elections"):
+        for selector in ("#summary", "#advice", "#command", "#identity", "#members", "#elections"):
             page.await_text(selector, re.escape(MARKUP))
         expect(page.browser.evaluate("document.querySelectorAll('img, #members a').length"), 0, "injected elements")
         expect(page.browser.evaluate("try { document.body.innerHTML = '<b>' } catch (error) { error.name }"),
@@ -213,7 +233,7 @@ def test_with_witness(page):
         page.check_views("witness")
         first.kill()
         page.browser.open(second)
-        page.await_text("#health", r"Degraded.*only node \d has the data loaded.*no write would be lost")
+        page.await_text("#health", r"Degraded.*only node \S+ has the data loaded.*no write would be lost")
         check("is a witness" not in page.browser.text("#health"), "a data node has no note")
         page.check_views("one-data-node")
     check_console(page.browser)

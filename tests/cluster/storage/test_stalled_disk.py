@@ -60,7 +60,8 @@ def follower_is_reported(leader, hung, other):
     hung_id = info(hung, "raft_node_id")
     await_health(hung, "critical", "This node's disk is stalled, so clients must use the other nodes")
     for node in (leader, other):
-        await_health(node, "warning", f"Node {hung_id} is down with a stalled disk; the cluster is serving, but cannot")
+        await_health(node, "warning",
+                     f"Node {web.name(hung)} is down with a stalled disk; the cluster is serving, but cannot")
         check("disk=stalled" in info(node, f"raft_node{hung_id}").split(","), "INFO names the member's disk")
         check("not a majority" in Connection(node).ask("SHUTDOWN SAFE"), "SHUTDOWN SAFE is refused")
         await_fact(lambda: "s_down" in sentinel_flags(node, hung), "Sentinel reports it as down")
@@ -127,7 +128,7 @@ def test_full_follower(copies_on_write):
         if not copies_on_write:
             writer = Connection(leader)
             await_fact(lambda: writer.do("SET", "a", "x" * 100_000) and trouble(full), "its log files are used up")
-        await_health(leader, "warning", f"Node {full_id} is down with a full disk")
+        await_health(leader, "warning", f"Node {web.name(full)} is down with a full disk")
         check("disk=full" in info(leader, f"raft_node{full_id}").split(","), "INFO names the member's disk")
         check("disk-full" in Connection(leader).ask("RAFT STATUS"), "and so does RAFT STATUS")
         await_fact(lambda: f"Node {full_id} has a full disk" in leader.log(), "the leader's log")

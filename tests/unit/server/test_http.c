@@ -135,7 +135,7 @@ static const struct {
      "only node 1 has the data loaded. Any failure would"},
     {{THREE_UP, .witnesses = 1 << 3 | 1 << 4, .is_learner = true, .held_witnesses = 1 << 4},
      "warning",
-     "A witness stays a learner"},
+     "Witness 4 stays a learner"},
     /* A quorum would remain, but no data node. */
     {{THREE_UP, .witnesses = 1 << 2 | 1 << 3, .data_available = 1 << 1},
      "ok",
@@ -210,6 +210,83 @@ Test(http, health_advises_on_a_catch_up) {
         cr_expect_not_null(strstr(health.summary, cases[i].summary), "%s", health.summary);
         cr_expect_not_null(strstr(health.advice, cases[i].advice), "%s", health.advice);
     }
+}
+
+#define HOSTS .names = {NULL, "a.example", "b.example", "c.example", "[::1]:7004"}
+#define THIRD_DOWN SERVING, HOSTS, .voters = 3, .voters_available = 2, .unreachable = 1 << 3
+#define THIRD_FULL .low_on_memory = 3, .full_memory = 3
+
+static const struct {
+    struct health_facts facts;
+    const char *summary, *command;
+} command_cases[] = {
+    {{THREE_UP, HOSTS}, "Healthy", ""},
+    {{.state = "loading", HOSTS, .unreachable = 1 << 3}, "loading", ""},
+    {{THIRD_DOWN}, "Node c.example is unreachable;", "hamok add NEW --replace c.example"},
+    {{THIRD_DOWN, .witnesses = 1 << 3, .data_available = 1 << 1 | 1 << 2},
+     "Witness c.example is unreachable;",
+     "hamok add NEW --witness --replace c.example"},
+    {{THIRD_DOWN, .witnesses = 1 << 2, .data_available = 1 << 1},
+     "only node a.example has the data",
+     "hamok add NEW --replace c.example"},
+    {{THREE_UP, HOSTS, .unreachable = 1 << 4, .learners = 1 << 4},
+     "Node [::1]:7004 is unreachable",
+     "hamok remove [::1]:7004"},
+    {{THREE_UP, .names[3] = "a;b", .unreachable = 1 << 3}, "a;b", "hamok add NEW --replace HOST"},
+    {{THREE_UP, .names[3] = "--yes", .unreachable = 1 << 3},
+     "--yes",
+     "hamok add NEW --replace HOST"},
+    {{THIRD_DOWN, .has_other_shards = true}, "c.example", "hamok status"},
+    {{THIRD_DOWN, .has_read_only_config = true}, "c.example", "hamok status"},
+    {{THIRD_DOWN, .catching_up = 1 << 4}, "c.example is unreachable", "hamok status"},
+    {{THIRD_DOWN, .catching_up = 1 << 4, .being_replaced = 1 << 3},
+     "Node [::1]:7004 is catching up to replace node c.example;",
+     "hamok status"},
+    {{.state = "up", HOSTS, .voters = 3, .voters_available = 1, .unreachable = 1 << 2 | 1 << 3},
+     "cannot serve. Nodes b.example and c.example are unreachable.",
+     "hamok status"},
+    /* The leader has not stepped down yet. */
+    {{SERVING, HOSTS, .voters = 3, .voters_available = 1, .unreachable = 1 << 2 | 1 << 3},
+     "Nodes b.example and c.example",
+     "hamok status"},
+    {{THREE_UP, HOSTS, .witnesses = 1 << 4, .held_witnesses = 1 << 4},
+     "Witness [::1]:7004 stays a learner",
+     "hamok remove [::1]:7004"},
+    {{THREE_UP, HOSTS, THIRD_FULL}, "node c.example is full", "hamok cli --memkeys"},
+    {{THREE_UP, HOSTS, THIRD_FULL, .has_other_shards = true}, "is full", "hamok status"},
+    {{THREE_UP, HOSTS, THIRD_FULL, .is_fullest_smallest = true},
+     "is full",
+     "hamok add NEW --replace c.example"},
+    {{THIRD_DOWN, THIRD_FULL}, "is full", "hamok cli --memkeys"},
+    {{THIRD_DOWN, THIRD_FULL, .is_fullest_smallest = true}, "is full", "hamok remove c.example"},
+    {{THREE_UP, .is_out_of_memory = true}, "maxmemory", "hamok set maxmemory SIZE"},
+    {{THREE_UP, .has_unenforced_maxmemory = true}, "maxmemory", "hamok set maxmemory SIZE"},
+    {{THREE_UP, .is_out_of_memory = true, .low_on_memory = 1}, "maxmemory", "hamok cli --memkeys"},
+    {{THREE_UP, .is_out_of_memory = true, .has_read_only_config = true},
+     "maxmemory",
+     "hamok status"},
+    {{THREE_UP, .is_out_of_memory = true, .degraded_shards = 1}, "maxmemory", "hamok status"},
+    {{THIRD_DOWN, .is_out_of_memory = true}, "maxmemory", "hamok status"},
+};
+
+Test(http, health_names_hosts_and_a_command_that_can_work) {
+    for (size_t i = 0; i < COUNT_OF(command_cases); i++) {
+        struct health health = health_assess(&command_cases[i].facts);
+        cr_expect_not_null(strstr(health.summary, command_cases[i].summary), "%s", health.summary);
+        cr_expect_str_eq(health.command, command_cases[i].command, "case %zu: %s", i,
+                         health.command);
+        cr_expect_eq(health.purpose != NULL, health.command[0] != '\0', "case %zu", i);
+    }
+}
+
+Test(http, health_keeps_the_longest_host_whole) {
+    char host[MEMBER_HOST_MAX + 1] = "";
+    memset(host, 'h', MEMBER_HOST_MAX);
+    struct health health = health_assess(&(struct health_facts){
+        SERVING, TWO_AND_ONE, .names = {NULL, host, host}, .voters_available = 2,
+        .data_available = 1 << 1, .unreachable = 1 << 2});
+    cr_expect_not_null(strstr(health.summary, "no write would be lost."));
+    cr_expect_not_null(strstr(health.command, host));
 }
 
 Test(http, health_names_the_most_serious_problem) {

@@ -65,11 +65,14 @@ const CONDITIONS = {
   unknown: ["", "Unknown"],
 };
 
-function renderHealth({ level, summary, advice, manual, removal = "" }, label = LEVELS[level]) {
+function renderHealth(health, label = LEVELS[health.level]) {
+  const { level, summary, advice, manual, command, command_purpose, removal = "" } = health;
   byId("health").className = `card ${level}`;
   patch(byId("level"), [label]);
   patch(byId("summary"), [capitalized(summary.replace(/^Healthy: /, ""))]);
   patch(byId("advice"), manual ? [`${advice} See `, html("code", {}, `docs/${manual}`), "."] : [advice]);
+  patch(byId("command"), command ? [`${command_purpose}: `, html("code", {}, command)] : []);
+  byId("command").hidden = !command;
   patch(byId("removal"), [removal]);
   byId("removal").hidden = !removal;
   const color = getComputedStyle(byId("level")).color;
@@ -94,20 +97,20 @@ const CATCH_UP_PHASES = {
   log: "receiving the Raft log",
 };
 
-function catchUpRow({ id, phase, done_bytes, total_bytes, eta_seconds, slows_writes }) {
+function catchUpRow({ id, phase, done_bytes, total_bytes, eta_seconds, slows_writes }, members) {
   const percent = total_bytes ? Math.floor((100 * done_bytes) / total_bytes) : 0;
   const bar = html("div", {});
   bar.style.width = `${percent}%`;
-  const facts = [`Node ${id}: ${CATCH_UP_PHASES[phase]}`];
+  const facts = [`Node ${members.find((member) => member.id === id)?.name ?? id}: ${CATCH_UP_PHASES[phase]}`];
   if (total_bytes) facts.push(`${percent} %`, `${bytes(done_bytes)} of ${bytes(total_bytes)}`);
   if (eta_seconds) facts.push(`about ${duration(1000 * eta_seconds)} left`);
   if (slows_writes) facts.push("writes are slowed down");
   return html("div", {}, html("div", { class: "meter" }, bar), html("small", {}, facts.join(" · ")));
 }
 
-function renderCatchUps({ node, catch_ups }) {
+function renderCatchUps({ node, members, catch_ups }) {
   byId("catch-ups").hidden = catch_ups.length === 0;
-  byId("catch-ups").replaceChildren(...catch_ups.map(catchUpRow));
+  byId("catch-ups").replaceChildren(...catch_ups.map((catchUp) => catchUpRow(catchUp, members)));
   if (catch_ups.some(({ id }) => id === node.id)) byId("progress").hidden = true; // it would show the same load
 }
 
@@ -171,6 +174,13 @@ function diskCell({ disk, disk_wait_ms }) {
     text || NONE);
 }
 
+const MEMORY_NOTES = { low: " · almost full", full: " · full" };
+
+function memoryCell({ memory, memory_bytes, memory_limit_bytes }) {
+  return html("td", { class: `number ${memory ? `memory-${memory}` : "muted"}`, "data-label": "Memory" },
+    memory ? `${bytes(memory_bytes)} of ${bytes(memory_limit_bytes)}${MEMORY_NOTES[memory] ?? ""}` : "unknown");
+}
+
 function roleName(member) {
   if (isWitness(member)) return member.role === "learner" ? "Witness (learner)" : "Witness";
   return member.condition === "unreachable" && member.role === "follower" ? "Voter" : capitalized(member.role);
@@ -196,6 +206,7 @@ function memberRow(member, node) {
       isWitness(member) && member.condition === "not-serving" ? "Not ready" : condition),
       isDown && member.silent_ms ? html("small", {}, `for ${duration(member.silent_ms)}`) : null),
     html("td", { class: member.role }, roleName(member)),
+    memoryCell(member),
     diskCell(member),
     cell("Lag", lag),
     cell("RTT", member.round_trip_us && !isDown ? micros(member.round_trip_us) : ""),
@@ -203,7 +214,7 @@ function memberRow(member, node) {
 }
 
 function renderMembers({ node, members }) {
-  const empty = html("tr", {}, html("td", { class: "muted", colspan: 7 }, "This node is not a member yet."));
+  const empty = html("tr", {}, html("td", { class: "muted", colspan: 8 }, "This node is not a member yet."));
   byId("members").parentNode.className = node.role === "leader" ? "" : "follower"; // only the leader has round trips
   patch(byId("members"), members.length ? members.map((member) => memberRow(member, node)) : [empty]);
 }

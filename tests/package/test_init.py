@@ -19,6 +19,10 @@ pytestmark = [pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pyte
 
 FORBIDDEN = ("CONFIG GET raft-secret", "ACL SETUSER app +@all", "RAFT REMOVE 2", "RAFT SET databases 20", "FLUSHALL",
              "REPLICAOF NO ONE", "SHUTDOWN", "CLIENT KILL USER admin", "CLIENT PAUSE 1", "SAVE")
+SIDEKIQ_TLS = """require "sidekiq"
+Sidekiq.redis = { ssl_params: { ca_file: "a b&c/ca.crt" } }
+load "./standalone.rb"
+"""
 
 
 class Operator:
@@ -60,8 +64,8 @@ class Operator:
         return self.shell(f"{self.admin} -h {host} {command}")
 
     def run_client(self, command):
-        """Python gets only its own URL, and the others get the plain one with the variables for the CA."""
-        unwanted = "SSL_CERT_FILE" if command.startswith("python") else "ssl_ca_certs"
+        """Python gets only its own URL, and the others get the plain one with the variable for Node.js."""
+        unwanted = "NODE_EXTRA_CA_CERTS" if command.startswith("python") else "ssl_ca_certs"
         return self.shell(*(each for each in self.exports if unwanted not in each), command)
 
     def expect_python(self, library):
@@ -72,20 +76,34 @@ class Operator:
             expect(re.findall(r"(?:Without effect|Bootstrap):.*", machine.log()), [], f"the warnings of {machine.name}")
 
 
-def expect_bullmq(operator):
+def mount_npm(operator):
     packages.install(build.NPM)
     place = operator.workstation.system.path("npm")
     os.mkdir(place)
     subprocess.run(["mount", "--bind", "-o", "ro", build.NPM, place], check=True)
+
+
+def expect_bullmq(operator):
+    mount_npm(operator)
     expect(operator.run_client("node /npm/by_url.mjs"), "done", "BullMQ")
 
 
 def expect_access_control(operator):
     for line in FORBIDDEN:
-        reply = operator.run_client(f'redis-cli --no-auth-warning -u "$REDIS_URL" {line}')
+        reply = operator.run_client(f'redis-cli --cacert hamok-setup/ca.crt --no-auth-warning -u "$REDIS_URL" {line}')
         check(reply.startswith("(error) NOPERM"), f"{line}, by the application: {reply}")
     reply = operator.shell("redis-cli --tls --cacert hamok-setup/ca.crt GET number")
     check(reply.startswith("(error) NOAUTH"), f"a local client without a password: {reply}")
+
+
+def expect_checklist(operator, name):
+    def listens(address):
+        return operator.site.execute(operator.machines[name], f"exec 3<>/dev/tcp/{address}/8379")[0] == 0
+
+    info = dict(re.findall(r"(\w+):(\d+)", operator.ask(f"{name}.example", "INFO everything")))
+    expect(round(100 * int(info["maxmemory"]) / int(info["total_system_memory"])), 70, "the percentage of maxmemory")
+    check(int(info["raft_history_since"]) > 0, "the node keeps a history")
+    expect([listens("127.0.0.1"), listens(operator.machines[name].address)], [True, False], "the status page")
 
 
 @pytest.mark.full
@@ -98,6 +116,7 @@ def test_three_machines(prepared):
     expect_access_control(operator)
     await_fact(lambda: operator.ask("b.example", "INFO raft").count("tls=yes") == 2, "the links are encrypted")
     operator.expect_no_differences()
+    expect_checklist(operator, "b")
 
     system = operator.machines["b"].system
     expect(sorted(os.listdir(system.path("etc/hamok"))), ["ca.crt", "hamok.conf", "node.crt", "node.key"], "the files")
@@ -123,7 +142,8 @@ def test_job_queues(prepared):
     operator.expect_python("rq")
     operator.expect_python("celery")
     shutil.copy(os.path.join(packages.CLIENTS, "standalone.rb"), operator.workstation.system.path("session"))
-    output = operator.run_client("ruby standalone.rb jobs; sidekiq -r ./standalone.rb -q jobs >out 2>&1 &\n"
+    operator.workstation.system.write("session/tls.rb", SIDEKIQ_TLS)
+    output = operator.run_client("ruby tls.rb jobs; sidekiq -r ./tls.rb -q jobs >out 2>&1 &\n"
                                  "until [ -s out ]; do sleep 0.1; done; kill $!; wait; cat out")
     expect(output, "ok 1\ndone 1", "Sidekiq")
     expect(operator.ask("a.example", "ACL LOG"), "", "what the libraries were refused")
@@ -148,7 +168,7 @@ def test_addresses_witness_and_sentinel(prepared, options, family):
 
 @pytest.mark.long
 def test_growth_after_changes(prepared):
-    """The users have changed at run time, and raft-secret in the file."""
+    """The users have changed at run time, like maxmemory, and raft-secret in the file."""
     operator = Operator(prepared, "abc")
     operator.create("a.example", 1)
     first_admin = operator.admin.replace("$(cat /session/hamok-setup/admin-password)",
@@ -156,6 +176,7 @@ def test_growth_after_changes(prepared):
     expect(operator.ask("a.example", "ACL DELUSER app"), "1", "ACL DELUSER")
     expect(operator.ask("a.example", "ACL SETUSER admin resetpass '>changed'"), "OK", "ACL SETUSER")
     operator.shell("echo changed >hamok-setup/admin-password")
+    expect(operator.ask("a.example", "CONFIG SET maxmemory 300mb"), "OK", "CONFIG SET")
     change_secret = "sed -i 's/^raft-secret /&new/'"
     operator.shell(f"{change_secret} /etc/hamok/hamok.conf")
     operator.site.expect("a", "systemctl restart hamok-server", "")
@@ -183,5 +204,7 @@ def test_growth_after_changes(prepared):
         operator.site.expect(name, "systemctl restart hamok-server", "")
         reply = operator.shell(f"{first_admin} -h {name}.example PING")
         check("WRONGPASS" in reply, f"the old password on {name}: {reply}")
+    for name in "ab":
+        expect(operator.ask(f"{name}.example", "CONFIG GET maxmemory").split()[1], str(300 << 20), "maxmemory")
     expect(operator.ask("b.example", "ACL USERS").split(), ["admin", "default"], "the users")
     check("Without effect: user" not in machine.log().rpartition("PID:")[2], "the file of b has the current users")

@@ -16,7 +16,8 @@ pytestmark = pytest.mark.no_sanitizers
 
 INIT = build.ROOT / "src/tools/init"
 THREE = ["a.example", "b.example", "c.example"]
-NO_HOSTS = ["", " ", "a b", "a\nrequirepass x", "a\n", "a,b", "a=b", "../a", "a/b", ".", "..", "*", "*.example",
+NO_HOSTS = ["", " ", "a b", "a\nrequirepass x", "a\n", "a=b", "../a", "a/b", ".", "..", "*", "*.example",
+            ",", ",a", "a,,b", "a,*", "a,b\nc",
             "$(id)", "`id`", "a;b", "'", "a_b", "a-", "a..b", "a.", "bücher.example", "\x1b[2J", "a.example:6379",
             "root@a", "redis://a", "a" * 64, ".".join(["a" * 63] * 4), "1", "1.2.3", "1.2.3.256", "010.0.0.1", "0x7f",
             "0.0.0.0", "10.0.0.1:6379", "[10.0.0.1]", "::", "0::0", ":::", "1::2::3", ":1", "1:2:3:4:5:6:7",
@@ -48,6 +49,43 @@ REFUSED = [
     (["a", "b", "127.0.0.2"], 1, "cannot reach"),
     (["a", "b", "::1"], 1, "cannot reach"),
     (["ca.key"], 1, "reserved"),
+    (["a,b,a"], 1, "twice"),
+    (["renew"], 1, "no set-up"),
+    (["add", "a", "b"], 1, "no set-up"),
+    (["status"], 2, "no command status"),
+    (["--no-tls", "create", "a", "b"], 2, "no command create"),
+    (["--dir=", "a"], 2, "needs a value"),
+    (["--no-tls=no", "a"], 2, "unknown option"),
+    (["--sentinel", "mymaster"], 2, "name the machines"),
+    (["--sentinel", "mymaster", "a", "b"], 1, "2 machines (a b)"),
+    (["--sentinel", "cache", "a.example", "b.example"], 2, "--sentinel=cache"),
+    ([*THREE, "--sentinel", "cache"], 2, "--sentinel=cache"),
+    (["--sentinel=a\nport 1", "a"], 2, "a master name has only"),
+    (["--add", "a", "--client-name", "b"], 2, "use --renew --client-name"),
+    (["a", "b", "c", "--client-name", "B"], 1, "one of the machines"),
+]
+# Arguments, the folders that they create, and the master name.
+UNDERSTOOD = [
+    ("a,b,c", "a b c", None),
+    ("a, b, c", "a b c", None),
+    ("a,b,c --witness=d,e", "a b c d e", None),
+    ("--sentinel mymaster a b c", "a b c", "mymaster"),
+    ("a --sentinel mymaster", "a", "mymaster"),
+    ("--sentinel a b c", "a b c", "mymaster"),
+    ("--sentinel a", "a", "mymaster"),
+    ("--sentinel=my_cache a", "a", "my_cache"),
+    ("--sentinel -- mymaster help renew", "help mymaster renew", "mymaster"),
+    ("--sentinel -- a b.example c.example", "a b.example c.example", "mymaster"),
+    ("a status --witness help", "a help status", None),
+    ("a --client-name=a", "a", None),
+]
+ONE_MACHINE = "REDIS_URL names one machine"
+# Arguments, and what the output says about the loss of a machine.
+ADVICE = [
+    ("a", ["That needs three"]),
+    ("a b c", [ONE_MACHINE, "--renew --client-name NAME"]),
+    ("--sentinel a b --witness c", [ONE_MACHINE, "addresses of a b,", "--renew --client-name NAME", "sentinelTLS"]),
+    ("--no-tls --sentinel --client-name all a b --witness c", ["give all the addresses of: a b\n"]),
 ]
 
 
@@ -82,6 +120,82 @@ def test_bad_arguments(work):
         expect_refusal(work, ["a.example", "b.example", host], 1, "is not a host name or an IP address")
     for case in REFUSED:
         expect_refusal(work, *case)
+
+
+def directives(folder):
+    return dict(line.split(" ", 1) for line in (folder / "hamok.conf").read_text().splitlines())
+
+
+def extensions(certificate):
+    text = subprocess.check_output(["openssl", "x509", "-in", certificate, "-noout", "-text"], text=True)
+    return dict(re.findall(r"X509v3 ([\w ]+): *\w*\n +(?!X509v3)(\S.*)", text))
+
+
+def test_understood_arguments(work):
+    expect(succeed(work, "help"), succeed(work, "--help"), "help")
+    expect(contents(work), {}, "what help has written")
+    for number, (arguments, hosts, master) in enumerate(UNDERSTOOD):
+        printed = succeed(work, f"--dir={number}", "--no-tls", *arguments.split())
+        folders = sorted(path.parent for path in work.glob(f"{number}/*/hamok.conf"))
+        expect([folder.name for folder in folders], hosts.split(), f"the machines of {arguments}")
+        expect(directives(folders[0]).get("sentinel-master-name"), master, f"the master name of {arguments}")
+        expect(re.findall("SENTINEL_MASTER=(.*)", printed), [master] if master else [], "the printed master name")
+
+
+def test_advice_for_clients(work):
+    for number, (arguments, phrases) in enumerate(ADVICE):
+        printed = succeed(work, f"--dir={number}", *arguments.split())
+        check(all(phrase in printed for phrase in phrases) and "SSL_CERT_FILE" not in printed, printed)
+        expect(ONE_MACHINE in printed, ONE_MACHINE in phrases, f"whether {arguments} warns of the URL")
+    check(ONE_MACHINE in succeed(work, "--dir=0", "add", "b,c"), "a single node that grows")
+    printed = succeed(work, "--dir=3", "add", "d,e")
+    check("give all the addresses of: a b d e\n" in printed and "c:26379,d:26379" in printed, printed)
+
+
+def test_settings_of_the_checklist(work):
+    def settings(host):
+        found = directives(work / "hamok-setup" / host)
+        return [found.get(name) for name in ("maxmemory", "raft-history", "http-port", "http-bind")]
+
+    succeed(work, "--no-tls", "a", "b", "--witness", "c")
+    succeed(work, "--add", "d", "--witness", "e")
+    page = ["8379", "127.0.0.1 -::1"]
+    expect([settings(host) for host in "ad"], [["70%", "24h", *page]] * 2, "the data nodes")
+    expect([settings(host) for host in "ce"], [[None, None, *page]] * 2, "the witnesses")
+    common = work / "hamok-setup/common.conf"
+    common.write_text(re.sub("(maxmemory|raft-history|http-).*\n", "", common.read_text()))
+    succeed(work, "--add", "f", "g")
+    expect(settings("f"), [None] * 4, "a machine that is added to a set-up of 0.23 is like the others")
+
+
+def test_client_name_is_added(work):
+    def names(host):
+        return extensions(work / "hamok-setup" / host / "node.crt")["Subject Alternative Name"]
+
+    succeed(work, "a", "10.0.0.1", "2001:db8::1")
+    expect_refusal(work, ["--renew", "--client-name", "a"], 1, "one of the machines")
+    for _ in range(2):
+        check("give all the addresses of" in succeed(work, "renew", "--client-name", "all"), "the step for DNS")
+    succeed(work, "--add", "d")
+    expect([names(host) for host in ("a", "10.0.0.1", "2001:db8::1", "d")],
+           [f"{own}, DNS:all" for own in ("DNS:a", "IP Address:10.0.0.1", "IP Address:2001:DB8:0:0:0:0:0:1", "DNS:d")],
+           "the names")
+    succeed(work, "--renew", "--client-name", "2001:db8::9")
+    succeed(work, "--renew")
+    expect(names("a"), "DNS:a, DNS:all, IP Address:2001:DB8:0:0:0:0:0:9", "clients of the former name keep working")
+
+
+def test_key_identifiers(work):
+    """The configuration turns off the identifiers that OpenSSL 3 adds by itself. OpenSSL 4 adds none."""
+    (work / "openssl.cnf").write_text("[req]\nx509_extensions = none\n[none]\n"
+                                      "subjectKeyIdentifier = none\nauthorityKeyIdentifier = none\n")
+    for arguments in (["a"], ["--renew"]):
+        done = init(work, *arguments, env={**os.environ, "OPENSSL_CONF": str(work / "openssl.cnf")})
+        expect(done.returncode, 0, done.stderr)
+        ca, node = work / "hamok-setup/ca.crt", work / "hamok-setup/a/node.crt"
+        expect(extensions(node)["Authority Key Identifier"], extensions(ca)["Subject Key Identifier"], "the CA's key")
+        check("Subject Key Identifier" in extensions(node), f"the node's key after {arguments}")
+        subprocess.run(["openssl", "verify", "-x509_strict", "-CAfile", ca, node], check=True)
 
 
 @pytest.mark.parametrize("host, address, name", [

@@ -29,6 +29,14 @@ def back_up(port, target, *options, **environment):
     return folder
 
 
+def expect_cause(text, port, target, **environment):
+    """hamok-rebalance has a copy of the code that explains a failure, because each tool is a single file."""
+    rebalance = subprocess.run([build.ROOT / "scripts/rebalance", f"127.0.0.1:{port}"], capture_output=True, text=True,
+                               timeout=PATIENCE_SECONDS, check=False, env={**os.environ, **environment})
+    for done in (run(port, target, **environment), rebalance):
+        check(done.returncode == 1 and text in done.stderr and done.stderr.count("\n") == 1, f"{environment}: {done}")
+
+
 def restored(folder, count, *arguments):
     cluster = nodes.Cluster(build.SERVER, count, arguments)
     os.makedirs(cluster.nodes[0].directory)
@@ -72,6 +80,10 @@ def test_tls_and_users(directory):
 
         expect_failure("NOAUTH", REDIS_CLI=cli)
         expect_failure("WRONGPASS", REDIS_CLI=cli, REDISCLI_AUTH="wrong")
+        for wrong_port, wrong_cli, text in [(port, "redis-cli", "If this is a TLS port"),
+                                            (port, cli.partition(" --cert")[0], "requires a client certificate"),
+                                            (node.address[1], cli, "remove --tls"), (port, "false", "status 1")]:
+            expect_cause(text, wrong_port, target, REDIS_CLI=wrong_cli, REDISCLI_AUTH="sesame")
         for command in ("sync", "acl|list"):  # Without the second, the file would lack the users.
             client.do("ACL", "SETUSER", "backup", *RULES, f"-{command}")
             expect_failure(f"'{command}'", REDIS_CLI=f"{cli} --user backup", REDISCLI_AUTH="word")

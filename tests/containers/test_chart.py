@@ -79,6 +79,25 @@ REJECTED = [
     ({"backup": {"keep": 0}}, "keep"),
     ({"fullnameOverride": "x" * 44}, "more than 43 characters"),
 ]
+SETS = "/apis/apps/v1/namespaces/default/statefulsets"
+RESTART = {"config": "loglevel verbose"}
+# A release's name and values. For each case: the pods that are down, the changed values, and whether they are refused.
+QUORUMS = [
+    ("three", {}, [
+        ("", RESTART, False), ("0", RESTART, True), ("1", RESTART, True), ("2", RESTART, False),
+        ("0 1 2", RESTART, False), ("0", {}, False), ("0", {"backup": {"enabled": True}}, False),
+        ("0", {"nodeSelector": {"disk": "ssd"}}, True), ("0", {"maintenance": True}, False),
+        ("0", {"replicas": 5}, False), ("0", {**RESTART, "allowQuorumLoss": True}, False),
+        ("0", {**RESTART, "allowQuorumLoss": 2}, False), ("0", {**RESTART, "allowQuorumLoss": 1}, True)]),
+    ("one", {"replicas": 1}, [("", RESTART, False), ("0", RESTART, False)]),
+    ("five", {"replicas": 5}, [("0", RESTART, False), ("0 3", RESTART, True), ("0 4", RESTART, False)]),
+    ("witnessed", {"witness": {"enabled": True}}, [
+        ("", RESTART, False), ("0", RESTART, True), ("1", RESTART, False), ("witness-0", RESTART, True),
+        ("witness-0", {"witness": {"enabled": True, "nodeSelector": {"size": "small"}}}, False)]),
+    ("sharded", {"shards": 2}, [
+        ("s1-0", RESTART, True), ("s1-0", {**RESTART, "maintenanceShards": [1]}, False),
+        ("0", {"maintenanceShards": [1]}, False), ("0", {"shards": 3}, False)]),
+]
 
 
 def run(*command, text=None):
@@ -307,6 +326,74 @@ def test_warning_of_unready_pods(api):
         api.patch("/apis/apps/v1/namespaces/default/statefulsets/hamok-unready/status",
                   {"status": {"replicas": 3, "readyReplicas": count}})
         expect(warns(), count < 3, f"whether an upgrade with {count} ready pods warns")
+
+
+class Degraded:
+    """A release whose pods and status the test writes, because no controller runs."""
+
+    def __init__(self, api, name, values):
+        self.api, self.name, self.values = api, name, values
+        done = helm("install", "--no-hooks", name, CHART, values=values)
+        check(done.returncode == 0, f"helm install: {done.stderr}")
+        found = api.get(f"{SETS}?labelSelector=app.kubernetes.io/instance={name}")["items"]
+        self.pods = {}
+        for owner, spec in specs_of(({**each, "kind": "Set"} for each in found), "Set").items():
+            self.pods[owner] = [f"{owner}-{number}" for number in range(spec["replicas"])]
+            for pod in self.pods[owner]:
+                volumes = [*spec["template"]["spec"]["volumes"], {"name": "data", "emptyDir": {}}]
+                api.call("POST", f"{CORE}/pods", {"metadata": {"name": pod},
+                                                  "spec": {**spec["template"]["spec"], "volumes": volumes}})
+
+    def set_down(self, suffixes, revision="old"):
+        down = {f"{self.name}-{suffix}" for suffix in suffixes.split()}
+        for owner, pods in self.pods.items():
+            for pod in pods:
+                self.api.patch(f"{CORE}/pods/{pod}/status",
+                               {"status": {"conditions": [{"type": "Ready", "status": str(pod not in down)}]}})
+            self.api.patch(f"{SETS}/{owner}/status", {"status": {
+                "replicas": len(pods), "readyReplicas": len(set(pods) - down), "currentRevision": "old",
+                "updateRevision": revision}})
+
+    def upgrade(self, change, *options):
+        return helm("upgrade", "--dry-run=server", self.name, CHART, *options, values={**self.values, **change})
+
+    def expect(self, change, is_refused, case, *options):
+        done = self.upgrade(change, *options)
+        expect((done.returncode, "would lose its quorum" in done.stderr), (int(is_refused), is_refused),
+               f"{self.name}, {case}, {change}: {done.stderr}")
+
+
+@pytest.mark.parametrize("name, values, cases", QUORUMS, ids=[row[0] for row in QUORUMS])
+def test_upgrade_keeps_the_quorum(api, name, values, cases):
+    release = Degraded(api, f"hamok-{name}", values)
+    for down, change, is_refused in cases:
+        release.set_down(down)
+        release.expect(change, is_refused, f"without {down!r}")
+
+
+def test_upgrade_of_unusual_releases(api):
+    release = Degraded(api, "hamok-unusual", {})
+    release.set_down("1", revision="new")
+    release.expect(RESTART, False, "a stuck rollout")
+    release.set_down("0")
+    check("--set allowQuorumLoss=2" in release.upgrade(RESTART).stderr, "the error names the next revision")
+    api.patch(f"{SETS}/hamok-unusual", {"metadata": {"annotations": {"hamok/template-checksum": None}}})
+    for change in ({}, RESTART, {"image": {**IMAGE["image"], "tag": "other"}}):
+        release.expect(change, bool(change), "a release of an older chart")
+
+    for command in ("role deploy --verb=* --resource=secrets,configmaps,services,statefulsets,poddisruptionbudgets",
+                    "rolebinding deploy --role=deploy --user=deploy"):
+        expect(run("kubectl", "create", *command.split()).returncode, 0, command)
+    error = release.upgrade(RESTART, "--kube-as-user=deploy").stderr
+    check("forbidden" in error and "allowQuorumLoss" in error, f"a user who cannot get pods is told the way: {error}")
+    for down, revision, change in (("", "old", RESTART), ("0", "old", {}), ("2", "new", RESTART),
+                                   ("0 1 2", "old", RESTART), ("0", "old", {"maintenance": True}),
+                                   ("0", "old", {**RESTART, "allowQuorumLoss": True})):
+        release.set_down(down, revision)
+        release.expect(change, False, f"a user who cannot get pods, without {down!r}", "--kube-as-user=deploy")
+    release.set_down("0")
+    api.call("DELETE", f"{CORE}/pods/hamok-unusual-2")
+    release.expect(RESTART, False, "a highest pod that is gone")
 
 
 def test_one_architecture(api):

@@ -154,6 +154,10 @@ maintenance: false
 # The same for only these shards, such as [1]. The first shard has the number 0.
 maintenanceShards: []
 
+# While a pod is down, "helm upgrade" refuses to restart another one that the quorum needs. The number of a revision
+# permits that for one upgrade, and true for all.
+allowQuorumLoss: false
+
 # A stopping pod keeps serving for this long, until the Service no longer sends it new connections.
 shutdownDelaySeconds: 3
 

@@ -14,8 +14,14 @@
 {{- end }}
 {{- range $shard := until (int .Values.shards) }}
 {{- range $isWitness := ternary (list false true) (list false) $hasWitnesses }}
+{{- $context := merge (dict "shard" $shard "isWitness" $isWitness "checksums" $checksums) $ }}
+{{- if not $isWitness }}
+{{- $template := (include "hamok.statefulSet" $context | fromYaml).spec.template }}
+{{- $_ := set $context "templateChecksum" (toJson $template | sha256sum) }}
+{{- include "hamok.checkQuorum" (list $context $template) }}
+{{- end }}
 ---
-{{ include "hamok.statefulSet" (merge (dict "shard" $shard "isWitness" $isWitness "checksums" $checksums) $) }}
+{{ include "hamok.statefulSet" $context }}
 {{- end }}
 {{- end }}
 
@@ -59,9 +65,14 @@ metadata:
   name: {{ include (ternary "hamok.witnessName" "hamok.shardName" $isWitness) . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "hamok.labels" . | nindent 4 }}
-  {{- if .shard }}
+  {{- if or .shard .templateChecksum }}
   annotations:
+    {{- if .shard }}
     {{- include "hamok.keep" . | nindent 4 }}
+    {{- end }}
+    {{- with .templateChecksum }}
+    hamok/template-checksum: {{ quote . }}
+    {{- end }}
   {{- end }}
 spec:
   replicas: {{ include (ternary "hamok.witnessCount" "hamok.dataNodeCount" $isWitness) . }}

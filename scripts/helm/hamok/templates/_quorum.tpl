@@ -1,0 +1,54 @@
+{{/*
+Refuses an upgrade whose rollout would lose a shard's quorum. Kubernetes restarts the highest pod without regard to the
+lower ones (kubernetes/kubernetes#96218). If that pod is down itself, the rollout waits until it is ready, which gives
+the shard a member to spare. Takes a list: the context of the shard's data nodes, and their new pod template.
+*/}}
+{{- define "hamok.checkQuorum" -}}
+{{- $template := index . 1 -}}
+{{- with index . 0 -}}
+{{- $isForced := has (toString .Values.allowQuorumLoss) (list "true" (toString .Release.Revision)) -}}
+{{- if and .Release.IsUpgrade (not $isForced) (not (include "hamok.isInMaintenance" .)) -}}
+{{- $name := include "hamok.shardName" . -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $ready := dig "status" "readyReplicas" 0 $live -}}
+{{- if include "hamok.hasWitnesses" . -}}
+{{- $witnesses := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "hamok.witnessName" .) -}}
+{{- $ready = add $ready (dig "status" "readyReplicas" 0 $witnesses) -}}
+{{- end -}}
+{{- $count := int (include "hamok.dataNodeCount" .) -}}
+{{- /* Scaling changes the quorum, and an unfinished rollout may need this upgrade to correct it. */ -}}
+{{- $isSettled := and (eq (int (dig "spec" "replicas" 0 $live)) $count) (eq (dig "status" "currentRevision" "" $live) (dig "status" "updateRevision" "" $live)) -}}
+{{- $hasBareQuorum := and (gt (int .Values.replicas) 1) (eq (int $ready) (int (add1 (div .Values.replicas 2)))) -}}
+{{- if and $isSettled $hasBareQuorum (include "hamok.changesPods" (list $live $template .templateChecksum)) -}}
+{{- $pod := printf "%s-%d" $name (sub $count 1) -}}
+{{- /* A forbidden lookup fails the upgrade, so it comes last. Helm's error then shows the name of its template. */ -}}
+{{- if or (eq (int (dig "status" "readyReplicas" 0 $live)) $count) (include "hamok.isReady: a pod is down, so this upgrade needs the permission to get pods, or allowQuorumLoss=true" (list .Release.Namespace $pod)) -}}
+{{- fail (printf "this upgrade restarts %s while only %d of %d pods are ready, so %s would lose its quorum. Repair the pods that are down (kubectl -n %s get pods -l app.kubernetes.io/instance=%s), or accept an outage with --set allowQuorumLoss=%d" $pod (int $ready) (int .Values.replicas) $name .Release.Namespace .Release.Name .Release.Revision) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Not empty if the pod template changes. The live one has Kubernetes' defaults, so its checksum is compared. Older charts
+wrote none, but the image and the annotations show most changes. Takes a list: the live StatefulSet, the new template
+and its checksum.
+*/}}
+{{- define "hamok.changesPods" -}}
+{{- $live := index . 0 -}}
+{{- $template := index . 1 -}}
+{{- $checksum := index . 2 -}}
+{{- if ne (dig "metadata" "annotations" "hamok/template-checksum" $checksum $live) $checksum }}true{{ end -}}
+{{- if ne (first $live.spec.template.spec.containers).image (first $template.spec.containers).image }}true{{ end -}}
+{{- range $key, $value := $template.metadata.annotations -}}
+{{- if ne (dig "spec" "template" "metadata" "annotations" $key "" $live) (toString $value) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* "true" or empty. Takes a list: the namespace and the pod's name. */}}
+{{- define "hamok.isReady: a pod is down, so this upgrade needs the permission to get pods, or allowQuorumLoss=true" -}}
+{{- range lookup "v1" "Pod" (index . 0) (index . 1) | dig "status" "conditions" list -}}
+{{- if and (eq .type "Ready") (eq .status "True") }}true{{ end -}}
+{{- end -}}
+{{- end -}}

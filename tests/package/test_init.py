@@ -8,11 +8,11 @@ import subprocess
 
 import pytest
 
-from harness import build, packages
+from harness import build, packages, scope
 from harness.checks import check, expect
 from harness.examples import Step
 from harness.waits import await_fact
-from package.machines import CONF
+from package.machines import CONF, PATIENCE_SECONDS
 from package.sites import Site
 
 pytestmark = [pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
@@ -20,6 +20,7 @@ pytestmark = [pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pyte
 FORBIDDEN = ("CONFIG GET raft-secret", "ACL SETUSER app +@all", "RAFT REMOVE 2", "RAFT SET databases 20", "FLUSHALL",
              "REPLICAOF NO ONE", "SHUTDOWN", "CLIENT KILL USER admin", "CLIENT PAUSE 1", "SAVE")
 SIDEKIQ_TLS = """require "sidekiq"
+Sidekiq.logger.level = Logger::WARN
 Sidekiq.redis = { ssl_params: { ca_file: "a b&c/ca.crt" } }
 load "./standalone.rb"
 """
@@ -63,10 +64,24 @@ class Operator:
     def ask(self, host, command):
         return self.shell(f"{self.admin} -h {host} {command}")
 
-    def run_client(self, command):
+    def client_settings(self, command):
         """Python gets only its own URL, and the others get the plain one with the variable for Node.js."""
         unwanted = "NODE_EXTRA_CA_CERTS" if command.startswith("python") else "ssl_ca_certs"
-        return self.shell(*(each for each in self.exports if unwanted not in each), command)
+        return [each for each in self.exports if unwanted not in each]
+
+    def run_client(self, command):
+        return self.shell(*self.client_settings(command), command)
+
+    def start_client(self, command):
+        """It ends by itself if it hangs."""
+        script = "\n".join([*self.client_settings(command), "cd /session",
+                            f"exec timeout {PATIENCE_SECONDS} {command}"])
+        process = subprocess.Popen(["ip", "netns", "exec", self.workstation.name,
+                                    *self.workstation.system.inside("bash", "-c", script)],
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                                   env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"})
+        scope.on_exit(process.terminate)
+        return process
 
     def expect_python(self, library):
         expect(self.run_client(f"python3 by_url.py {library}"), "done", library)
@@ -147,6 +162,36 @@ def test_job_queues(prepared):
                                  "until [ -s out ]; do sleep 0.1; done; kill $!; wait; cat out")
     expect(output, "ok 1\ndone 1", "Sidekiq")
     expect(operator.ask("a.example", "ACL LOG"), "", "what the libraries were refused")
+
+
+@pytest.mark.long
+def test_clients_survive_a_lost_machine(prepared):
+    """The set-up gets its client name later. Then the leader, whose address comes first, drops all packets."""
+    operator = Operator(prepared, "abcd")
+    system, lost = operator.workstation.system, operator.machines["b"]
+    operator.create("--sentinel b.example,c.example --witness d.example", 3)
+    operator.deploy(operator.init("--renew --client-name hamok.example"))
+    operator.exports = [each.replace("@b.example:", "@hamok.example:") for each in operator.exports]
+    system.write("etc/host.conf", "multi on\n")
+    system.write("etc/gai.conf", f"precedence ::ffff:{lost.address}/128 100\nprecedence ::/0 10\n")
+    system.write("etc/hosts", system.read("etc/hosts") + "".join(
+        f"{operator.machines[name].address} hamok.example\n" for name in "bc"))
+    for name in "bc":
+        served = f"openssl s_client -connect {name}.example:6379 </dev/null 2>/dev/null | openssl x509 -text"
+        await_fact(lambda served=served: "DNS:hamok.example" in operator.shell(served), f"{name} has the new name")
+    operator.ask("b.example", "RAFT TRANSFER 1")
+    await_fact(lambda: "raft_role:leader" in operator.ask("b.example", "INFO raft"), "b leads")
+
+    mount_npm(operator)
+    shutil.copy(os.path.join(packages.CLIENTS, "lost_machine.py"), system.path("session"))
+    clients = [operator.start_client(each) for each in ("python3 lost_machine.py", "node /npm/lost_machine.mjs")]
+    expect([client.stdout.readline() for client in clients], ["connected\n"] * 2, "the clients")
+    check("user=app" not in operator.ask("c.example", "CLIENT LIST"), "all clients use b")
+    # Otherwise a failed ARP request would end each attempt to connect.
+    subprocess.run(["ip", "-n", operator.workstation.name, "neighbour", "change", lost.address, "dev", "eth0",
+                    "nud", "permanent"], check=True)
+    subprocess.run(["ip", "-n", lost.name, "link", "set", "eth0", "down"], check=True)
+    expect([client.communicate("lost\n")[0] for client in clients], ["done\n"] * 2, "the clients without b")
 
 
 @pytest.mark.parametrize("options, family", [pytest.param("", "address6", marks=pytest.mark.full),

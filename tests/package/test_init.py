@@ -33,7 +33,7 @@ class Operator:
         self.site = Site(prepared, names)
         self.machines = self.site.machines
         self.workstation = self.machines["a"]
-        self.admin = None  # the printed command, up to its host
+        self.admin = None  # redis-cli for the administrator, without a host
         self.exports = []  # the printed settings for clients
         shutil.copy(os.path.join(packages.CLIENTS, "by_url.py"), self.workstation.system.path("session"))
 
@@ -55,11 +55,15 @@ class Operator:
         while self.site.starting:
             assert self.site.starting.pop().await_ready(), "a node does not become ready"
 
-    def create(self, arguments, voters):
-        status, *self.exports = self.deploy(self.init(arguments))
-        self.admin = status.partition(" -h ")[0]
+    def create(self, arguments, voters, directory="hamok-setup"):
+        commands = self.init(arguments)
+        status, *self.exports = self.deploy(commands)
+        tls = "" if "--no-tls" in arguments else f" --tls --cacert {directory}/ca.crt"
+        self.admin = f"REDISCLI_AUTH=$(cat /session/{directory}/admin-password) redis-cli{tls} --user admin --raw"
         self.await_ready()
-        await_fact(lambda: f" of {voters}: up" in self.shell(status), "the printed check succeeds")
+        first = commands[1].split()[1].removeprefix("root@")
+        await_fact(lambda: f" of {voters}: up" in self.ask(first, "RAFT STATUS"), "all nodes vote")
+        await_fact(lambda: self.site.execute(self.workstation, status)[0] == 0, "the printed check succeeds")
 
     def ask(self, host, command):
         return self.shell(f"{self.admin} -h {host} {command}")
@@ -151,7 +155,7 @@ def test_three_machines(prepared):
 def test_job_queues(prepared):
     operator = Operator(prepared, "a")
     operator.workstation.system.write("etc/hosts", f"{operator.workstation.address} a.example hamok.example\n")
-    operator.create("--client-name hamok.example --dir 'a b&c' a.example", 1)
+    operator.create("--client-name hamok.example --dir 'a b&c' a.example", 1, "'a b&c'")
     check(all("@hamok.example:" in each for each in operator.exports if "REDIS_URL" in each), "the name in the URL")
     expect_bullmq(operator)
     operator.expect_python("rq")

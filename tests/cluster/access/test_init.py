@@ -152,6 +152,14 @@ def test_advice_for_clients(work):
     check("give all the addresses of: a b d e\n" in printed and "c:26379,d:26379" in printed, printed)
 
 
+def test_status_command(work):
+    (work / "hamok").touch(0o755)
+    environment = {"PATH": f"{work}:{os.environ['PATH']}"}
+    for directory, option in (("./hamok-setup/", ""), ("a b", f" --setup {work.resolve()}/a\\ b")):
+        printed = init(work, "--no-tls", "--dir", directory, "a", env=environment).stdout
+        check(f"\n  hamok status{option}\n" in printed, printed)
+
+
 def test_settings_of_the_checklist(work):
     def settings(host):
         found = directives(work / "hamok-setup" / host)

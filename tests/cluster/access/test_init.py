@@ -170,6 +170,9 @@ def test_settings_of_the_checklist(work):
     page = ["8379", "127.0.0.1 -::1"]
     expect([settings(host) for host in "ad"], [["70%", "24h", *page]] * 2, "the data nodes")
     expect([settings(host) for host in "ce"], [[None, None, *page]] * 2, "the witnesses")
+    packaged = re.findall("^admin-socket (.*)", (build.ROOT / "scripts/debian/hamok.conf").read_text(), re.M) or [None]
+    expect({directives(work / "hamok-setup" / host).get("admin-socket") for host in "acde"}, set(packaged),
+           "admin-socket is as in the package's file, which these replace")
     common = work / "hamok-setup/common.conf"
     common.write_text(re.sub("(maxmemory|raft-history|http-).*\n", "", common.read_text()))
     succeed(work, "--add", "f", "g")

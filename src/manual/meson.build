@@ -9,6 +9,11 @@ if meson.can_run_host_binaries() and get_option('b_sanitize') == 'none' and not 
     output: 'hamok-server.1', install: true, install_dir: get_option('mandir') / 'man1')
   custom_target('hamok.conf.5', command: [write_manual, 'conf'], capture: true,
     output: 'hamok.conf.5', install: true, install_dir: get_option('mandir') / 'man5')
+  admin_help = custom_target(command: [hamok, 'help', 'all'], capture: true, output: 'help-admin')
+  custom_target(command: [write_manual, 'tool', admin_help], capture: true,
+    output: 'hamok.1', install: true, install_dir: get_option('mandir') / 'man1')
+  custom_target('completion', command: [hamok, 'help', 'completion'], capture: true, output: 'hamok',
+    install: true, install_dir: get_option('datadir') / 'bash-completion/completions')
   foreach name : tool_names
     script = files('..' / 'tools' / name)
     tool_help = custom_target(command: [find_program(script), '--help'], depend_files: script,

@@ -1,0 +1,38 @@
+/* command.h: what a command declares, and what it is called with. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* A list of options ends with a row without a name. If two commands have an option of the same
+ * name, it takes a value in both or in neither. */
+struct option_row {
+    const char *name;
+    const char *value; /* its name in the help; NULL if the option takes none */
+    const char *help;
+    const char *variable; /* only for the options of the target */
+};
+
+struct invocation {
+    const char **arguments; /* without the command's name and the options; ends with NULL */
+    size_t count;
+    struct given_option {
+        const char *name, *value;
+    } * options;
+    size_t option_count;
+};
+
+struct command {
+    const char *name;
+    const char *arguments; /* for the help, such as "DIR" */
+    const char *summary;
+    const char *details;              /* lines of at most 100 characters, each with its \n */
+    const struct option_row *options; /* may be NULL */
+    size_t arguments_min, arguments_max;
+    bool passes_options;                             /* unknown options are arguments */
+    int (*run)(const struct invocation *invocation); /* returns the exit status */
+};
+
+/* The value of an option such as "--keep". It is empty for an option without a value, and NULL if
+ * the option was not given. */
+const char *invocation_option(const struct invocation *invocation, const char *name);

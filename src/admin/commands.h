@@ -1,0 +1,22 @@
+/* commands.h: the table of commands, which drives the dispatch, the help, the man page and the
+ * completion. Each NAME_command is defined in commands/NAME.c. */
+#pragma once
+
+#include "src/admin/command.h"
+
+/* clang-format off */
+#define ADMIN_COMMANDS(X) \
+    X(status) \
+    X(cli) \
+    X(backup) \
+    X(help)
+/* clang-format on */
+
+#define DECLARE_COMMAND(name) extern const struct command name##_command;
+ADMIN_COMMANDS(DECLARE_COMMAND)
+
+extern const struct command *const commands[];    /* ends with NULL */
+extern const struct option_row general_options[]; /* of every command, like target_options */
+
+/* Ends the program if there is no such command. */
+const struct command *commands_find(const char *name);

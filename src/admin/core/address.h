@@ -1,0 +1,37 @@
+/* address.h: hosts with ports, and the URLs that name them. */
+#pragma once
+
+#include "base/bytes.h"
+
+enum { HOST_SIZE = 256, DEFAULT_PORT = 6379, URL_HOSTS_MAX = 32, LOGIN_SIZE = 1024 };
+
+/* A host is in lower case and without brackets. It has no character that is special in a shell or
+ * a path, and does not begin with a dash or a dot. */
+struct address {
+    char host[HOST_SIZE];
+    uint16_t port;
+};
+
+struct address_text {
+    char text[HOST_SIZE + 8];
+};
+
+/* False if the host or the port is invalid. */
+bool address_make(struct address *address, struct bytes host, int64_t port) MUST_USE;
+/* Accepts HOST, HOST:PORT, [IPV6], [IPV6]:PORT, and an IPv6 address without brackets or port. */
+bool address_parse(struct address *address, struct bytes text, uint16_t default_port) MUST_USE;
+/* HOST:PORT or [IPV6]:PORT. */
+struct address_text address_text(const struct address *address);
+bool address_equal(const struct address *a, const struct address *b);
+bool address_is_loopback(const struct address *address);
+
+struct url {
+    bool has_tls;
+    char user[LOGIN_SIZE], password[LOGIN_SIZE]; /* decoded; empty if absent */
+    struct address hosts[URL_HOSTS_MAX];
+    size_t host_count;
+};
+
+/* Parses redis[s]://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]...][/0]. Returns NULL, or the fault
+ * in words that quote nothing of the URL. */
+const char *url_parse(struct url *url, struct bytes text) MUST_USE;

@@ -1,0 +1,114 @@
+/* answer.c: see answer.h. */
+#include "src/admin/core/answer.h"
+
+#include "src/admin/core/text.h"
+
+void answer_clear(struct answer *answer) {
+    buffer_clear(&answer->info);
+    buffer_clear(&answer->status);
+    buffer_clear(&answer->settings);
+    buffer_clear(&answer->cluster_nodes);
+}
+
+struct bytes answer_field(const struct answer *answer, const char *name) {
+    return text_field(buffer_bytes(&answer->info), name);
+}
+
+int64_t answer_number(const struct answer *answer, const char *name) {
+    return text_number(answer_field(answer, name));
+}
+
+struct bytes answer_group(const struct answer *answer) {
+    struct bytes id = text_directive(buffer_bytes(&answer->status), "cluster");
+    for (size_t i = 0; i < id.size; i++)
+        if (id.data[i] != '0') return id;
+    return BYTES("");
+}
+
+bool answer_line_address(struct bytes line, struct address *address) {
+    struct bytes host = text_part(line, "addr");
+    if (host.size == 0) host = text_part(line, "ip");
+    return address_make(address, host, text_number(text_part(line, "port")));
+}
+
+bool answer_next_cluster_node(struct bytes *lines, struct address *address, struct bytes *master) {
+    struct bytes line, id, ports, endpoint, flags;
+    while (text_split(lines, '\n', &line)) {
+        if (!text_split(&line, ' ', &id) || !text_split(&line, ' ', &ports) ||
+            !text_split(&line, ' ', &flags) || !text_split(&line, ' ', master) ||
+            !text_split(&ports, '@', &endpoint))
+            continue;
+        if (text_is(*master, "-")) *master = id;
+        const char *colon = memrchr(endpoint.data, ':', endpoint.size);
+        if (colon == NULL) continue;
+        struct bytes host = bytes_of(endpoint.data, (size_t)(colon - endpoint.data));
+        int64_t port = text_number(bytes_slice(endpoint, host.size + 1, SIZE_MAX));
+        if (address_make(address, host, port)) return true;
+    }
+    return false;
+}
+
+/* The port under which the other members know this node. */
+static int64_t member_port(const struct answer *answer) {
+    struct bytes info = buffer_bytes(&answer->info), id = answer_field(answer, "raft_node_id"),
+                 line;
+    while (text_next_numbered(&info, "raft_node", &line))
+        if (bytes_equal(text_part(line, "id"), id)) return text_number(text_part(line, "port"));
+    return -1;
+}
+
+bool answer_route(const struct answer *answer, struct address *address) {
+    uint16_t port = answer->address.port;
+    if (port == 0) return false;
+    struct bytes settings = buffer_bytes(&answer->settings);
+    int64_t own_port = member_port(answer);
+    bool is_tls_port = answer->has_tls && text_number(text_field(settings, "tls-port")) == port;
+    /* With both port and tls-port, the members may be listed with the one without TLS. */
+    if (is_tls_port && address->port == own_port) address->port = port;
+    if (!address_is_loopback(address)) return true;
+    /* If we have used a port that the node does not have, a tunnel leads to it. */
+    bool is_direct = is_tls_port || own_port == port ||
+                     text_number(text_field(settings, "standalone-port")) == port ||
+                     text_number(text_field(settings, "cluster-client-port")) == port;
+    return is_direct && address_is_loopback(&answer->address);
+}
+
+static void add_route(const struct answer *answer, struct address address, struct buffer *out) {
+    if (answer_route(answer, &address)) buffer_append(out, &address, sizeof(address));
+}
+
+void answer_list_routes(const struct answer *answer, struct buffer *addresses) {
+    struct address address;
+    struct bytes rest = buffer_bytes(&answer->info), line;
+    bool has_peers = answer_number(answer, "raft_num_nodes") > 1;
+    while (has_peers && text_next_numbered(&rest, "raft_node", &line))
+        if (answer_line_address(line, &address)) add_route(answer, address, addresses);
+    rest = buffer_bytes(&answer->info);
+    while (text_next_numbered(&rest, "shard", &line))
+        if (answer_line_address(line, &address)) add_route(answer, address, addresses);
+    rest = buffer_bytes(&answer->cluster_nodes);
+    while (answer_next_cluster_node(&rest, &address, &line))
+        add_route(answer, address, addresses);
+}
+
+enum failure failure_of_error_reply(struct bytes reply) {
+    if (text_skip(&reply, "NOAUTH") || text_skip(&reply, "WRONGPASS")) return FAILURE_LOGIN;
+    return text_skip(&reply, "NOPERM") ? FAILURE_PERMISSION : FAILURE_REFUSED;
+}
+
+const char *failure_advice(enum failure failure) {
+    static const char *const advice[] = {
+        [FAILURE_NONE] = "",
+        [FAILURE_NOT_ASKED] = "to ask every node, use --setup, or --url with a member's address",
+        [FAILURE_NETWORK] = "check that the node runs, and its address. A TLS port needs rediss://",
+        [FAILURE_TIMEOUT] = "check the machine, its firewall, and whether the port uses TLS",
+        [FAILURE_TLS] = "check --cacert, --cert and the certificate's names and expiry. "
+                        "hamok-init --renew extends its certificates",
+        [FAILURE_FOREIGN] = "check which server listens at that address",
+        [FAILURE_REFUSED] = "try again. If this lasts, read the node's server log",
+        [FAILURE_PERMISSION] = "name an administrator with --user",
+        [FAILURE_LOGIN] = "check the user, and the password in the set-up directory, "
+                          "--password-file or REDISCLI_AUTH. A witness has its own password",
+    };
+    return advice[failure];
+}

@@ -1,0 +1,210 @@
+/* report.c: see report.h. */
+#include "src/admin/core/report.h"
+
+#include "base/printable.h"
+#include "src/admin/core/text.h"
+
+static const char *role_name(const struct node *node) {
+    if (node->is_witness) return "witness";
+    if (!node->is_voter) return "learner";
+    if (node->is_leader) return "leader";
+    return node->answer == NULL && node->id < 0 ? "-" : "follower";
+}
+
+/* Whether this finding has advice that no earlier one has. */
+static bool has_new_advice(const struct verdict *verdict, size_t index) {
+    for (size_t i = 0; i < index; i++)
+        if (strcmp(verdict->findings[i].next, verdict->findings[index].next) == 0) return false;
+    return verdict->findings[index].next[0] != '\0';
+}
+
+/* --- Text ------------------------------------------------------------------------------------- */
+
+enum column { SHARD, MACHINE, ROLE, STATE, LAG, MEMORY, DISK, VERSION, CERTIFICATE, COLUMN_COUNT };
+
+static const char *const titles[] = {"SHARD",  "MACHINE",   "ROLE",    "STATE",      "LAG",
+                                     "MEMORY", "DISK FREE", "VERSION", "CERTIFICATE"};
+
+static void append_seconds(struct buffer *out, long long seconds) {
+    if (seconds < 120)
+        buffer_append_format(out, "%lld s", seconds);
+    else if (seconds < 2 * 3600)
+        buffer_append_format(out, "%lld m", seconds / 60);
+    else
+        buffer_append_format(out, "%lld h", seconds / 3600);
+}
+
+/* Appends the size in the unit that suits `scale`, and returns that unit. */
+static const char *append_size(struct buffer *out, int64_t bytes, int64_t scale) {
+    bool is_large = scale >= 1 << 30;
+    long long tenths = (long long)((double)bytes * 10 / (is_large ? 1 << 30 : 1 << 20) + 0.5);
+    if (tenths >= 100 || tenths % 10 == 0)
+        buffer_append_format(out, "%lld", (tenths + 5) / 10);
+    else
+        buffer_append_format(out, "%lld.%lld", tenths / 10, tenths % 10);
+    return is_large ? "GB" : "MB";
+}
+
+static void append_memory(struct buffer *out, const struct node *node) {
+    if (node->memory_bytes < 0 || node->memory_limit_bytes < 0) return;
+    /* "4 MB/8 GB" says more than "0/8 GB". */
+    bool is_tiny = node->memory_bytes < 100 << 20 && node->memory_limit_bytes >= 1 << 30;
+    append_size(out, node->memory_bytes, is_tiny ? 0 : node->memory_limit_bytes);
+    buffer_append_format(out, "%s/", is_tiny ? " MB" : "");
+    const char *unit = append_size(out, node->memory_limit_bytes, node->memory_limit_bytes);
+    buffer_append_format(out, " %s", unit);
+}
+
+static void append_lag(struct buffer *out, const struct node *node) {
+    if (node->lag_ms >= 1000)
+        append_seconds(out, node->lag_ms / 1000);
+    else if (node->lag_ms >= 0)
+        buffer_append_format(out, "%lld%s", (long long)node->lag_ms, node->lag_ms > 0 ? " ms" : "");
+}
+
+static void fill_row(struct buffer cells[COLUMN_COUNT], const struct node *node) {
+    buffer_append_format(&cells[SHARD], "%zu", node->shard + 1);
+    printable_append(&cells[MACHINE], bytes_of_text(node->name));
+    buffer_append_format(&cells[ROLE], "%s", role_name(node));
+    buffer_append_format(&cells[STATE], "%s", verdict_state_name(node));
+    if (node->down_seconds > 0) {
+        buffer_append_byte(&cells[STATE], ' ');
+        append_seconds(&cells[STATE], node->down_seconds);
+    }
+    if (node->state == NODE_DOWN) return;
+    append_lag(&cells[LAG], node);
+    append_memory(&cells[MEMORY], node);
+    if (node->disk_free_bytes >= 0) {
+        const char *unit = append_size(&cells[DISK], node->disk_free_bytes, node->disk_free_bytes);
+        buffer_append_format(&cells[DISK], " %s", unit);
+    }
+    printable_append(&cells[VERSION], node->version);
+    if (node->certificate_days >= 0)
+        buffer_append_format(&cells[CERTIFICATE], "%lld day%s", (long long)node->certificate_days,
+                             node->certificate_days == 1 ? "" : "s");
+    for (enum column column = LAG; column < COLUMN_COUNT; column++)
+        if (cells[column].size == 0) buffer_append_byte(&cells[column], '-');
+}
+
+/* Row 0 has the titles. It widens the columns as needed. */
+static void append_row(struct buffer *out, const struct view *view, size_t row, size_t *widths) {
+    struct buffer cells[COLUMN_COUNT] = {0};
+    if (row > 0) fill_row(cells, &view->nodes[row - 1]);
+    for (enum column column = SHARD; column < COLUMN_COUNT; column++) {
+        struct bytes cell = row > 0 ? buffer_bytes(&cells[column]) : bytes_of_text(titles[column]);
+        if (cell.size > widths[column]) widths[column] = cell.size;
+        if (column != SHARD || view->shard_count > 1)
+            buffer_append_format(out, "%-*.*s", (int)widths[column] + 2, SPAN(cell));
+        buffer_clear(&cells[column]);
+    }
+    while (out->data[out->size - 1] == ' ')
+        out->size--;
+    buffer_append_byte(out, '\n');
+}
+
+static void append_table(struct buffer *out, const struct view *view) {
+    size_t widths[COLUMN_COUNT] = {0}, start = out->size;
+    for (int pass = 0; pass < 2; pass++) { /* The first pass only measures. */
+        out->size = start;
+        for (size_t row = 0; row <= view->node_count; row++)
+            append_row(out, view, row, widths);
+    }
+}
+
+static void append_sentence(struct buffer *out, const char *text) {
+    printable_append(out, bytes_of_text(text));
+    buffer_append_format(out, "%s\n", out->data[out->size - 1] == '.' ? "" : ".");
+}
+
+void report_text(const struct view *view, const struct verdict *verdict, struct buffer *out) {
+    buffer_append_format(out, "%s: ", verdict->lead);
+    append_sentence(out, verdict->findings[0].text);
+    buffer_append_byte(out, '\n');
+    append_table(out, view);
+    if (verdict->count > 1 || has_new_advice(verdict, 0)) buffer_append_byte(out, '\n');
+    for (size_t i = 1; i < verdict->count; i++) {
+        if (verdict->findings[i].severity > SEVERITY_NOTE) buffer_append_format(out, "Also, ");
+        append_sentence(out, verdict->findings[i].text);
+    }
+    for (size_t i = 0; i < verdict->count; i++) {
+        if (!has_new_advice(verdict, i)) continue;
+        buffer_append_format(out, "Next: ");
+        printable_append(out, bytes_of_text(verdict->findings[i].next));
+        buffer_append_byte(out, '\n');
+    }
+}
+
+/* --- JSON ------------------------------------------------------------------------------------- */
+
+/* Appends the comma before an element, and its name unless that is NULL. */
+static void begin(struct buffer *out, const char *name) {
+    char last = out->data[out->size - 1];
+    if (last != '{' && last != '[') buffer_append_byte(out, ',');
+    if (name != NULL) buffer_append_format(out, "\"%s\":", name);
+}
+
+static void put_raw(struct buffer *out, const char *name, const char *json) {
+    begin(out, name);
+    buffer_append_format(out, "%s", json);
+}
+
+static void put_bytes(struct buffer *out, const char *name, struct bytes bytes) {
+    put_raw(out, name, bytes.size == 0 ? "null" : "\"");
+    if (bytes.size == 0) return;
+    struct buffer text = {0};
+    printable_append(&text, bytes);
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == '"' || text.data[i] == '\\') buffer_append_byte(out, '\\');
+        buffer_append_byte(out, text.data[i]);
+    }
+    buffer_append_byte(out, '"');
+    buffer_clear(&text);
+}
+
+static void put_text(struct buffer *out, const char *name, const char *text) {
+    put_bytes(out, name, bytes_of_text(text));
+}
+
+static void put_number(struct buffer *out, const char *name, int64_t number) {
+    put_raw(out, name, number < 0 ? "null" : "");
+    if (number >= 0) buffer_append_format(out, "%lld", (long long)number);
+}
+
+static void put_node(struct buffer *out, const struct node *node) {
+    put_raw(out, NULL, "{");
+    put_text(out, "machine", node->name);
+    put_text(out, "address", node->address.port == 0 ? "" : address_text(&node->address).text);
+    put_number(out, "shard", (int64_t)node->shard + 1);
+    put_text(out, "role", strcmp(role_name(node), "-") == 0 ? "" : role_name(node));
+    put_text(out, "state", verdict_state_name(node));
+    put_raw(out, "answered", node->answer != NULL ? "true" : "false");
+    put_text(out, "error", node->error);
+    put_number(out, "down_seconds", node->down_seconds);
+    put_number(out, "lag_entries", node->lag_entries);
+    put_number(out, "lag_ms", node->lag_ms);
+    put_number(out, "memory_bytes", node->memory_bytes);
+    put_number(out, "memory_limit_bytes", node->memory_limit_bytes);
+    put_number(out, "disk_free_bytes", node->disk_free_bytes);
+    put_bytes(out, "version", node->version);
+    put_number(out, "feature_level", node->level);
+    put_number(out, "certificate_days", node->certificate_days);
+    buffer_append_byte(out, '}');
+}
+
+void report_json(const struct view *view, const struct verdict *verdict, struct buffer *out) {
+    buffer_append_byte(out, '{');
+    put_text(out, "health", verdict->health);
+    put_text(out, "verdict", verdict->lead);
+    put_raw(out, "findings", "[");
+    for (size_t i = 0; i < verdict->count; i++) {
+        put_raw(out, NULL, "{");
+        put_text(out, "text", verdict->findings[i].text);
+        put_text(out, "next", verdict->findings[i].next);
+        buffer_append_byte(out, '}');
+    }
+    buffer_append_byte(out, ']');
+    put_raw(out, "nodes", "[");
+    for (size_t i = 0; i < view->node_count; i++)
+        put_node(out, &view->nodes[i]);
+    buffer_append_format(out, "]}\n");
+}

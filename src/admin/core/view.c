@@ -1,0 +1,353 @@
+/* view.c: see view.h. Each shard's best informed node supplies its list of members. A member's own
+ * answer then supplies its state, and the list does so for a member without an answer. */
+#include "src/admin/core/view.h"
+
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "src/admin/core/text.h"
+
+enum { LAGGING_MS = 10 * 1000, DAY_SECONDS = 24 * 3600 };
+
+struct answer *view_add_answer(struct view *view, const struct address *address) {
+    view->answers = memory_resize(view->answers, (view->answer_count + 1) * sizeof(struct answer));
+    struct answer *answer = &view->answers[view->answer_count++];
+    *answer = (struct answer){.address = *address, .failure = FAILURE_NOT_ASKED};
+    return answer;
+}
+
+static bool has(const struct answer *answer, const char *name, const char *value) {
+    return text_is(answer_field(answer, name), value);
+}
+
+/* --- Choosing answers ------------------------------------------------------------------------- */
+
+static bool is_better(const struct answer *a, const struct answer *b) {
+    static const char *const merits[][2] = {
+        {"raft_participates", "1"}, {"raft_role", "leader"}, {"raft_state", "up"}};
+    if (a->failure != FAILURE_NONE || b == NULL) return a->failure == FAILURE_NONE;
+    for (size_t i = 0; i < COUNT_OF(merits); i++) {
+        bool has_merit = has(a, merits[i][0], merits[i][1]);
+        if (has_merit != has(b, merits[i][0], merits[i][1])) return has_merit;
+    }
+    return answer_number(a, "raft_current_term") > answer_number(b, "raft_current_term");
+}
+
+/* With an empty ID, the best of all answers. */
+static const struct answer *best_answer(const struct view *view, struct bytes shard_id) {
+    const struct answer *best = NULL;
+    for (size_t i = 0; i < view->answer_count; i++) {
+        const struct answer *answer = &view->answers[i];
+        bool is_wanted =
+            shard_id.size == 0 || bytes_equal(answer_field(answer, "cluster_shard_id"), shard_id);
+        if (is_wanted && is_better(answer, best)) best = answer;
+    }
+    return best;
+}
+
+static const struct answer *answer_at(const struct view *view, const struct answer *reporter,
+                                      struct address address) {
+    if (!answer_route(reporter, &address)) return NULL;
+    for (size_t i = 0; i < view->answer_count; i++)
+        if (address_equal(&view->answers[i].address, &address)) return &view->answers[i];
+    return NULL;
+}
+
+static bool is_member(const struct answer *answer, const struct answer *reporter, int64_t id) {
+    return answer != NULL && answer->failure == FAILURE_NONE &&
+           bytes_equal(answer_group(answer), answer_group(reporter)) &&
+           answer_number(answer, "raft_node_id") == id;
+}
+
+/* The listed address is preferred, because another name may lead to a different node next time. */
+static const struct answer *member_answer(const struct view *view, const struct answer *reporter,
+                                          const struct address *address, int64_t id) {
+    const struct answer *listed = answer_at(view, reporter, *address);
+    if (is_member(listed, reporter, id)) return listed;
+    for (size_t i = 0; i < view->answer_count; i++)
+        if (is_member(&view->answers[i], reporter, id)) return &view->answers[i];
+    return listed;
+}
+
+/* --- A node by its own answer ----------------------------------------------------------------- */
+
+static enum node_state disk_state(struct bytes disk) {
+    if (text_is(disk, "full")) return NODE_DISK_FULL;
+    return text_is(disk, "stalled") ? NODE_DISK_STALLED : NODE_UP;
+}
+
+static enum node_state own_state(const struct node *node) {
+    static const struct {
+        const char *name;
+        enum node_state state;
+    } states[] = {{"founding", NODE_BOOTSTRAPPING}, {"joining", NODE_JOINING},
+                  {"loading", NODE_LOADING},        {"repairing", NODE_REPAIRING},
+                  {"halted", NODE_HALTED},          {"damaged", NODE_DAMAGED},
+                  {"removed", NODE_REMOVED}};
+    const struct answer *answer = node->answer;
+    bool differs = has(answer, "raft_state", "damaged") && text_contains(node->trouble, "differ");
+    if (differs || has(answer, "raft_halt", "diverged")) return NODE_DIVERGED;
+    enum node_state disk = disk_state(answer_field(answer, "raft_disk_state"));
+    if (disk != NODE_UP && !has(answer, "raft_state", "damaged")) return disk;
+    for (size_t i = 0; i < COUNT_OF(states); i++)
+        if (has(answer, "raft_state", states[i].name)) return states[i].state;
+    if (!has(answer, "raft_participates", "1")) return NODE_NOT_READY;
+    return has(answer, "rdb_last_bgsave_status", "err") ? NODE_SAVE_FAILED : NODE_UP;
+}
+
+static void read_memory(struct node *node) {
+    const struct answer *answer = node->answer;
+    node->memory_bytes = answer_number(answer, "used_memory");
+    node->memory_limit_bytes = answer_number(answer, "total_system_memory");
+    int64_t limit = answer_number(answer, "maxmemory");
+    if (node->is_witness || limit <= 0 || limit > node->memory_limit_bytes) return;
+    int64_t uncounted = answer_number(answer, "mem_not_counted_for_evict");
+    if (uncounted > 0 && uncounted <= node->memory_bytes) node->memory_bytes -= uncounted;
+    node->memory_limit_bytes = limit;
+    if (has(answer, "maxmemory_policy", "noeviction") && node->memory_bytes > limit - limit / 10)
+        node->memory = node->memory_bytes >= limit ? MEMORY_FULL : MEMORY_LOW;
+}
+
+static void read_answer(struct node *node, int64_t unix_seconds) {
+    const struct answer *answer = node->answer;
+    node->is_leader = has(answer, "raft_role", "leader");
+    node->is_witness = has(answer, "raft_node_role", "witness");
+    node->serves = has(answer, "raft_serves", "1");
+    node->trouble = text_directive(buffer_bytes(&answer->status), "trouble");
+    node->version = answer_field(answer, "hamok_version");
+    node->state = own_state(node);
+    node->disk_free_bytes = answer_number(answer, "disk_free_bytes");
+    read_memory(node);
+    struct bytes rest = node->version, minor;
+    if (text_skip(&rest, "0.") && text_split(&rest, '.', &minor)) node->level = text_number(minor);
+    int64_t expiry = answer_number(answer, "tls_certificate_expires");
+    if (expiry > 0)
+        node->certificate_days = expiry > unix_seconds ? (expiry - unix_seconds) / DAY_SECONDS : 0;
+}
+
+/* Adds a node to the last shard. `answer` may be NULL or a failure. */
+static struct node *add_node(struct view *view, const struct address *address,
+                             const struct answer *answer, int64_t unix_seconds) {
+    view->nodes = memory_resize(view->nodes, (view->node_count + 1) * sizeof(struct node));
+    view->shards[view->shard_count - 1].count++;
+    struct node *node = &view->nodes[view->node_count++];
+    *node = (struct node){.address = *address,
+                          .shard = view->shard_count - 1,
+                          .failure = answer == NULL ? FAILURE_NOT_ASKED : answer->failure,
+                          .error = answer == NULL ? "" : answer->error,
+                          .is_voter = true,
+                          .state = NODE_UNKNOWN};
+    node->id = node->level = node->down_seconds = node->lag_entries = node->lag_ms = -1;
+    node->memory_bytes = node->memory_limit_bytes = node->disk_free_bytes = -1;
+    node->certificate_days = -1;
+    if (node->failure != FAILURE_NONE) return node;
+    node->answer = answer;
+    read_answer(node, unix_seconds);
+    return node;
+}
+
+/* --- A node by its line in the reporter's INFO ------------------------------------------------ */
+
+static void read_link(struct node *node, const struct answer *reporter, struct bytes line) {
+    bool is_followed = text_part(line, "progress").size > 0; /* only the leader has this */
+    int64_t silence = is_followed ? text_number(text_part(line, "last_conn_secs")) : -1;
+    bool is_silent = silence > answer_number(reporter, "raft_heartbeat_interval_ms") / 500;
+    bool is_linked = text_is(text_part(line, "state"), "connected") && !is_silent;
+    struct bytes disk = text_part(line, "disk");
+    node->is_witness = text_is(text_part(line, "node_role"), "witness");
+    if (is_linked && !text_is(disk, "unknown")) {
+        node->state = disk_state(disk);
+        node->is_leader = answer_number(reporter, "raft_leader_id") == node->id;
+    } else if (is_linked && is_followed) {
+        node->state = NODE_LOADING;
+    } else if (node->failure >= FAILURE_REFUSED) {
+        node->state = NODE_NOT_READY;
+    } else if (node->failure != FAILURE_NOT_ASKED || has(reporter, "raft_state", "up")) {
+        node->state = NODE_DOWN;
+        node->down_seconds = silence;
+    }
+}
+
+static void read_progress(struct node *node, const struct answer *reporter, struct bytes line) {
+    if (node->state == NODE_DOWN) return;
+    node->lag_entries = text_number(text_part(line, "lag_entries"));
+    node->lag_ms = text_number(text_part(line, "lag_ms"));
+    int64_t protocol = text_number(text_part(line, "protocol"));
+    if (protocol > 0) node->level = protocol;
+    char name[48];
+    snprintf(name, sizeof(name), "raft_catch_up%lld", (long long)node->id);
+    struct bytes catch_up = answer_field(reporter, name);
+    if (!node->is_voter && (node->state == NODE_UP || node->state == NODE_NOT_READY))
+        node->state =
+            text_is(text_part(catch_up, "eta_seconds"), "-1") ? NODE_STUCK : NODE_LEARNING;
+    else if (node->state == NODE_UP && (catch_up.size > 0 || node->lag_ms > LAGGING_MS))
+        node->state = NODE_LAGGING;
+}
+
+static void add_member(struct view *view, const struct answer *reporter, struct bytes line,
+                       int64_t unix_seconds) {
+    struct address address;
+    if (!answer_line_address(line, &address)) return;
+    int64_t id = text_number(text_part(line, "id"));
+    const struct answer *answer = member_answer(view, reporter, &address, id);
+    /* A member that has lost its volume has no group until it joins again. */
+    bool is_foreign = answer != NULL && answer->failure == FAILURE_NONE &&
+                      answer_group(answer).size > 0 && answer_group(reporter).size > 0 &&
+                      !is_member(answer, reporter, id);
+    struct node *node = add_node(view, &address, is_foreign ? NULL : answer, unix_seconds);
+    if (is_foreign) {
+        node->failure = FAILURE_FOREIGN;
+        node->error = "another node answers at its address";
+    }
+    node->id = id;
+    node->is_voter = text_is(text_part(line, "voting"), "yes");
+    if (node->answer == NULL) read_link(node, reporter, line);
+    read_progress(node, reporter, line);
+    if (answer_number(reporter, "raft_memory_fullest_node") != id) return;
+    if (has(reporter, "raft_memory_state", "low") && node->memory == MEMORY_OK)
+        node->memory = MEMORY_LOW;
+    if (has(reporter, "raft_memory_state", "full") ||
+        has(reporter, "raft_memory_state", "exhausted"))
+        node->memory = MEMORY_FULL;
+}
+
+/* --- Shards ----------------------------------------------------------------------------------- */
+
+static struct shard *add_shard(struct view *view, const struct answer *reporter,
+                               struct bytes line) {
+    view->shards = memory_resize(view->shards, (view->shard_count + 1) * sizeof(struct shard));
+    struct shard *shard = &view->shards[view->shard_count++];
+    int64_t slots = text_number(text_part(line, "slots"));
+    *shard = (struct shard){.first = view->node_count,
+                            .reporter = reporter,
+                            .line = line,
+                            .slots = slots < 0 || slots > SLOT_COUNT ? SLOT_COUNT : slots};
+    return shard;
+}
+
+static void add_group(struct view *view, const struct answer *reporter, struct bytes shard_line,
+                      int64_t unix_seconds) {
+    struct shard *shard = add_shard(view, reporter, shard_line);
+    struct bytes info = buffer_bytes(&reporter->info), line;
+    while (text_next_numbered(&info, "raft_node", &line))
+        add_member(view, reporter, line, unix_seconds);
+    if (shard->count == 0) add_node(view, &reporter->address, reporter, unix_seconds);
+    /* A leader needs a moment to notice that it has lost its quorum. */
+    size_t voters = 0, down = 0;
+    for (size_t i = shard->first; i < view->node_count; i++) {
+        voters += view->nodes[i].is_voter;
+        down += view->nodes[i].is_voter && view->nodes[i].state == NODE_DOWN;
+    }
+    shard->serves = has(reporter, "raft_participates", "1") && 2 * down < voters;
+}
+
+/* A shard of which no node has answered, as another shard knows it. */
+static void add_silent_shard(struct view *view, const struct answer *home, struct bytes line) {
+    struct shard *shard = add_shard(view, NULL, line);
+    shard->serves = text_is(text_part(line, "reachable"), "1");
+    struct address first, address;
+    if (!answer_line_address(line, &first)) first = (struct address){.host = "unknown"};
+    struct bytes rest = buffer_bytes(&home->cluster_nodes), master, wanted = {0};
+    while (answer_next_cluster_node(&rest, &address, &master))
+        if (address_equal(&address, &first)) wanted = master;
+    add_node(view, &first, answer_at(view, home, first), 0);
+    rest = buffer_bytes(&home->cluster_nodes);
+    while (wanted.size > 0 && answer_next_cluster_node(&rest, &address, &master))
+        if (bytes_equal(master, wanted) && !address_equal(&address, &first))
+            add_node(view, &address, answer_at(view, home, address), 0);
+    for (size_t i = shard->first; i < view->node_count && !shard->serves; i++)
+        if (view->nodes[i].answer == NULL && view->nodes[i].failure < FAILURE_REFUSED)
+            view->nodes[i].state = NODE_DOWN;
+}
+
+/* A shard without slots comes last. */
+static uint64_t first_slot(struct bytes line) {
+    struct bytes ranges = text_part(line, "slot_ranges");
+    size_t digits = 0;
+    while (digits < ranges.size && ranges.data[digits] >= '0' && ranges.data[digits] <= '9')
+        digits++;
+    return (uint64_t)text_number(bytes_slice(ranges, 0, digits));
+}
+
+static void add_shards(struct view *view, const struct answer *home, int64_t unix_seconds) {
+    struct bytes info = buffer_bytes(&home->info), own = answer_field(home, "own_shard"), line;
+    struct bytes lines[256] = {own};
+    size_t count = 1;
+    while (count < COUNT_OF(lines) && text_next_numbered(&info, "shard", &line)) {
+        size_t at = count++;
+        for (; at > 0 && first_slot(lines[at - 1]) > first_slot(line); at--)
+            lines[at] = lines[at - 1];
+        lines[at] = line;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct answer *reporter =
+            lines[i].data == own.data ? home : best_answer(view, text_part(lines[i], "id"));
+        if (reporter != NULL)
+            add_group(view, reporter, lines[i], unix_seconds);
+        else
+            add_silent_shard(view, home, lines[i]);
+    }
+}
+
+/* A single node calls itself 127.0.0.1, whichever name the user has for it. */
+static const struct address *shown_address(const struct node *node) {
+    bool has_better = node->answer != NULL && node->answer->address.port != 0 &&
+                      address_is_loopback(&node->address) &&
+                      !address_is_loopback(&node->answer->address);
+    return has_better ? &node->answer->address : &node->address;
+}
+
+static void name_node(const struct view *view, struct node *node) {
+    const struct address *address = shown_address(node);
+    size_t uses = 0;
+    for (size_t i = 0; i < view->node_count; i++)
+        uses += strcmp(shown_address(&view->nodes[i])->host, address->host) == 0;
+    snprintf(node->name, sizeof(node->name), "%s",
+             uses > 1 ? address_text(address).text : address->host);
+}
+
+void view_build(struct view *view, int64_t unix_seconds) {
+    CHECK(view->answer_count > 0);
+    const struct answer *home = best_answer(view, BYTES(""));
+    if (home != NULL && answer_number(home, "raft_num_nodes") > 0) {
+        add_shards(view, home, unix_seconds);
+    } else {
+        add_shard(view, home, BYTES(""));
+        for (size_t i = 0; i < view->answer_count; i++)
+            add_node(view, &view->answers[i].address, &view->answers[i], unix_seconds);
+    }
+    for (size_t i = 0; i < view->node_count; i++)
+        name_node(view, &view->nodes[i]);
+}
+
+void view_clear(struct view *view) {
+    for (size_t i = 0; i < view->answer_count; i++)
+        answer_clear(&view->answers[i]);
+    memory_release(view->answers);
+    memory_release(view->nodes);
+    memory_release(view->shards);
+    *view = (struct view){0};
+}
+
+const struct node *view_leader(const struct view *view, size_t shard) {
+    for (size_t i = 0; i < view->node_count; i++) {
+        const struct node *node = &view->nodes[i];
+        if (node->answer == view->shards[shard].reporter && node->answer != NULL && node->is_leader)
+            return node;
+    }
+    return NULL;
+}
+
+static int fitness(const struct node *node) {
+    if (node->is_witness) return 0;
+    if (node->answer == NULL) return node->failure == FAILURE_PERMISSION;
+    if (!node->serves) return 2;
+    return node->state == NODE_UP ? 4 + node->is_leader : 3;
+}
+
+const struct node *view_data_node(const struct view *view) {
+    const struct node *best = &view->nodes[0];
+    for (size_t i = 1; i < view->node_count; i++)
+        if (fitness(&view->nodes[i]) > fitness(best)) best = &view->nodes[i];
+    return fitness(best) > 0 ? best : NULL;
+}

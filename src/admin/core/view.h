@@ -1,0 +1,84 @@
+/* view.h: all members of all shards as plain data, derived from the answers to a survey.
+ *
+ * A figure that is unknown is -1. Spans point into the answers, which the view owns. Their text
+ * comes from servers, so print it only through base/printable.h. */
+#pragma once
+
+#include "src/admin/core/answer.h"
+
+enum { SLOT_COUNT = 16384 };
+
+enum node_state {
+    NODE_UP,
+    NODE_SAVE_FAILED,
+    NODE_LAGGING,
+    /* In the states below, a node does not help its group to commit. */
+    NODE_LEARNING,
+    NODE_STUCK,     /* a learner that does not gain on the leader */
+    NODE_NOT_READY, /* it runs, but has no leader or cannot commit */
+    NODE_DISK_FULL,
+    NODE_DISK_STALLED,
+    NODE_BOOTSTRAPPING,
+    NODE_JOINING,
+    NODE_LOADING,
+    NODE_REPAIRING,
+    NODE_HALTED,
+    NODE_DIVERGED,
+    NODE_DAMAGED,
+    NODE_REMOVED,
+    NODE_DOWN,
+    NODE_UNKNOWN,
+};
+
+enum node_memory { MEMORY_OK, MEMORY_LOW, MEMORY_FULL };
+
+struct node {
+    char name[sizeof(struct address_text)]; /* the host, with the port if the host repeats */
+    struct address address;                 /* as the cluster lists it */
+    size_t shard;
+    int64_t id;
+    /* NULL if it has not answered; its state is then what the other members report. Connect to
+     * answer->address, which may differ from `address`. */
+    const struct answer *answer;
+    enum failure failure;
+    const char *error;
+
+    bool is_leader, is_witness, is_voter;
+    bool serves; /* by its own answer */
+    enum node_state state;
+    enum node_memory memory;
+    struct bytes trouble, version;
+    int64_t level; /* the feature level that it shares with the leader */
+    int64_t down_seconds, lag_entries, lag_ms;
+    int64_t memory_bytes, memory_limit_bytes, disk_free_bytes;
+    int64_t certificate_days;  /* 0 once it has expired */
+    const char *outdated_copy; /* what is outdated in the set-up's hamok.conf, or NULL */
+};
+
+/* Without cluster mode there is one shard, which has all slots. */
+struct shard {
+    size_t first, count;           /* its nodes */
+    const struct answer *reporter; /* its best informed node; NULL if none has answered */
+    struct bytes line;             /* own_shard or shardN of INFO; empty for a lone group */
+    int64_t slots;
+    bool serves;
+};
+
+struct view {
+    struct answer *answers;
+    struct node *nodes;
+    struct shard *shards; /* in the order of their slots */
+    size_t answer_count, node_count, shard_count;
+};
+
+/* The new answer has FAILURE_NOT_ASKED. Earlier answers may move. */
+struct answer *view_add_answer(struct view *view, const struct address *address);
+/* Derives the shards and nodes from the answers, once. The result has at least one of each. */
+void view_build(struct view *view, int64_t unix_seconds);
+void view_clear(struct view *view);
+
+/* The shard's leader if it has answered, or NULL. */
+const struct node *view_leader(const struct view *view, size_t shard);
+/* The best data node for a client, or NULL. It serves if any does. As a last resort, it is one that
+ * has accepted our login, but does not allow the user to survey it. */
+const struct node *view_data_node(const struct view *view);

@@ -1,0 +1,66 @@
+/* files.c: see files.h. */
+#include "src/admin/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/buffer.h"
+#include "src/admin/core/text.h"
+#include "src/admin/terminal.h"
+
+enum { FILE_BYTES_MAX = 16 << 20, PIECE_BYTES = 4096 };
+
+struct bytes file_read(const char *path) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT) return (struct bytes){0};
+    struct buffer text = {0};
+    ssize_t size = -1;
+    while (fd >= 0 && text.size < FILE_BYTES_MAX &&
+           (size = read(fd, buffer_reserve(&text, PIECE_BYTES), PIECE_BYTES)) > 0)
+        text.size += (size_t)size;
+    int error = size < 0 ? errno : size > 0 ? EFBIG : 0;
+    const char *kept = formatted("%.*s", SPAN(text));
+    buffer_clear(&text);
+    if (error != 0)
+        misuse("check the path, and run hamok as the file's owner", "cannot read %s: %s", path,
+               strerror(error));
+    close(fd);
+    return bytes_of_text(kept);
+}
+
+const char *file_read_line(const char *path) {
+    const char *text = file_read(path).data;
+    return text == NULL ? NULL : formatted("%.*s", (int)strcspn(text, "\r\n"), text);
+}
+
+static bool write_new(const char *path, struct bytes text, const struct stat *directory) {
+    unlink(path); /* left by a run that was killed */
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) return false;
+    ssize_t size = 0;
+    while (text.size > 0 && (size = write(fd, text.data, text.size)) > 0)
+        text = bytes_slice(text, (size_t)size, SIZE_MAX);
+    /* After sudo, the directory's owner must still be able to read it. */
+    bool is_written = text.size == 0 &&
+                      (geteuid() != 0 || fchown(fd, directory->st_uid, directory->st_gid) == 0) &&
+                      fsync(fd) == 0;
+    return close(fd) == 0 && is_written;
+}
+
+void file_replace(const char *path, struct bytes text) {
+    const char *slash = strrchr(path, '/'), *temporary = formatted("%s.new", path);
+    int directory = open(slash == NULL ? "." : formatted("%.*s/", (int)(slash - path), path),
+                         O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct stat status;
+    if (directory < 0 || fstat(directory, &status) != 0 || !write_new(temporary, text, &status) ||
+        rename(temporary, path) != 0 || fsync(directory) != 0) {
+        const char *error = strerror(errno);
+        unlink(temporary);
+        fail("check the permissions and the free space, and repeat the command",
+             "cannot write %s: %s", path, error);
+    }
+    close(directory);
+}

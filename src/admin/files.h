@@ -1,0 +1,12 @@
+/* files.h: small text files, such as those of the set-up directory. An error ends the program. */
+#pragma once
+
+#include "base/bytes.h"
+
+/* The text, followed by a zero byte and valid until the program ends. `data` is NULL if the file
+ * does not exist. */
+struct bytes file_read(const char *path);
+/* The first line without its end, or NULL if the file does not exist. */
+const char *file_read_line(const char *path);
+/* Creates or replaces the file atomically and durably, with mode 0600. */
+void file_replace(const char *path, struct bytes text);

@@ -1,0 +1,37 @@
+admin_core_lib = static_library('admin_core',
+  'core/address.c',
+  'core/answer.c',
+  'core/report.c',
+  'core/text.c',
+  'core/verdict.c',
+  'core/view.c',
+  include_directories: root, override_options: cold_options)
+admin_core = declare_dependency(link_with: admin_core_lib, dependencies: base)
+
+admin_dependencies = [admin_core, dependency('hiredis'), openssl, threads]
+admin = declare_dependency(dependencies: admin_dependencies, link_with: static_library('admin',
+  'command.c',
+  'connection.c',
+  'files.c',
+  'programs.c',
+  'setup.c',
+  'survey.c',
+  'target.c',
+  'terminal.c',
+  dependencies: admin_dependencies, override_options: cold_options))
+
+# The program looks for the tools in its own directory, also in the build tree.
+admin_tools = []
+foreach name : ['backup', 'certificates', 'init']
+  admin_tools += import('fs').copyfile('..' / 'tools' / name, f'hamok-@name@')
+endforeach
+
+hamok = executable('hamok',
+  'commands.c',
+  'commands/backup.c',
+  'commands/cli.c',
+  'commands/help.c',
+  'commands/status.c',
+  'main.c',
+  dependencies: admin, link_depends: admin_tools, override_options: cold_options, install: true,
+  c_args: '-DHAMOK_VERSION="' + meson.project_version() + '"')

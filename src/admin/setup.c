@@ -1,0 +1,113 @@
+/* setup.c: see setup.h. */
+#include "src/admin/setup.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "src/admin/core/text.h"
+#include "src/admin/files.h"
+#include "src/admin/terminal.h"
+
+static const char *copy_path(const char *setup, const char *host) {
+    return formatted("%s/%s/hamok.conf", setup, host);
+}
+
+static struct bytes read_common(const char *setup) {
+    struct bytes common = file_read(formatted("%s/common.conf", setup));
+    if (common.data == NULL)
+        misuse("give --setup the directory that hamok-init has written",
+               "there is no set-up in %s: common.conf is missing", setup);
+    return common;
+}
+
+size_t setup_list_machines(const char *setup, struct address machines[static URL_HOSTS_MAX]) {
+    const char *port_name = setup_has_tls(setup) ? "tls-port" : "port";
+    struct dirent **entries;
+    int entry_count = scandir(setup, &entries, NULL, alphasort);
+    if (entry_count < 0)
+        misuse("run hamok as its owner", "cannot read %s: %s", setup, strerror(errno));
+    size_t count = 0;
+    for (int i = 0; i < entry_count; i++) {
+        const char *host = entries[i]->d_name;
+        if (count < URL_HOSTS_MAX && access(copy_path(setup, host), F_OK) == 0) {
+            int64_t port = text_number(text_directive(setup_read_copy(setup, host), port_name));
+            count +=
+                address_make(&machines[count], bytes_of_text(host), port < 0 ? DEFAULT_PORT : port);
+        }
+        free(entries[i]);
+    }
+    free(entries);
+    if (count == 0)
+        misuse("restore the folders, or use --url", "%s has no folder of a machine", setup);
+    return count;
+}
+
+struct bytes setup_read_copy(const char *setup, const char *host) {
+    return file_read(copy_path(setup, host));
+}
+
+bool setup_has_tls(const char *setup) {
+    return text_number(text_directive(read_common(setup), "tls-port")) > 0;
+}
+
+const char *setup_user_password(const char *setup, const char *user) {
+    return file_read_line(formatted("%s/%s-password", setup, user));
+}
+
+const char *setup_witness_password(const char *setup, const char *host) {
+    struct bytes copy = setup_read_copy(setup, host), line, word;
+    if (!text_is(text_directive(copy, "raft-role"), "witness")) return NULL;
+    const char *password = NULL;
+    while (text_split(&copy, '\n', &line)) {
+        if (!text_skip(&line, "user admin ")) continue;
+        while (text_split(&line, ' ', &word))
+            if (text_skip(&word, ">")) password = formatted("%.*s", SPAN(word));
+    }
+    return password;
+}
+
+/* Whether the copy has hashes for a user, but not that of the user's password file. */
+static bool has_old_password(const char *setup, struct bytes copy) {
+    struct bytes line, user;
+    while (text_split(&copy, '\n', &line)) {
+        if (!text_skip(&line, "user ") || !text_split(&line, ' ', &user)) continue;
+        const char *password = setup_user_password(setup, formatted("%.*s", SPAN(user)));
+        if (password == NULL || !text_contains(line, " #")) continue;
+        unsigned char hash[SHA256_DIGEST_LENGTH];
+        char digits[2 * sizeof(hash) + 1];
+        SHA256((const unsigned char *)password, strlen(password), hash);
+        for (size_t i = 0; i < sizeof(hash); i++)
+            snprintf(digits + 2 * i, 3, "%02x", hash[i]);
+        if (!text_contains(line, digits)) return true;
+    }
+    return false;
+}
+
+static bool has_old_members(const struct view *view, const struct shard *shard, struct bytes copy) {
+    struct bytes list = text_directive(copy, "cluster"), item;
+    size_t listed = 0, found = 0;
+    for (struct address address; text_split(&list, ',', &item); listed++) {
+        if (!address_parse(&address, item, DEFAULT_PORT)) continue;
+        for (size_t i = shard->first; i < shard->first + shard->count; i++)
+            found += address_equal(&view->nodes[i].address, &address);
+    }
+    return shard->serves && listed > 0 && (found != listed || listed != shard->count);
+}
+
+void setup_find_outdated(const char *setup, struct view *view) {
+    struct bytes secret = text_directive(read_common(setup), "raft-secret");
+    for (struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
+        struct bytes copy = setup_read_copy(setup, node->address.host);
+        if (copy.size == 0) continue;
+        if (has_old_password(setup, copy))
+            node->outdated_copy = "an old password";
+        else if (!bytes_equal(text_directive(copy, "raft-secret"), secret))
+            node->outdated_copy = "an old raft-secret";
+        else if (has_old_members(view, &view->shards[node->shard], copy))
+            node->outdated_copy = "an old list of members";
+    }
+}

@@ -1,0 +1,16 @@
+/* setup.h: the set-up directory that hamok-init writes. It has common.conf, a file USER-password
+ * for each user, and a folder HOST with the first hamok.conf of each machine. */
+#pragma once
+
+#include "src/admin/core/view.h"
+
+/* Fills `machines` with the address of each folder's node, and returns their number. */
+size_t setup_list_machines(const char *setup, struct address machines[static URL_HOSTS_MAX]);
+/* The text of the machine's hamok.conf. Empty if it has no folder. */
+struct bytes setup_read_copy(const char *setup, const char *host);
+bool setup_has_tls(const char *setup);
+/* NULL if the set-up has no such password. */
+const char *setup_user_password(const char *setup, const char *user);
+const char *setup_witness_password(const char *setup, const char *host);
+/* Sets `outdated_copy` of the nodes whose hamok.conf has an old password, secret or member list. */
+void setup_find_outdated(const char *setup, struct view *view);

@@ -1,0 +1,27 @@
+/* target.h: the cluster that the user means, and how to log in to it.
+ *
+ * It is read from the environment alone. The options are stored there first, so that a `hamok` that
+ * this program starts has the same target, and no secret is in its arguments. */
+#pragma once
+
+#include "src/admin/command.h"
+#include "src/admin/connection.h"
+
+extern const struct option_row target_options[];
+
+struct target {
+    const char *setup;  /* the set-up directory, or NULL */
+    const char *socket; /* NULL unless it is a Unix socket, which reaches only one node */
+    struct address seeds[URL_HOSTS_MAX];
+    size_t seed_count;
+    const char *user, *password; /* may be NULL */
+    struct tls_files files;
+    struct ssl_ctx_st *tls;
+};
+
+/* It contacts no server, and ends the program if the settings are wrong. Call it once. */
+const struct target *target_open(const struct invocation *invocation);
+/* How to reach a node. A witness of the set-up has its own password. */
+struct endpoint target_endpoint(const struct target *target, const struct address *address);
+/* A connection that has logged in. A failure ends the program. */
+struct connection *target_connect(const struct target *target, const struct address *address);

@@ -1,0 +1,22 @@
+/* terminal.h: messages and questions for the user. Control characters in them are escaped, so they
+ * may quote servers and files. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/check.h"
+
+/* Formatted text that stays valid until the program ends. */
+PRINTF_LIKE(1, 2) const char *formatted(const char *format, ...);
+
+/* One line on standard output, at once. */
+PRINTF_LIKE(1, 2) void progress(const char *format, ...);
+
+/* These print the cause and the next step, and exit: with status 1 if a command has failed, and 2
+ * if the command line or the connection settings are wrong. */
+PRINTF_LIKE(2, 3) _Noreturn void fail(const char *next, const char *format, ...);
+PRINTF_LIKE(2, 3) _Noreturn void misuse(const char *next, const char *format, ...);
+
+/* Returns if `has_yes`, or if the user agrees to the question. Otherwise it fails. The reply comes
+ * from the terminal, so standard input may be a pipe. */
+void confirm(bool has_yes, const char *question);

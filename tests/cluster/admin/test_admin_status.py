@@ -1,0 +1,83 @@
+"""hamok status, cli and backup on real nodes."""
+import glob
+import time
+
+import pytest
+
+from harness import build, nodes, process, shards
+from harness.admin import Admin, SetUp
+from harness.checks import check, expect
+from harness.waits import wait_until
+
+
+def await_text(admin, status, *parts):
+    last = []
+
+    def is_shown():
+        last[:] = [admin.run("status")]
+        return last[0].returncode == status and all(part in last[0].stdout for part in parts)
+    try:
+        check(wait_until(is_shown, f"status shows {parts}"), parts)
+    finally:
+        print(last[0].stdout, last[0].stderr)
+
+
+def expect_backup(admin, files, *options):
+    done = admin.run("backup", "copies", "--keep=1", *options)
+    expect((done.returncode, len(glob.glob(admin.directory + "/copies/*/*.rdb"))), (0, files), done)
+
+
+@pytest.mark.smoke
+def test_single_node():
+    node = nodes.Node(build.SERVER, nodes.free_port([]), Admin("-").directory + "/node",
+                      ["--requirepass", "secret", "--admin-socket", "yes"])
+    node.start()
+    admin, local = Admin.of([node], REDISCLI_AUTH="secret"), Admin("--socket", node.directory + "/admin.sock")
+    for each in (admin, local):
+        await_text(each, 0, "Healthy: a single node")
+        expect(each.run("cli", "ECHO", "-h").stdout, "-h\n", "cli")
+        expect_backup(each, 1)
+    await_text(Admin.of([node], REDISCLI_AUTH="wrong"), 2, "WRONGPASS", "Next: check the user")
+    done = Admin("--url", f"redis://:secret@127.0.0.1:{node.address[1]}").run("status")
+    check(done.returncode == 2 and "REDISCLI_AUTH" in done.stderr and "secret" not in done.stderr, done)
+    admin.run("cli", "CONFIG", "SET", "maxmemory", "1")
+    await_text(admin, 2, "Refusing writes: the memory of 127.0.0.1 is full")
+
+
+@pytest.mark.no_sanitizers
+@pytest.mark.cluster(nodes=3, arguments=["--admin-socket", "yes"])
+def test_failures(cluster):
+    admin = Admin.of(cluster)
+    await_text(Admin.of(cluster[:1]), 0, "Healthy: 3 nodes, and any 1 may fail")
+    expect(list(admin.interruptions("status")), [1], "a survey counts as one request")
+    await_text(Admin("--socket", cluster.follower().directory + "/admin.sock"), 0, "as the others see them")
+    process.suspend(cluster.follower())
+    began = time.monotonic()
+    done = admin.run("status")
+    check(done.returncode != 0 and time.monotonic() - began < 4, done)
+    await_text(admin, 1, "one more failure stops it", "hamok add NEW --replace 127.0.0.1:")
+
+
+def test_shards():
+    with shards.Shards(build.SERVER, [1, 1], spread=True) as (first, second):
+        admin = Admin.of(first)
+        await_text(admin, 0, "Healthy: 2 shards")
+        expect_backup(admin, 3, "--merge")
+        second[0].kill()
+        await_text(admin, 2, "Not serving some keys")
+
+
+@pytest.mark.isolated
+@pytest.mark.parametrize("options", [(), ("--no-tls",)])
+def test_setup(options):
+    setup = SetUp("a.example", "fd09::5", "--witness", "c.example", *options)
+    status = setup.status()
+    check(len(status["findings"]) == 1 and all(node["answered"] for node in status["nodes"]), status)
+    expect(setup.run("cli", "-h", "c.example", "PING").stdout, "PONG\n", "the witness's password")
+    if not options:
+        await_text(Admin("--url", "rediss://10.9.0.1", "--cacert", setup.path + "/ca.crt"), 2, "mismatch")
+    setup.nodes["a.example"].kill()
+    await_text(setup, 1, "a.example is down")
+    expect_backup(setup, 1)
+    setup.nodes["c.example"].kill()
+    await_text(setup, 2, "no quorum, because a.example and c.example are down")

@@ -52,7 +52,7 @@ def test_install():
     check(os.path.getsize(os.path.join(place, "share", "doc", "hamok-server", "NOTICE")) > 0, "the notices")
     run(os.path.join(place, "bin", "hamok-certificates"), "tls", cwd=work)
     check(os.path.exists(os.path.join(work, "tls", "server.crt")), "the certificate helper works")
-    for name in ("hamok-backup", "hamok-init", "hamok-move-in", "hamok-rebalance"):
+    for name in ("hamok", "hamok-backup", "hamok-init", "hamok-move-in", "hamok-rebalance"):
         check(os.access(os.path.join(place, "bin", name), os.X_OK), name)
     with nodes.Cluster(os.path.join(place, "bin", "hamok-server"), 3) as cluster:
         check(answers(cluster[0], "SET greeting hello", b"+OK\r\n"), "a write through one node")

@@ -12,7 +12,8 @@ from purity.tools import expect_none
 
 pytestmark = pytest.mark.no_sanitizers
 
-PURE_LIBRARIES = {"base": "base", "raft": "raft", "resp": "resp", "src/lua": "engine", "src/replica": "replica",
+PURE_LIBRARIES = {"src/admin/core": "admin_core",
+                  "base": "base", "raft": "raft", "resp": "resp", "src/lua": "engine", "src/replica": "replica",
                   "src/sentinel": "sentinel", "storages": "storages"}
 WRITE_MANUAL = build.DIRECTORY / "src/manual/write_manual"
 FORMAT_SETTINGS = ".clang-format"

@@ -1,0 +1,33 @@
+/* fuzz_admin.c: the input is a URL, and every reply of a node to `hamok status`. */
+#include "src/admin/core/report.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct url url;
+    struct address address = {"127.0.0.1", 1}, again;
+    if (url_parse(&url, bytes_of(data, size)) == NULL) {
+        CHECK(address_parse(&again, bytes_of_text(address_text(&url.hosts[0]).text), 1));
+        CHECK(address_equal(&again, &url.hosts[0]));
+    }
+    struct view view = {0};
+    struct answer *answer = view_add_answer(&view, &address);
+    answer->failure = FAILURE_NONE;
+    buffer_append(&answer->info, data, size);
+    buffer_append(&answer->status, data, size);
+    buffer_append(&answer->settings, data, size);
+    buffer_append(&answer->cluster_nodes, data, size);
+    struct buffer routes = {0}, out = {0};
+    answer_list_routes(answer, &routes);
+    view_build(&view, 0);
+    struct verdict verdict = verdict_of(&view);
+    report_text(&view, &verdict, &out);
+    report_json(&view, &verdict, &out);
+    for (size_t i = 0; i < out.size; i++)
+        CHECK((unsigned char)out.data[i] >= ' ' || out.data[i] == '\n');
+    buffer_clear(&routes);
+    buffer_clear(&out);
+    verdict_clear(&verdict);
+    view_clear(&view);
+    return 0;
+}

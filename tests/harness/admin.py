@@ -89,6 +89,7 @@ class SetUp(Admin):
             lines = (line for line in text.splitlines(True) if not line.startswith(("bind ", "http-")))
             file.seek(0)
             file.truncate()
-            file.write("".join(lines) + f"bind {address}\n")
+            announced = f"[{host}]" if ":" in host else host
+            file.write("".join(lines) + f"bind {address}\nannounce {announced}:6379\n")
         self.nodes[host] = Process([build.SERVER, machine + "/hamok.conf"], machine + ".log")
         self.nodes[host].start()

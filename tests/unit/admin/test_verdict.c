@@ -4,8 +4,6 @@
 #include "src/admin/core/report.h"
 #include "src/admin/core/text.h"
 
-#define B(rest) "raft_node2:id=2,addr=b,port=1,voting=yes,progress=replicate,disk=ok," rest "\n"
-
 /* Lines that replace those of a healthy node. NULL: the node does not answer. */
 static const struct {
     const char *a, *b, *c, *b_line;
@@ -37,10 +35,11 @@ static void add_answer(struct view *view, int id, const char *lines, const char 
     if (lines == NULL) return;
     buffer_append_format(
         &answer->info,
-        "raft_node_id:%d\nraft_role:%s\nraft_state:up\nraft_participates:1\nraft_num_nodes:3\n"
-        "raft_node1:id=1,addr=a,port=1,voting=yes\n"
-        "raft_node3:id=3,addr=c,port=1,voting=yes,node_role=witness\n" B("state=connected,%s") "%s",
-        id, id == 1 ? "leader" : "follower", b_line, lines);
+        "raft_node_id:%d\nraft_role:%s\nraft_node_role:%s\nraft_state:up\nraft_participates:1\n"
+        "raft_num_nodes:3\nraft_node1:id=1,addr=a,port=1,voting=yes\n"
+        "raft_node2:id=2,addr=b,port=1,voting=yes,progress=replicate,disk=ok,state=connected,%s\n"
+        "raft_node3:id=3,addr=c,port=1,voting=yes,node_role=witness\n%s",
+        id, id == 1 ? "leader" : "follower", id == 3 ? "witness" : "data", b_line, lines);
 }
 
 Test(verdict, states_the_worst_fault) {

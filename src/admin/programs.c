@@ -25,7 +25,7 @@ const char *program_sibling(const char *name) {
     const char *self = program_self();
     for (size_t i = 0; i < COUNT_OF(folders); i++) {
         const char *path =
-            formatted("%.*s%s%s", (int)(basename(self) - self), self, folders[i], name);
+            formatted("%.*s%s%s", (int)(strrchr(self, '/') + 1 - self), self, folders[i], name);
         if (access(path, X_OK) == 0) return path;
     }
     return name;

@@ -115,8 +115,8 @@ static bool use_socket(struct target *target) {
     target->seed_count = 1;
     snprintf(target->seeds[0].host, HOST_SIZE, "%s", target->socket);
     /* A login would replace the admin socket's permissions with those of a user. */
-    if (target->user == NULL && strcmp(basename(target->socket), "admin.sock") == 0)
-        target->password = NULL;
+    const char *name = strrchr(formatted("/%s", target->socket), '/') + 1;
+    if (target->user == NULL && strcmp(name, "admin.sock") == 0) target->password = NULL;
     target->files = (struct tls_files){0};
     return false;
 }

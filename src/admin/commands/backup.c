@@ -21,7 +21,7 @@ static void check_socket(const struct target *target) {
 
 /* REDIS_CLI is split at spaces, so it cannot hold this program's path. */
 static void export_programs(void) {
-    const char *self = program_self(), *name = basename(self), *path = getenv("PATH");
+    const char *self = program_self(), *name = strrchr(self, '/') + 1, *path = getenv("PATH");
     setenv("PATH",
            formatted("%.*s:%s", (int)(name - self), self, path == NULL ? "/usr/bin:/bin" : path),
            1);
